@@ -9,7 +9,7 @@
 //! | [`telemetry`] | logging | |
 //! | `table` | aligns tables for a terminal | |
 //! | `memory` | finds how much memory a process may use | |
-//! | `signals` | listens for SIGTERM and SIGINT | |
+//! | `signals` | listens for SIGTERM, SIGINT and SIGHUP | |
 //! | `crypto` | lets rustls present the certificates and keys that Go accepts | |
 //! | `tree` | JSON that borrows its strings | |
 //! | `credentials` | removes what may be a credential from manifests, URLs and messages | `tree` |

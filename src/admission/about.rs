@@ -5,9 +5,10 @@ use std::sync::Arc;
 
 use json_patch::PatchOperation;
 
-use super::case::Target;
+use super::complete::complete;
 use super::manifest::Manifests;
 use super::review::{NoReview, Request};
+use super::target::Target;
 use crate::audit::{Stage, User};
 use crate::etcd::{Field, Metadata, Text};
 
@@ -37,7 +38,9 @@ pub(super) struct About<'a> {
 
 impl<'a> About<'a> {
     pub(super) fn read(stage: Stage, body: &'a [u8]) -> Result<(Request<'a>, Self), NoReview> {
-        let (request, body) = Request::read(body)?;
+        let (mut request, body) = Request::read(body)?;
+        let has_metadata = request.object.get().is_some_and(|object| object.metadata.is_set());
+        complete(&mut request);
         let object = request.object.get().or_else(|| request.old_object.get());
         let no_metadata = Metadata::default();
         let metadata = object.and_then(|object| object.metadata.get()).unwrap_or(&no_metadata);
@@ -51,14 +54,14 @@ impl<'a> About<'a> {
             operation: request.operation.text().unwrap_or_default().to_owned(),
             subresource: first_text(&[&request.subresource]),
             uid: request.uid.text().unwrap_or_default().to_owned(),
-            namespace: first_text(&[&request.namespace, &metadata.namespace]).unwrap_or_default(),
-            name: first_text(&[&request.name, &metadata.name, &metadata.generate_name]).unwrap_or_default(),
+            namespace: first_text(&[&request.namespace]).unwrap_or_default(),
+            name: first_text(&[&request.name, &metadata.generate_name]).unwrap_or_default(),
             user: User {
                 name: user.and_then(|user| user.username.text()).unwrap_or_default().to_owned(),
                 groups: groups.filter_map(Field::text).map(str::to_owned).collect(),
             },
             dry_run: request.dry_run.is_true(),
-            has_metadata: request.object.get().is_some_and(|object| object.metadata.is_set()),
+            has_metadata,
             object_uid: metadata.uid.text().map(str::to_owned),
             generation: metadata.generation.number(),
             patch: Vec::new(),

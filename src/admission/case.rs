@@ -1,11 +1,11 @@
 //! The request of an AdmissionReview, once it is known to be about an Etcd.
 
-use super::review::{Boxed, GroupVersionKind, Request, shown};
+use super::review::{Boxed, GroupVersionKind, Request};
+use super::target::{Target, explain_unknown_target};
 use crate::etcd::{self, Etcd, Field, GROUP, Int32, Spec, Text, VERSION};
 use crate::text::phrase::{Mistake, plain};
 use crate::text::quoted;
 
-const CORRECT_THE_RULES: &str = "correct the rules of the webhook configuration";
 const SEND_THE_OBJECT: &str = "send the object that the request is about";
 
 /// A request about an Etcd.
@@ -32,47 +32,8 @@ pub(super) struct Change<'a> {
     pub(super) new: Boxed<'a>,
 }
 
-/// Operation and resource of a request, each from a closed set of values.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Target {
-    /// `CREATE`, `UPDATE`, `DELETE`, or `other`.
-    pub(super) operation: &'static str,
-    /// `etcds`, `etcds/status`, `etcds/scale`, or `other`.
-    pub(super) resource: &'static str,
-}
-
-impl Target {
-    /// Returns the operation and the resource of a request.
-    pub(super) fn of(request: &Request<'_>) -> Self {
-        Self { operation: operation(request), resource: resource(request) }
-    }
-}
-
-fn operation(request: &Request<'_>) -> &'static str {
-    match request.operation.text() {
-        Some("CREATE") => "CREATE",
-        Some("UPDATE") => "UPDATE",
-        Some("DELETE") => "DELETE",
-        _ => "other",
-    }
-}
-
-fn resource(request: &Request<'_>) -> &'static str {
-    let Some(resource) = request.resource.get() else { return "other" };
-    let is_etcd = resource.group.text() == Some(GROUP)
-        && resource.version.text() == Some(VERSION)
-        && resource.resource.text() == Some(etcd::RESOURCE);
-    match request.subresource.text().unwrap_or_default() {
-        _ if !is_etcd => "other",
-        "" if !request.subresource.is_wrong() => "etcds",
-        "status" => "etcds/status",
-        "scale" => "etcds/scale",
-        _ => "other",
-    }
-}
-
 impl<'a> Case<'a> {
-    /// Returns the request, or an error if the webhook configuration is wrong.
+    /// Returns the request, or an error if it is incomplete, or about something else.
     pub(super) fn of(request: Request<'a>, target: Target) -> Result<Self, Mistake> {
         let object = |value, kind, field| object(&request.kind, value, kind, field, target.operation);
         let change = |new, old, kind| -> Result<_, Mistake> {
@@ -89,7 +50,7 @@ impl<'a> Case<'a> {
                 let Change { old, new } = change(request.object, request.old_object, SCALE)?;
                 Ok(Self::UpdateScale(Change { old: scale(*old).into(), new: scale(*new).into() }))
             }
-            _ => Err(explain_wrong_rules(&request, target)),
+            _ => Err(explain_unknown_target(&request, target)),
         }
     }
 }
@@ -114,23 +75,29 @@ fn object<'a>(
 ) -> Result<Boxed<'a>, Mistake> {
     let Kind { group, version, name: kind } = expected;
     if let Some(requested) = requested.get() {
-        let same = (requested.group.text(), requested.version.text(), requested.kind.text())
-            == (Some(group), Some(version), Some(kind));
-        if !same {
+        if differs(&requested.group, group)
+            || differs(&requested.version, version)
+            || differs(&requested.kind, kind)
+        {
             let problem = format!(
                 "request.kind is {} of {}/{}, but this resource has {kind} of {group}/{version}",
-                shown(&requested.kind),
-                shown(&requested.group),
-                shown(&requested.version)
+                shown_or(&requested.kind, kind),
+                shown_or(&requested.group, group),
+                shown_or(&requested.version, version)
             );
-            return Err(Mistake::new(plain(problem), CORRECT_THE_RULES));
+            return Err(Mistake::new(
+                plain(problem),
+                fix_kind(&requested.kind, "correct request.kind, or remove it"),
+            ));
         }
     }
     let object = match value {
         Field::Set(object) => object,
         Field::Absent => {
             let problem = format!("request.{field} is missing, but a review of {operation} needs it");
-            return Err(Mistake::new(plain(problem), SEND_THE_OBJECT));
+            let state = if field == "object" { "is to be stored" } else { "is stored now" };
+            let fix = format!("add \"{field}\" with the {kind} as it {state}");
+            return Err(Mistake::new(plain(problem), plain(fix)));
         }
         Field::Wrong(wrong) => {
             let problem = format!("request.{field} is {}, not an object", wrong.found);
@@ -138,15 +105,43 @@ fn object<'a>(
         }
     };
     let api_version = object.api_version.text().and_then(|text| text.split_once('/'));
-    if object.kind.text() != Some(kind) || api_version != Some((group, version)) {
+    let has_other_version = !object.api_version.is_absent() && api_version != Some((group, version));
+    if has_other_version || differs(&object.kind, kind) {
         let problem = format!(
             "request.{field} is {} of {}, and the request is about {kind} of \"{group}/{version}\"",
-            shown(&object.kind),
-            shown(&object.api_version)
+            shown_or(&object.kind, kind),
+            shown_or(&object.api_version, &format!("{group}/{version}"))
         );
-        return Err(Mistake::new(plain(problem), SEND_THE_OBJECT));
+        let fix = if has_other_version && !differs(&object.kind, kind) {
+            plain(format!("write \"apiVersion\": \"{group}/{version}\""))
+        } else {
+            fix_kind(&object.kind, SEND_THE_OBJECT).into()
+        };
+        return Err(Mistake::new(plain(problem), fix));
     }
     Ok(object)
+}
+
+/// Whether a field has another value. An absent one has the expected value.
+fn differs(field: &Field<Text<'_>>, expected: &str) -> bool {
+    !field.is_absent() && field.text() != Some(expected)
+}
+
+/// Returns such a field for a message.
+fn shown_or(field: &Field<Text<'_>>, expected: &str) -> String {
+    match field {
+        Field::Absent => quoted(expected),
+        Field::Wrong(wrong) => wrong.found.to_owned(),
+        Field::Set(text) => quoted(text),
+    }
+}
+
+fn fix_kind(found: &Field<Text<'_>>, otherwise: &'static str) -> &'static str {
+    if found.text() == Some(SCALE.name) {
+        "write \"subResource\": \"scale\" for a Scale of autoscaling/v1"
+    } else {
+        otherwise
+    }
 }
 
 /// Converts a Scale to an Etcd with nothing but `spec.replicas`. An absent number counts as 0 in a Scale.
@@ -161,29 +156,4 @@ fn scale(scale: Etcd<'_>) -> Etcd<'_> {
         spec: Field::Set(Spec { replicas, ..Spec::default() }),
         ..Etcd::default()
     }
-}
-
-fn explain_wrong_rules(request: &Request<'_>, target: Target) -> Mistake {
-    let resource = request.resource.get();
-    let part =
-        |field: Option<&Field<Text<'_>>>| field.and_then(|text| text.text()).unwrap_or_default().to_owned();
-    let name = part(resource.map(|resource| &resource.resource));
-    let group = part(resource.map(|resource| &resource.group));
-    let version = part(resource.map(|resource| &resource.version));
-    let subresource = request.subresource.text().unwrap_or_default();
-    let operation = request.operation.text().unwrap_or_default();
-    let requested = match subresource {
-        "" => format!("{group}/{version} {name}"),
-        subresource => format!("{group}/{version} {name}/{subresource}"),
-    };
-    let fault = if target.resource == "other" {
-        format!("the webhook was asked about {}", quoted(&requested))
-    } else {
-        format!("the webhook was asked about operation {} of {}", quoted(operation), quoted(&requested))
-    };
-    let problem = format!(
-        "{fault}, and validates CREATE, UPDATE and DELETE of {GROUP}/{VERSION} etcds and UPDATE of etcds/status and \
-         etcds/scale"
-    );
-    Mistake::new(plain(problem), CORRECT_THE_RULES)
 }

@@ -3,17 +3,16 @@
 use std::cell::LazyCell;
 use std::collections::HashSet;
 
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::answer::rejecting_rules;
-use super::review::{API_VERSION, KIND};
+use super::compose::EtcdRequest;
 use super::settings::ReviewSettings;
 use super::validate::check_review;
 use crate::audit::query::{Entry, Evidence};
 use crate::audit::{Decision, RecordedLevels, restored};
 use crate::credentials::is_removed_within;
 use crate::etcd::raw::at;
-use crate::etcd::{self, GROUP, VERSION};
 use crate::rules::{BACKUP_STORE_SHARED, BARE_KEY, DRUID_PREFIX, Level, Settings};
 use crate::tree::Tree;
 
@@ -143,8 +142,8 @@ type Places<'v> = HashSet<(&'v str, &'v str)>;
 
 /// Recreates the AdmissionReview of a record.
 fn body(entry: &Entry, evidence: Evidence) -> Result<Value, Missing> {
-    let subresource = entry.subresource.as_deref().unwrap_or_default();
-    if subresource == "scale" {
+    let subresource = entry.subresource.as_deref();
+    if subresource == Some("scale") {
         return Err(Missing::ScaledEtcd);
     }
     if decided(entry) == Replayed::NotValidated(Missing::Rule) {
@@ -163,21 +162,16 @@ fn body(entry: &Entry, evidence: Evidence) -> Result<Value, Missing> {
             (manifest, old)
         }
     };
-    Ok(json!({
-        "apiVersion": API_VERSION,
-        "kind": KIND,
-        "request": {
-            // The recorded uid may be longer than the limit for reviews.
-            "uid": "replayed",
-            "kind": {"group": GROUP, "version": VERSION, "kind": etcd::KIND},
-            "resource": {"group": GROUP, "version": VERSION, "resource": etcd::RESOURCE},
-            "subResource": subresource,
-            "name": entry.object.name,
-            "namespace": entry.object.namespace,
-            "operation": entry.operation,
-            "userInfo": {"username": entry.user.name, "groups": entry.user.groups},
-            "object": object,
-            "oldObject": old_object,
-        },
-    }))
+    let request = EtcdRequest {
+        // The recorded uid may be longer than the limit for reviews.
+        uid: "replayed",
+        operation: &entry.operation,
+        subresource,
+        namespace: &entry.object.namespace,
+        name: &entry.object.name,
+        user: &entry.user.name,
+        object: &object,
+        old_object: &old_object,
+    };
+    Ok(request.to_review())
 }

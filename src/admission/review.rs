@@ -82,7 +82,7 @@ impl NoReview {
             }
             Self::NoUid => Mistake::new(
                 "the AdmissionReview has no request.uid",
-                "add one, so that the answer can be matched with it",
+                "add one, such as \"uid\": \"1\", so that the answer can be matched with it",
             ),
             Self::LongUid(bytes) => Mistake::new(
                 phrase!("the AdmissionReview's request.uid has {} bytes", *bytes),
@@ -116,6 +116,8 @@ read! {
         "uid" => uid: Text<'a>,
         "kind" => kind: GroupVersionKind<'a>,
         "resource" => resource: GroupVersionResource<'a>,
+        "requestKind" => original_kind: GroupVersionKind<'a>,
+        "requestResource" => original_resource: GroupVersionResource<'a>,
         "subResource" => subresource: Text<'a>,
         "name" => name: Text<'a>,
         "namespace" => namespace: Text<'a>,
@@ -179,6 +181,22 @@ read! {
 }
 
 impl<'a> Request<'a> {
+    /// Returns the kind that the request names, or else one of its objects.
+    pub(super) fn named_kind(&self) -> Option<&str> {
+        let own = match &self.kind {
+            Field::Set(kind) => kind.kind.text(),
+            // As in a manifest: "kind": "Etcd".
+            Field::Wrong(wrong) => Some(wrong.shown.trim_matches('"')),
+            Field::Absent => None,
+        };
+        own.or_else(|| self.object.get()?.kind.text()).or_else(|| self.old_object.get()?.kind.text())
+    }
+
+    /// Lists the new and the old object, as far as they exist.
+    pub(super) fn objects_mut(&mut self) -> impl Iterator<Item = &mut Boxed<'a>> {
+        self.object.get_mut().into_iter().chain(self.old_object.get_mut())
+    }
+
     /// Parses the request in a body. Also returns the body as text.
     pub(super) fn read(body: &'a [u8]) -> Result<(Self, &'a str), NoReview> {
         if body.iter().all(u8::is_ascii_whitespace) {
@@ -208,6 +226,12 @@ impl<'a> Request<'a> {
             Some(_) => Ok((request, text)),
         }
     }
+}
+
+/// Whether a body that is no review looks like a manifest, in JSON or in YAML. `curl -d` removes its line breaks.
+pub(crate) fn is_manifest(body: &[u8]) -> bool {
+    let has = |word: &str| memchr::memmem::find(body, word.as_bytes()).is_some();
+    has("spec") && has("metadata") && !has(KIND) && !has("\"request\"")
 }
 
 /// Returns a field for a message.

@@ -8,6 +8,7 @@ use super::mutate::{Rewrite, rewrite};
 use super::review::{NoReview, Request};
 use super::settings::{Enforcement, ReviewSettings};
 use super::stored::{Stored, look_up, validate_scale};
+use super::typed;
 use crate::audit::Stage;
 use crate::etcd::{LEAVE_FINALIZER, Operator};
 use crate::rules::{self, Finding, Findings, View};
@@ -49,6 +50,8 @@ pub(super) fn validate(
     if settings.enforcement == Enforcement::Deny {
         found.enforce();
     }
+    // They come first, since they may explain the others, and the last warnings may find no room.
+    found.all.splice(..0, typed::check(&case, about));
     Ok(found)
 }
 

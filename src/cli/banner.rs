@@ -5,6 +5,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::Path;
 
 use super::agent::in_url;
+use crate::etcd::Operator;
 use crate::pki::{Done, Files};
 use crate::server::Addresses;
 
@@ -12,19 +13,24 @@ use crate::server::Addresses;
 const REVIEW: &str = r#"{"apiVersion":"admission.k8s.io/v1","kind":"AdmissionReview","request":{"uid":"try-it","kind":{"group":"druid.gardener.cloud","version":"v1alpha1","kind":"Etcd"},"resource":{"group":"druid.gardener.cloud","version":"v1alpha1","resource":"etcds"},"namespace":"default","name":"main","operation":"CREATE","userInfo":{"username":"me"},"object":{"apiVersion":"druid.gardener.cloud/v1alpha1","kind":"Etcd","metadata":{"name":"main","namespace":"default"},"spec":{"labels":{"app":"etcd"},"selector":{"matchLabels":{"app":"etcd"}},"etcd":{},"backup":{},"replicas":-1}}}}"#;
 
 /// Prints how to try a server that makes its own certificates.
-pub(super) fn print(addresses: Addresses, files: &Files, done: Done) {
+pub(super) fn print(addresses: Addresses, files: &Files, done: Done, operator: Operator) {
     // If the reader closed the output, it doesn't want the text.
-    let _ = io::stdout().lock().write_all(banner(addresses, files, done).as_bytes());
+    let _ = io::stdout().lock().write_all(banner(addresses, files, done, operator).as_bytes());
 }
 
-fn banner(Addresses { https, probes }: Addresses, files: &Files, done: Done) -> String {
+fn banner(Addresses { https, probes }: Addresses, files: &Files, done: Done, operator: Operator) -> String {
+    let operator = match operator {
+        Operator::Druid => "etcd-druid. For etcd-warden's controller, add --with-controller",
+        Operator::Warden => "etcd-warden's controller",
+    };
     let new_ca = match done {
         Done::RenewedCa => "The CA had expired. Clients must trust the new one.\n",
         Done::Reused | Done::Made | Done::RenewedCertificate => "",
     };
     format!(
         "etcd-warden checks Etcds at https://{https} (metrics: http://{probes}/metrics). Ctrl-C ends it.\n{new_ca}\
-         Send it a faulty one from another terminal:\n\n{curl}\n\n",
+         It applies the rules for {operator}.\n\
+         Send it a faulty Etcd from another terminal:\n\n{curl}\n\n",
         curl = curl(https, &files.ca_certificate),
     )
 }

@@ -6,7 +6,7 @@ use clap::{Arg, ArgAction, Command};
 
 /// The commands by task.
 const TASKS: [(&str, &[&str]); 7] = [
-    ("Validate manifests", &["serve", "lint", "scan", "explain", "audit", "crd"]),
+    ("Validate manifests", &["serve", "lint", "review", "scan", "explain", "audit", "crd"]),
     ("Inspect clusters", &["status", "recommendations", "top", "ui", "etcdctl", "report"]),
     (
         "Maintain a cluster",
@@ -39,7 +39,7 @@ pub(super) fn group(root: Command) -> Command {
 }
 
 /// Flags that most people need.
-const COMMON: [&str; 11] = [
+const COMMON: [&str; 12] = [
     "listen",
     "certificates",
     "tls_cert",
@@ -47,6 +47,7 @@ const COMMON: [&str; 11] = [
     "kubeconfig",
     "controller",
     "audit_log",
+    "with_controller",
     "enforcement",
     "rule_levels",
     "allowed_images",

@@ -26,6 +26,7 @@ mod progress;
 mod readiness;
 mod recommendations;
 mod report;
+mod review;
 mod rules;
 mod scan;
 mod serve;
@@ -101,6 +102,8 @@ enum Command {
     Import(Box<import::Args>),
     /// Check manifests in files, as the server does
     Lint(lint::Args),
+    /// Print the AdmissionReview for a manifest, to post it with curl
+    Review(review::Args),
     /// Check the Etcds that a cluster has stored
     Scan(Box<scan::Args>),
     /// Read the audit log
@@ -209,6 +212,7 @@ fn run_command(command: Command) -> Result<(), Failure> {
         Command::Etcdctl(args) => etcdctl::run(&args),
         Command::Import(args) => import::run(*args),
         Command::Lint(args) => lint::run(&args),
+        Command::Review(args) => review::run(args),
         Command::Scan(args) => scan::run(*args),
         Command::Audit(args) => audit::run(*args),
         Command::Backup(args) => backup::run(*args),

@@ -22,6 +22,9 @@ pub(super) struct RulesArgs {
     /// Rejects the deletion of every Etcd
     #[arg(long, env = "ETCD_WARDEN_DELETION_PROTECTION", hide_env = true, help_heading = RULES, value_parser = BoolishValueParser::new())]
     deletion_protection: bool,
+    /// Checks for etcd-warden's controller, without running it. --controller-user implies this [default: checks for etcd-druid]
+    #[arg(long, env = "ETCD_WARDEN_WITH_CONTROLLER", hide_env = true, help_heading = RULES, value_parser = BoolishValueParser::new())]
+    with_controller: bool,
     /// User of the controller, who may remove finalizers [default: the one of this pod with --controller, otherwise no user]
     #[arg(long, env = "ETCD_WARDEN_CONTROLLER_USER", hide_env = true, value_name = "USER", help_heading = RULES)]
     controller_user: Option<String>,
@@ -80,10 +83,11 @@ impl RulesArgs {
     /// Returns the settings for the rules. `controller_user` is the user of the controller in this process, if one
     /// runs; `--controller-user` takes precedence.
     pub(super) fn settings(&self, controller_user: Option<String>) -> Settings {
+        let unknown_user = self.with_controller.then(String::new);
         Settings {
             allowed_images: given(self.allowed_images.clone()),
             deletion_protection: self.deletion_protection,
-            controller_user: self.controller_user.clone().or(controller_user),
+            controller_user: self.controller_user.clone().or(controller_user).or(unknown_user),
         }
     }
 }

@@ -240,7 +240,7 @@ pub(super) fn run(mut args: Args) -> Result<(), Failure> {
 }
 
 async fn serve(args: Args) -> Result<(), Failure> {
-    let signals = Signals::listen().map_err(failed)?;
+    let signals = Signals::listen_as_daemon().map_err(failed)?;
     let managed = (args.source() == Certificates::SelfManaged).then_some(&args.managed);
     let controller = args.controller.then_some(&args.controlling);
     let mut settings = args.review_settings()?;
@@ -251,6 +251,7 @@ async fn serve(args: Args) -> Result<(), Failure> {
     settings.rules = args.rules.settings(background.controller_user.clone());
     background.keep_etcds(settings.clone(), of_file);
     log_levels(&settings);
+    let operator = settings.rules.operator();
     let rules = Arc::new(Rules { settings, stored: background.stored.clone() });
     let (config, certs) = plan(args, output, &background, Arc::clone(&rules)).map_err(failed)?;
     let mut server = Server::bind_with_rules(config, rules).map_err(failed)?;
@@ -262,7 +263,7 @@ async fn serve(args: Args) -> Result<(), Failure> {
         tracing::info!(https = %addresses.https, probes = %addresses.probes, version = env!("CARGO_PKG_VERSION"), "listening");
     }
     if let Some((files, done)) = certs.as_ref().filter(|_| output != Output::AuditLog) {
-        banner::print(addresses, files, *done);
+        banner::print(addresses, files, *done, operator);
     }
     let shutdown = server.shutdown();
     tokio::select! {

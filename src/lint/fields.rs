@@ -4,31 +4,12 @@
 use super::own::{self, UNKNOWN_FIELD};
 use super::placeholder;
 use crate::diagnostics::{Finding, Level};
-use crate::etcd::crd::{self, Strength};
+use crate::etcd::crd::{self, METADATA, Strength};
 use crate::etcd::switches;
 use crate::manifest::Part;
 use crate::text::{nearest, quoted};
 use serde_json::{Map, Value};
 use std::sync::OnceLock;
-
-/// The fields of Kubernetes' `ObjectMeta`, which no resource's schema describes.
-const METADATA: [&str; 15] = [
-    "annotations",
-    "creationTimestamp",
-    "deletionGracePeriodSeconds",
-    "deletionTimestamp",
-    "finalizers",
-    "generateName",
-    "generation",
-    "labels",
-    "managedFields",
-    "name",
-    "namespace",
-    "ownerReferences",
-    "resourceVersion",
-    "selfLink",
-    "uid",
-];
 
 /// Fields of earlier releases of etcd-druid, which older charts still write: their parent, their name, and the fix.
 const FORMER: [(&str, &str, &str); 2] = [

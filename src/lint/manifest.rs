@@ -154,7 +154,7 @@ fn name(view: &View<'_>) -> String {
 
 /// Returns a manifest as the API server sends it to a webhook: with the stored status instead of its own, and with
 /// defaults.
-fn as_sent(mut manifest: Value, old: Option<&Value>) -> Value {
+pub(super) fn as_sent(mut manifest: Value, old: Option<&Value>) -> Value {
     let Value::Object(fields) = &mut manifest else { return manifest };
     fields.remove("status");
     if let Some(old) = old {

@@ -19,6 +19,7 @@ mod moves;
 mod own;
 mod placeholder;
 mod removed;
+pub(crate) mod request;
 mod review;
 mod select;
 mod stored;

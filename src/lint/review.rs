@@ -8,7 +8,7 @@ use super::select::described;
 use crate::admission::{ReviewSettings, check_review};
 use crate::diagnostics::{Finding, Level};
 use crate::manifest::Part;
-use crate::rules::NOT_VALIDATED;
+use crate::rules::{NOT_VALIDATED, REVIEW_INCOMPLETE, REVIEW_TYPO};
 use crate::text::phrase::Mistake;
 
 /// Returns what the server would find in a review.
@@ -21,7 +21,8 @@ pub(super) fn validated(settings: &ReviewSettings, part: Part<'_>) -> Validated 
     let object = object(part).unwrap_or(part);
     let namespace = part.field("request").and_then(|request| request.text_of("namespace"));
     let name = described(object, namespace);
-    let findings = found.all.iter().map(|finding| locate(finding, object).about(&name)).collect();
+    let root = |id| if [REVIEW_INCOMPLETE, REVIEW_TYPO].contains(&id) { part } else { object };
+    let findings = found.all.iter().map(|finding| locate(finding, root(finding.id)).about(&name)).collect();
     Validated { findings, left_out: found.left_out, is_rejected: false }
 }
 

@@ -188,7 +188,7 @@ pub(super) fn shown((namespace, name): &Key) -> String {
     if namespace.is_empty() { name.clone() } else { format!("{namespace}/{name}") }
 }
 
-fn own_key(object: Part<'_>, namespace: Option<&str>) -> Key {
+pub(super) fn own_key(object: Part<'_>, namespace: Option<&str>) -> Key {
     let metadata = object.field("metadata");
     let text = |name: &str| metadata?.text_of(name).filter(|text| !text.is_empty());
     let namespace = text("namespace").or(namespace).unwrap_or_default();

@@ -19,8 +19,8 @@ mod input;
 mod verdict;
 
 pub(crate) use catalogue::{
-    ANNOUNCEMENTS, BACKUP_STORE_SHARED, BARE_KEY, DRUID_PREFIX, TYPE, bare_keys, no_controller, not_allowed,
-    overlapping_prefix,
+    ANNOUNCEMENTS, BACKUP_STORE_SHARED, BARE_KEY, DRUID_PREFIX, REVIEW_INCOMPLETE, REVIEW_TYPO, TYPE,
+    WITHOUT_LEVEL, bare_keys, no_controller, not_allowed, overlapping_prefix,
 };
 pub use catalogue::{Block, Entry, Kind, Page, Section, entries};
 pub use catalogue::{CANONICAL_URL, MORE_WARNINGS, NOT_VALIDATED};

@@ -13,11 +13,15 @@ const TEXT: HeaderValue = HeaderValue::from_static("text/plain; charset=utf-8");
 const JSON: HeaderValue = HeaderValue::from_static("application/json");
 const CLOSE: HeaderValue = HeaderValue::from_static("close");
 
+const WRAP_MANIFEST: &str = "wrap it with `etcd-warden review FILE | curl -d @- …`";
+
 /// Why a request gets no review. Each variant has its own status or message.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Rejection {
     #[error(transparent)]
     NoReview(#[from] NoReview),
+    #[error("the body is a manifest, not an AdmissionReview: {WRAP_MANIFEST}")]
+    Manifest,
     #[error("the body ended early: {0}")]
     BrokenBody(String),
     #[error("no such path: post an AdmissionReview to /validate or /mutate")]
@@ -33,7 +37,9 @@ pub(super) enum Rejection {
         "the body is longer than {BODY_BYTES} bytes, more than two objects and an envelope: no API server sends that"
     )]
     LongBody,
-    #[error("the content type is not application/json: send the AdmissionReview as JSON, with that header")]
+    #[error(
+        "the content type is not application/json: send the AdmissionReview as JSON, with that header. For a manifest, {WRAP_MANIFEST}"
+    )]
     NotJson,
     #[error(
         "the review could not be validated because of a defect in etcd-warden: see its log, and report it"
@@ -51,7 +57,7 @@ impl Rejection {
 
     fn status(&self) -> StatusCode {
         match self {
-            Self::NoReview(_) | Self::BrokenBody(_) => StatusCode::BAD_REQUEST,
+            Self::NoReview(_) | Self::Manifest | Self::BrokenBody(_) => StatusCode::BAD_REQUEST,
             Self::NoSuchPath => StatusCode::NOT_FOUND,
             Self::NotPost => StatusCode::METHOD_NOT_ALLOWED,
             Self::SlowBody => StatusCode::REQUEST_TIMEOUT,

@@ -11,6 +11,7 @@ use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use tokio::time::{Instant, timeout_at};
 
+use crate::admission::is_manifest;
 use crate::audit::Stage;
 
 use super::answer::{self, Rejection};
@@ -100,7 +101,10 @@ impl Webhooks {
     }
 
     async fn validate(&self, call: Call) -> Result<Response, Rejection> {
-        let Decided { mut reply, late } = call.decide(&self.reviewer).await?;
+        let Decided { mut reply, late } = match call.decide(&self.reviewer).await {
+            Err(Rejection::NoReview(_)) if is_manifest(&call.body) => return Err(Rejection::Manifest),
+            decided => decided?,
+        };
         self.metrics.decided(&reply, late);
         let (started, deadline) = (call.started, call.deadline());
         if let Some(audit_log) = &self.audit_log {

@@ -15,7 +15,7 @@ mod tests {
     use crate::support::process::{fixture_flags, spawn};
 
     /// Folders that belong to no single rule or warning.
-    const FOLDERS_OF_NO_RULE: [&str; 12] = [
+    const FOLDERS_OF_NO_RULE: [&str; 13] = [
         "deletion-protected-by-flag",
         "enforcement-warn",
         "malformed",
@@ -26,6 +26,7 @@ mod tests {
         "odd",
         "require-next-to-druid",
         "rule-levels",
+        "short",
         "with-controller",
         "wrong-registration",
     ];

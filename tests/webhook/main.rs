@@ -7,7 +7,9 @@ mod fixtures;
 mod lint;
 mod overlaps;
 mod properties;
+mod review;
 mod scale;
 mod server;
 #[path = "../support/mod.rs"]
 mod support;
+mod typed;

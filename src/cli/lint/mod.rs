@@ -161,7 +161,7 @@ impl Found {
 }
 
 /// Parses the name of a namespace. Rejects a name that no namespace can have.
-fn namespace(text: &str) -> Result<String, &'static str> {
+pub(super) fn namespace(text: &str) -> Result<String, &'static str> {
     match text {
         "" => Err("names no namespace: write one, or leave the flag out (is a variable empty?)"),
         name if is_rfc1123_label(name) => Ok(name.to_owned()),

@@ -11,9 +11,7 @@ use super::Args;
 use crate::admission::{ReviewSettings, Stored, check_review};
 use crate::cli::stored;
 use crate::kubernetes::{Etcds, Metrics};
-use crate::rules::{
-    CANONICAL_URL, Finding, Findings, Level, Levels, MORE_WARNINGS, NOT_VALIDATED, Setting, WARNINGS,
-};
+use crate::rules::{Finding, Findings, Level, Levels, Setting, WARNINGS, WITHOUT_LEVEL};
 use crate::text::phrase::{Action, Suggestion};
 
 /// Its retention is valid in no mode. The rules can say so only when the mode is valid.
@@ -167,7 +165,7 @@ fn following_a_fix_removes_its_finding_without_a_new_error() {
 
 #[test]
 fn every_error_has_its_fix_even_if_it_is_a_raised_warning() {
-    let has_level = |id: &&str| ![CANONICAL_URL, MORE_WARNINGS, NOT_VALIDATED].contains(id);
+    let has_level = |id: &&str| !WITHOUT_LEVEL.contains(id);
     let mut unseen: BTreeSet<&str> = WARNINGS.iter().map(|warning| warning.id).filter(has_level).collect();
     let raised: Vec<String> = unseen.iter().map(|id| format!("{id}=reject")).collect();
     let raised = Levels::new(Setting::parse_all(&raised.join(",")).unwrap()).unwrap();

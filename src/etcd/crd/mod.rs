@@ -18,6 +18,25 @@ pub use defaults::fill_in;
 pub(crate) use defaults::spec_schema;
 pub(crate) use json_schema::json_schema;
 
+/// The fields of Kubernetes' `ObjectMeta`, which no resource's schema describes.
+pub(crate) const METADATA: [&str; 15] = [
+    "annotations",
+    "creationTimestamp",
+    "deletionGracePeriodSeconds",
+    "deletionTimestamp",
+    "finalizers",
+    "generateName",
+    "generation",
+    "labels",
+    "managedFields",
+    "name",
+    "namespace",
+    "ownerReferences",
+    "resourceVersion",
+    "selfLink",
+    "uid",
+];
+
 /// How much of the catalogue the CRD enforces.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Strength {

@@ -30,6 +30,14 @@ pub(crate) const DRUID_PREFIX: &str = "druid-prefix";
 pub const MORE_WARNINGS: &str = "more-warnings";
 /// Id of the warning that replaces a rejection without a rule under `--enforcement warn`.
 pub const NOT_VALIDATED: &str = "not-judged";
+/// Id of the warning about a review that lacks a field, so that its verdict may differ from a cluster's.
+pub(crate) const REVIEW_INCOMPLETE: &str = "review-incomplete";
+/// Id of the warning about a misspelt or misplaced field in a review.
+pub(crate) const REVIEW_TYPO: &str = "review-typo";
+
+/// Ids of the warnings that only say what the server has done.
+pub(crate) const WITHOUT_LEVEL: [&str; 5] =
+    [CANONICAL_URL, MORE_WARNINGS, NOT_VALIDATED, REVIEW_INCOMPLETE, REVIEW_TYPO];
 
 /// Ids of the warnings that only announce what an ordinary change is meant to do.
 pub(crate) const ANNOUNCEMENTS: [&str; 2] = ["restart", "scale-in"];

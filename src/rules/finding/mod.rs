@@ -91,7 +91,7 @@ impl Finding {
     }
 
     /// Says that the mistake is in the key of the field.
-    pub(super) fn at_key(self) -> Self {
+    pub(crate) fn at_key(self) -> Self {
         Self { is_at_key: true, ..self }
     }
 

@@ -4,14 +4,19 @@ use super::change::Change;
 use super::hash::HashSet;
 use super::view::UrlAt;
 use crate::etcd::Bootstrap;
-use crate::text::phrase::{Phrase, phrase, quote};
+use crate::text::counted;
+use crate::text::phrase::{Phrase, phrase, plain, quote};
 
 /// Describes how the source members differ from the stored ones. Returns `None` if they don't.
 pub(in crate::rules) fn members_edit(change: &Change<'_>) -> Option<Phrase> {
     let old_names = member_names(change.old.bootstrap()?);
     let new_names = member_names(change.new.bootstrap()?);
     if old_names.len() != new_names.len() {
-        return Some(phrase!("{} members would become {}", old_names.len(), new_names.len()));
+        return Some(phrase!(
+            "{} would become {}",
+            plain(counted(old_names.len(), "member")),
+            new_names.len()
+        ));
     }
     for (old, new) in old_names.iter().zip(&new_names) {
         if old != new {

@@ -1,4 +1,4 @@
-//! Tests that a broken standard error only loses log lines.
+//! Tests that a broken or rotated standard error only loses log lines.
 
 use std::fs::File;
 
@@ -44,6 +44,21 @@ async fn unread_log_stops_neither_reviews_nor_shutdown() {
     let directory = tempfile::tempdir().unwrap();
     let (log, _reader) = full_pipe(directory.path());
     answers_and_ends(spawn_with_log(directory.path(), log, &["--drain-time", "0s"])).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn sighup_of_a_log_rotation_is_survived() {
+    let directory = tempfile::tempdir().unwrap();
+    let log = directory.path().join("log");
+    let server = spawn_with_log(directory.path(), File::create(&log).unwrap(), &["--drain-time", "0s"]);
+    for sent in 1..=2 {
+        server.signal(Signal::HUP);
+        until("it is logged", async || {
+            std::fs::read_to_string(&log).unwrap().matches("SIGHUP").count() == sent
+        })
+        .await;
+    }
+    answers_and_ends(server).await;
 }
 
 /// A command that fails has the same exit status if it can't print the reason.

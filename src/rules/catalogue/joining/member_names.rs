@@ -27,7 +27,7 @@ pub(super) fn bootstrap_member_name(view: &View<'_>, _: &Settings, report: &mut 
     for (index, name) in names(view).filter(|(_, name)| !is_rfc1123_label(name)) {
         let problem = "a member's name here is an RFC 1123 label: 1 to 63 characters of a-z, 0-9 and -, beginning and \
                        ending with a letter or a digit";
-        let fix = "write the name in etcdctl member list. If that is no label, first restart the member with another --name";
+        let fix = "use the name that `etcdctl member list` shows. If that name breaks this rule, first restart the member with another --name";
         report.add(invalid(field(index), name).because(problem).fix(fix).if_kept(UNTIL_IT_LEAVES));
     }
 }

@@ -55,9 +55,13 @@ pub(super) fn dead_members_remain(view: &View<'_>, settings: &Settings, warnings
     }
     let members = view.status().into_iter().flat_map(|status| items(&status.members));
     let names = Phrase::list(members.filter_map(|(_, member)| member.name.text()).map(bare));
-    let who = if names.is_empty() { "its voters".into() } else { names };
+    let fix = if names.is_empty() {
+        "find them with etcdctl member list, and remove them with etcdctl member remove".into()
+    } else {
+        phrase!("remove them with etcdctl member remove: {}", names)
+    };
     let draft = warning(NAME, "dead members remain in the combined cluster's list");
-    warnings.announce_with_advice(draft.fix(phrase!("remove them with etcdctl member remove: {}", who)));
+    warnings.announce_with_advice(draft.fix(fix));
 }
 
 pub(super) fn deleted_mid_join(view: &View<'_>, _: &Settings, warnings: &mut WarningCollector) {

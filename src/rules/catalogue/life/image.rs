@@ -47,10 +47,11 @@ pub(super) fn image_unusable(view: &View<'_>, settings: &Settings, report: &mut 
     let tls = view.config().and_then(|config| config.peer_url_tls.get());
     let skips = tls.is_some_and(|tls| tls.skip_client_san_verification.is_true());
     if Release::of_image(image).is_some_and(Release::loses_promotions) {
-        let problem = "releases of 3.5 before 3.5.20 lose promotions, and members don't start with them";
+        let problem =
+            "releases of 3.5 before 3.5.20 lose promotions, and the controller starts no member with them";
         report.add(invalid(IMAGE, image).because(problem).fix("write 3.5.33 or newer"));
     } else if skips && Minor::of_image(image).is_some_and(|minor| !minor.can_skip_client_san_verification()) {
-        let problem = "this release can't be given peerUrlTls.skipClientSANVerification";
+        let problem = "the controller can't give this release peerUrlTls.skipClientSANVerification";
         report.add(invalid(IMAGE, image).because(problem).fix("write 3.6 or newer, or remove that field"));
     }
 }

@@ -128,18 +128,23 @@ pub(super) fn external_members(view: &View<'_>, settings: &Settings, report: &mu
         let field = format_args!("{EXTERNAL}[{index}]");
         let Some(host) = read_host(text) else {
             report.add(
-                invalid(field, text).fix("write a host name or an IP address, without a scheme and a port"),
+                invalid(field, text)
+                    .because("etcd-druid makes URLs of it")
+                    .fix("write a host name or an IP address, without a scheme and a port"),
             );
             continue;
         };
         if !seen.insert(host) {
-            let draft = duplicate(field, text).because("another member has this address");
+            let draft = duplicate(field, text).because("etcd-druid would give two members this address");
             report.add(draft.fix("write the address of this member"));
         }
     }
     if let Some(replicas) = view.replicas().filter(|replicas| usize::try_from(*replicas) != Ok(listed)) {
-        let draft =
-            invalid_number(REPLICAS, replicas).because(phrase!("{} has {} members", EXTERNAL, listed));
+        let draft = invalid_number(REPLICAS, replicas).because(phrase!(
+            "etcd-druid requires the length of {}, which is {}",
+            EXTERNAL,
+            listed
+        ));
         report.add(draft.fix("list one address for each replica"));
     }
 }

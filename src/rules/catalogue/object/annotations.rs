@@ -101,7 +101,9 @@ fn check_for_pods(name: &str, value: Option<&str>, view: &View<'_>, settings: &S
             return check_profile(field, value?, "");
         }
         let fix = phrase!("write one of {}", Phrase::list(containers.into_iter().map(Phrase::from)));
-        let finding = invalid(field, container).because("the pods have no such container").fix(fix);
+        let finding = invalid(field, container)
+            .because(phrase!("the pods of {} have no such container", settings.operator().name()))
+            .fix(fix);
         Some(finding.reads(&[STORE_PROVIDER, "spec.runAsRoot"]))
     } else if name == POD_SECCOMP || name.starts_with(CONTAINER_SECCOMP) {
         check_profile(field, value?, "docker/default")

@@ -25,7 +25,13 @@ pub(super) fn labels(view: &View<'_>, settings: &Settings, report: &mut Report) 
     if spec.labels.is_absent() && !view.may_be_short(settings) {
         let fix =
             phrase!("write the labels of the pods, or \"labels: {}\" for none of your own", value("{}"));
-        report.add(required("spec.labels").fix(fix).or_stored_value().reads(&[SECURITY]));
+        report.add(
+            required("spec.labels")
+                .because("etcd-druid requires it")
+                .fix(fix)
+                .or_stored_value()
+                .reads(&[SECURITY]),
+        );
     }
     check_labels("spec.labels", &spec.labels, report);
     check_annotations("spec.annotations", &spec.annotations, SPEC_ANNOTATIONS_MAX, report);

@@ -52,7 +52,7 @@ pub(super) const RULES: &[Rule] = &[
     .on_scale_too(),
     rule!(
         "required", &[Object(schema::required_)],
-        "`spec`, `spec.etcd` and `spec.backup` must be set, and so must the fields that Kubernetes requires in its own types."
+        "`spec` must be set, and so must the fields that Kubernetes requires in its own types. For etcd-druid, `spec.etcd` and `spec.backup` must be set too."
     ),
     rule!(
         "name", &[Created(names::name)],
@@ -324,6 +324,16 @@ pub(super) const WARNINGS: &[WarningRule] = &[
         "druid-hibernation",
         On::Changed(under!(Druid, druid::druid_hibernation)),
         "Under etcd-druid, the size of a hibernated cluster isn't on record.",
+    ),
+    warning!(
+        "review-incomplete",
+        On::Elsewhere,
+        "A review that you wrote lacks a field that can change the verdict."
+    ),
+    warning!(
+        "review-typo",
+        On::Elsewhere,
+        "A field in a review that you wrote is misspelt, or in the wrong place."
     ),
     warning!(
         "not-judged",

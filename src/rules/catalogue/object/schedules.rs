@@ -29,8 +29,10 @@ pub(super) fn schedules(view: &View<'_>, settings: &Settings, report: &mut Repor
 pub(super) fn weekday_7(view: &View<'_>, warnings: &mut WarningCollector) {
     for (field, text) in druid_schedules(view) {
         if text.ends_with('7') && Schedule::read(text).is_some_and(|schedule| schedule.weekday_7) {
-            let draft =
-                field_warning(field, "etcd-backup-restore doesn't know weekday 7 and rejects the schedule");
+            let draft = field_warning(
+                field,
+                "etcd-druid's backup container doesn't know weekday 7 and rejects the schedule",
+            );
             warnings.add(draft.showing(quote(text)).fix("write *, or 1 to 6"));
         }
     }

@@ -38,11 +38,23 @@ pub(super) fn required_(view: &View<'_>, settings: &Settings, report: &mut Repor
         Field::Set(spec) => {
             if spec.etcd.is_absent() {
                 let fix = phrase!("write \"etcd: {}\" for a cluster with default settings", value("{}"));
-                report.add(required("spec.etcd").fix(fix).or_stored_value().reads(&[SECURITY]));
+                report.add(
+                    required("spec.etcd")
+                        .because("etcd-druid requires it")
+                        .fix(fix)
+                        .or_stored_value()
+                        .reads(&[SECURITY]),
+                );
             }
             if spec.backup.is_absent() {
                 let fix = phrase!("write \"backup: {}\" for a cluster without backups", value("{}"));
-                report.add(required("spec.backup").fix(fix).or_stored_value().reads(&[SECURITY]));
+                report.add(
+                    required("spec.backup")
+                        .because("etcd-druid requires it")
+                        .fix(fix)
+                        .or_stored_value()
+                        .reads(&[SECURITY]),
+                );
             }
         }
     }

@@ -21,12 +21,18 @@ fn members<'a>(record: &'a Snapshot<'a>) -> impl Iterator<Item = &'a SourceMembe
 pub(super) fn status_snapshot_write_once(change: &Change<'_>, report: &mut Report) {
     let old = record(change.old);
     let new = record(change.new);
-    if !old.is_set() || old == new || is_pruned(change) {
+    if !old.is_set() || old == new {
         return;
     }
+    let exception = match change.settings.operator() {
+        _ if !is_pruned(change) => "",
+        Operator::Druid => return,
+        Operator::Warden => " (only etcd-druid prunes it)",
+    };
     let problem = phrase!(
-        "can't be {}: it records which cluster was joined, and deletion and hibernation depend on it",
-        if new.is_absent() { "removed" } else { "changed" }
+        "can't be {}{}: it records which cluster was joined, and deletion and hibernation depend on it",
+        if new.is_absent() { "removed" } else { "changed" },
+        exception
     );
     report.add(
         forbidden("status.bootstrapWithExistingCluster").because(problem).fix("restore the stored value"),
@@ -37,9 +43,6 @@ pub(super) fn status_snapshot_write_once(change: &Change<'_>, report: &mut Repor
 /// that after it has removed them from the cluster.
 fn is_pruned(change: &Change<'_>) -> bool {
     let Some(old) = record(change.old).get() else { return false };
-    if change.settings.operator() != Operator::Druid {
-        return false;
-    }
     let recorded = members(old).filter_map(|member| member.name.text());
     let listed = change.old.members.iter().filter_map(|(_, member)| member.name.text());
     let left: HashSet<&str> = leaving_sources(recorded, listed).into_iter().collect();

@@ -4,7 +4,7 @@ use std::fmt;
 
 use super::Level;
 use crate::etcd::is_rfc1123_label;
-use crate::rules::{CANONICAL_URL, MORE_WARNINGS, NOT_VALIDATED, ids};
+use crate::rules::{WITHOUT_LEVEL, ids};
 use crate::text::quoted;
 
 /// Stands for every rule that would reject.
@@ -70,7 +70,7 @@ impl Setting {
             other => return Err(SettingError::Level(other.to_owned())),
         };
         let id = match ids().find(|known| *known == id) {
-            Some(id @ (CANONICAL_URL | MORE_WARNINGS | NOT_VALIDATED)) => {
+            Some(id) if WITHOUT_LEVEL.contains(&id) => {
                 return Err(SettingError::NoCheck(id));
             }
             Some(id) => Some(id),

@@ -1,0 +1,85 @@
+//! Completes a review that a person has typed with what an API server would have added. No value is ever replaced.
+
+use super::review::Request;
+use crate::etcd::{Field, GROUP, KIND, Metadata, RESOURCE, Text, VERSION};
+
+/// Derives the resource, the name and the namespace from the rest of a request, where that is unambiguous.
+pub(super) fn complete(request: &mut Request<'_>) {
+    complete_resource(request);
+    if !generates_name(request) {
+        share(request, |request| &mut request.name, |metadata| &mut metadata.name);
+    }
+    share(request, |request| &mut request.namespace, |metadata| &mut metadata.namespace);
+}
+
+fn complete_resource(request: &mut Request<'_>) {
+    if let Some(original) = request.original_kind.get()
+        && let Some(kind) = get_or_insert(&mut request.kind)
+    {
+        copy_if_absent(&mut kind.group, &original.group);
+        copy_if_absent(&mut kind.version, &original.version);
+        copy_if_absent(&mut kind.kind, &original.kind);
+    }
+    if let Some(original) = request.original_resource.get()
+        && let Some(resource) = get_or_insert(&mut request.resource)
+    {
+        copy_if_absent(&mut resource.group, &original.group);
+        copy_if_absent(&mut resource.version, &original.version);
+        copy_if_absent(&mut resource.resource, &original.resource);
+    }
+    let text = |text: &'static str| Field::Set(Text(text.into()));
+    if request.named_kind() == Some(KIND)
+        && let Some(resource) = get_or_insert(&mut request.resource)
+    {
+        copy_if_absent(&mut resource.resource, &text(RESOURCE));
+    }
+    if let Some(resource) = request.resource.get_mut()
+        && resource.resource.text() == Some(RESOURCE)
+    {
+        copy_if_absent(&mut resource.group, &text(GROUP));
+        copy_if_absent(&mut resource.version, &text(VERSION));
+    }
+}
+
+/// Returns an object, which is empty if it was absent. Returns `None` for a value of another type.
+fn get_or_insert<T: Default>(field: &mut Field<T>) -> Option<&mut T> {
+    if field.is_absent() {
+        *field = Field::Set(T::default());
+    }
+    field.get_mut()
+}
+
+fn copy_if_absent<'a>(field: &mut Field<Text<'a>>, from: &Field<Text<'a>>) {
+    if field.is_absent() {
+        field.clone_from(from);
+    }
+}
+
+/// Whether the object leaves its name to the API server.
+fn generates_name(request: &Request<'_>) -> bool {
+    let metadata = request.object.get().and_then(|object| object.metadata.get());
+    metadata.is_some_and(|metadata| metadata.name.is_absent() && metadata.generate_name.is_set())
+}
+
+/// Selects the name or the namespace.
+type Select<'a, T> = for<'t> fn(&'t mut T) -> &'t mut Field<Text<'a>>;
+
+/// Copies a value that the request and both its objects have in common to those that lack it.
+fn share<'a>(
+    request: &mut Request<'a>,
+    of_request: Select<'a, Request<'a>>,
+    of_object: Select<'a, Metadata<'a>>,
+) {
+    let given = |field: &Field<Text<'a>>| field.get().filter(|text| !text.is_empty()).cloned();
+    let mut known = given(of_request(request));
+    for object in request.objects_mut() {
+        known = known.or_else(|| given(of_object(object.metadata.get_mut()?)));
+    }
+    let Some(known) = known else { return };
+    for object in request.objects_mut() {
+        if let Some(field @ Field::Absent) = get_or_insert(&mut object.metadata).map(of_object) {
+            *field = Field::Set(known.clone());
+        }
+    }
+    *of_request(request) = Field::Set(known);
+}

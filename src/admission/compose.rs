@@ -1,0 +1,39 @@
+//! Composes the AdmissionReview that an API server sends for a request.
+
+use serde_json::{Value, json};
+
+use super::review::{API_VERSION, KIND};
+use crate::etcd::{self, GROUP, VERSION};
+
+/// A request about an Etcd. An object that its operation lacks is `null`.
+pub(crate) struct EtcdRequest<'r> {
+    pub(crate) uid: &'r str,
+    pub(crate) operation: &'r str,
+    pub(crate) subresource: Option<&'r str>,
+    pub(crate) namespace: &'r str,
+    pub(crate) name: &'r str,
+    pub(crate) user: &'r str,
+    pub(crate) object: &'r Value,
+    pub(crate) old_object: &'r Value,
+}
+
+impl EtcdRequest<'_> {
+    pub(crate) fn to_review(&self) -> Value {
+        let mut request = json!({
+            "uid": self.uid,
+            "kind": {"group": GROUP, "version": VERSION, "kind": etcd::KIND},
+            "resource": {"group": GROUP, "version": VERSION, "resource": etcd::RESOURCE},
+            "subResource": self.subresource,
+            "name": self.name,
+            "namespace": self.namespace,
+            "operation": self.operation,
+            "userInfo": {"username": self.user},
+            "object": self.object,
+            "oldObject": self.old_object,
+        });
+        if let Value::Object(fields) = &mut request {
+            fields.retain(|_, field| !field.is_null());
+        }
+        json!({"apiVersion": API_VERSION, "kind": KIND, "request": request})
+    }
+}

@@ -1,0 +1,107 @@
+//! Finds the fields of a review that are nearly known ones, or known ones in the wrong place. Any other unknown field may be
+//! one of a newer etcd-druid or Kubernetes.
+
+use super::known::{Known, REVIEW};
+use crate::etcd::Path;
+use crate::rules::{Finding, REVIEW_TYPO, warning};
+use crate::text::phrase::plain;
+use crate::tree::Tree;
+
+/// Most unknown fields that are examined in a review. Each takes a search in all known ones.
+const UNKNOWN_MAX: usize = 100;
+/// No longer name is similar to a known one.
+const NAME_MAX: usize = 64;
+/// Most levels, up and down together, between a misplaced field and its place, unless it has only one place.
+const LEVELS_MAX: usize = 2;
+
+pub(super) fn find(body: &str) -> Vec<Finding> {
+    let mut search = Search::default();
+    if let Ok(review) = serde_json::from_str(body) {
+        search.visit(&review, &REVIEW, &Path::Root);
+    }
+    search.found
+}
+
+#[derive(Default)]
+struct Search {
+    /// The names that lead to the visited value.
+    parents: Vec<&'static str>,
+    unknown: usize,
+    found: Vec<Finding>,
+}
+
+impl Search {
+    fn visit(&mut self, value: &Tree<'_>, known: &'static Known, path: &Path<'_>) {
+        match value {
+            _ if known.0.is_empty() => {}
+            Tree::List(items) => {
+                for (index, item) in items.iter().enumerate() {
+                    self.visit(item, known, &Path::Index(path, index));
+                }
+            }
+            Tree::Object(fields) => {
+                for (name, field) in fields {
+                    let Some((name, within)) = known.0.get_key_value(name.as_ref()) else {
+                        self.examine(name, known, path);
+                        continue;
+                    };
+                    self.parents.push(name);
+                    self.visit(field, within, &Path::Field(path, name));
+                    self.parents.pop();
+                }
+            }
+            Tree::Scalar(_) | Tree::Text(_) => {}
+        }
+    }
+
+    fn examine(&mut self, name: &str, siblings: &Known, parent: &Path<'_>) {
+        self.unknown += 1;
+        if self.unknown > UNKNOWN_MAX || name.len() > NAME_MAX {
+            return;
+        }
+        let Some(fix) = advise_name(name, siblings).or_else(|| advise_place(name, &self.parents)) else {
+            return;
+        };
+        let field = if self.parents.is_empty() { name.to_owned() } else { format!("{parent}.{name}") };
+        let problem = plain(format_args!("{field} is no field, and is ignored"));
+        self.found.push(warning(&field, problem).fix(plain(fix)).with_id(REVIEW_TYPO).at_key());
+    }
+}
+
+fn advise_name(name: &str, siblings: &Known) -> Option<String> {
+    let typed = name.to_lowercase().replace(['_', '-', ' '], "");
+    let similar =
+        siblings.0.keys().filter_map(|known| Some((count_typos(&typed, &known.to_lowercase())?, known)));
+    let (_, meant) = similar.min()?;
+    Some(format!("write \"{meant}\""))
+}
+
+/// Returns the number of wrong letters, or `None` if that is too many for a typo.
+fn count_typos(typed: &str, known: &str) -> Option<usize> {
+    let wrong = strsim::osa_distance(typed, known);
+    let tolerated = match known.len() {
+        // An abbreviation, such as peerTls for peerUrlTls.
+        letters if letters == typed.len() + wrong => letters / 3,
+        ..=3 => 0,
+        4..=9 => 1,
+        _ => 2,
+    };
+    (wrong <= tolerated).then_some(wrong)
+}
+
+fn advise_place(name: &str, parents: &[&str]) -> Option<String> {
+    let other_object = if parents.contains(&"oldObject") { "object" } else { "oldObject" };
+    let mut places = REVIEW.places_of(name);
+    places.retain(|place| !matches!(place.as_slice(), [_, object, _, ..] if *object == other_object));
+    let levels_to = |place: &Vec<&str>| {
+        let shared = place.iter().zip(parents).take_while(|(one, other)| one == other).count();
+        (parents.len() + place.len()).saturating_sub(2 * shared + 1)
+    };
+    let fewest = places.iter().map(levels_to).min()?;
+    if fewest > LEVELS_MAX && places.len() > 1 {
+        return None;
+    }
+    places.retain(|place| levels_to(place) == fewest);
+    let paths: Vec<String> = places.iter().take(2).map(|place| place.join(".")).collect();
+    Some(format!("move it to {}", paths.join(" or ")))
+}

@@ -1,0 +1,166 @@
+//! Turns manifests into the AdmissionReview of a request, with the objects that `lint` would validate.
+
+use serde_json::{Value, json};
+
+use super::manifest::as_sent;
+use super::own;
+use super::select::{self, Subject};
+use super::stored::{Key, own_key, shown};
+use crate::admission::{EtcdRequest, VALUES_MAX};
+use crate::diagnostics::{Finding, Source};
+use crate::etcd::raw::at;
+use crate::etcd::{GROUP, KIND, VERSION, crd};
+use crate::manifest;
+use crate::text::{escaped, shortened};
+
+/// Maximum length of a list of Etcds in a message, in characters.
+const LISTED_MAX: usize = 300;
+
+/// What is done with a manifest. An update has the text with the stored objects.
+#[derive(Clone, Copy)]
+pub(crate) enum Action<'s> {
+    Create,
+    Update(&'s Source),
+    UpdateStatus(&'s Source),
+    Delete,
+}
+
+/// A request about one Etcd of a text.
+pub(crate) struct Request<'r> {
+    pub(crate) action: Action<'r>,
+    /// The Etcd's namespace and name. Each may be empty, if the text leaves no doubt.
+    pub(crate) key: Key,
+    pub(crate) uid: &'r str,
+    pub(crate) user: &'r str,
+}
+
+/// Why a text gives no review.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum NoEtcd {
+    #[error("{file}:{line}: {message}")]
+    Unreadable { file: String, line: usize, message: String },
+    #[error("{0} is an AdmissionReview already: post it as it is, or give a manifest")]
+    Review(String),
+    #[error("{0} has no Etcd: give a manifest with apiVersion {GROUP}/{VERSION} and kind {KIND}")]
+    Empty(String),
+    #[error("{file} has no Etcd {wanted}, only {found}: correct the name or the namespace")]
+    Other { file: String, wanted: String, found: String },
+    #[error(
+        "{file} has several Etcds ({found}), and a review is about one: choose it with --name and --namespace"
+    )]
+    Several { file: String, found: String },
+}
+
+struct Etcd {
+    key: Key,
+    object: Value,
+}
+
+impl Request<'_> {
+    /// Returns the review for the manifest in a text.
+    pub(crate) fn to_review(&self, source: &Source) -> Result<Value, NoEtcd> {
+        let Etcd { mut key, object: manifest } = find(source, &self.key)?;
+        let mut old = Value::Null;
+        if let Action::Update(stored) | Action::UpdateStatus(stored) = self.action {
+            Etcd { key, object: old } = find(stored, &key)?;
+        }
+        if let Action::Delete = self.action {
+            old = manifest.clone();
+        }
+        crd::fill_in(&mut old);
+        let (operation, mut new) = match self.action {
+            Action::Create => ("CREATE", as_sent(manifest, None)),
+            Action::Update(_) => ("UPDATE", as_sent(manifest, Some(&old))),
+            Action::UpdateStatus(_) => ("UPDATE", with_status_of(&manifest, old.clone())),
+            Action::Delete => ("DELETE", Value::Null),
+        };
+        let (namespace, name) = &key;
+        let namespace = if namespace.is_empty() { "default" } else { namespace };
+        set_namespace(&mut new, namespace);
+        set_namespace(&mut old, namespace);
+        let request = EtcdRequest {
+            uid: self.uid,
+            operation,
+            subresource: matches!(self.action, Action::UpdateStatus(_)).then_some("status"),
+            namespace,
+            name,
+            user: self.user,
+            object: &new,
+            old_object: &old,
+        };
+        Ok(request.to_review())
+    }
+}
+
+fn with_status_of(manifest: &Value, mut stored: Value) -> Value {
+    if let Value::Object(fields) = &mut stored {
+        fields.insert("status".to_owned(), at(manifest, "status").clone());
+    }
+    stored
+}
+
+fn set_namespace(object: &mut Value, namespace: &str) {
+    if let Some(Value::Object(metadata)) = object.get_mut("metadata") {
+        metadata.entry("namespace").or_insert_with(|| json!(namespace));
+    }
+}
+
+/// Returns the only Etcd of a text that has a key.
+fn find(source: &Source, (namespace, name): &Key) -> Result<Etcd, NoEtcd> {
+    let is_wanted = |etcd: &Etcd| {
+        let (own_namespace, own_name) = &etcd.key;
+        (namespace.is_empty() || namespace == own_namespace) && (name.is_empty() || name == own_name)
+    };
+    let (wanted, others): (Vec<Etcd>, Vec<Etcd>) = read(source, namespace)?.into_iter().partition(is_wanted);
+    let file = escaped(&source.name);
+    if wanted.len() > 1 {
+        return Err(NoEtcd::Several { file, found: list(&wanted) });
+    }
+    wanted.into_iter().next().ok_or_else(|| {
+        let wanted = if name.is_empty() {
+            format!("in {namespace}")
+        } else {
+            shown(&(namespace.clone(), name.clone()))
+        };
+        NoEtcd::Other { file, wanted: escaped(&wanted), found: list(&others) }
+    })
+}
+
+fn list(etcds: &[Etcd]) -> String {
+    let names: Vec<String> = etcds.iter().map(|etcd| shown(&etcd.key)).collect();
+    escaped(&shortened(&names.join(", "), LISTED_MAX))
+}
+
+/// Returns the Etcds of a text, which must have one. `namespace` is that of those that name none.
+fn read(source: &Source, namespace: &str) -> Result<Vec<Etcd>, NoEtcd> {
+    let file = manifest::read(source.text());
+    if let Some(error) = file.errors.first() {
+        return Err(unreadable(source, own::syntax(error)));
+    }
+    let mut etcds = Vec::new();
+    let mut why_none = NoEtcd::Empty(escaped(&source.name));
+    let roots = file.documents.iter().map(|document| document.root(source.text()));
+    for subject in roots.flat_map(select::subjects) {
+        match subject {
+            Subject::Etcd(etcd) if etcd.part.size() > VALUES_MAX => {
+                return Err(unreadable(source, own::too_large(etcd.part, VALUES_MAX)));
+            }
+            Subject::Etcd(etcd) => {
+                etcds.push(Etcd { key: own_key(etcd.part, Some(namespace)), object: etcd.part.value() })
+            }
+            Subject::Foreign { part, why } => why_none = unreadable(source, own::foreign_etcd(part, &why)),
+            Subject::Wrapped { part, within } => {
+                why_none = unreadable(source, own::wrapped_etcd(part, within))
+            }
+            Subject::Review(_) => why_none = NoEtcd::Review(escaped(&source.name)),
+            Subject::Unknown { .. } | Subject::Other(_) => {}
+        }
+    }
+    if etcds.is_empty() { Err(why_none) } else { Ok(etcds) }
+}
+
+fn unreadable(source: &Source, finding: Finding) -> NoEtcd {
+    let line = finding.place.map_or(1, |place| source.position(place.span.start).line);
+    let help = finding.help.map(|help| format!("; {help}")).unwrap_or_default();
+    NoEtcd::Unreadable { file: escaped(&source.name), line, message: escaped(&(finding.message + &help)) }
+}
