@@ -7,6 +7,8 @@ FROM $BUILDER AS builder
 WORKDIR /src
 COPY . .
 ARG REVISION
+# dev compiles in a third of the time, without optimisation.
+ARG IMAGE_PROFILE=dist
 # The caches keep the compiled dependencies. cargo compares only times, so without `touch` an older checkout would get the
 # program of a newer one.
 RUN --mount=type=cache,id=etcd-warden-crates,target=/cargo/registry,sharing=locked \
@@ -14,7 +16,7 @@ RUN --mount=type=cache,id=etcd-warden-crates,target=/cargo/registry,sharing=lock
     touch build.rs && CARGO_HOME=/cargo ETCD_WARDEN_COMMIT=$REVISION bash manifests/image/contents /contents
 
 FROM scratch
-ARG VERSION
+ARG VERSION=0.4.0
 ARG REVISION
 LABEL org.opencontainers.image.title="etcd-warden" \
       org.opencontainers.image.description="Keeps etcd clusters on Kubernetes from being broken by the manifests that describe them" \

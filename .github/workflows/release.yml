@@ -42,3 +42,9 @@ jobs:
         name: release
         path: target/releases/
         if-no-files-found: error
+    - name: Pull without a login
+      if: github.ref_type == 'tag'
+      run: |
+        for package in "$GITHUB_REPOSITORY" "$GITHUB_REPOSITORY_OWNER/charts/etcd-warden"; do
+          skopeo inspect --raw --no-creds "docker://ghcr.io/${package,,}:${GITHUB_REF_NAME#v}"
+        done

@@ -52,6 +52,7 @@ server:
   tls-min-version: {"default":"1.2","heading":"Certificates","kind":"VERSION","values":["1.2","1.3"]}
   volume-types: {"default":"configMap downwardAPI emptyDir projected secret","heading":"Controller","kind":"TYPES"}
   webhook-configuration: {"default":"etcd-warden","heading":"Self-managed certificates","kind":"NAME"}
+  with-controller: {"heading":"Rules","kind":"SWITCH"}
 controller:
   agent-architecture: {"heading":"Controller","kind":"NAME","values":["amd64","arm64"]}
   agent-image: {"heading":"Controller","kind":"IMAGE"}

@@ -17,11 +17,16 @@ apt_get() {
   done
 }
 
-install_packages() { # install_packages DEBIAN_PACKAGE…
-  local package absent=()
+absent_packages() { # absent_packages DEBIAN_PACKAGE…
+  local package
   for package; do
-    [[ $(dpkg-query -W -f '${Status}' "$package" 2>/dev/null) == *' ok installed' ]] || absent+=("$package")
+    [[ $(dpkg-query -W -f '${Status}' "$package" 2>/dev/null) == *' ok installed' ]] || echo "$package"
   done
+}
+
+install_packages() { # install_packages DEBIAN_PACKAGE…
+  local absent
+  read -ra absent <<<"$(absent_packages "$@" | xargs)"
   ((${#absent[@]})) || return 0
   if ((EUID != 0)) || ! command -v apt-get >/dev/null; then
     echo "packages are missing: install them (Debian: sudo apt-get install ${absent[*]})" >&2

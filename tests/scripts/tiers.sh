@@ -92,8 +92,10 @@ tier_scripts() {
   provide shellcheck shellcheck 0.11.0 require_program shellcheck shellcheck
   provide actionlint actionlint 1.7.12 go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
   shellcheck --external-sources .ci/run tests/run tests/scripts/* tests/{alerts,browser}/run \
-    tests/browser/{packages,picture} tests/cluster/{earlier-images,trials/run} manifests/{release,image/build,chart/package}
+    tests/browser/{packages,picture} tests/cluster/{earlier-images,trials/run} manifests/{release,image/{build,contents,notices},chart/package} \
+    examples/demo{,-cluster.sh}
   tests/scripts/json-schema
+  tests/scripts/verdict
   go -C tests/cluster/client vet .
   go -C tests/cluster/trials vet .
   actionlint .github/workflows/*.yml
@@ -145,6 +147,7 @@ tier_essentials() {
   chosen_tests=(
     scenarios::backups::cluster_is_recovered_from_its_backup_and_goes_back_in_time
     scenarios::joining::three_join_three_that_nobody_manages_and_leave_them_as_they_were_over_3_6
+    scenarios::quick_start::demo_shows_a_join_and_leaves_nothing
     scenarios::ways_to_write::every_way_to_write_meets_the_rules_of_the_installed_server
   )
   [ -z "${ETCD_WARDEN_DRUID_DATA:-}" ] ||

@@ -279,7 +279,7 @@ pub fn manifests(folder: &str) -> String {
 }
 
 /// Returns the image that `manifests/image/build` has built, or the one that `ETCD_WARDEN_IMAGE` names.
-fn image() -> PathBuf {
+pub fn image() -> PathBuf {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("target/image/etcd-warden.tar");
     let path = std::env::var_os("ETCD_WARDEN_IMAGE").map_or(path, PathBuf::from);
     assert!(path.exists(), "there is no {}: run manifests/image/build", path.display());

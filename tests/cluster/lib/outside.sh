@@ -121,6 +121,7 @@ read_options() {
       [[ ${2:-} = --* ]] || die "--apiserver-flag takes a flag of kube-apiserver, such as --v=4, not '${2:-}'"
       flags+=("$2") && shift
       ;;
+    --minimal) node_parts=("${minimal_parts[@]}") ;;
     --slow-dns) dns_cache=30 ;;
     --tied) tied=tied ;;
     *)
@@ -198,6 +199,22 @@ load() { # load N IMAGE.tar…: into every node
       (enter "$n" ctr -a "$socket" -n k8s.io images import - <"$image") || die "$image is no image that containerd takes"
     done
   done
+}
+
+# The manual's commands are written for kind.
+like_kind() { # like_kind N
+  local image socket volume
+  known_bed "$1"
+  image=$(grep -o '[^ ]*/etcd:v[0-9.]*' "$here/../../manifests/standalone/controller.yaml")
+  for socket in "$run"/node-*/containerd.sock; do
+    ctr -a "$socket" -n k8s.io images tag --force docker.io/local/etcd:3.6 "$image"
+  done
+  for volume in open-{0..5}; do
+    (enter "$n" mkdir -p --mode=777 "/tmp/hostpath_pv/$volume")
+    echo "---
+{apiVersion: v1, kind: PersistentVolume, metadata: {name: $volume}, spec: {capacity: {storage: 100Gi},
+  accessModes: [ReadWriteOnce], storageClassName: standard, hostPath: {path: /tmp/hostpath_pv/$volume}}}"
+  done | "$run/kubectl" --kubeconfig "$run/kubeconfig/admin" --cache-dir "$run/kubeconfig/admin.cache" apply -f -
 }
 
 known_program() { # known_program N NAME

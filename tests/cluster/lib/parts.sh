@@ -7,6 +7,7 @@
 
 etcd_parts=(etcd-3.5 etcd-3.6 etcd-3.7)
 node_parts=("${etcd_parts[@]}" coredns s3 image-pause image-s3 image-etcd-3.5 image-etcd-3.6 image-etcd-3.7)
+minimal_parts=(etcd-3.6 coredns image-pause image-etcd-3.6)
 parts=("${node_parts[@]}" debian-etcd-3.4 gcs azure kubernetes-1.30 kubernetes-1.34 kubernetes-1.36 kubernetes-1.37 helm helm3 registry cert-manager prometheus)
 control_plane_packages=(iproute2 openssl)
 node_packages=(busybox-static ca-certificates conntrack containerd containernetworking-plugins iptables runc)
@@ -175,13 +176,16 @@ lock_parts() {
   flock --nonblock "$building" || { echo 'bed: waiting for another build' >&2 && flock "$building"; }
 }
 
-build() { # build [PART|etcd|control-plane|node…]
-  local name wanted=() packages=() missing=()
+# Into missing and packages.
+find_missing() { # find_missing [PART|etcd|control-plane|minimal|node…]
+  local name wanted=()
+  packages=() missing=()
   (($#)) || set -- node "${parts[@]}"
   for name; do
     case $name in
     etcd) wanted+=("${etcd_parts[@]}") ;;
     control-plane) wanted+=(etcd-3.6) packages+=("${control_plane_packages[@]}") ;;
+    minimal) wanted+=("${minimal_parts[@]}") packages+=("${control_plane_packages[@]}" "${node_packages[@]}") ;;
     node) wanted+=("${node_parts[@]}") packages+=("${control_plane_packages[@]}" "${node_packages[@]}") ;;
     *) known_part "$name" && wanted+=("$name") ;;
     esac
@@ -189,6 +193,20 @@ build() { # build [PART|etcd|control-plane|node…]
   for name in "${parts[@]}"; do
     [[ " ${wanted[*]} " != *" $name "* || -d $(part_dir "$name") ]] || missing+=("$name")
   done
+}
+
+plan() {
+  local absent
+  find_missing "$@"
+  absent=$(absent_packages "${packages[@]}" | xargs)
+  [ -z "$absent" ] || echo "It installs the Debian packages $absent."
+  ((${#missing[@]} == 0)) || echo "It builds or downloads ${missing[*]} in $home, with Go."
+  if [ -n "$absent${missing[*]}" ]; then echo 'tests/cluster/README.md says how to remove them.'; else echo 'It installs nothing.'; fi
+}
+
+build() {
+  local name
+  find_missing "$@"
   ((${#missing[@]} == 0)) || echo "bed: will build ${missing[*]} in $home" >&2
   lock_parts
   install_packages "${packages[@]}"

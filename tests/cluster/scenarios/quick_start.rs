@@ -4,31 +4,16 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use serde_json::json;
-
 use crate::harness::chart::IMAGE;
-use crate::harness::installed::with_image;
-use crate::harness::{Bed, FOLDER, IMAGE_3_6, Options, Output, druid, eventually, part};
+use crate::harness::installed::{image, with_image};
+use crate::harness::{Bed, FOLDER, Options, Output, druid, eventually, part};
 
 const QUICK_START: &str = include_str!("../../../docs/start.md");
 
 /// Provides what kind has: the default image of etcd, and volumes that any user can write to.
 fn equip_like_kind(bed: &Bed) {
-    let controller = include_str!("../../../manifests/standalone/controller.yaml");
-    let image = controller.split_whitespace().find(|word| word.contains("/etcd:v")).unwrap();
-    bed.containerd(&["images", "tag", IMAGE_3_6, image]).ok();
-    for number in 0..6 {
-        let path = format!("/tmp/hostpath_pv/open-{number}");
-        bed.exec(&["mkdir", "--mode=777", &path]).ok();
-        let volume = json!({
-            "apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": format!("open-{number}")},
-            "spec": {
-                "capacity": {"storage": "100Gi"}, "accessModes": ["ReadWriteOnce"],
-                "storageClassName": "standard", "hostPath": {"path": path},
-            },
-        });
-        bed.apply(&volume.to_string());
-    }
+    let mut command = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/bed"));
+    Output::of(command.args(["like-kind", &bed.number.to_string()]), "").ok();
 }
 
 fn follow_quick_start(minor: &str) {
@@ -65,7 +50,7 @@ fn follow(bed: &Bed, page: &str, programs: &str) -> Vec<String> {
     let mut missing = Vec::new();
     let mut compared = 0;
     for (commands, after) in blocks {
-        if commands.starts_with("kind ") || commands.starts_with("manifests/image/build") {
+        if commands.starts_with("kind ") || commands.starts_with("docker ") {
             continue;
         }
         let mut shell = Command::new("timeout");
@@ -109,12 +94,27 @@ fn join_tutorial_moves_a_running_etcd() {
     let bed = with_image(&Options::default());
     equip_like_kind(&bed);
     let (installation, _) = QUICK_START.split_once("## See a manifest rejected").unwrap();
-    // A pod needs this account, which a new namespace gets faster than a reader types.
-    let pause = "```sh\nuntil kubectl -n shop get serviceaccount default; do sleep 1; done\n```\n";
-    let page = [installation, pause, include_str!("../../../docs/join.md")].concat();
+    let page = [installation, include_str!("../../../docs/join.md")].concat();
     let outputs = follow(&bed, &page, "/usr/bin:/bin");
     let members = outputs.iter().rfind(|output| output.contains("started, main-0")).unwrap();
     assert!(!members.contains("legacy-0"), "{members}");
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn demo_shows_a_join_and_leaves_nothing() {
+    let scratch = tempfile::tempdir().unwrap();
+    let own_kubeconfig = scratch.path().join("config");
+    std::fs::write(&own_kubeconfig, "unreadable").unwrap();
+    let mut demo = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/examples/demo"));
+    demo.arg("--bed").env("TMPDIR", scratch.path()).env("ETCD_WARDEN_BED_IMAGE", image());
+    demo.env("KUBECONFIG", &own_kubeconfig).env("ETCD_WARDEN_KUBECONFIG", &own_kubeconfig);
+    let printed = Output::of(&mut demo, "").ok();
+    for part in ["BootstrappedWithExistingCluster True", "started, main-2", "The cluster is deleted."] {
+        assert!(printed.contains(part), "{printed}");
+    }
+    assert_eq!(std::fs::read_to_string(own_kubeconfig).unwrap(), "unreadable");
+    assert_eq!(std::fs::read_dir(scratch.path()).unwrap().count(), 1);
 }
 
 #[test]

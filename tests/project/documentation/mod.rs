@@ -180,6 +180,9 @@ mod tests {
         let mut examples = BTreeSet::new();
         for entry in fs::read_dir(path("examples")).unwrap() {
             let name = entry.unwrap().file_name().into_string().unwrap();
+            if ["demo", "demo-cluster.sh", "verdict.jq"].contains(&name.as_str()) {
+                continue;
+            }
             let (status, output) = lint(&name);
             assert_eq!(status == Some(0), !name.contains("broken"), "{name}: {output}");
             examples.insert(name);

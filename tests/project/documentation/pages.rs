@@ -15,8 +15,16 @@ const SECTIONS: [&str; 7] =
 /// Pages that belong to no rule or warning.
 const OTHER_PAGES: [&str; 1] = ["crd"];
 /// Rules and warnings that a small manifest can't show.
-const WITHOUT_EXAMPLE: [&str; 6] =
-    ["etcd-removed", "not-judged", "more-warnings", "unreadable", "left-out", "join-unknown"];
+const WITHOUT_EXAMPLE: [&str; 8] = [
+    "review-incomplete",
+    "review-typo",
+    "etcd-removed",
+    "not-judged",
+    "more-warnings",
+    "unreadable",
+    "left-out",
+    "join-unknown",
+];
 /// Warnings about the effects of a deletion, which can't be fixed.
 const WITHOUT_FIX: [&str; 2] = ["leaving", "deleted-mid-join"];
 

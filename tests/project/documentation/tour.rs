@@ -11,12 +11,13 @@ use super::sample::{printed, with_times};
 use crate::support::client;
 use crate::support::process::{Process, spawn};
 
-/// The review that the README sends.
-const REVIEW: &str = "examples/join-broken.review.json";
+/// The manifest that the README sends.
+const MANIFEST: &str = "examples/join-broken.yaml";
 
-/// Makes an answer readable. [`exchange`] does the same without jq, which the tests don't require.
-const JQ: &str =
-    r#"jq -r '.response | "allowed: \(.allowed)", (.status.details.causes[]? | "", .field, .message)'"#;
+/// Makes an answer readable. [`post`] does the same without jq, which the tests don't require. `tests/scripts/verdict`
+/// compares the two.
+const JQ: &str = "jq -Rrf examples/verdict.jq";
+const CURL: &str = "curl -sS --cacert certs/ca.crt -H 'Content-Type: application/json'";
 
 /// Width of an answer on a page. A terminal wraps the lines, and a page would cut off the fix.
 const WIDTH: usize = 90;
@@ -27,7 +28,12 @@ fn read(file: &str) -> String {
 
 /// Sends the review in a file. Returns the `curl` command that does the same, and what it prints.
 async fn exchange(server: &Process, file: &str) -> String {
-    let answer = client::post(server.https, &server.ca, "/validate", &read(file)).await;
+    post(server, &format!("{CURL} \\\n  -d @{file}"), &read(file)).await
+}
+
+/// Sends a review. `command` is the beginning of the shown command.
+async fn post(server: &Process, command: &str, review: &str) -> String {
+    let answer = client::post(server.https, &server.ca, "/validate", review).await;
     let review: Value = serde_json::from_str(&answer.body).unwrap();
     let mut output = format!("allowed: {}\n", answer.allowed());
     let wrapped = textwrap::Options::new(WIDTH).word_splitter(textwrap::WordSplitter::NoHyphenation);
@@ -37,10 +43,17 @@ async fn exchange(server: &Process, file: &str) -> String {
         let message = textwrap::fill(cause["message"].as_str().unwrap(), &wrapped);
         let _ = writeln!(output, "\n{field}\n{message}");
     }
-    format!(
-        "```sh\ncurl -sS --cacert certs/ca.crt -H 'Content-Type: application/json' \\\n  \
-         -d @{file} \\\n  https://127.0.0.1:9443/validate |\n  {JQ}\n```\n\n```text\n{output}```\n"
-    )
+    for warning in review["response"]["warnings"].as_array().into_iter().flatten() {
+        let warning = format!("Warning: {}", warning.as_str().unwrap());
+        let _ = writeln!(output, "\n{}", textwrap::fill(&warning, &wrapped));
+    }
+    format!("```sh\n{command} \\\n  https://127.0.0.1:9443/validate | {JQ}\n```\n\n```text\n{output}```\n")
+}
+
+fn readme_server(folder: &TempDir) -> Process {
+    let readme = read("README.md");
+    let flags = readme.lines().find_map(|line| line.strip_prefix("    cargo run -- serve ")).unwrap();
+    spawn(folder.path(), &flags.split(' ').collect::<Vec<_>>())
 }
 
 /// What a reader of the README has after its `curl` command.
@@ -52,11 +65,13 @@ pub(crate) struct Tour {
 
 impl Tour {
     pub(crate) async fn take() -> Self {
-        let readme = read("README.md");
-        let flags = readme.lines().find_map(|line| line.strip_prefix("    cargo run -- serve ")).unwrap();
         let folder = tempfile::tempdir().unwrap();
-        let server = spawn(folder.path(), &flags.split(' ').collect::<Vec<_>>());
-        let exchange = exchange(&server, REVIEW).await;
+        let server = readme_server(&folder);
+        let mut review: Value =
+            serde_json::from_str(&printed(&path(""), &format!("review {MANIFEST}"))).unwrap();
+        review["request"]["uid"] = json!("7c9e6679742540de944be07fc1f90ae7");
+        let command = format!("cargo run -q -- review {MANIFEST} |\n  {CURL} -d @-");
+        let exchange = post(&server, &command, &review.to_string()).await;
         drop(server);
 
         let log = folder.path().join("audit.log");
@@ -69,8 +84,8 @@ impl Tour {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn readme_shows_the_answer_and_its_record() {
-    let review: Value = serde_json::from_str(&read(REVIEW)).unwrap();
-    let example: Value = serde_saphyr::from_str(&read("examples/join-broken.yaml")).unwrap();
+    let review: Value = serde_json::from_str(&read("examples/join-broken.review.json")).unwrap();
+    let example: Value = serde_saphyr::from_str(&read(MANIFEST)).unwrap();
     assert_eq!(review["request"]["object"], example);
 
     let tour = Tour::take().await;
@@ -104,9 +119,10 @@ async fn servers_page_shows_both_answers() {
 #[tokio::test(flavor = "multi_thread")]
 async fn fixtures_of_the_readme_break_the_rule_of_their_row() {
     let folder = tempfile::tempdir().unwrap();
-    let server = spawn(folder.path(), &[]);
+    let server = readme_server(&folder);
     let readme = read("README.md");
-    let rows: Vec<&str> = readme.lines().filter(|line| line.contains("](fixtures/")).collect();
+    let rows: Vec<&str> =
+        readme.lines().filter(|line| line.starts_with('|') && line.contains("](fixtures/")).collect();
     assert_eq!(rows.len(), 5);
     for row in rows {
         for link in row.split("](fixtures/").skip(1) {
@@ -127,4 +143,37 @@ fn registration_of_the_readme_is_the_installed_one() {
     let validating = documents.find(|it| it.contains("kind: ValidatingWebhookConfiguration")).unwrap();
     let lines: Vec<&str> = validating.lines().filter(|line| !line.trim_start().starts_with('#')).collect();
     check_part("README.md", "registration", &format!("```yaml\n{}\n```\n", lines.join("\n")));
+}
+
+/// Returns the Etcds of the guides and the examples, except the broken ones.
+fn good_manifests() -> Vec<String> {
+    let files = ["docs", "examples"].into_iter().flat_map(|folder| fs::read_dir(path(folder)).unwrap());
+    let files =
+        files.map(Result::unwrap).filter(|file| !file.file_name().to_string_lossy().contains("broken"));
+    let mut manifests = Vec::new();
+    for text in files.filter_map(|file| fs::read_to_string(file.path()).ok()) {
+        for (start, _) in text.match_indices("apiVersion: druid.gardener.cloud/v1alpha1\nkind: Etcd\n") {
+            let lines = text[start..].lines().take_while(|line| !["```", "YAML", "---"].contains(line));
+            manifests.push(lines.collect::<Vec<_>>().join("\n"));
+        }
+    }
+    manifests
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn readme_server_accepts_what_the_guides_show() {
+    let folder = tempfile::tempdir().unwrap();
+    let server = readme_server(&folder);
+    let mut reviews = vec![
+        read("docs/server.md").split("```").find_map(|block| block.strip_prefix("json")).unwrap().to_owned(),
+    ];
+    for manifest in good_manifests() {
+        fs::write(folder.path().join("etcd.yaml"), manifest).unwrap();
+        reviews.push(printed(folder.path(), "review etcd.yaml"));
+    }
+    assert!(reviews.len() >= 10, "{}", reviews.len());
+    for review in reviews {
+        let answer = client::post(server.https, &server.ca, "/validate", &review).await;
+        assert!(answer.allowed() && !answer.body.contains("[review-"), "{review}{}", answer.body);
+    }
 }

@@ -147,7 +147,7 @@ fn check_restricted(deployment: &Value) {
     });
     assert_eq!(spec["containers"][0]["securityContext"], expected);
     let user = format!("USER {0}:{0}", pod["runAsUser"]);
-    assert!(fs::read_to_string(path("Containerfile")).expect("Containerfile").contains(&user), "{user}");
+    assert!(fs::read_to_string(path("Dockerfile")).expect("Dockerfile").contains(&user), "{user}");
     for field in ["hostNetwork", "hostPID", "hostIPC", "initContainers"] {
         assert_eq!(spec[field], Value::Null, "{field}");
     }
@@ -187,7 +187,7 @@ fn the_image_is_this_release() {
             .contains(&("ETCD_WARDEN_ETCD_IMAGE".to_owned(), Some(text(&values["etcdImage"]).to_owned())))
     );
     let entry = format!("ENTRYPOINT [\"/{NAME}\"]");
-    assert!(fs::read_to_string(path("Containerfile")).expect("Containerfile").contains(&entry));
+    assert!(fs::read_to_string(path("Dockerfile")).expect("Dockerfile").contains(&entry));
 }
 
 #[test]
@@ -250,4 +250,11 @@ fn referenced_ports_are_open() {
         let port = ports.iter().find(|port| port["name"] == name).expect(name);
         assert!(address.ends_with(&format!(":{}", port["containerPort"])), "{address} {port}");
     }
+}
+
+#[test]
+fn dockerfile_has_the_versions_of_the_package() {
+    let file = fs::read_to_string(path("Dockerfile")).expect("Dockerfile");
+    assert!(file.contains(concat!("ARG VERSION=", env!("CARGO_PKG_VERSION"), "\n")));
+    assert!(file.contains(concat!("/rust:", env!("CARGO_PKG_RUST_VERSION"), "-")));
 }
