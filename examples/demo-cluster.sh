@@ -9,7 +9,8 @@ require() {
 }
 
 find_engine() {
-  for engine in docker podman; do
+  for engine in ${KIND_EXPERIMENTAL_PROVIDER:-docker podman}; do
+    [[ $engine != docker || $(docker --version 2>/dev/null) != podman* ]] || continue
     if "$engine" info >/dev/null 2>&1; then return; fi
   done
   engine=''
@@ -43,7 +44,9 @@ create_kind() {
 
 delete_kind() {
   "$engine" rmi "localhost/$name:dev" >/dev/null 2>&1
-  kind delete cluster --name "$name" --kubeconfig "$KUBECONFIG"
+  kind delete cluster --name "$name" --kubeconfig "$KUBECONFIG" && return 0
+  echo "demo: the cluster is still there: run kind delete cluster --name $name" >&2
+  return 1
 }
 
 announce_bed() {

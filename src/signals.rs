@@ -1,7 +1,9 @@
 //! Handles SIGTERM and SIGINT: the first signal starts a graceful shutdown, the second ends the process at once.
 
+use std::fs::File;
 use std::future::pending;
 use std::io::{self, IsTerminal};
+use std::time::Duration;
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
@@ -30,7 +32,10 @@ impl Signals {
 
     /// Listens likewise, and lets the process survive SIGHUP. That signal only counts if the terminal has closed.
     pub(crate) fn listen_as_daemon() -> io::Result<Self> {
-        let hangup = Hangup { signal: signal(SignalKind::hangup())?, has_terminal: prints_to_terminal() };
+        let hangup = Hangup {
+            signal: signal(SignalKind::hangup())?,
+            has_terminal: uses_terminal() && has_controlling_terminal(),
+        };
         Ok(Self { hangup: Some(hangup), ..Self::listen()? })
     }
 
@@ -55,7 +60,7 @@ impl Signals {
 async fn until_terminal_closes(hangup: Option<&mut Hangup>) {
     let Some(hangup) = hangup else { return pending().await };
     while hangup.signal.recv().await.is_some() {
-        if hangup.has_terminal && !prints_to_terminal() {
+        if hangup.has_terminal && terminal_closes_soon().await {
             // Both the kernel and the shell send the signal, and the second one must not abort the shutdown.
             hangup.has_terminal = false;
             return;
@@ -65,6 +70,17 @@ async fn until_terminal_closes(hangup: Option<&mut Hangup>) {
     pending().await
 }
 
-fn prints_to_terminal() -> bool {
-    io::stdout().is_terminal() || io::stderr().is_terminal()
+/// A shell passes the signal on before it exits, and the terminal only closes then.
+async fn terminal_closes_soon() -> bool {
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    !has_controlling_terminal()
+}
+
+fn has_controlling_terminal() -> bool {
+    File::open("/dev/tty").is_ok()
+}
+
+/// `nohup` takes all three streams off the terminal.
+fn uses_terminal() -> bool {
+    io::stdin().is_terminal() || io::stdout().is_terminal() || io::stderr().is_terminal()
 }

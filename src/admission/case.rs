@@ -3,7 +3,7 @@
 use super::review::{Boxed, GroupVersionKind, Request};
 use super::target::{Target, explain_unknown_target};
 use crate::etcd::{self, Etcd, Field, GROUP, Int32, Spec, Text, VERSION};
-use crate::text::phrase::{Mistake, plain};
+use crate::text::phrase::{Mistake, Phrase, plain};
 use crate::text::quoted;
 
 const SEND_THE_OBJECT: &str = "send the object that the request is about";
@@ -85,10 +85,10 @@ fn object<'a>(
                 shown_or(&requested.group, group),
                 shown_or(&requested.version, version)
             );
-            return Err(Mistake::new(
-                plain(problem),
-                fix_kind(&requested.kind, "correct request.kind, or remove it"),
-            ));
+            let fix = format!(
+                "remove request.kind, and write \"apiVersion\": \"{group}/{version}\" and \"kind\": \"{kind}\" in each object"
+            );
+            return Err(Mistake::new(plain(problem), fix_kind(&requested.kind, plain(fix))));
         }
     }
     let object = match value {
@@ -115,7 +115,7 @@ fn object<'a>(
         let fix = if has_other_version && !differs(&object.kind, kind) {
             plain(format!("write \"apiVersion\": \"{group}/{version}\""))
         } else {
-            fix_kind(&object.kind, SEND_THE_OBJECT).into()
+            fix_kind(&object.kind, SEND_THE_OBJECT.into())
         };
         return Err(Mistake::new(plain(problem), fix));
     }
@@ -136,9 +136,9 @@ fn shown_or(field: &Field<Text<'_>>, expected: &str) -> String {
     }
 }
 
-fn fix_kind(found: &Field<Text<'_>>, otherwise: &'static str) -> &'static str {
+fn fix_kind(found: &Field<Text<'_>>, otherwise: Phrase) -> Phrase {
     if found.text() == Some(SCALE.name) {
-        "write \"subResource\": \"scale\" for a Scale of autoscaling/v1"
+        "write \"subResource\": \"scale\" for a Scale of autoscaling/v1".into()
     } else {
         otherwise
     }

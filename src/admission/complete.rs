@@ -28,7 +28,8 @@ fn complete_resource(request: &mut Request<'_>) {
         copy_if_absent(&mut resource.resource, &original.resource);
     }
     let text = |text: &'static str| Field::Set(Text(text.into()));
-    if request.named_kind() == Some(KIND)
+    // The server validates nothing but Etcds, so a review that names no kind at all is about one.
+    if request.named_kind().is_none_or(|kind| kind.eq_ignore_ascii_case(KIND))
         && let Some(resource) = get_or_insert(&mut request.resource)
     {
         copy_if_absent(&mut resource.resource, &text(RESOURCE));

@@ -53,7 +53,9 @@ impl Missing {
             Self::ScaledEtcd if count == 1 => "Scale (the Etcd behind it is not in its record)",
             Self::ScaledEtcd => "Scales (the Etcd behind one is not in its record)",
             Self::OtherEtcd => "rejected because of another Etcd (which is not in the record)",
-            Self::Rule => "rejected for no rule (a time-out, or a wrong webhook configuration)",
+            Self::Rule => {
+                "rejected for no rule (a time-out, an incomplete review, or a wrong webhook configuration)"
+            }
         }
     }
 

@@ -74,8 +74,12 @@ impl NoReview {
                 Mistake::new(phrase!("the body is {}", *found), phrase!("{}, which is an object", POST))
             }
             Self::OtherKind { kind, version } => Mistake::new(
-                phrase!("the body's apiVersion is {} and its kind {}", plain(version), plain(kind)),
-                phrase!("post apiVersion \"{}\" and kind \"{}\"", API_VERSION, KIND),
+                phrase!("the body's apiVersion is {} and its kind is {}", plain(version), plain(kind)),
+                phrase!(
+                    "post apiVersion \"{}\" and kind \"{}\", with a request that has a uid, an operation and an object",
+                    API_VERSION,
+                    KIND
+                ),
             ),
             Self::NoRequest => {
                 Mistake::new("the AdmissionReview has no request", "add the request to validate")

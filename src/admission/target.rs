@@ -80,9 +80,9 @@ fn describe_missing_resource(request: &Request<'_>) -> Option<String> {
         Field::Set(_) => "request.resource.resource",
         Field::Absent => "request.resource",
     };
-    Some(match request.named_kind() {
+    Some(match request.named_kind().filter(|kind| *kind != etcd::KIND) {
         Some(kind) => format!("{field} is missing, and the kind is {}, not \"{}\"", quoted(kind), etcd::KIND),
-        None => format!("{field} is missing, and no request.object has \"kind\": \"{}\"", etcd::KIND),
+        None => format!("{field} is no string"),
     })
 }
 

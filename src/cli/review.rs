@@ -9,6 +9,7 @@ use super::{Failure, usage};
 use crate::diagnostics::Source;
 use crate::lint::discovery::files::{Input, STDIN};
 use crate::lint::request::{Action, Request};
+use crate::telemetry;
 use crate::text::escaped;
 
 /// The flags of `review`.
@@ -64,7 +65,10 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
         user: &args.user,
     };
     let review = request.to_review(&manifest).map_err(|error| Failure::Unreadable(error.to_string()))?;
-    print_as_is(pretty_json(&review)?.as_bytes())
+    if let Some(note) = review.note {
+        telemetry::write(format!("note: {note}\n").as_bytes());
+    }
+    print_as_is(pretty_json(&review.body)?.as_bytes())
 }
 
 fn read(file: &Path) -> Result<Source, Failure> {

@@ -29,7 +29,7 @@ pub(super) fn find_suspect_end(text: &str, is_url_field: bool) -> Option<usize> 
 }
 
 fn may_have_url(text: &str) -> bool {
-    text.contains(':')
+    text.contains([':', '%'])
         && [":/", "//", "%40", " -u", "--user", "--pass"].iter().any(|sign| text.contains(sign))
 }
 
@@ -61,6 +61,10 @@ fn is_suspect(word: &str, is_url_field: bool) -> bool {
         return true;
     }
     let word = word.replace(&user, "").replace(REMOVED, "");
+    let lower_case = word.to_ascii_lowercase();
+    if ["password=", "passwd=", "pass=", "pwd=", "%3a%2f%2f"].iter().any(|label| lower_case.contains(label)) {
+        return true;
+    }
     let Some((scheme, rest)) = word.split_once("://") else {
         let is_flag = ["-u", "--user", "-p", "--pass"].iter().any(|flag| word.starts_with(flag));
         let is_labelled = names_credential(&word) && (word.contains('=') || word.ends_with(':'));
@@ -69,12 +73,16 @@ fn is_suspect(word: &str, is_url_field: bool) -> bool {
     // The path of a link can have any character.
     let checked =
         if is_url_field { rest } else { rest.split('/').find(|part| !part.is_empty()).unwrap_or_default() };
-    scheme.contains([':', '@', '%']) || has_odd_colon(checked) || has_odd_sign(checked)
+    scheme.trim_start_matches("git::").contains([':', '@', '%'])
+        || has_odd_colon(checked)
+        || has_odd_sign(checked)
 }
 
 /// Whether what follows a user is surely a host, and not the end of a password such as `p@ssword`.
 fn has_domain_or_port(rest: &str) -> bool {
-    rest.split(['/', '?', '#']).next().is_some_and(|host| host.contains(['.', ':']))
+    let host = rest.split(['/', '?', '#']).next().unwrap_or_default().trim_end_matches(PUNCTUATION);
+    host.contains(['.', ':'])
+        && host.chars().all(|character| is_of_host(character) || "_:[]".contains(character))
 }
 
 /// Whether a text has an `@` in some spelling, or a parameter.
@@ -144,6 +152,9 @@ mod tests {
         for (kept, suspect) in [
             ("", "root:hunter2@https://a.example.com:2379"),
             ("https://", "root:hunter2"),
+            ("", "https%3A%2F%2Froot%3Ahunter2%40a.io"),
+            ("", "pwd=hunter2,endpoint=https://a.io"),
+            ("https://", "(removed)@ss!W0rd.x/a.io:2379"),
             ("https://", "root%3Ahunter2%2540a.example.com"),
             ("https://a.example.com:", "2379:root:hunter2"),
             ("https://a.example.com:2379 ", "root hunter2"),

@@ -30,6 +30,8 @@ const REMOVED_OLD: &str = "(removed-old)";
 pub(crate) struct Credentials {
     /// Each secret, with the topic of its place.
     secrets: Vec<(&'static str, String)>,
+    /// What was removed from malformed URLs. It may well be ordinary words.
+    suspects: Vec<String>,
     /// The values with credentials in a URL, as messages quote them: from the original to what is left of it.
     urls: HashMap<String, String>,
 }
@@ -58,6 +60,10 @@ impl Credentials {
             Tree::Object(fields) => {
                 for (name, field) in fields {
                     self.remove(place.child(name), field, mark);
+                    // YAML makes a key of a URL with a space after a colon.
+                    if place == Place::Url {
+                        self.remove_from_text(place, name, mark);
+                    }
                 }
             }
             Tree::List(items) => items.iter_mut().for_each(|item| self.remove(place.child(""), item, mark)),
@@ -81,7 +87,7 @@ impl Credentials {
             if secrets.is_empty() { Cow::from(&**text) } else { urls::replaced(text, &secrets, mark).into() };
         if let Some(start) = find_suspect_end(&clean, place == Place::Url) {
             let suspect = clean.to_mut().split_off(start);
-            self.secrets.push(("", suspect.replace(mark, "")));
+            self.suspects.push(suspect.replace(mark, ""));
             clean.to_mut().push_str(mark);
         }
         let Cow::Owned(clean) = clean else { return };
@@ -184,11 +190,11 @@ mod tests {
     fn removed_values_keep_their_form_and_stay_as_they_are() {
         let manifest = json!({
             "env": [{"name": "A", "value": "x"}, {"name": "B=x"}],
-            "urls": ["https://me:x@host:1/path?sig=x", "me:x@host:1"],
+            "urls": ["https://me:x@host:1/path?sig=x", "me:x@host:1", {"https://me:x@a.io": 1}],
         });
         let expected = json!({
             "env": [{"name": "A", "value": "(removed)"}, {"name": "B=(removed)"}],
-            "urls": ["https://(removed)@host:1/path?(removed)", "(removed)@host:1"],
+            "urls": ["https://(removed)@host:1/path?(removed)", "(removed)@host:1", {"https://(removed)@a.io": 1}],
         });
         assert_eq!(cleaned(manifest), expected);
         let (mut again, mut found) = (Tree::of(&expected), Credentials::default());

@@ -9,19 +9,33 @@ use crate::text::escaped;
 
 /// The words of the credentials of one record, by the topic of the messages that can quote them. Other messages keep
 /// such common words as `true`.
-pub(crate) struct SecretWords(HashMap<&'static str, HashSet<String>>);
+pub(crate) struct SecretWords {
+    by_topic: HashMap<&'static str, HashSet<String>>,
+    /// Those that only count between quotation marks.
+    if_quoted: HashSet<String>,
+}
 
 impl SecretWords {
     pub(crate) fn of(credentials: &Credentials) -> Self {
         let mut by_topic: HashMap<_, HashSet<String>> = HashMap::new();
         for (topic, secret) in &credentials.secrets {
-            let spellings = [secret.to_lowercase(), escaped(secret).to_lowercase()];
-            let words = spellings.iter().flat_map(|text| text.split(is_separator));
-            // Several URLs in one value make a scheme look like a part of a password, and many fixes name one.
-            let words = words.filter(|word| !["", "http", "https"].contains(word));
-            by_topic.entry(*topic).or_default().extend(words.map(str::to_owned));
+            by_topic.entry(*topic).or_default().extend(words_in(secret));
         }
-        Self(by_topic)
+        Self { by_topic, if_quoted: credentials.suspects.iter().flat_map(|text| words_in(text)).collect() }
+    }
+
+    fn without_quoted_words(&self, message: &str) -> String {
+        let mut clean = String::new();
+        let mut is_quoted = false;
+        for part in message.split_inclusive('"') {
+            if is_quoted {
+                clean += &without_words(part, |word| self.if_quoted.contains(&word.to_lowercase()));
+            } else {
+                clean += part;
+            }
+            is_quoted ^= !part.ends_with("\\\"");
+        }
+        clean
     }
 
     /// Removes them from a message about a field.
@@ -29,14 +43,24 @@ impl SecretWords {
         if let Cow::Owned(clean) = without_credentials(message) {
             *message = clean;
         }
+        if !self.if_quoted.is_empty() {
+            *message = self.without_quoted_words(message);
+        }
         let (sentence, id) = message.split_at(message.rfind(" [").unwrap_or(message.len()));
         let is_about = |topic: &str| field.contains(topic) || sentence.contains(topic);
-        let known: Vec<_> = self.0.iter().filter(|(topic, _)| is_about(topic)).collect();
+        let known: Vec<_> = self.by_topic.iter().filter(|(topic, _)| is_about(topic)).collect();
         if !known.is_empty() {
             let is_secret = |word: &str| known.iter().any(|(_, words)| words.contains(&word.to_lowercase()));
             *message = without_words(sentence, is_secret) + id;
         }
     }
+}
+
+fn words_in(secret: &str) -> Vec<String> {
+    let spellings = [secret.to_lowercase(), escaped(secret).to_lowercase()];
+    let words = spellings.iter().flat_map(|text| text.split(is_separator));
+    // Several URLs in one value make a scheme look like a part of a password, and many fixes name one.
+    words.filter(|word| !["", "http", "https"].contains(word)).map(str::to_owned).collect()
 }
 
 /// Replaces each run of secret words. Messages escape values, quote parts of them, and shorten them with an ellipsis. The
@@ -90,6 +114,14 @@ mod tests {
         let mut message = "hunter22: write \"https://\" [rule]".to_owned();
         words.remove_from_message("spec", &mut message);
         assert_eq!(message, "(removed): write \"https://\" [rule]");
+    }
+
+    #[test]
+    fn malformed_url_only_changes_quotes() {
+        let words = words_of(json!("https://a.io:hunter22 is the port"));
+        let mut message = "has the port \"hunter22\"; write a port [rule]".to_owned();
+        words.remove_from_message("spec", &mut message);
+        assert_eq!(message, "has the port \"(removed)\"; write a port [rule]");
     }
 
     #[test]

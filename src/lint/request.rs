@@ -51,6 +51,13 @@ pub(crate) enum NoEtcd {
     Several { file: String, found: String },
 }
 
+/// An AdmissionReview.
+pub(crate) struct Review {
+    pub(crate) body: Value,
+    /// Names a change in the manifest that the request doesn't make.
+    pub(crate) note: Option<&'static str>,
+}
+
 struct Etcd {
     key: Key,
     object: Value,
@@ -58,7 +65,7 @@ struct Etcd {
 
 impl Request<'_> {
     /// Returns the review for the manifest in a text.
-    pub(crate) fn to_review(&self, source: &Source) -> Result<Value, NoEtcd> {
+    pub(crate) fn to_review(&self, source: &Source) -> Result<Review, NoEtcd> {
         let Etcd { mut key, object: manifest } = find(source, &self.key)?;
         let mut old = Value::Null;
         if let Action::Update(stored) | Action::UpdateStatus(stored) = self.action {
@@ -68,6 +75,7 @@ impl Request<'_> {
             old = manifest.clone();
         }
         crd::fill_in(&mut old);
+        let note = self.describe_ignored(&manifest, &old);
         let (operation, mut new) = match self.action {
             Action::Create => ("CREATE", as_sent(manifest, None)),
             Action::Update(_) => ("UPDATE", as_sent(manifest, Some(&old))),
@@ -88,7 +96,22 @@ impl Request<'_> {
             object: &new,
             old_object: &old,
         };
-        Ok(request.to_review())
+        Ok(Review { body: request.to_review(), note })
+    }
+
+    fn describe_ignored(&self, manifest: &Value, old: &Value) -> Option<&'static str> {
+        let mut manifest = manifest.clone();
+        crd::fill_in(&mut manifest);
+        let changes = |part| manifest.get(part).is_some_and(|new| new != at(old, part));
+        match self.action {
+            Action::Update(_) if changes("status") => {
+                Some("an update ignores the manifest's status: to review that, add --status")
+            }
+            Action::UpdateStatus(_) if changes("spec") => {
+                Some("--status ignores the manifest's spec: to review that, leave the flag out")
+            }
+            _ => None,
+        }
     }
 }
 
@@ -139,9 +162,17 @@ fn read(source: &Source, namespace: &str) -> Result<Vec<Etcd>, NoEtcd> {
     }
     let mut etcds = Vec::new();
     let mut why_none = NoEtcd::Empty(escaped(&source.name));
-    let roots = file.documents.iter().map(|document| document.root(source.text()));
-    for subject in roots.flat_map(select::subjects) {
+    let subjects = file.documents.iter().flat_map(|document| {
+        select::subjects(document.root(source.text())).into_iter().map(move |subject| (document, subject))
+    });
+    for (document, subject) in subjects {
         match subject {
+            // Mostly two manifests without `---` between them. JSON could only show the later one.
+            Subject::Etcd(etcd)
+                if let Some(twice) = own::duplicate_keys(document, etcd.part, source).into_iter().next() =>
+            {
+                return Err(unreadable(source, twice));
+            }
             Subject::Etcd(etcd) if etcd.part.size() > VALUES_MAX => {
                 return Err(unreadable(source, own::too_large(etcd.part, VALUES_MAX)));
             }

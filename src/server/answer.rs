@@ -5,7 +5,7 @@ use axum::http::header::{ALLOW, CONNECTION, CONTENT_TYPE, RETRY_AFTER};
 use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 
-use crate::admission::NoReview;
+use crate::admission::{NoReview, is_manifest};
 
 use super::limits::{BODY_BYTES, LONG_BODY_TIME};
 
@@ -22,6 +22,10 @@ pub(super) enum Rejection {
     NoReview(#[from] NoReview),
     #[error("the body is a manifest, not an AdmissionReview: {WRAP_MANIFEST}")]
     Manifest,
+    #[error(
+        "the body begins with a byte order mark, which JSON doesn't allow: save it as UTF-8 without a BOM"
+    )]
+    ByteOrderMark,
     #[error("the body ended early: {0}")]
     BrokenBody(String),
     #[error("no such path: post an AdmissionReview to /validate or /mutate")]
@@ -50,6 +54,17 @@ pub(super) enum Rejection {
 }
 
 impl Rejection {
+    /// Names the usual mistakes of people who post a file.
+    pub(super) fn explain_by(self, body: &[u8]) -> Self {
+        match (&self, body) {
+            (Self::NoReview(_), _) if is_manifest(body) => Self::Manifest,
+            (Self::NoReview(_), [0xEF, 0xBB, 0xBF, ..] | [0xFF, 0xFE, ..] | [0xFE, 0xFF, ..]) => {
+                Self::ByteOrderMark
+            }
+            _ => self,
+        }
+    }
+
     /// Whether a client that has done nothing wrong may still be sending the rest of the body.
     pub(super) fn leaves_a_body(&self) -> bool {
         matches!(self, Self::LongBody | Self::NotJson | Self::Overloaded)
@@ -57,7 +72,9 @@ impl Rejection {
 
     fn status(&self) -> StatusCode {
         match self {
-            Self::NoReview(_) | Self::Manifest | Self::BrokenBody(_) => StatusCode::BAD_REQUEST,
+            Self::NoReview(_) | Self::Manifest | Self::ByteOrderMark | Self::BrokenBody(_) => {
+                StatusCode::BAD_REQUEST
+            }
             Self::NoSuchPath => StatusCode::NOT_FOUND,
             Self::NotPost => StatusCode::METHOD_NOT_ALLOWED,
             Self::SlowBody => StatusCode::REQUEST_TIMEOUT,

@@ -11,7 +11,6 @@ use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use tokio::time::{Instant, timeout_at};
 
-use crate::admission::is_manifest;
 use crate::audit::Stage;
 
 use super::answer::{self, Rejection};
@@ -101,10 +100,8 @@ impl Webhooks {
     }
 
     async fn validate(&self, call: Call) -> Result<Response, Rejection> {
-        let Decided { mut reply, late } = match call.decide(&self.reviewer).await {
-            Err(Rejection::NoReview(_)) if is_manifest(&call.body) => return Err(Rejection::Manifest),
-            decided => decided?,
-        };
+        let Decided { mut reply, late } =
+            call.decide(&self.reviewer).await.map_err(|rejection| rejection.explain_by(&call.body))?;
         self.metrics.decided(&reply, late);
         let (started, deadline) = (call.started, call.deadline());
         if let Some(audit_log) = &self.audit_log {

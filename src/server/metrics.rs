@@ -288,7 +288,9 @@ impl Metrics {
 
     pub(super) fn rejected(&self, rejection: &Rejection) {
         match rejection {
-            Rejection::NoReview(_) | Rejection::Manifest => drop(self.malformed.inc()),
+            Rejection::NoReview(_) | Rejection::Manifest | Rejection::ByteOrderMark => {
+                drop(self.malformed.inc())
+            }
             Rejection::SlowBody => drop(self.deadline_exceeded.inc()),
             Rejection::Overloaded => drop(self.shed.inc()),
             Rejection::Panicked => drop(self.panics.inc()),

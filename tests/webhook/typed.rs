@@ -79,7 +79,7 @@ fn lost_field(review: &Value) -> Option<&'static str> {
     };
     let has_resource = !values(&["/resource/resource", "/requestResource/resource"]).is_empty();
     if !has_resource
-        && !values(&["/kind/kind", "/requestKind/kind", "/object/kind", "/oldObject/kind"]).contains(&"Etcd")
+        && values(&["/kind/kind", "/requestKind/kind", "/object/kind", "/oldObject/kind"]).contains(&"Scale")
     {
         Some("request.resource")
     } else if values(&["/namespace", "/object/metadata/namespace", "/oldObject/metadata/namespace"])
@@ -126,7 +126,7 @@ fn verdict_stays_or_the_missing_field_is_named() {
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
     println!("{kept} verdicts stayed, {named} answers named the field");
-    assert!(kept > 1000 && named > 100, "{kept} {named}");
+    assert!(kept > 1000 && named > 30, "{kept} {named}");
 }
 
 #[test]
@@ -167,13 +167,18 @@ fn with_field(path: &str) -> Value {
 fn typo_gets_its_fix_from_the_server_and_from_lint() {
     for (path, fix) in [
         ("subresource", "write \"subResource\""),
+        ("object.spec.etcd.bootstrap", "write \"bootstrapWithExistingCluster\""),
+        ("object.spec.etcd.tls", "write \"clientUrlTls\" or \"peerUrlTls\""),
         ("user_info", "write \"userInfo\""),
         ("object.metadata.anotations", "write \"annotations\""),
         ("object.spec.etcd.peerUrlTLS", "write \"peerUrlTls\""),
         ("object.spec.etcd.peerTLS", "write \"peerUrlTls\""),
         ("object.spec.etcd.bootstrapWithExisting", "write \"bootstrapWithExistingCluster\""),
-        ("object.spec.etcd.bootstrapWithExistingCluster.members.1.peerURLs", "write \"peerUrls\""),
-        ("oldObject.status.condition", "write \"conditions\""),
+        (
+            "object.spec.etcd.bootstrapWithExistingCluster.members.1.peerURLs",
+            "write \"peerUrls\", with a list",
+        ),
+        ("oldObject.status.condition", "write \"conditions\", with a list"),
         (
             "object.spec.bootstrapWithExistingCluster",
             "move it to request.object.spec.etcd.bootstrapWithExistingCluster",
@@ -208,6 +213,7 @@ fn fields_of_newer_releases_get_no_warning() {
         "object.spec.backup.deltaSnapshotSchedule",
         "object.spec.etcd.quotaPolicy",
         "object.spec.labels.replica",
+        "object.spec.etcd.clientService.enabled",
     ] {
         assert_eq!(answer(&with_field(path))["warnings"], Value::Null, "{path}");
     }

@@ -8,9 +8,13 @@ use serde_json::Value;
 use crate::admission::review::{GroupVersionKind, GroupVersionResource, Request, Review, UserInfo};
 use crate::etcd::crd::{self, METADATA, Strength};
 
-/// The fields of an object, or of each object in a list. Empty if any field is allowed.
+/// A value of a review.
 #[derive(Clone, Default)]
-pub(super) struct Known(pub(super) BTreeMap<String, Self>);
+pub(super) struct Known {
+    /// The fields of an object, or of each object in a list. Empty if any field is allowed.
+    pub(super) fields: BTreeMap<String, Self>,
+    pub(super) is_list: bool,
+}
 
 /// The fields of an AdmissionReview: those that the server reads, and the others of `admission.k8s.io/v1`.
 pub(super) static REVIEW: LazyLock<Known> = LazyLock::new(|| {
@@ -27,7 +31,10 @@ pub(super) static REVIEW: LazyLock<Known> = LazyLock::new(|| {
 
 impl Known {
     fn of_names<'n>(names: impl IntoIterator<Item = &'n str>) -> Self {
-        Self(names.into_iter().map(|name| (name.to_owned(), Self::default())).collect())
+        Self {
+            fields: names.into_iter().map(|name| (name.to_owned(), Self::default())).collect(),
+            is_list: false,
+        }
     }
 
     fn of_struct(read: &[(&str, &str)], unread: &[&str]) -> Self {
@@ -35,23 +42,28 @@ impl Known {
     }
 
     fn of_schema(schema: &Value) -> Self {
-        let schema = schema.get("items").unwrap_or(schema);
+        if let Some(items) = schema.get("items") {
+            return Self { is_list: true, ..Self::of_schema(items) };
+        }
         if schema.get("x-kubernetes-preserve-unknown-fields").is_some() {
             return Self::default();
         }
         let properties = schema.get("properties").and_then(Value::as_object).into_iter().flatten();
-        Self(properties.map(|(name, field)| (name.clone(), Self::of_schema(field))).collect())
+        Self {
+            fields: properties.map(|(name, field)| (name.clone(), Self::of_schema(field))).collect(),
+            is_list: false,
+        }
     }
 
     fn with(mut self, name: &str, field: Self) -> Self {
-        self.0.insert(name.to_owned(), field);
+        self.fields.insert(name.to_owned(), field);
         self
     }
 
     /// Returns the path of each field with this name, in any letter case.
     pub(super) fn places_of(&self, name: &str) -> Vec<Vec<&str>> {
         let mut places = Vec::new();
-        for (known, field) in &self.0 {
+        for (known, field) in &self.fields {
             if known.eq_ignore_ascii_case(name) {
                 places.push(vec![known.as_str()]);
             }

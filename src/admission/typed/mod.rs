@@ -5,7 +5,10 @@ mod typos;
 
 use super::about::About;
 use super::case::{Case, Change};
-use crate::rules::{Finding, REVIEW_INCOMPLETE, warning};
+use crate::etcd::Path;
+use crate::etcd::fields::Walk as _;
+use crate::rules::{Finding, REVIEW_INCOMPLETE, REVIEW_TYPO, View, warning};
+use crate::text::phrase::{phrase, plain};
 
 /// Returns the warnings about a review. Their fields are paths in the review, not in its object.
 pub(super) fn check(case: &Case<'_>, about: &About<'_>) -> Vec<Finding> {
@@ -29,7 +32,13 @@ pub(super) fn check(case: &Case<'_>, about: &About<'_>) -> Vec<Finding> {
         let problem = "request.subResource is missing, so the change of the status is ignored";
         missing("request.subResource", problem, "write \"subResource\": \"status\" to validate it");
     }
+    if undoes_unrecorded_join(case) {
+        let problem = "oldObject lacks status.bootstrapWithExistingCluster, and only that record makes the condition final";
+        let fix = r#"add it to both objects, as {"joinedAt": "2026-01-01T00:00:00Z", "members": […]}"#;
+        missing("request.oldObject.status", problem, fix);
+    }
     found.extend(typos::find(about.body));
+    found.extend(check_stored_status(case));
     found
 }
 
@@ -42,4 +51,35 @@ fn is_from_api_server(body: &str) -> bool {
 fn changes_only_status(case: &Case<'_>) -> bool {
     let Case::Update(Change { old, new }) = case else { return false };
     old.status != new.status && old.spec == new.spec && old.metadata == new.metadata
+}
+
+/// An operator writes the condition of a complete join together with its record, and people often only the condition.
+fn undoes_unrecorded_join(case: &Case<'_>) -> bool {
+    let change = match case {
+        Case::UpdateStatus(change) => change,
+        Case::Update(change) if changes_only_status(case) => change,
+        _ => return false,
+    };
+    let lacks_record =
+        change.old.status.get().is_some_and(|status| status.bootstrap_with_existing_cluster.is_absent());
+    lacks_record && View::new(&change.old, "").is_complete() && !View::new(&change.new, "").is_complete()
+}
+
+/// Finds the first value of a wrong type, such as `true` for `"True"`. No rule reports it, since no cluster stores it.
+fn check_stored_status(case: &Case<'_>) -> Option<Finding> {
+    let old = match case {
+        Case::Update(change) | Case::UpdateStatus(change) => &change.old,
+        Case::Delete(old) => old,
+        Case::Create(_) | Case::UpdateScale(_) => return None,
+    };
+    let mut first = None;
+    old.status.walk(&Path::Field(&Path::Root, "request.oldObject.status"), &mut |path, wrong| {
+        first.get_or_insert_with(|| {
+            let is_condition = matches!(path, Path::Field(_, "status"));
+            let expected = if is_condition { r#""True" or "False", in quotes"# } else { wrong.expected };
+            let problem = phrase!("{} is {}, and is ignored", plain(path), wrong.found);
+            warning(path, problem).fix(phrase!("write {}", expected)).with_id(REVIEW_TYPO)
+        });
+    });
+    first
 }

@@ -11,8 +11,8 @@ use crate::tree::Tree;
 const UNKNOWN_MAX: usize = 100;
 /// No longer name is similar to a known one.
 const NAME_MAX: usize = 64;
-/// Most levels, up and down together, between a misplaced field and its place, unless it has only one place.
-const LEVELS_MAX: usize = 2;
+/// A longer name is too specific to be that of a newer field, however far it is from its place.
+const GENERIC_NAME_MAX: usize = 10;
 
 pub(super) fn find(body: &str) -> Vec<Finding> {
     let mut search = Search::default();
@@ -33,7 +33,7 @@ struct Search {
 impl Search {
     fn visit(&mut self, value: &Tree<'_>, known: &'static Known, path: &Path<'_>) {
         match value {
-            _ if known.0.is_empty() => {}
+            _ if known.fields.is_empty() => {}
             Tree::List(items) => {
                 for (index, item) in items.iter().enumerate() {
                     self.visit(item, known, &Path::Index(path, index));
@@ -41,8 +41,8 @@ impl Search {
             }
             Tree::Object(fields) => {
                 for (name, field) in fields {
-                    let Some((name, within)) = known.0.get_key_value(name.as_ref()) else {
-                        self.examine(name, known, path);
+                    let Some((name, within)) = known.fields.get_key_value(name.as_ref()) else {
+                        self.examine(name, field, known, path);
                         continue;
                     };
                     self.parents.push(name);
@@ -54,26 +54,34 @@ impl Search {
         }
     }
 
-    fn examine(&mut self, name: &str, siblings: &Known, parent: &Path<'_>) {
+    fn examine(&mut self, name: &str, value: &Tree<'_>, siblings: &Known, parent: &Path<'_>) {
         self.unknown += 1;
         if self.unknown > UNKNOWN_MAX || name.len() > NAME_MAX {
             return;
         }
-        let Some(fix) = advise_name(name, siblings).or_else(|| advise_place(name, &self.parents)) else {
-            return;
-        };
+        let farthest = if name.len() > GENERIC_NAME_MAX { usize::MAX } else { 2 };
+        let fix = advise_name(name, value, siblings)
+            .or_else(|| advise_place(name, &self.parents, 1))
+            .or_else(|| advise_longer_name(name, siblings))
+            .or_else(|| advise_place(name, &self.parents, farthest));
+        let Some(fix) = fix else { return };
         let field = if self.parents.is_empty() { name.to_owned() } else { format!("{parent}.{name}") };
-        let problem = plain(format_args!("{field} is no field, and is ignored"));
+        let problem = plain(format_args!("{field} is unknown, and is ignored"));
         self.found.push(warning(&field, problem).fix(plain(fix)).with_id(REVIEW_TYPO).at_key());
     }
 }
 
-fn advise_name(name: &str, siblings: &Known) -> Option<String> {
+fn advise_name(name: &str, value: &Tree<'_>, siblings: &Known) -> Option<String> {
     let typed = name.to_lowercase().replace(['_', '-', ' '], "");
     let similar =
-        siblings.0.keys().filter_map(|known| Some((count_typos(&typed, &known.to_lowercase())?, known)));
-    let (_, meant) = similar.min()?;
-    Some(format!("write \"{meant}\""))
+        siblings.fields.keys().filter_map(|known| Some((count_typos(&typed, &known.to_lowercase())?, known)));
+    let (wrong, meant) = similar.min()?;
+    // peerUrls resembles peerUrlTls, but is rather in the wrong place.
+    if wrong > 1 && !REVIEW.places_of(name).is_empty() {
+        return None;
+    }
+    let lacks_list = siblings.fields.get(meant)?.is_list && !matches!(value, Tree::List(_));
+    Some(format!("write \"{meant}\"{}", if lacks_list { ", with a list" } else { "" }))
 }
 
 /// Returns the number of wrong letters, or `None` if that is too many for a typo.
@@ -89,7 +97,19 @@ fn count_typos(typed: &str, known: &str) -> Option<usize> {
     (wrong <= tolerated).then_some(wrong)
 }
 
-fn advise_place(name: &str, parents: &[&str]) -> Option<String> {
+/// Completes the first or the last word of a name, such as `bootstrap` or `tls`.
+fn advise_longer_name(name: &str, siblings: &Known) -> Option<String> {
+    let has_word = |known: &&String| {
+        let mut splits = known.match_indices(char::is_uppercase).map(|(at, _)| known.split_at(at));
+        splits.any(|(start, end)| start.eq_ignore_ascii_case(name) || end.eq_ignore_ascii_case(name))
+    };
+    let meant: Vec<String> =
+        siblings.fields.keys().filter(has_word).map(|known| format!("\"{known}\"")).collect();
+    (!meant.is_empty()).then(|| format!("write {}", meant.join(" or ")))
+}
+
+/// Names the nearest places of a field, if they are at most `levels_max` levels up and down from its parents.
+fn advise_place(name: &str, parents: &[&str], levels_max: usize) -> Option<String> {
     let other_object = if parents.contains(&"oldObject") { "object" } else { "oldObject" };
     let mut places = REVIEW.places_of(name);
     places.retain(|place| !matches!(place.as_slice(), [_, object, _, ..] if *object == other_object));
@@ -98,7 +118,7 @@ fn advise_place(name: &str, parents: &[&str]) -> Option<String> {
         (parents.len() + place.len()).saturating_sub(2 * shared + 1)
     };
     let fewest = places.iter().map(levels_to).min()?;
-    if fewest > LEVELS_MAX && places.len() > 1 {
+    if fewest > levels_max {
         return None;
     }
     places.retain(|place| levels_to(place) == fewest);

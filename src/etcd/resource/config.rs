@@ -123,7 +123,7 @@ resource! {
 resource! {
     impl 'a;
     /// `spec.etcd.bootstrapWithExistingCluster`.
-    pub struct Bootstrap<'a>, OwnedBootstrap = "an object" {
+    pub struct Bootstrap<'a>, OwnedBootstrap = "an object with members and clientEndpoints" {
         /// All members of the existing cluster, 1 to 10, each with all of its peer URLs. etcd doesn't start
         /// if one is missing.
         #[effect(OfParent)]
@@ -152,7 +152,7 @@ resource! {
 resource! {
     impl 'a;
     /// Secrets of one TLS endpoint.
-    pub struct Tls<'a>, OwnedTls = "an object" {
+    pub struct Tls<'a>, OwnedTls = "an object with tlsCASecretRef and serverTLSSecretRef" {
         /// Secret with the certificate of the CA.
         #[effect(OfParent)]
         "tlsCASecretRef" => tls_ca_secret_ref: SecretRef<'a> as CaSecretRef,
@@ -219,7 +219,7 @@ impl Schema for PeerTls {
 resource! {
     impl 'a;
     /// A reference to a Secret.
-    pub struct SecretRef<'a>, OwnedSecretRef = "an object" {
+    pub struct SecretRef<'a>, OwnedSecretRef = "an object with a name" {
         /// Name of the Secret.
         #[effect(OfParent)]
         "name" => name: Text<'a>,

@@ -6,7 +6,7 @@ use crate::etcd::json::scalar::Text;
 resource! {
     impl 'a;
     /// A member of the existing cluster.
-    pub struct SourceMember<'a>, OwnedSourceMember = "an object" {
+    pub struct SourceMember<'a>, OwnedSourceMember = "an object with name and peerUrls" {
         /// Name of the member, as "etcdctl member list" shows it. An RFC 1123 label, and not "default".
         #[effect(OfParent)]
         "name" => name: Text<'a>,
