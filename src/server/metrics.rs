@@ -289,7 +289,7 @@ impl Metrics {
     pub(super) fn rejected(&self, rejection: &Rejection) {
         match rejection {
             Rejection::NoReview(_) | Rejection::Manifest | Rejection::ByteOrderMark => {
-                drop(self.malformed.inc())
+                self.malformed.inc();
             }
             Rejection::SlowBody => drop(self.deadline_exceeded.inc()),
             Rejection::Overloaded => drop(self.shed.inc()),

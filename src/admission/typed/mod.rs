@@ -68,6 +68,8 @@ fn undoes_unrecorded_join(case: &Case<'_>) -> bool {
 /// Finds the first value of a wrong type, such as `true` for `"True"`. No rule reports it, since no cluster stores it.
 fn check_stored_status(case: &Case<'_>) -> Option<Finding> {
     let old = match case {
+        // No verdict on labels or annotations depends on it.
+        Case::Update(change) if change.old.spec == change.new.spec => return None,
         Case::Update(change) | Case::UpdateStatus(change) => &change.old,
         Case::Delete(old) => old,
         Case::Create(_) | Case::UpdateScale(_) => return None,
