@@ -4,6 +4,8 @@
 //! a sequence of `etcdctl` commands and etcd processes without a pause that waits for what agents wait for: etcd takes
 //! the add, the learner knows the leader and is at most 100 entries behind it, twice a second apart, and it answers a
 //! linearizable read once it votes. Needs root, and etcd as `tests/cluster/bed build` makes it.
+//!
+//! `cargo bench --bench join -- comparison` measures what comparing the members costs a source with 1 GB.
 #![allow(
     missing_docs,
     unreachable_pub,
@@ -19,7 +21,7 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 #[path = "../tests/agent/api.rs"]
 mod api;
@@ -50,6 +52,9 @@ type Times = Vec<Duration>;
 fn main() {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
     let binary = etcd("3.6");
+    if std::env::args().any(|argument| argument == "comparison") {
+        return runtime.block_on(cost_of_comparison(&binary));
+    }
     let mut ratios = Vec::new();
     for run in 1..=RUNS {
         let by_hand = runtime.block_on(by_hand(&binary));
@@ -60,6 +65,48 @@ fn main() {
     }
     ratios.sort_by(f64::total_cmp);
     println!("median: {:.2}", ratios[RUNS / 2]);
+}
+
+async fn cost_of_comparison(binary: &Path) {
+    let mut shop = beside_sources(binary).await;
+    let address = shop.source_gateway(1);
+    // In Base64, these digits are a key and the letters a value of 10 kB.
+    let value = "AAAA".repeat(3_300);
+    let size = || {
+        gateway::post(address, "/v3/maintenance/status", &json!({}))?["dbSize"].as_str()?.parse::<u64>().ok()
+    };
+    for batch in (0..).take_while(|_| size() < Some(1_000_000_000)) {
+        let put = |at| json!({"requestPut": {"key": format!("{batch:04}{at:04}"), "value": value}});
+        gateway::post(address, "/v3/kv/txn", &json!({"success": (0..100).map(put).collect::<Vec<_>>()}));
+    }
+    shop.start(0);
+    shop.until_voter(0).await;
+    tokio::time::sleep(2 * SETTLED).await;
+    for compares in [false, true] {
+        let client = std::thread::spawn(move || latencies(address));
+        if compares {
+            assert_eq!(shop.compare(0, "benchmark").await["verdict"], "equal");
+        }
+        let sorted = client.join().unwrap();
+        let [median, p99, longest] = [50, 99, 100].map(|percent| sorted[(sorted.len() - 1) * percent / 100]);
+        println!("with a comparison: {compares}: median {median:.1?}, p99 {p99:.1?}, longest {longest:.1?}");
+    }
+    let log = std::fs::read_to_string(shop.log(0)).unwrap();
+    log.lines().filter(|line| line.contains("compared the members")).for_each(|line| println!("{line}"));
+}
+
+/// Writes 50 times a second for 20 s. A latency counts from the time at which its write was due, so a pause isn't one sample.
+fn latencies(address: std::net::SocketAddr) -> Vec<Duration> {
+    let began = Instant::now();
+    let write = |number| {
+        let due = began + Duration::from_millis(20) * number;
+        std::thread::sleep(due.saturating_duration_since(Instant::now()));
+        gateway::post(address, "/v3/kv/put", &json!({"key": "a2V5"})).expect("the write is acknowledged");
+        due.elapsed()
+    };
+    let mut all: Vec<Duration> = (0..1000).map(write).collect();
+    all.sort();
+    all
 }
 
 fn whole(times: &Times) -> f64 {

@@ -30,11 +30,11 @@
 //! | [`pki`] | CAs and certificates: those of the admission server, and those of etcd clusters | `kubernetes` |
 //! | [`server`] | HTTPS, limits, TLS with reload, probes, metrics, shutdown | `admission`, `audit`, `crypto`, `pki`, `renamed`, `rules` |
 //! | [`etcd_client`] | a client of etcd's API | `crypto`, `etcd`, `member`, `pb` |
-//! | `import` | asks a running cluster, and derives the Etcd that joins it | `etcd`, `etcd_client`, `member`, `pb`, `pki`, `rules` |
 //! | [`data_dir`] | reads etcd's data directory: its log and its database | `member`, `pb` |
 //! | `keys` | the keys of a moment, the difference between two, how to undo it, and what fills a database | `data_dir`, `etcd_client`, `member` |
 //! | [`backup`] | backups in object stores, and point-in-time recovery | `data_dir`, `etcd`, `etcd_client`, `kubernetes`, `member`, `memory`, `moment`, `pb`, `signals`, `telemetry`, `time` |
 //! | [`agent`] | the first process in a member's container: decides how etcd may start, and runs it as its child | `backup`, `data_dir`, `etcd`, `etcd_client`, `kubernetes`, `member`, `pb`, `pki`, `renamed`, `telemetry` |
+//! | `import` | asks a running cluster, and derives the Etcd that joins it | `agent`, `etcd`, `etcd_client`, `member`, `pb`, `pki`, `rules` |
 //! | [`controller`] | reconciles the objects of an Etcd, its operations and its status | `etcd`, `kubernetes`, `member`, `moment`, `pki`, `renamed` |
 //! | [`overview`] | the state of an Etcd for a person: members, what they wait for, votes, operations, events | `controller`, `etcd`, `member`, `table` |
 //! | `remote` | an Etcd as a person reaches it: its objects, its members, its store, and a bug report about it | `backup`, `controller`, `credentials`, `etcd`, `etcd_client`, `import`, `kubernetes`, `member`, `overview` |

@@ -12,7 +12,7 @@ jobs:
     with:
       seed: ${{ format('{0}', github.run_number) }}
       # etcd-druid's repository lacks the backup that the skipped test reads.
-      tiers: '["--long etcd", "--long smoke", "--long scenarios", "--long release", "--long kubernetes", "macos fuzz", "trials", "apps", "druid -- --skip etcdbrctl"]'
+      tiers: '["--long etcd", "--long smoke", "--long scenarios", "--long release", "--long kubernetes", "macos fuzz", "trials", "sources", "apps", "druid -- --skip etcdbrctl"]'
   # With --long, basic has every search of the model, which needs optimisation to finish within a night.
   basic:
     runs-on: ubuntu-24.04

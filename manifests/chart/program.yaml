@@ -154,6 +154,7 @@ ids:
 - nothing-joins-yet
 - backup-not-restored
 - url-peer-and-client
+- host-underscore
 - endpoint-without-port
 - edit-after-join
 - leave-source

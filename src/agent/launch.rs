@@ -11,6 +11,7 @@ use crate::member::{MemberId, TlsFiles, WaitReason};
 
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::Facts;
+use crate::agent::membership::comparison::Comparer;
 use crate::agent::membership::handshake::Handshakes;
 use crate::agent::membership::promotion::PromotionCheck;
 use crate::agent::membership::stall::Stall;
@@ -71,6 +72,7 @@ impl Agent {
             authorities,
             started: Instant::now(),
             promotion: PromotionCheck::default(),
+            comparer: Comparer::default(),
             promoted: None,
             v2: Watched::default(),
             applied: Applied::default(),

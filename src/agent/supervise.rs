@@ -13,10 +13,11 @@ use crate::agent::etcd::observe::Seen;
 use crate::agent::etcd::peer;
 use crate::agent::etcd::tls::Authorities;
 use crate::agent::logins::LoginCheck;
+use crate::agent::membership::comparison::{Comparer, Subject};
 use crate::agent::membership::handshake::Handshakes;
 use crate::agent::membership::leave;
 use crate::agent::membership::preflight::room_to_join;
-use crate::agent::membership::promotion::{PromotionCheck, View, not_reached};
+use crate::agent::membership::promotion::{PromotionCheck, View, blocker_of_data, not_reached};
 use crate::agent::membership::stall::{Stage, Stall};
 use crate::agent::process::child::{Child, Ended};
 use crate::agent::report::api::OwnPod;
@@ -26,7 +27,10 @@ use crate::agent::state::{Agent, BUSY, Next, Outcome, pace};
 use crate::agent::volume::record::{MembershipState, Record, RecordState};
 use crate::agent::volume::v2_store::Watched;
 use crate::etcd_client::{Fault, Kind, List};
-use crate::member::{Authentication, Config, Eviction, EvictionRequest, MemberId, Role, Scheme, WaitReason};
+use crate::member::comparison::{Comparison, Verdict};
+use crate::member::{
+    Action, Authentication, Config, Eviction, EvictionRequest, MemberId, Role, Scheme, WaitReason,
+};
 use crate::pb::etcdserverpb::StatusResponse;
 
 /// Time between two checks of a settled voter.
@@ -57,6 +61,7 @@ const NO_QUORUM: &str = "there is no quorum";
 pub(super) struct Run {
     pub(super) child: Child,
     pub(super) promotion: PromotionCheck,
+    pub(super) comparer: Comparer,
     pub(super) record: Record,
     pub(super) authorities: Authorities,
     pub(super) started: Instant,
@@ -245,11 +250,14 @@ impl Agent {
             return Ok(Outcome::Stop);
         }
         if status.is_learner {
-            return self.supervise_learner(run, &status).await;
+            return self.supervise_learner(facts, run, &status).await;
         }
         self.report_v2(&mut run.v2).await;
         self.report_usage(&mut run.meter, &status).await;
         let evicts = self.evict_on_request(facts, pod.as_ref()).await;
+        if let Some(pod) = &pod {
+            self.compare_on_request(&mut run.comparer, pod).await;
+        }
         if let Some(request) = pod.as_ref().and_then(OwnPod::action_request).filter(|_| run.task.is_none()) {
             run.task = self.begin_task(facts, request, &status).await;
             if run.task.is_some() {
@@ -257,8 +265,11 @@ impl Agent {
             }
         }
         let outcome = self.supervise_voter(facts, run, &status).await?;
-        let is_busy =
-            evicts || self.withdrawal.is_some() || run.task.is_some() || self.volume_task.is_running();
+        let is_busy = evicts
+            || run.comparer.is_running()
+            || self.withdrawal.is_some()
+            || run.task.is_some()
+            || self.volume_task.is_running();
         Ok(match outcome {
             Outcome::Again(_) if self.awaits_authentication() && run.started.elapsed() < ENABLED_WITHIN => {
                 Outcome::Again(BUSY / 4)
@@ -485,7 +496,12 @@ impl Agent {
         Outcome::Again(if blocked.is_some() { BUSY } else { SETTLED })
     }
 
-    async fn supervise_learner(&mut self, run: &mut Run, status: &StatusResponse) -> io::Result<Outcome> {
+    async fn supervise_learner(
+        &mut self,
+        facts: &Facts,
+        run: &mut Run,
+        status: &StatusResponse,
+    ) -> io::Result<Outcome> {
         let cluster = self.observer.observe().await;
         if let Some(reporter) = &mut self.reporter {
             reporter.role(Some(Role::Learner));
@@ -493,9 +509,12 @@ impl Agent {
         }
         let (blocked, stage) = match &cluster {
             Ok(seen) => {
-                let blocked = self.promote(run, status, seen).await;
-                let stage =
-                    stage(blocked.as_ref(), self.context.volume.received(), status.raft_applied_index);
+                let blocked = self.promote(facts, run, status, seen).await;
+                let stage = if run.comparer.is_running() {
+                    Stage::Excused
+                } else {
+                    stage(blocked.as_ref(), self.context.volume.received(), status.raft_applied_index)
+                };
                 (blocked, stage)
             }
             Err(unseen) => (Some(Blocked::new(unseen.why, unseen.message.clone())), Stage::Excused),
@@ -511,7 +530,13 @@ impl Agent {
 
     /// Promotes the learner, or returns why it can't be promoted yet. The next check shows the result, as etcd itself
     /// reports it.
-    async fn promote(&self, run: &mut Run, status: &StatusResponse, seen: &Seen) -> Option<Blocked> {
+    async fn promote(
+        &mut self,
+        facts: &Facts,
+        run: &mut Run,
+        status: &StatusResponse,
+        seen: &Seen,
+    ) -> Option<Blocked> {
         let own = MemberId(status.header.as_ref()?.member_id);
         let voters = seen.live.voters().filter(|voter| voter.healthy_for.is_some());
         let view = View {
@@ -522,8 +547,14 @@ impl Agent {
             unreached: run.child.unreached(voters),
             rejected: run.child.rejected(),
         };
-        if let Some(blocked) = run.promotion.blocker(&view, Instant::now()) {
-            return Some(blocked);
+        let mut blocked = run.promotion.blocker(&view, Instant::now());
+        // After the join, a learner is a repair or a further member, and waits for no comparison.
+        if facts.config.source.is_some() {
+            let comparison = self.compare_with_source(run, own, seen);
+            blocked = blocked.or_else(|| blocker_of_data(comparison.as_ref()));
+        }
+        if blocked.is_some() {
+            return blocked;
         }
         run.promoted = Some(Instant::now());
         match self.observer.promote(seen, own).await {
@@ -534,6 +565,46 @@ impl Agent {
             Err(fault) if fault.kind == Kind::Promoted => None,
             Err(fault) => Some(Blocked::new(fault.why(), fault.to_string())),
         }
+    }
+
+    /// Compares a learner that has caught up with the healthy voters. Returns the latest result.
+    fn compare_with_source(&mut self, run: &mut Run, own: MemberId, seen: &Seen) -> Option<Comparison> {
+        let comparison = run.comparer.result(None);
+        if run.promotion.is_met() && run.comparer.is_due() {
+            let healthy = seen.live.voters().filter(|voter| voter.healthy_for.is_some());
+            let members = healthy.map(|voter| voter.id).chain([own]).collect();
+            run.comparer.begin(self.subject(seen, members));
+        }
+        if let Some(reporter) = &mut self.reporter
+            && comparison.as_ref().is_some_and(|comparison| comparison.verdict != Verdict::Undecided)
+        {
+            reporter.stamp().comparison.clone_from(&comparison);
+        }
+        comparison
+    }
+
+    /// Compares all voters for as long as the controller requests it. The result is reported only for that long.
+    async fn compare_on_request(&mut self, comparer: &mut Comparer, pod: &OwnPod) {
+        let request = pod.action_request().filter(|request| request.task == Action::CompareMembers);
+        let comparison = comparer.result(request.map(|request| request.occasion.as_str()));
+        let Some(reporter) = &mut self.reporter else { return };
+        if request.is_none() {
+            reporter.stamp().comparison.take_if(|reported| reported.occasion.is_some());
+            return;
+        }
+        reporter.stamp().comparison = comparison;
+        comparer.note_members(&reporter.report().members);
+        if comparer.is_due()
+            && let Ok(seen) = self.observer.observe().await
+        {
+            comparer.begin(self.subject(&seen, seen.live.voters().map(|voter| voter.id).collect()));
+        }
+    }
+
+    fn subject(&self, seen: &Seen, members: Vec<MemberId>) -> Subject {
+        let mut endpoints = seen.endpoints.clone();
+        endpoints.extend(self.context.local.endpoint().and_then(Result::ok));
+        Subject { members, endpoints, mounted: self.context.mounted.clone() }
     }
 
     /// Removes the member if the controller has requested it. Returns whether the member has left the cluster.

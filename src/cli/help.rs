@@ -97,7 +97,7 @@ mod tests {
                 command().term_width(100).try_get_matches_from(["etcd-warden", "serve", flag]).unwrap_err();
             error.to_string()
         };
-        let shown = |help: &str| help.lines().filter(|line| line.trim_start().starts_with("--")).count();
+        let shown = |help: &str| help.lines().filter(|line| line.starts_with("      --")).count();
         assert_eq!(shown(&help("--help")), COMMON.len() + 1, "{}", help("--help"));
         assert!(shown(&help("--help-all")) > 30);
     }

@@ -8,6 +8,7 @@ use super::format::yaml;
 use super::output::print_as_is;
 use super::{Failure, run_until_done};
 use crate::import::{Import, Survey, Wish, has_automatic_tls, plan};
+use crate::member::comparison::Verdict;
 use crate::text::{counted, escaped, size};
 use crate::{manifest, telemetry};
 
@@ -31,7 +32,7 @@ pub(super) struct Args {
     /// Number of its members
     #[arg(long, value_name = "NUMBER", default_value = "3", help_heading = NEW)]
     replicas: u32,
-    /// Its image [default: etcd's own, of the source's minor]
+    /// Its image [default: etcd's own, of the source's oldest minor, and at least 3.5]
     #[arg(long, value_name = "IMAGE", help_heading = NEW)]
     image: Option<String>,
     /// The source's peers have etcd's automatic TLS [default: found out, if one can be reached]
@@ -61,7 +62,7 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
         let (dialler, urls) = (args.access.dialler()?, args.access.urls().await?);
         let endpoints: Result<Vec<_>, _> = urls.iter().map(|url| dialler.dial(url)).collect();
         let endpoints = endpoints.map_err(|fault| Failure::Usage(escaped(&fault.to_string())))?;
-        let survey = Survey::take(&endpoints, Some(&|url| dialler.dial(url))).await;
+        let survey = Survey::take(&endpoints, Some(&dialler)).await;
         let survey = survey.map_err(|fault| Failure::Failed(escaped(&fault)))?;
         let peers = survey.members.iter().flat_map(|member| &member.peer_urls);
         let wish = Wish {
@@ -87,9 +88,16 @@ async fn is_automatic(urls: impl Iterator<Item = &String>) -> Option<bool> {
 }
 
 fn print(survey: &Survey, Import { manifest, faults, notes }: &Import) -> Result<(), Failure> {
-    let release = survey.release().map(|release| format!(", etcd {release}")).unwrap_or_default();
+    let releases: Vec<String> = survey.releases().iter().map(ToString::to_string).collect();
+    let agreed = survey.comparison.as_ref().filter(|comparison| comparison.verdict == Verdict::Equal);
+    let agreed = agreed.map(|comparison| format!("; {}", comparison.message)).unwrap_or_default();
     let members = counted(survey.members.len(), "member");
-    let found = format!("cluster {}: {members}{release}, {}", survey.cluster, size(survey.size()));
+    let found = format!(
+        "cluster {}: {members}, etcd {}, {}{agreed}",
+        survey.cluster,
+        releases.join(" and "),
+        size(survey.size())
+    );
     let (title, lines) = if faults.is_empty() { ("note", notes) } else { ("error", faults) };
     for line in [found].into_iter().chain(lines.iter().map(|line| format!("{title}: {line}"))) {
         telemetry::write(format!("{}\n", escaped(&line)).as_bytes());

@@ -28,18 +28,12 @@ struct Slip {
 const WARN_ONLY: &[&str] = &["--warn-only", "--warn", "--dry-run", "--audit-only", "--enforcement"];
 
 /// The first row that applies gives the tip.
-const FLAGS: [Slip; 7] = [
+const FLAGS: [Slip; 6] = [
     Slip { tried: WARN_ONLY, flag: "enforcement", tip: "for warn-only mode, write '--enforcement warn'" },
     Slip {
         tried: WARN_ONLY,
         flag: "rule-levels",
         tip: "to turn rejections into warnings, write --rule-levels '*=warn'",
-    },
-    Slip {
-        tried: &["--with-controller", CONTROLLER_FLAG],
-        flag: "controller-user",
-        tip: "if etcd-warden's controller runs your Etcds, name its user: \
-              '--controller-user system:serviceaccount:etcd-warden:etcd-warden-controller'",
     },
     Slip {
         tried: &["--controller-user", CONTROLLER_FLAG],
@@ -131,14 +125,11 @@ mod tests {
 
     #[test]
     fn slip_gets_a_tip_that_the_command_accepts() {
-        let user = "--controller-user system:serviceaccount:etcd-warden:etcd-warden-controller";
         for (command, tried, tip) in [
             ("serve", "--warn-only", "--enforcement warn"),
             ("serve", "--dry-run=true", "--enforcement warn"),
-            ("serve", "--with-controller", user),
             ("serve", "--port 443", "--listen 127.0.0.1:9443"),
-            ("audit replay", "--with-controller", user),
-            ("audit replay", "--controller", user),
+            ("audit replay", "--controller", "--with-controller"),
             ("lint .", "--controller-user me", "--with-controller"),
             ("lint .", "--warn-only", "--rule-levels '*=warn'"),
             ("lint .", "--json", "--format json"),
@@ -178,7 +169,7 @@ mod tests {
     #[test]
     fn no_tip_starts_an_operator() {
         let mut words: Vec<String> =
-            ["with-controller", "no-controller", "controllers", "control", "config"].map(String::from).into();
+            ["with-controler", "no-controller", "controllers", "control", "config"].map(String::from).into();
         for at in 0..CONTROLLER.len() {
             let mut word = CONTROLLER.to_owned();
             word.remove(at);

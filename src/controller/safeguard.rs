@@ -48,6 +48,8 @@ pub(super) enum Safeguard {
     RecallStatus,
     /// A StatefulSet that is created again has the template of the deleted one.
     RecreateAsItWas,
+    /// A source member leaves only once the other members are known to have its keys.
+    CompareBeforeRemoval,
 }
 
 #[cfg(test)]

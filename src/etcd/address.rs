@@ -57,6 +57,17 @@ impl Address {
         Ok(address)
     }
 
+    /// Parses a URL with `read`, and allows underscores in its host, as etcd does. Docker Compose creates such names.
+    pub(crate) fn with_underscores(text: &str, read: fn(&str) -> Result<Self, Fault>) -> Result<Self, Fault> {
+        let fault = match read(text) {
+            Err(fault @ Fault::NotName(_)) => fault,
+            other => return other,
+        };
+        let address = read(&text.replace('_', "z")).map_err(|_| fault)?;
+        let host = text.split(':').nth(1).unwrap_or_default().trim_start_matches('/');
+        Ok(Self { host: Host::Domain(host.to_ascii_lowercase()), ..address })
+    }
+
     /// Returns where the URL leads.
     pub fn place(&self) -> Place<'_> {
         Place { host: self.comparable_host(), port: self.port }
@@ -209,6 +220,11 @@ impl MemberUrl {
             Self::Other(text) => text.clone(),
         }
     }
+}
+
+/// Whether a URL has a host that other machines can't reach, such as a loopback address.
+pub(crate) fn is_local_url(url: &str) -> bool {
+    Address::read(url).is_ok_and(|address| address.unreachable().is_some())
 }
 
 fn unreachable_v4(ip: Ipv4Addr) -> Option<&'static str> {

@@ -10,6 +10,13 @@ pub(crate) const PREFIX: &str = "etcd-warden.dev/";
 pub(crate) const HIBERNATED_REPLICAS: &str = "etcd-warden.dev/hibernated-replicas";
 /// Annotation that, with the value `"true"`, says that the members of the source cluster were removed by hand.
 pub(crate) const SOURCES_REMOVED: &str = "etcd-warden.dev/sources-removed";
+/// Annotation with the source members that may leave although nothing proves that the others have their data.
+pub(crate) const ALLOW_SOURCE_REMOVAL: &str = "etcd-warden.dev/allow-source-removal";
+
+/// Parses the value of that annotation.
+pub(crate) fn member_names(value: &str) -> impl Iterator<Item = &str> {
+    value.split(',').map(str::trim)
+}
 
 /// Annotation with the id of the cluster that the controller is to take over from etcd-druid.
 pub(crate) const TAKEOVER: &str = "etcd-warden.dev/takeover";
@@ -98,6 +105,14 @@ pub const ANNOTATIONS: &[Annotation] = &[
                  hand. The Etcd then counts as alone in its cluster. etcd-warden's controller sees that by itself.",
         needs_controller: false,
         accepts: is_switch,
+    },
+    Annotation {
+        name: ALLOW_SOURCE_REMOVAL,
+        values: "names of source members, such as \"old-0,old-1\"",
+        effect: "Lets these members leave once the spec no longer lists them, even if [their data differs, or can't be \
+                 compared](members-differ.md).",
+        needs_controller: true,
+        accepts: |value| !is_switch(value) && member_names(value).all(|name| !name.is_empty() && name != "*"),
     },
     Annotation {
         name: HIBERNATED_REPLICAS,

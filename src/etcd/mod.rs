@@ -22,9 +22,11 @@ mod operator;
 mod release;
 mod resource;
 pub mod settings;
+pub(crate) mod source_names;
 mod store_type;
 pub(crate) mod users;
 
+pub(crate) use address::is_local_url;
 pub use address::{Address, MemberUrl, Place, canonical};
 pub use annotations::{ANNOTATIONS, Annotation};
 pub use backup_place::BackupPlace;
@@ -123,3 +125,6 @@ pub const RESTORE_PREFIX: &str = "etcd-warden.dev/restore-prefix";
 pub const LEAVE_FINALIZER: &str = "etcd-warden.dev/leave";
 /// Finalizer that etcd-druid puts on each Etcd that it runs.
 pub(crate) const DRUID_FINALIZER: &str = "druid.gardener.cloud/etcd-druid";
+
+/// Condition with the last comparison of the members' keys during a migration.
+pub(crate) const MEMBERS_AGREE: &str = "MembersAgree";

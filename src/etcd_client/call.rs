@@ -61,6 +61,13 @@ impl Endpoint {
         attempt(Some(token)).await
     }
 
+    /// Checks the client's password, if it has one. Requests don't, if the client certificate names a user.
+    pub(crate) async fn check_password(&self) -> Result<(), Fault> {
+        let Some(login) = &self.login else { return Ok(()) };
+        let password = (login.user.password)().await.map_err(|why| Fault::of_login(self.url(), &why))?;
+        self.log_in(&login.user.name, &password).await.map(drop)
+    }
+
     /// Returns a token for a user.
     pub(super) async fn log_in(&self, name: &str, password: &str) -> Result<String, Fault> {
         let request =

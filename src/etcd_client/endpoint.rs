@@ -35,7 +35,7 @@ const ANSWER: Duration = Duration::from_secs(3);
 /// Timeout for reads that need a quorum.
 pub(super) const READ: Duration = Duration::from_secs(5);
 /// Timeout for a hash, for which etcd reads the whole database.
-const HASH: Duration = Duration::from_mins(5);
+pub(crate) const HASH: Duration = Duration::from_mins(5);
 /// Timeout for the next piece of a snapshot.
 const PIECE: Duration = Duration::from_mins(1);
 /// Timeout for membership changes. It is longer than etcd's own (7 s), so that etcd's answer arrives.
@@ -74,6 +74,25 @@ pub struct KeyHash {
     pub hash: u32,
     /// The revision that the keys were last compacted at.
     pub compacted: i64,
+}
+
+/// A member's answer to a request for its hash, in a form that compares between members.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Hashed {
+    pub(crate) keys: KeyHash,
+    /// The member's latest revision.
+    pub(crate) latest: i64,
+}
+
+impl Hashed {
+    /// In a request, the revision that stands for the member's latest one.
+    pub(crate) const LATEST: i64 = 0;
+
+    pub(crate) fn new(answer: KeyHash, latest: i64) -> Self {
+        let revision = if answer.revision == Self::LATEST { latest } else { answer.revision };
+        // Before the first compaction, a member says -1 or 0.
+        Self { keys: KeyHash { revision, hash: answer.hash, compacted: answer.compacted.max(0) }, latest }
+    }
 }
 
 /// A member's database, while it is being read: the file, then 32 bytes with its SHA-256.
@@ -258,6 +277,13 @@ impl Endpoint {
         Ok(KeyHash { revision, hash: answer.hash, compacted: answer.compact_revision })
     }
 
+    /// Returns the same for a comparison with other members.
+    pub(crate) async fn comparable_hash(&self, revision: i64) -> Result<Hashed, Fault> {
+        let answer: HashKvResponse = self.unary(Method::HashKv, HASH, HashKvRequest { revision }).await?;
+        let keys = KeyHash { revision, hash: answer.hash, compacted: answer.compact_revision };
+        Ok(Hashed::new(keys, answer.header.unwrap_or_default().revision))
+    }
+
     /// Begins to read the member's database. If the cluster has authentication enabled, only root may do that.
     pub async fn snapshot(&self) -> Result<Snapshot, Fault> {
         // It may take long, so that only the time between two pieces is limited.
@@ -275,7 +301,8 @@ impl Endpoint {
 
     fn cluster(&self, header: Option<ResponseHeader>) -> Result<ClusterId, Fault> {
         let id = header.map(|header| header.cluster_id).filter(|id| *id != 0);
-        id.map(ClusterId).ok_or_else(|| Fault::odd(&self.url, "an answer without a cluster's id"))
+        let proxy = "the answer has no cluster id, as from etcd's gRPC proxy: use the client URL of a member";
+        id.map(ClusterId).ok_or_else(|| Fault::of_answer(&self.url, proxy))
     }
 }
 

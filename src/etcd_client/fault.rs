@@ -164,6 +164,16 @@ impl Fault {
         Self { kind: Kind::Unknown, message: format!("{url} answers what makes no sense: {what}") }
     }
 
+    /// Creates the fault for an answer that is of no use, for this reason.
+    pub(crate) fn of_answer(url: &str, why: &str) -> Self {
+        Self { kind: Kind::Unknown, message: format!("{url}: {}", tail(why)) }
+    }
+
+    /// Returns the message for a caller that gives its own advice about users.
+    pub(crate) fn without_advice(&self) -> String {
+        self.message.replace(remedy(Kind::Authentication), "")
+    }
+
     /// Returns the message for a command that takes etcdctl's flags.
     pub(crate) fn to_person(&self) -> String {
         let flags = " (give a --user that has the permission, and its password in ETCDCTL_PASSWORD)";

@@ -3,6 +3,7 @@
 use std::future::poll_fn;
 
 use bytes::Bytes;
+use futures_util::future::join_all;
 use http_body_util::{BodyExt as _, Full, Limited};
 use hyper::Request;
 use hyper_util::client::legacy::Client;
@@ -13,9 +14,28 @@ use tonic::codegen::Service as _;
 
 use super::endpoint::{Endpoint, READ};
 use crate::etcd::{Minor, Release};
+use crate::member::MemberId;
 
 /// Longest answer, in bytes.
 const ANSWER_MAX: usize = 8 << 20;
+
+/// What a cluster shows of the v2 API, from the least telling answer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum V2Keys {
+    /// The port serves only gRPC.
+    Unknown,
+    /// The API is off, or has no keys.
+    NoneServed,
+    /// It has keys, or demands a user for them.
+    Present,
+}
+
+impl V2Keys {
+    pub(crate) async fn find(endpoints: &[Endpoint]) -> Self {
+        let asked: Vec<_> = endpoints.iter().map(Endpoint::v2_keys).collect();
+        join_all(asked).await.into_iter().max().unwrap_or(Self::Unknown)
+    }
+}
 
 impl Endpoint {
     /// Returns the version of the member's cluster. `None` if the port serves only gRPC, or the members haven't agreed yet.
@@ -33,14 +53,34 @@ impl Endpoint {
         format!("{:.0}", value.parse::<f64>().ok()?).parse().ok()
     }
 
-    /// Whether it serves the v2 API, and has keys there or demands a user for them.
+    /// Returns the ids of the peers that the member is connected to. `None` if the port serves no metrics.
+    pub(crate) async fn active_peers(&self) -> Option<Vec<MemberId>> {
+        let metrics = timeout(self.patience.max(READ), self.fetch("/metrics")).await.ok().flatten()?;
+        let gauges = metrics.lines().filter(|line| line.starts_with("etcd_network_active_peers{"));
+        let active = gauges.filter(|line| !line.ends_with(" 0"));
+        let ids = active.filter_map(|line| line.split_once("Remote=\"")?.1.split('"').next()?.parse().ok());
+        metrics.contains("etcd_server_has_leader").then(|| ids.collect())
+    }
+
     pub(crate) async fn has_v2_keys(&self) -> bool {
+        self.v2_keys().await == V2Keys::Present
+    }
+
+    async fn v2_keys(&self) -> V2Keys {
         /// The API's code for a request without a user.
         const UNAUTHORIZED: u64 = 110;
         let answer = timeout(self.patience.max(READ), self.fetch("/v2/keys/")).await.ok().flatten();
-        let answer: serde_json::Value = serde_json::from_str(&answer.unwrap_or_default()).unwrap_or_default();
-        answer.pointer("/node/nodes/0").is_some()
+        let text = answer.unwrap_or_default();
+        let answer: serde_json::Value = serde_json::from_str(&text).unwrap_or_default();
+        if answer.pointer("/node/nodes/0").is_some()
             || answer.get("errorCode").is_some_and(|code| code == UNAUTHORIZED)
+        {
+            V2Keys::Present
+        } else if answer.get("node").is_some() || text.starts_with("404 page not found") {
+            V2Keys::NoneServed
+        } else {
+            V2Keys::Unknown
+        }
     }
 
     async fn fetch(&self, path: &str) -> Option<String> {

@@ -27,6 +27,7 @@ pub(crate) mod watch;
 pub(crate) use clients::Clients;
 pub use endpoint::{Endpoint, List};
 pub use fault::{Fault, Kind};
+pub(crate) use http::V2Keys;
 pub(crate) use login::User;
 pub(crate) use tls::Trust;
 pub(crate) use users::UNKNOWN_AUTH_REVISION;

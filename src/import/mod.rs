@@ -4,12 +4,17 @@
 //! |---|---|
 //! | `srv` | finds endpoints in DNS |
 //! | `survey` | the members, and how each is |
-//! | `plan` | the manifest, and what would stop its join: a pure function |
+//! | `wish` | what a person has asked for |
+//! | `plan` | the manifest, and what would stop its join: a pure function, with the agent's preflight |
+//! | `notes` | what a person must prepare or know |
 
+mod notes;
 mod plan;
 mod srv;
 mod survey;
+mod wish;
 
-pub(crate) use plan::{Import, Wish, faults, image_for, plan};
+pub(crate) use plan::{Import, faults, image_for, plan};
 pub(crate) use srv::discover;
 pub(crate) use survey::{Survey, has_automatic_tls};
+pub(crate) use wish::Wish;

@@ -3,35 +3,24 @@
 use serde_json::{Value, json};
 
 use super::Survey;
+use super::notes::notes;
+use super::wish::{Wish, names_in_spec};
+use crate::agent::decide::facts;
+use crate::agent::membership::preflight::{self, Candidate, Room};
 use crate::etcd::checks::Quantity;
 use crate::etcd::json::path::is_within;
 use crate::etcd::raw::at;
 use crate::etcd::{Address, Etcd, GROUP, KIND, Minor, Release, VERSION};
-use crate::member::MemberId;
+use crate::etcd_client::V2Keys;
+use crate::member::comparison::{Comparison, SEE_PAGE, Verdict};
 use crate::pb::etcdserverpb::Member;
 use crate::rules::{self, BOOTSTRAP, Request, Settings, View};
-use crate::text::size;
 
 const GIBIBYTE: u64 = 1 << 30;
 /// The quota of an etcd that sets none.
 const DEFAULT_QUOTA: u64 = 2 * GIBIBYTE;
 /// The releases that the tests run.
 const TESTED: [Release; 3] = [Release::new(3, 5, 35), Release::new(3, 6, 16), Release::new(3, 7, 3)];
-
-/// What a person has asked for, and what was seen on the way to the cluster.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Wish {
-    pub(crate) name: String,
-    pub(crate) namespace: Option<String>,
-    pub(crate) replicas: u32,
-    pub(crate) image: Option<String>,
-    /// A merge patch of the manifest.
-    pub(crate) patch: Option<Value>,
-    pub(crate) endpoints: Vec<String>,
-    /// Whether peers have etcd's automatic TLS. `None` if none could be reached.
-    pub(crate) peer_auto_tls: Option<bool>,
-    pub(crate) client_auto_tls: bool,
-}
 
 /// The Etcd that joins a cluster.
 #[derive(Clone, Debug)]
@@ -49,51 +38,41 @@ pub(crate) fn image_for(running: Release) -> String {
     format!("gcr.io/etcd-development/etcd:v{}", tested.unwrap_or(running).max(running))
 }
 
-fn title(member: &Member) -> String {
-    if member.name.is_empty() { format!("member {}", MemberId(member.id)) } else { member.name.clone() }
+/// Lists what keeps a cluster from being taken over in place. Unlike a join, that needs every member.
+pub(crate) fn faults(survey: &Survey) -> Vec<String> {
+    let live = survey.live();
+    let unhealthy = live.members.iter().filter(|member| member.unhealthy.is_some());
+    obstacles(survey, &Value::Null).chain(unhealthy.map(facts::Member::trouble)).collect()
 }
 
-/// Lists what keeps a cluster from changing its members safely.
-pub(crate) fn faults(survey: &Survey) -> Vec<String> {
-    let mut faults = Vec::new();
-    for member in &survey.members {
-        let (name, id, status) = (title(member), MemberId(member.id), survey.statuses.get(&member.id));
-        let release = status.and_then(|status| status.version.parse::<Release>().ok());
-        faults.extend(match release {
-            _ if member.name.is_empty() => {
-                Some(format!("{name} has never started: start it, or run etcdctl member remove {id}"))
-            }
-            _ if member.is_learner => {
-                Some(format!("{name} is a learner: run etcdctl member promote {id}, or remove it"))
-            }
-            None if survey.down.contains(&member.id) => {
-                Some(format!("{name} is down: start it, or run etcdctl member remove {id}"))
-            }
-            _ if status.is_some_and(|status| status.leader == 0) => {
-                Some(format!("{name} has no leader: check its network"))
-            }
-            Some(release) if release.loses_promotions() => Some(format!(
-                "{name} runs etcd {release}, which doesn't store promotions: update it to 3.5.26 or newer"
-            )),
-            Some(release) if release.minor < Minor::new(3, 4) => {
-                Some(format!("{name} runs etcd {release}: update it to 3.4 or newer"))
-            }
-            _ => None,
-        });
+/// Lists what the agents of a manifest would wait for.
+fn obstacles(survey: &Survey, manifest: &Value) -> impl Iterator<Item = String> + use<> {
+    let bytes = |path| Quantity::read(at(manifest, path).as_str()?)?.rounded_up();
+    let candidate = Candidate {
+        release: at(manifest, "spec.etcd.image").as_str().and_then(release_of),
+        quota_bytes: bytes("spec.etcd.quota").unwrap_or(u64::MAX),
+        room: Room { database: survey.size(), free: bytes("spec.storageCapacity").unwrap_or(u64::MAX) },
+        begins_join: true,
+        finds_v2_keys: survey.v2_keys == V2Keys::Present,
+    };
+    preflight::obstacles(&survey.live(), &candidate).into_iter().map(|blocked| blocked.message)
+}
+
+/// Returns the release of an image. A tag such as `3.5` stands for a recent one.
+fn release_of(image: &str) -> Option<Release> {
+    Release::of_image(image)
+        .or_else(|| TESTED.into_iter().find(|tested| Some(tested.minor) == Minor::of_image(image)))
+}
+
+/// Says why the comparison of the source's members would keep a learner from its vote.
+fn disagreement(comparison: &Comparison) -> Option<String> {
+    match comparison.verdict {
+        Verdict::Equal | Verdict::NoHash => None,
+        Verdict::Different => Some(format!("{}. {SEE_PAGE}", comparison.message)),
+        Verdict::Undecided => {
+            Some(format!("the members can't be compared now: {}. {SEE_PAGE}", comparison.message))
+        }
     }
-    faults.extend(survey.alarms.iter().map(|alarm| {
-        let remedy = if alarm.kind == "NOSPACE" { "compact and defragment" } else { "replace that member" };
-        format!(
-            "member {} has raised the alarm {}: {remedy}, and run etcdctl alarm disarm",
-            alarm.member, alarm.kind
-        )
-    }));
-    faults.extend(survey.has_v2_keys.then(|| {
-        "it has keys of the v2 API, which new members don't serve: move their clients to v3 (Patroni: the section etcd3), and \
-         delete the keys that ETCDCTL_API=2 etcdctl ls shows"
-            .to_owned()
-    }));
-    faults
 }
 
 /// Makes the plan.
@@ -102,8 +81,9 @@ pub(crate) fn plan(survey: &Survey, wish: &Wish) -> Import {
     if let Some(patch) = &wish.patch {
         json_patch::merge(&mut manifest, patch);
     }
-    let mut import = Import { faults: faults(survey), notes: notes(survey, wish, &manifest), manifest };
-    import.faults.extend(mismatches(survey, &import.manifest));
+    let faults = obstacles(survey, &manifest).collect();
+    let mut import = Import { faults, notes: notes(survey, wish, &manifest), manifest };
+    import.faults.extend(survey.comparison.as_ref().and_then(disagreement));
     import.faults.extend(other_scheme(survey, wish));
     let namespace = wish.namespace.as_deref().unwrap_or("default");
     let own = format!("://{0}-0.{0}-peer.{namespace}.svc", wish.name);
@@ -112,9 +92,6 @@ pub(crate) fn plan(survey: &Survey, wish: &Wish) -> Import {
             "{0} is in this cluster already: see etcd-warden status {0} -n {namespace}, or give another name to add a second Etcd",
             wish.name
         )];
-    }
-    if at(&import.manifest, "spec.replicas") == 0 {
-        import.notes.push("with 0 replicas, no member joins".to_owned());
     }
     let text = import.manifest.to_string();
     let settings = Settings { controller_user: Some(String::new()), ..Settings::default() };
@@ -146,7 +123,7 @@ fn has_peer_tls(survey: &Survey) -> bool {
 }
 
 fn is_reachable(url: &str) -> bool {
-    Address::read(url).is_ok_and(|address| address.unreachable().is_none())
+    Address::with_underscores(url, Address::read).is_ok_and(|address| address.unreachable().is_none())
 }
 
 fn advertised_urls(survey: &Survey) -> impl Iterator<Item = &String> {
@@ -188,8 +165,9 @@ fn manifest(survey: &Survey, wish: &Wish) -> Value {
     let of_source =
         survey.statuses.values().map(|status| status.db_size_quota.unsigned_abs()).max().unwrap_or_default();
     let quota = DEFAULT_QUOTA.max(of_source).max(survey.size().saturating_mul(2)).div_ceil(GIBIBYTE);
-    let members =
-        survey.members.iter().map(|member| json!({"name": member.name, "peerUrls": member.peer_urls}));
+    let members = survey.members.iter().zip(names_in_spec(survey, wish));
+    let members = members
+        .map(|(member, name)| json!({"name": name, "peerUrls": peer_urls(member, has_peer_tls(survey))}));
     let mut manifest = json!({
         "apiVersion": format!("{GROUP}/{VERSION}"), "kind": KIND, "metadata": {"name": wish.name},
         "spec": {
@@ -227,81 +205,20 @@ fn manifest(survey: &Survey, wish: &Wish) -> Value {
     manifest
 }
 
-/// Checks what a person may have changed.
-fn mismatches(survey: &Survey, manifest: &Value) -> Vec<String> {
-    let image = at(manifest, "spec.etcd.image").as_str().and_then(Minor::of_image);
-    let version = image.zip(survey.release()).filter(|(image, running)| !running.minor.may_become(*image));
-    let version = version.map(|(image, Release { minor, .. })| {
-        format!(
-            "the image has etcd {image}, and the source {minor}: use an image of {minor} or {}",
-            minor.next()
-        )
-    });
-    let bytes = |path| Quantity::read(at(manifest, path).as_str()?)?.rounded_up();
-    let small = [("spec.etcd.quota", 1), ("spec.storageCapacity", 2)]
-        .into_iter()
-        .filter(|(path, copies)| {
-            bytes(path).is_some_and(|room| room <= survey.size().saturating_mul(*copies))
-        })
-        .map(|(path, _)| format!("{path} is too small for a database of {}: raise it", size(survey.size())));
-    version.into_iter().chain(small).collect()
-}
+/// Chooses the peer URLs that the rules accept. If a member has none, the rules say what is wrong with its URLs.
+fn peer_urls(member: &Member, has_tls: bool) -> Vec<&String> {
+    const MOST: usize = 5;
 
-fn notes(survey: &Survey, wish: &Wish, manifest: &Value) -> Vec<String> {
-    let (name, namespace) = (&wish.name, wish.namespace.as_deref().unwrap_or("NAMESPACE"));
-    let (pods, mut notes) = (format!("*.{name}-peer.{namespace}.svc"), Vec::new());
-    let secret = |path: &str| at(manifest, &format!("spec.etcd.{path}.name")).as_str();
-    if let Some(secret) = secret("peerUrlTls.serverTLSSecretRef") {
-        let unknown = wish
-            .peer_auto_tls
-            .is_none()
-            .then_some(". If the source has --peer-auto-tls, give that flag instead");
-        notes.push(format!(
-            "create the Secret {secret} with the source's peer CA in ca.crt, and with tls.crt and tls.key from that CA: for \
-             {name}-0.{name}-peer.{namespace}.svc and each further pod by its name, with serverAuth and clientAuth{}",
-            unknown.unwrap_or_default()
-        ));
-    }
-    if let Some((server, client)) =
-        secret("clientUrlTls.serverTLSSecretRef").zip(secret("clientUrlTls.clientTLSSecretRef"))
-    {
-        notes.push(format!(
-            "create the Secret {server} with the source's CA in ca.crt, and with tls.crt and tls.key for {pods}, {name}-client and \
-             {name}-client.{namespace}.svc, with serverAuth and clientAuth; \
-             and the Secret {client} with a client's tls.crt and tls.key. The new members demand a certificate of each client"
-        ));
-    }
-    if let Some(secret) = secret("authSecretRef") {
-        notes.push(format!("create the Secret {secret} with the password of root in the key password"));
-    }
-    let is_chosen = wish.patch.as_ref().is_some_and(|patch| !at(patch, "spec.etcd.quota").is_null());
-    if !is_chosen && survey.statuses.values().all(|status| status.db_size_quota <= 0) {
-        notes.push("spec.etcd.quota is a guess, since the source shows none: compare it with its --quota-backend-bytes".to_owned());
-    }
-    let silent = survey
-        .members
-        .iter()
-        .filter(|member| !survey.statuses.contains_key(&member.id) && !survey.down.contains(&member.id));
-    let silent: Vec<String> = silent.map(title).collect();
-    if !silent.is_empty() {
-        notes.push(format!(
-            "no answer from {}, perhaps only from here: the join waits until all are healthy",
-            silent.join(", ")
-        ));
-    }
-    let is_outside = |member: &Member| !member.peer_urls.iter().any(|url| url.contains(".svc"));
-    if survey.members.iter().any(is_outside)
-        && at(manifest, "spec.etcd.additionalAdvertisePeerURLs").is_null()
-    {
-        notes.push(format!("the source must resolve and reach {pods}, or the URLs that you add in spec.etcd.additionalAdvertisePeerURLs"));
-    }
-    notes
+    let usable = member.peer_urls.iter().filter(|url| is_reachable(url) && is_https(url) == has_tls);
+    let usable: Vec<&String> = usable.take(MOST).collect();
+    if usable.is_empty() { member.peer_urls.iter().collect() } else { usable }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::member::{Alarm, ClusterId};
+    use crate::import::survey::{Evidence, Silent};
+    use crate::member::{Alarm, ClusterId, MemberId};
     use crate::pb::etcdserverpb::StatusResponse;
 
     fn survey() -> Survey {
@@ -319,11 +236,13 @@ mod tests {
             ..StatusResponse::default()
         };
         Survey {
-            has_v2_keys: false,
+            v2_keys: V2Keys::NoneServed,
+            has_kubernetes_keys: false,
+            comparison: None,
             cluster: ClusterId(7),
             members: (1..=3).map(member).collect(),
             statuses: (1..=3).map(|id| (id, status.clone())).collect(),
-            down: Vec::new(),
+            silent: [].into(),
             alarms: Vec::new(),
             has_authentication: false,
         }
@@ -348,6 +267,36 @@ mod tests {
             json!([1, 2, 3].map(|id| format!("http://10.0.0.{id}:2379")))
         );
         assert_eq!([&etcd["quota"], &etcd["image"]], ["3Gi", "gcr.io/etcd-development/etcd:v3.5.35"]);
+    }
+
+    fn silence(survey: &mut Survey, evidence: Evidence) {
+        survey.statuses.remove(&3);
+        survey.silent.insert(3, Silent { why: "http://10.0.0.3:2379: refused".to_owned(), evidence });
+    }
+
+    #[test]
+    fn member_is_down_only_on_proof() {
+        for evidence in [Evidence::None, Evidence::Runs(None)] {
+            let mut survey = survey();
+            silence(&mut survey, evidence);
+            let Import { faults, notes, .. } = plan(&survey, &wish());
+            assert_eq!(faults, [""; 0]);
+            assert!(notes.iter().any(|note| note.contains("10.0.0.3:2379") && note.contains("--endpoints")));
+        }
+    }
+
+    #[test]
+    fn any_names_and_many_urls_give_a_valid_manifest() {
+        for names in [["a.b", "a-b", "A_B"], ["default"; 3], ["Main.0", "ü", "ö"]] {
+            let mut survey = survey();
+            for (member, name) in survey.members.iter_mut().zip(names) {
+                member.name = name.to_owned();
+                member.peer_urls =
+                    (1..=6).map(|port| format!("http://shop_etcd_{}:{port}", member.id)).collect();
+                member.peer_urls.insert(0, format!("http://localhost:{}", member.id));
+            }
+            assert_eq!(plan(&survey, &wish()).faults, [""; 0], "{names:?}");
+        }
     }
 
     #[test]
@@ -376,11 +325,11 @@ mod tests {
         type Change = fn(&mut Survey, &mut Wish);
         let cases: [(Change, &str); 9] = [
             (|survey, _| survey.members[1].name.clear(), "etcdctl member remove 2"),
-            (|survey, _| survey.members[1].is_learner = true, "etcdctl member promote 2"),
-            (|survey, _| survey.down.extend(survey.statuses.pop_last().map(|(id, _)| id)), "m3 is down"),
+            (|survey, _| survey.members[1].is_learner = true, "is a learner"),
+            (|survey, _| silence(survey, Evidence::Down), "etcdctl member remove 3"),
             (
                 |survey, _| survey.statuses.get_mut(&2).unwrap().version = "3.5.9".to_owned(),
-                "update it to 3.5.26",
+                "update to 3.5.26",
             ),
             (
                 |survey, _| survey.alarms.push(Alarm { kind: "NOSPACE".to_owned(), member: MemberId(1) }),
@@ -393,7 +342,7 @@ mod tests {
             (|_, wish| wish.image = Some("etcd:v3.7.0".to_owned()), "use an image of 3.5 or 3.6"),
             (
                 |_, wish| wish.patch = Some(json!({"spec": {"etcd": {"quota": "1Gi"}}})),
-                "spec.etcd.quota is too small",
+                "raise it in spec.etcd.quota",
             ),
             (|_, wish| wish.name = "Main".to_owned(), "[name]"),
         ];

@@ -1,4 +1,4 @@
-//! Reads the member list of a cluster, and asks each member how it is.
+//! Reads the member list of a cluster, asks each member how it is, and compares their keys.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,16 +7,26 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use rustls::pki_types::ServerName;
 use tokio::net::TcpStream;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsConnector;
 use url::Url;
 
+use crate::agent::decide::facts::{self, Live};
+use crate::agent::etcd::contact::{AtClientPort, Contact, Dial};
+use crate::agent::etcd::observe::why_unhealthy;
+use crate::agent::membership::comparison::compare;
 use crate::etcd::Release;
 use crate::etcd_client::tls::Trusted;
-use crate::etcd_client::{Endpoint, Fault, Kind};
-use crate::member::{Alarm, ClusterId};
+use crate::etcd_client::{Endpoint, Fault, Kind, List, V2Keys};
+use crate::member::comparison::{Comparison, Verdict};
+use crate::member::{Alarm, ClusterId, MemberId};
 use crate::pb::etcdserverpb::{Member, StatusResponse};
 use crate::pki::is_automatic;
+
+/// Every Kubernetes API server writes this key, unless it has another `--etcd-prefix`.
+const KUBERNETES_KEY: &[u8] = b"/registry/namespaces/kube-system";
+/// How often a comparison may decide nothing, a second apart.
+const ATTEMPTS: u32 = 10;
 
 /// A running cluster.
 #[derive(Clone, Debug)]
@@ -24,88 +34,202 @@ pub(crate) struct Survey {
     pub(crate) cluster: ClusterId,
     /// By name.
     pub(crate) members: Vec<Member>,
-    /// The status of each member that has answered, by id.
+    /// The status of each member that has answered at a client URL, by id.
     pub(crate) statuses: BTreeMap<u64, StatusResponse>,
-    /// The members whose address refuses connections. Others that are silent may only be out of reach from here.
-    pub(crate) down: Vec<u64>,
-    pub(crate) alarms: Vec<Alarm>,
+    /// What is known about the others, by id.
+    pub(super) silent: BTreeMap<u64, Silent>,
+    pub(super) alarms: Vec<Alarm>,
     pub(crate) has_authentication: bool,
-    pub(crate) has_v2_keys: bool,
+    pub(super) v2_keys: V2Keys,
+    pub(super) has_kubernetes_keys: bool,
+    /// `None` if fewer than two members could be asked.
+    pub(crate) comparison: Option<Comparison>,
 }
 
-/// Creates a client for a URL.
-type Dial<'a> = &'a dyn Fn(&str) -> Result<Endpoint, Fault>;
+/// A member that doesn't answer at its client URLs.
+#[derive(Clone, Debug)]
+pub(super) struct Silent {
+    /// Names a URL, and the error there.
+    pub(super) why: String,
+    pub(super) evidence: Evidence,
+}
+
+/// What shows whether such a member runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Evidence {
+    /// It answers at a peer URL.
+    Runs(Option<Release>),
+    /// It doesn't, and the members that answer have no connection to it either.
+    Down,
+    /// It may only be out of reach from here.
+    None,
+}
 
 impl Survey {
-    /// Asks these endpoints. With `dial`, it also asks the members that none of them leads to.
-    pub(crate) async fn take(endpoints: &[Endpoint], dial: Option<Dial<'_>>) -> Result<Self, String> {
-        let answers = join_all(endpoints.iter().map(async |endpoint| {
-            let mut status = endpoint.status().await?;
-            // Before 3.6, a status doesn't have the quota.
-            if status.db_size_quota == 0 {
-                status.db_size_quota = endpoint.quota().await.unwrap_or_default();
-            }
-            let list = endpoint.list(status.version.parse().ok()).await?;
-            Ok::<_, Fault>((endpoint, status, list))
-        }));
-        let (found, faults): (Vec<_>, Vec<_>) = answers.await.into_iter().partition(Result::is_ok);
-        let found: Vec<_> = found.into_iter().flatten().collect();
-        let Some((endpoint, _, list)) = found.first() else {
-            return Err(explain(&faults.into_iter().filter_map(Result::err).collect::<Vec<_>>()));
+    /// Asks these endpoints. With `dial`, it also asks the members that none of them leads to, and compares all.
+    pub(crate) async fn take(endpoints: &[Endpoint], dial: Option<&dyn Dial>) -> Result<Self, String> {
+        let answers = join_all(endpoints.iter().map(ask)).await;
+        let Some((AtClientPort { endpoint, .. }, list)) = answers.iter().flatten().next() else {
+            return Err(explain(&answers.into_iter().filter_map(Result::err).collect::<Vec<_>>()));
         };
-        if let Some((other, _, its)) = found.iter().find(|(_, _, other)| other.cluster != list.cluster) {
-            let (one, other) = (endpoint.url(), other.url());
+        if let Some((other, its)) = answers.iter().flatten().find(|(_, other)| other.cluster != list.cluster)
+        {
             return Err(format!(
-                "{one} is of cluster {}, and {other} of {}: give the endpoints of one",
-                list.cluster, its.cluster
+                "{} is of cluster {}, and {} of {}: give the endpoints of one",
+                endpoint.url(),
+                list.cluster,
+                other.endpoint.url(),
+                its.cluster
             ));
         }
-        let by_id = |status: &StatusResponse| (status.header.unwrap_or_default().member_id, status.clone());
+        let known: Vec<AtClientPort> = answers.iter().flatten().map(|(known, _)| known.clone()).collect();
+        let answering: Vec<Endpoint> = known.iter().map(|known| known.endpoint.clone()).collect();
+        let by_id =
+            |known: &AtClientPort| (known.status.header.unwrap_or_default().member_id, known.status.clone());
         let mut survey = Self {
             cluster: list.cluster,
             members: list.members.clone(),
-            statuses: found.iter().map(|(_, status, _)| by_id(status)).collect(),
-            down: Vec::new(),
-            has_v2_keys: join_all(found.iter().map(|(endpoint, ..)| endpoint.has_v2_keys()))
-                .await
-                .contains(&true),
+            statuses: known.iter().map(by_id).collect(),
+            silent: BTreeMap::new(),
+            v2_keys: V2Keys::find(&answering).await,
             alarms: endpoint.alarms().await.map_err(|fault| explain(&[fault]))?,
             has_authentication: endpoint.has_authentication().await.map_err(|fault| explain(&[fault]))?,
+            has_kubernetes_keys: matches!(endpoint.get(KUBERNETES_KEY).await, Ok(Some(_))),
+            comparison: None,
         };
+        if survey.has_authentication {
+            endpoint.check_password().await.map_err(|fault| explain(&[fault]))?;
+        }
         survey.members.sort_by(|one, other| one.name.cmp(&other.name));
         if let Some(dial) = dial {
-            let silent = list.members.iter().filter(|member| !survey.statuses.contains_key(&member.id));
-            let urls = silent.flat_map(|member| member.client_urls.iter().map(|url| (member.id, url)));
-            // From here, such a URL leads to this machine, and not to the member's.
-            let is_local =
-                |url: &str| crate::etcd::Address::read(url).is_ok_and(|it| it.unreachable().is_some());
-            let asked = urls
-                .filter(|(_, url)| !is_local(url))
-                .map(async |(id, url)| (id, async { dial(url)?.status().await }.await));
-            for (id, answer) in join_all(asked).await {
-                match answer {
-                    Ok(status)
-                        if status.header.is_some_and(|header| header.cluster_id == survey.cluster.0) =>
-                    {
-                        survey.statuses.extend([by_id(&status)]);
-                    }
-                    Err(fault) if fault.says("refused") => survey.down.push(id),
-                    _ => {}
-                }
-            }
+            let asked =
+                survey.members.iter().map(|member| Contact::find(dial, list.cluster, member.clone(), &known));
+            let contacts = join_all(asked).await;
+            survey.add_members(&contacts).await;
+            survey.compare(contacts).await;
         }
         Ok(survey)
     }
 
+    async fn add_members(&mut self, contacts: &[Contact]) {
+        for contact in contacts {
+            let id = contact.member.id;
+            let fault = match &contact.client {
+                Ok(client) => {
+                    self.statuses.insert(id, client.status.clone());
+                    continue;
+                }
+                Err(fault) => fault,
+            };
+            let evidence = match &contact.peer {
+                Ok(peer) => Evidence::Runs(peer.answer.release),
+                Err(_) if is_disconnected(MemberId(id), contacts).await => Evidence::Down,
+                Err(_) => Evidence::None,
+            };
+            self.silent.insert(id, Silent { why: fault.without_advice(), evidence });
+        }
+    }
+
+    /// Compares the healthy voters that answer.
+    async fn compare(&mut self, mut contacts: Vec<Contact>) {
+        contacts.retain(|contact| {
+            !contact.member.is_learner
+                && contact.why_silent().is_none()
+                && self.why_unhealthy(contact.member.id).is_none()
+        });
+        if contacts.len() < 2 {
+            return;
+        }
+        for _ in 0..ATTEMPTS {
+            if self.comparison.insert(compare(&contacts).await).verdict != Verdict::Undecided {
+                return;
+            }
+            sleep(Duration::from_secs(1)).await;
+        }
+    }
+
+    /// Returns the cluster as an agent would see it, if the network lets that reach every member.
+    pub(super) fn live(&self) -> Live {
+        let member = |member: &Member| {
+            let unhealthy = self.why_unhealthy(member.id);
+            facts::Member {
+                id: MemberId(member.id),
+                name: member.name.clone(),
+                peer_urls: member.peer_urls.clone(),
+                learner: member.is_learner,
+                healthy_for: unhealthy.is_none().then_some(Duration::ZERO),
+                unhealthy,
+                release: self.release_of(member.id),
+                listed_for: Duration::ZERO,
+            }
+        };
+        let alarm = |alarm: &Alarm| {
+            let remedy =
+                if alarm.kind == "NOSPACE" { "compact and defragment" } else { "replace that member" };
+            format!("{} at member {} ({remedy})", alarm.kind, alarm.member)
+        };
+        Live {
+            cluster: self.cluster,
+            members: self.members.iter().map(member).collect(),
+            alarms: self.alarms.iter().map(alarm).collect(),
+        }
+    }
+
+    fn why_unhealthy(&self, id: u64) -> Option<String> {
+        if let Some(status) = self.statuses.get(&id) {
+            return why_unhealthy(status);
+        }
+        let is_down = self.silent.get(&id)?.evidence == Evidence::Down;
+        is_down.then(|| {
+            format!(
+                "it is down for the other members, too: start it, or run etcdctl member remove {}",
+                MemberId(id)
+            )
+        })
+    }
+
+    fn release_of(&self, id: u64) -> Option<Release> {
+        match self.silent.get(&id) {
+            Some(Silent { evidence: Evidence::Runs(release), .. }) => *release,
+            _ => self.statuses.get(&id)?.version.parse().ok(),
+        }
+    }
+
+    /// Returns the different releases that the members run, the oldest first.
+    pub(crate) fn releases(&self) -> Vec<Release> {
+        let mut releases: Vec<Release> =
+            self.members.iter().filter_map(|member| self.release_of(member.id)).collect();
+        releases.sort();
+        releases.dedup();
+        releases
+    }
+
     /// Returns the oldest release that a member runs.
     pub(crate) fn release(&self) -> Option<Release> {
-        self.statuses.values().filter_map(|status| status.version.parse().ok()).min()
+        self.releases().first().copied()
     }
 
     /// Returns the size of the largest database.
     pub(crate) fn size(&self) -> u64 {
         self.statuses.values().map(|status| status.db_size.unsigned_abs()).max().unwrap_or_default()
     }
+}
+
+async fn ask(endpoint: &Endpoint) -> Result<(AtClientPort, List), Fault> {
+    let mut answer = AtClientPort::ask(endpoint.clone()).await?;
+    // Before 3.6, a status doesn't have the quota.
+    if answer.status.db_size_quota == 0 {
+        answer.status.db_size_quota = endpoint.quota().await.unwrap_or_default();
+    }
+    let list = endpoint.list(answer.status.version.parse().ok()).await?;
+    Ok((answer, list))
+}
+
+/// Whether the metrics of the other members show that none of them is connected to this one.
+async fn is_disconnected(member: MemberId, contacts: &[Contact]) -> bool {
+    let witnesses = contacts.iter().flat_map(|contact| &contact.client);
+    let answers = join_all(witnesses.map(|witness| witness.endpoint.active_peers())).await;
+    answers.iter().any(Option::is_some) && answers.iter().flatten().all(|peers| !peers.contains(&member))
 }
 
 fn explain(faults: &[Fault]) -> String {
@@ -117,7 +241,7 @@ fn explain(faults: &[Fault]) -> String {
     } else {
         "check the endpoints, their scheme, the certificates, and that the cluster has a quorum"
     };
-    format!("{}: {remedy}", faults.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))
+    format!("{}: {remedy}", faults.iter().map(Fault::without_advice).collect::<Vec<_>>().join("; "))
 }
 
 /// Whether the server at an `https` URL has a certificate of etcd's automatic TLS. `None` if it can't be reached.

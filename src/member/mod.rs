@@ -21,6 +21,7 @@
 
 mod backup_report;
 mod cluster_record;
+pub(crate) mod comparison;
 mod config;
 pub mod format;
 mod id;

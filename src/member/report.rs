@@ -225,7 +225,7 @@ pub enum WaitReason {
     Certificate,
     /// The cluster requires a user with a password, and the agent has none.
     Authentication,
-    /// The source members in the spec and in the live cluster differ.
+    /// The source members in the spec and in the live cluster differ, or the data of the source can't be copied.
     #[serde(alias = "SourceDiffers")]
     SourceMismatch,
     /// A voter of the cluster is unhealthy, or an alarm is raised.

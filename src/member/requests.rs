@@ -95,7 +95,7 @@ pub struct RemovalRequest {
 pub struct EvictionRequest {
     /// The member to remove.
     pub member: MemberId,
-    /// Its name. A member of another name isn't removed.
+    /// Its name in the spec. A member of another name isn't removed, unless a spec can't have that name.
     pub name: String,
     /// Its peer URLs, as the controller knows them. A member that has none of them isn't removed.
     pub peer_urls: Vec<String>,
@@ -160,6 +160,8 @@ pub enum Action {
         /// The member that isn't compared.
         without: MemberId,
     },
+    /// Compare the keys of all voters while clients write, and repeat that for as long as the request stands.
+    CompareMembers,
     /// Clear the alarm `CORRUPT`, if all voters have the same keys.
     ClearCorruption,
     /// Say where the log of a cluster ends in the volume.
@@ -206,6 +208,7 @@ impl Action {
         match self {
             Self::Compact { .. } => "compact",
             Self::Compare { .. } => "compare",
+            Self::CompareMembers => "compareMembers",
             Self::ClearCorruption => "clearCorruption",
             Self::Inspect { .. } => "inspect",
             Self::Prepare(_) => "prepare",

@@ -1,9 +1,13 @@
-//! Defines the part `stamp` of a member's report: when and where its agent has written it.
+//! Defines the part `stamp` of a member's report: when and where its agent has written it, and further evidence.
+
+use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 
+use crate::member::comparison::Comparison;
 use crate::member::format::decode;
+use crate::member::id::MemberId;
 
 /// An agent writes its report at least this often.
 pub(crate) const RENEWED: SignedDuration = SignedDuration::from_mins(5);
@@ -29,6 +33,14 @@ pub(crate) struct Stamp {
     /// The UIDs of the restored PVCs whose data was older than this member's when it started.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) older_claims: Vec<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) comparison: Option<Comparison>,
+    /// The listed members whose names a spec can't have, each with the checksums of its peer URLs.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) peer_checksums: BTreeMap<MemberId, Vec<u64>>,
+    /// Since when the agent has found each unhealthy voter so, in UTC (RFC 3339).
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) unhealthy_since: BTreeMap<MemberId, String>,
 }
 
 /// A restored volume, with the last entry of its WAL. By raft's rule, the greater one is the newer one.

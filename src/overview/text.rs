@@ -5,6 +5,7 @@ use jiff::Timestamp;
 use super::members::{Member, Of, Votes};
 use super::summary::{Event, Summary, problems};
 use crate::controller::status::explanations;
+use crate::etcd::MEMBERS_AGREE;
 use crate::etcd::operation::State;
 use crate::etcd::{FormerCluster, Operation, OwnedCondition};
 use crate::member::{Progress, Role};
@@ -93,6 +94,7 @@ fn head(summary: &Summary) -> Vec<Line> {
         "Running" if is_false("Ready") => ", but down",
         _ if has_reason("QuorumLost") && has_reason("DataLost") => ", but down",
         _ if has_reason("ClaimDeleted") => ", but a PVC is deleted",
+        _ if is_false(MEMBERS_AGREE) => ", but members have different data",
         "Running" if is_false("Writable") => ", but rejects writes",
         _ => "",
     };
@@ -113,6 +115,10 @@ fn head(summary: &Summary) -> Vec<Line> {
     };
     lines.push(line(mark, format!("cluster  {clusters}")));
     lines.extend(summary.votes.map(votes));
+    if let Some(agreed) = summary.conditions.iter().find(|it| it.kind == MEMBERS_AGREE && it.status == "True")
+    {
+        lines.push(line(Mark::Good, format!("keys     {}", clean(&agreed.message))));
+    }
     lines
 }
 

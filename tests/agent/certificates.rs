@@ -12,7 +12,7 @@ use rcgen::{
 use super::shop::Shop;
 
 pub struct Authority {
-    pem: String,
+    pub pem: String,
     issuer: Issuer<'static, KeyPair>,
 }
 
@@ -30,7 +30,12 @@ impl Authority {
         let hosts = (0..3).map(|ordinal| shop.config.host(ordinal)).chain(shop.source_hosts());
         // In tests, members connect from this address, whatever they listen on.
         let more = ["main-client.shop.svc", "127.0.0.1"].map(str::to_owned);
-        let mut params = CertificateParams::new(hosts.chain(more).collect::<Vec<_>>()).unwrap();
+        self.issue(hosts.chain(more).collect(), directory, is_expired);
+    }
+
+    /// Writes a certificate for these hosts, which is valid for servers and for clients.
+    pub fn issue(&self, hosts: Vec<String>, directory: &Path, is_expired: bool) {
+        let mut params = CertificateParams::new(hosts).unwrap();
         if is_expired {
             params.not_after = date_time_ymd(2026, 1, 1);
         }
@@ -50,7 +55,7 @@ pub fn mount(shop: &Shop, files: &TlsFiles, trusted: &Authority, signs: &Authori
     signs.sign(shop, &within(shop, files.server), false);
 }
 
-fn within(shop: &Shop, path: &str) -> PathBuf {
+pub fn within(shop: &Shop, path: &str) -> PathBuf {
     shop.secrets().join(path.trim_start_matches("/var/etcd/ssl/"))
 }
 

@@ -9,7 +9,11 @@ mod api;
 #[cfg(test)]
 mod certificates;
 #[cfg(test)]
+mod comparing;
+#[cfg(test)]
 mod disk;
+#[cfg(test)]
+mod drawn;
 #[cfg(test)]
 mod faults;
 #[cfg(test)]

@@ -37,6 +37,10 @@ pub struct Shop {
     pub config: Config,
     /// The directory of the etcd in the pods' image.
     pub etcd: PathBuf,
+    /// The etcd-warden in the pods' image.
+    pub program: PathBuf,
+    /// Further flags of the agents.
+    pub flags: Vec<&'static str>,
     /// The user as which agents run, or `None` for root.
     pub user: Option<u32>,
     /// The Secret that `spec.etcd.authSecretRef` names. With one, the pods also have a key for tokens.
@@ -85,6 +89,8 @@ impl Shop {
             api,
             config: config(replicas),
             etcd: etcd.to_owned(),
+            program: env!("CARGO_BIN_EXE_etcd-warden").into(),
+            flags: Vec::new(),
             user: None,
             password_secret: None,
             more_hosts: String::new(),
@@ -284,7 +290,7 @@ impl Shop {
         let mut command = self.command_of(node);
         command.args(["unshare", "--mount", "--pid", "--fork", "--kill-child"]);
         command.args(["--mount-proc", "sh", "-c", script, "sh"]).args([&hosts, &secrets]);
-        command.arg(env!("CARGO_BIN_EXE_etcd-warden"));
+        command.arg(&self.program);
         command
             .args([
                 "agent",
@@ -299,7 +305,7 @@ impl Shop {
             .arg(&self.kubeconfig);
         command.args(["--service-endpoints", &endpoints.join(","), "--data-dir"]).arg(&volume);
         command.args(["--listen", &self.address(ordinal).to_string()]);
-        command.env_clear();
+        command.args(&self.flags).env_clear();
         if let Some(secret) = self.password_secret {
             command.args(["--password-secret", secret]).env("TOKEN_KEY", "the key that all members share");
         }
@@ -366,6 +372,22 @@ impl Shop {
     pub fn report(&self, ordinal: u32) -> Option<Report> {
         let text = self.api.annotation(&self.config.pod(ordinal), MEMBER_REPORT)?;
         Some(Report::read(&text).unwrap())
+    }
+
+    /// Returns the comparison in a member's report, or null.
+    pub fn comparison(&self, ordinal: u32) -> serde_json::Value {
+        let text = self.api.annotation(&self.config.pod(ordinal), MEMBER_REPORT).unwrap();
+        serde_json::from_str::<serde_json::Value>(&text).unwrap()["stamp"]["comparison"].clone()
+    }
+
+    /// Asks a member to compare all voters, as the controller does. Returns the first result that decides something.
+    pub async fn compare(&self, ordinal: u32, occasion: &str) -> serde_json::Value {
+        let request = serde_json::json!({"occasion": occasion, "task": "compareMembers"});
+        self.api.annotate(&self.config.pod(ordinal), etcd_warden::member::TASK_REQUEST, &encode(&request));
+        let is_decided =
+            |result: serde_json::Value| result["occasion"] == occasion && result["verdict"] != "undecided";
+        self.until(ordinal, "compared the members", |_| is_decided(self.comparison(ordinal))).await;
+        self.comparison(ordinal)
     }
 
     pub fn usage(&self, ordinal: u32) -> etcd_warden::member::Usage {

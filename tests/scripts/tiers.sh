@@ -11,6 +11,7 @@ model      |          |                       | unit tests          | the search
 scripts    |          | go npm                |                     | shellcheck, actionlint, eslint, the JSON Schema in kubeconform
 backup     | etcd     | Linux go npm          | backup              | backups of real etcd to S3, Azure and GCS emulators
 agent      | etcd     | Linux root go         | agent               | agents with real etcd, and faults
+sources    | extras   | Linux root go ip curl | agent               | moves of random sources, and joins under compaction
 artifacts  | release  | Linux root go         |                     | image and release files for amd64 and arm64
 essentials |          | Linux root go         | cluster             | a rejection, a join and a restore, on Kubernetes 1.30
 smoke      | clusters | Linux root go         | cluster_api cluster | each capability once, on real Kubernetes
@@ -157,10 +158,11 @@ tier_essentials() {
 
 tier_backup() { run_tests 4 tests/cluster/bed build etcd s3 gcs azure; }
 tier_agent() { run_tests 6 tests/cluster/bed build etcd debian-etcd-3.4; }
+tier_sources() { run_tests 1 tests/cluster/bed build etcd debian-etcd-3.4; }
 tier_install() { tests/scripts/install; }
 # Scenarios wait and work in turns. With more at once, two cores are so busy that each takes longer than it may.
 tier_smoke() { run_tests 2 prepare_beds kubernetes-1.30 helm; }
-tier_scenarios() { run_tests 2 prepare_beds kubernetes-1.30 helm cert-manager prometheus; }
+tier_scenarios() { run_tests 2 prepare_beds kubernetes-1.30 helm cert-manager prometheus debian-etcd-3.4; }
 tier_druid() { run_tests 2 prepare_beds kubernetes-1.30 helm; }
 # Every single write must be answered in time, so each scenario has the machine to itself.
 tier_rollouts() { run_tests 1 prepare_rollouts; }

@@ -29,13 +29,20 @@ impl Blocked {
 
 /// Returns why the agent must not add its member now, or `None` if it may.
 pub fn blocker_of_add(facts: &Facts, live: &Live) -> Option<Blocked> {
-    let learner = live.members.iter().find(|member| member.learner);
+    let is_joining = |member: &&Member| member.learner && entry::is_sibling(&facts.config, member);
+    if let Some(sibling) = live.members.iter().find(is_joining) {
+        let message = format!("{} is joining; members join one at a time", sibling.title());
+        return Some(Blocked::new(WaitReason::OtherLearner, message));
+    }
+    obstacles_to_add(live).next()
+}
+
+/// Lists why a cluster takes no new member now.
+pub(crate) fn obstacles_to_add(live: &Live) -> impl Iterator<Item = Blocked> {
+    let learners = live.members.iter().filter(|member| member.learner).map(other_learner);
     // A voter needs to be healthy only once: etcd itself rejects an add that comes too early, and the agent has given
     // nothing up for it.
-    learner
-        .map(|learner| other_learner(facts, learner))
-        .or_else(|| alarm(live))
-        .or_else(|| too_few(live, None, Duration::ZERO, adds_with_quorum(live)))
+    learners.chain(alarm(live)).chain(too_few(live, None, Duration::ZERO, adds_with_quorum(live)))
 }
 
 /// Whether etcd adds a member while a voter is down. The member that gets the request decides that, so only those count
@@ -77,17 +84,13 @@ fn alarm(live: &Live) -> Option<Blocked> {
     (!live.alarms.is_empty()).then(|| Blocked::new(WaitReason::Unhealthy, message))
 }
 
-fn other_learner(facts: &Facts, learner: &Member) -> Blocked {
-    let title = learner.title();
-    let message = if entry::is_sibling(&facts.config, learner) {
-        format!("{title} is joining; members join one at a time")
-    } else {
-        format!(
-            "{title} is a learner, and a cluster takes one at a time: wait for its promotion, or remove it if it \
-             isn't needed: etcdctl member remove {}",
-            learner.id
-        )
-    };
+fn other_learner(learner: &Member) -> Blocked {
+    let message = format!(
+        "{} is a learner, and a cluster takes one at a time: wait for its promotion, or remove it if it isn't needed: \
+         etcdctl member remove {}",
+        learner.title(),
+        learner.id
+    );
     Blocked::new(WaitReason::OtherLearner, message)
 }
 

@@ -21,6 +21,7 @@ use crate::member::{self, BootstrapPermit, ClusterId, MemberId, Volume, WaitReas
 
 use crate::agent::decide::record::{MembershipState, Record};
 pub use acceptance::Blocked;
+pub(crate) use acceptance::obstacles_to_add;
 use acceptance::{blocker_of_add, blocker_of_replacement};
 use facts::{Data, Facts, Live, Member, Sibling};
 

@@ -127,11 +127,7 @@ impl Probe {
     /// Returns why the member is unhealthy, or `None` if it is healthy. Alarms are read separately.
     fn fault(&self) -> Option<String> {
         match self {
-            Self::Answers(status) => {
-                let leaderless =
-                    status.leader == 0 || status.errors.iter().any(|error| error.contains("no leader"));
-                leaderless.then(|| "it knows no leader".to_owned())
-            }
+            Self::Answers(status) => why_unhealthy(status),
             Self::PeerOnly(_) => None,
             Self::Silent(fault) => Some(fault.clone()),
         }
@@ -383,6 +379,12 @@ fn insert_status(probes: &mut BTreeMap<MemberId, Probe>, status: StatusResponse)
     if let Some(id) = status.header.as_ref().map(|header| header.member_id) {
         probes.insert(MemberId(id), Probe::Answers(Box::new(status)));
     }
+}
+
+/// Returns what a member's own status shows to be wrong with it.
+pub(crate) fn why_unhealthy(status: &StatusResponse) -> Option<String> {
+    let leaderless = status.leader == 0 || status.errors.iter().any(|error| error.contains("no leader"));
+    leaderless.then(|| "it knows no leader".to_owned())
 }
 
 fn named(alarm: &Alarm) -> String {

@@ -5,12 +5,15 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Full, Limited};
-use hyper::{HeaderMap, Uri};
+use hyper::{HeaderMap, Request, Response, StatusCode};
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::{Connect, HttpConnector};
+use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
+use rustls::ClientConfig;
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_json::json;
 use tokio::time::timeout;
 use url::Url;
 
@@ -20,6 +23,7 @@ pub use crate::agent::decide::peer::{Peer, PeerMember};
 use crate::agent::etcd::tls::Mounted;
 use crate::etcd::Minor;
 use crate::etcd_client::Fault;
+use crate::etcd_client::endpoint::{HASH, Hashed, KeyHash};
 use crate::etcd_client::tls::Trusted;
 
 /// Timeout for the connection, its handshake and both answers.
@@ -34,6 +38,22 @@ const CLUSTER: &str = "x-etcd-cluster-id";
 struct Versions {
     etcdserver: String,
     etcdcluster: String,
+    storage: Option<String>,
+}
+
+/// The answer to `/members/hashkv`. etcd leaves out numbers that are 0.
+#[derive(Deserialize)]
+struct HashAnswer {
+    header: Header,
+    #[serde(default)]
+    hash: u32,
+    #[serde(default)]
+    compact_revision: i64,
+}
+
+#[derive(Deserialize)]
+struct Header {
+    revision: i64,
 }
 
 /// Maximum length of an answer of a port without TLS, in bytes. It must hold etcd's metrics.
@@ -41,96 +61,140 @@ const PLAIN_MAX: usize = 8 << 20;
 
 /// Returns the body of an answer of an HTTP port without TLS.
 pub async fn plain(url: &str, path: &str) -> Result<Vec<u8>, Fault> {
-    let (_, body) = in_time(url, get(&client(HttpConnector::new()), url, path, PLAIN_MAX)).await?;
-    Ok(body)
+    let answer = in_time(url, ANSWER, PeerPort::new(url, None).get(path, PLAIN_MAX)).await?;
+    Ok(answer.into_body().into())
 }
 
 /// Asks the member at a peer URL for its cluster, its versions and its member list.
 pub async fn ask(mounted: &Mounted, url: &str) -> Result<Peer, Fault> {
-    if url.starts_with("https:") {
-        in_time(url, answers(&client(secured(mounted, url)?), url)).await
-    } else {
-        in_time(url, answers(&client(HttpConnector::new()), url)).await
-    }
+    PeerPort::of_pod(mounted, url)?.ask().await
 }
 
 /// Asks the member at a peer URL which minor its data is for. Before 3.6, that is the minor that it runs.
 pub(in crate::agent) async fn storage_minor(mounted: &Mounted, url: &str) -> Result<Minor, Fault> {
-    let (_, body) = if url.starts_with("https:") {
-        in_time(url, get(&client(secured(mounted, url)?), url, "/version", ANSWER_MAX)).await?
-    } else {
-        in_time(url, get(&client(HttpConnector::new()), url, "/version", ANSWER_MAX)).await?
-    };
-    let versions: serde_json::Value = serde_json::from_slice(&body).unwrap_or_default();
-    let version = versions.get("storage").or_else(|| versions.get("etcdserver"));
-    version
-        .and_then(|version| Minor::of_version(version.as_str()?))
-        .ok_or_else(|| Fault::odd(url, "no version of its data"))
+    let versions = in_time(url, ANSWER, PeerPort::of_pod(mounted, url)?.versions()).await?;
+    let version = versions.storage.unwrap_or(versions.etcdserver);
+    Minor::of_version(&version).ok_or_else(|| Fault::odd(url, "no version of its data"))
 }
 
-async fn in_time<T>(url: &str, answer: impl Future<Output = Result<T, Fault>>) -> Result<T, Fault> {
-    timeout(ANSWER, answer).await.unwrap_or_else(|_| Err(Fault::late(url, ANSWER)))
+/// A client of one peer URL.
+#[derive(Clone, Debug)]
+pub(crate) struct PeerPort {
+    url: String,
+    transport: Transport,
 }
 
-fn client<C: Connect + Clone>(connector: C) -> Client<C, Full<Bytes>> {
-    Client::builder(TokioExecutor::new()).build(connector)
+#[derive(Clone, Debug)]
+enum Transport {
+    Plain(Client<HttpConnector, Full<Bytes>>),
+    Tls(Client<HttpsConnector<HttpConnector>, Full<Bytes>>),
 }
 
-fn secured(mounted: &Mounted, url: &str) -> Result<HttpsConnector<HttpConnector>, Fault> {
-    let config = if mounted.modes.peers.is_automatic {
-        Trusted::Any.client_config()
-    } else {
-        mounted.read(&TlsFiles::PEER).map_err(|error| Fault::of_setup(url, &error))?.client_config()
-    };
-    let config = config.map_err(|error| Fault::of_setup(url, &error))?;
-    // No protocol is offered in the handshake: etcd's listener negotiates only HTTP/2 there, and serves peers HTTP/1.1.
-    Ok(HttpsConnectorBuilder::new().with_tls_config(config).https_only().enable_http1().build())
+impl PeerPort {
+    /// Creates a client that connects with its first request.
+    pub(crate) fn new(url: &str, tls: Option<ClientConfig>) -> Self {
+        let builder = Client::builder(TokioExecutor::new());
+        let transport = match tls {
+            None => Transport::Plain(builder.build_http()),
+            // No protocol is offered in the handshake: etcd's listener negotiates only HTTP/2 there, and serves peers HTTP/1.1.
+            Some(tls) => {
+                let connector = HttpsConnectorBuilder::new().with_tls_config(tls).https_or_http();
+                Transport::Tls(builder.build(connector.enable_http1().build()))
+            }
+        };
+        Self { url: url.to_owned(), transport }
+    }
+
+    /// Creates a client with the pod's peer certificate.
+    pub(in crate::agent) fn of_pod(mounted: &Mounted, url: &str) -> Result<Self, Fault> {
+        if !url.starts_with("https:") {
+            return Ok(Self::new(url, None));
+        }
+        let tls = if mounted.modes.peers.is_automatic {
+            Trusted::Any.client_config()
+        } else {
+            mounted.read(&TlsFiles::PEER).map_err(|error| Fault::of_setup(url, &error))?.client_config()
+        };
+        Ok(Self::new(url, Some(tls.map_err(|error| Fault::of_setup(url, &error))?)))
+    }
+
+    pub(super) async fn ask(&self) -> Result<Peer, Fault> {
+        let both = async {
+            let list = self.get("/members", ANSWER_MAX).await?;
+            let cluster = cluster(list.headers())
+                .ok_or_else(|| Fault::odd(&self.url, "a list of members without a cluster's id"))?;
+            let versions = self.versions().await?;
+            Ok(Peer {
+                url: self.url.clone(),
+                cluster,
+                release: versions.etcdserver.parse().ok(),
+                cluster_version: versions.etcdcluster.parse().ok(),
+                members: self.parse(list.body())?,
+            })
+        };
+        in_time(&self.url, ANSWER, both).await
+    }
+
+    /// Returns the hash of the keys up to a revision, or `None` if the port offers none. A learner answers here, too.
+    pub(super) async fn hash(&self, revision: i64) -> Result<Option<Hashed>, Fault> {
+        let request = json!({"revision": revision}).to_string();
+        let answer = in_time(&self.url, HASH, self.send("/members/hashkv", request, ANSWER_MAX)).await?;
+        match answer.status() {
+            StatusCode::OK => {
+                let HashAnswer { header, hash, compact_revision } = self.parse(answer.body())?;
+                Ok(Some(Hashed::new(
+                    KeyHash { revision, hash, compacted: compact_revision },
+                    header.revision,
+                )))
+            }
+            StatusCode::NOT_FOUND | StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => Ok(None),
+            _ => Err(Fault::of_answer(&self.url, String::from_utf8_lossy(answer.body()).trim())),
+        }
+    }
+
+    async fn versions(&self) -> Result<Versions, Fault> {
+        self.parse(self.get("/version", ANSWER_MAX).await?.body())
+    }
+
+    fn parse<T: DeserializeOwned>(&self, body: &[u8]) -> Result<T, Fault> {
+        serde_json::from_slice(body).map_err(|error| Fault::odd(&self.url, &error.to_string()))
+    }
+
+    async fn get(&self, path: &str, longest: usize) -> Result<Response<Bytes>, Fault> {
+        let answer = self.send(path, String::new(), longest).await?;
+        if !answer.status().is_success() {
+            let what = format!("{path} is answered {}, which a peer URL of etcd is not", answer.status());
+            return Err(Fault::odd(&self.url, &what));
+        }
+        Ok(answer)
+    }
+
+    async fn send(&self, path: &str, body: String, longest: usize) -> Result<Response<Bytes>, Fault> {
+        let url = &self.url;
+        let target = Url::parse(url).and_then(|url| url.join(path)).ok();
+        let request = target.and_then(|target| Request::get(target.as_str()).body(Full::from(body)).ok());
+        let request = request.ok_or_else(|| Fault::odd(url, "it is no URL of a host and a port"))?;
+        let answer = match &self.transport {
+            Transport::Plain(client) => client.request(request),
+            Transport::Tls(client) => client.request(request),
+        };
+        let (head, body) = answer.await.map_err(|error| Fault::of_peer(url, &error))?.into_parts();
+        let body = Limited::new(body, longest).collect().await;
+        let body = body.map_err(|error| Fault::odd(url, &error.to_string()))?;
+        Ok(Response::from_parts(head, body.to_bytes()))
+    }
 }
 
-async fn answers<C>(client: &Client<C, Full<Bytes>>, url: &str) -> Result<Peer, Fault>
-where
-    C: Connect + Clone + Send + Sync + 'static,
-{
-    let (head, list) = get(client, url, "/members", ANSWER_MAX).await?;
-    let cluster =
-        cluster(&head).ok_or_else(|| Fault::odd(url, "a list of members without a cluster's id"))?;
-    let (_, body) = get(client, url, "/version", ANSWER_MAX).await?;
-    let versions: Versions =
-        serde_json::from_slice(&body).map_err(|error| Fault::odd(url, &error.to_string()))?;
-    Ok(Peer {
-        url: url.to_owned(),
-        cluster,
-        release: versions.etcdserver.parse().ok(),
-        cluster_version: versions.etcdcluster.parse().ok(),
-        members: serde_json::from_slice(&list).map_err(|error| Fault::odd(url, &error.to_string()))?,
-    })
+async fn in_time<T>(
+    url: &str,
+    time: Duration,
+    answer: impl Future<Output = Result<T, Fault>>,
+) -> Result<T, Fault> {
+    timeout(time, answer).await.unwrap_or_else(|_| Err(Fault::late(url, time)))
 }
 
 fn cluster(head: &HeaderMap) -> Option<ClusterId> {
     head.get(CLUSTER)?.to_str().ok()?.parse().ok()
-}
-
-async fn get<C>(
-    client: &Client<C, Full<Bytes>>,
-    url: &str,
-    path: &str,
-    longest: usize,
-) -> Result<(HeaderMap, Vec<u8>), Fault>
-where
-    C: Connect + Clone + Send + Sync + 'static,
-{
-    let uri =
-        Url::parse(url).and_then(|url| url.join(path)).ok().and_then(|url| url.as_str().parse::<Uri>().ok());
-    let uri = uri.ok_or_else(|| Fault::odd(url, "it is no URL of a host and a port"))?;
-    let answer = client.get(uri).await.map_err(|error| Fault::of_peer(url, &error))?;
-    if !answer.status().is_success() {
-        let what = format!("{path} is answered {}, which a peer URL of etcd is not", answer.status());
-        return Err(Fault::odd(url, &what));
-    }
-    let (head, body) = answer.into_parts();
-    let body = Limited::new(body, longest).collect().await;
-    let body = body.map_err(|error| Fault::odd(url, &error.to_string()))?;
-    Ok((head.headers, body.to_bytes().to_vec()))
 }
 
 #[cfg(test)]

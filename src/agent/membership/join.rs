@@ -10,11 +10,11 @@ use crate::member::MemberId;
 use crate::agent::decide::facts::{Facts, Live};
 use crate::agent::decide::{Blocked, entry};
 use crate::agent::etcd::observe::Seen;
-use crate::agent::membership::preflight::Room;
+use crate::agent::membership::preflight::{Candidate, Room};
 use crate::agent::membership::{preflight, reach};
 use crate::agent::state::{Agent, Next};
 use crate::agent::volume::record::{MembershipState, Record};
-use crate::etcd_client::Kind;
+use crate::etcd_client::{Kind, V2Keys};
 
 /// Time that each pod before this one gets to add its member. Most adds take less.
 const TURN: Duration = Duration::from_millis(300);
@@ -28,7 +28,13 @@ impl Agent {
         let database = seen.statuses.values().map(|status| status.db_size).max().unwrap_or_default();
         let room =
             Room { database: u64::try_from(database).unwrap_or_default(), free: self.context.volume.free()? };
-        if let Some(blocked) = preflight::blocker(&facts.config, &seen.live, binary.release, room) {
+        if let Some(blocked) = preflight::mistake_in_spec(&facts.config, &seen.live, binary.release) {
+            return Ok(blocked.into());
+        }
+        let mut candidate = Candidate::of(&facts.config, &seen.live, binary.release, room);
+        candidate.finds_v2_keys =
+            candidate.begins_join && V2Keys::find(&seen.endpoints).await == V2Keys::Present;
+        if let Some(blocked) = preflight::obstacles(&seen.live, &candidate).into_iter().next() {
             return Ok(blocked.into());
         }
         if let Some(blocked) = reach::blocker(&self.context.mounted, facts, &seen.live, binary.release).await

@@ -5,6 +5,7 @@ use crate::member::{Config, EvictionRequest, MemberId, WaitReason, quorum};
 use crate::agent::decide::facts::{Live, Member};
 use crate::agent::decide::{Blocked, entry};
 use crate::agent::etcd::observe::Seen;
+use crate::etcd::source_names::needs_alias;
 use crate::etcd_client::{Fault, Kind};
 
 /// Removes a member whose removal was requested. Returns `Ok` once the member list no longer has it.
@@ -32,7 +33,7 @@ pub fn evicted<'a>(live: &'a Live, request: &EvictionRequest) -> Result<Option<&
         return Ok(None);
     };
     let is_at_its_place = !entry::places(&member.peer_urls).is_disjoint(&entry::places(&request.peer_urls));
-    if member.name == request.name && is_at_its_place {
+    if (member.name == request.name || needs_alias(&member.name)) && is_at_its_place {
         return Ok(Some(member));
     }
     Err(format!(

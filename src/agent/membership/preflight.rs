@@ -4,11 +4,12 @@
 use crate::etcd::MemberUrl;
 use crate::member::{Config, Source, WaitReason};
 
-use crate::agent::decide::Blocked;
 use crate::agent::decide::entry::{is_sibling, urls};
 use crate::agent::decide::facts::{Live, Member};
+use crate::agent::decide::{Blocked, obstacles_to_add};
 use crate::agent::etcd::source::{AGAIN, another_cluster};
-use crate::etcd::Release;
+use crate::etcd::source_names::needs_alias;
+use crate::etcd::{Minor, Release};
 
 /// The size of the cluster's data, and the space that this pod has for it.
 #[derive(Clone, Copy, Debug)]
@@ -19,14 +20,79 @@ pub struct Room {
     pub free: u64,
 }
 
-/// Returns why this member must not be added yet, or `None`.
-pub fn blocker(config: &Config, live: &Live, own: Release, room: Room) -> Option<Blocked> {
+/// The member that would be added, and what the member list doesn't show about its cluster.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Candidate {
+    /// `None` if the tag of its image doesn't tell.
+    pub(crate) release: Option<Release>,
+    pub(crate) quota_bytes: u64,
+    pub(crate) room: Room,
+    /// Whether it is the first member of its Etcd in a source cluster.
+    pub(crate) begins_join: bool,
+    pub(crate) finds_v2_keys: bool,
+}
+
+impl Candidate {
+    pub(super) fn of(config: &Config, live: &Live, own: Release, room: Room) -> Self {
+        let has_sibling = live.members.iter().any(|member| is_sibling(config, member));
+        let begins_join = config.source.is_some() && !has_sibling;
+        Self {
+            release: Some(own),
+            quota_bytes: config.etcd.quota_bytes,
+            room,
+            begins_join,
+            finds_v2_keys: false,
+        }
+    }
+}
+
+/// Lists all that keeps a member from joining a cluster. `import` prints the list, and an agent waits until it is empty.
+pub(crate) fn obstacles(live: &Live, candidate: &Candidate) -> Vec<Blocked> {
+    obstacles_to_add(live).chain(misfits(live, candidate)).collect()
+}
+
+/// Lists what etcd would accept, although the join would fail.
+fn misfits(live: &Live, candidate: &Candidate) -> Vec<Blocked> {
+    let mut all = Vec::new();
+    if candidate.begins_join {
+        all.extend(live.voters().filter_map(unusable_source_member));
+    }
+    if all.is_empty() {
+        all.extend(candidate.release.map_or_else(|| losing_members(live), |own| versions(live, own)));
+    }
+    if candidate.finds_v2_keys {
+        let message = "the source has keys of the v2 API, which new members don't serve: move their clients to v3 (Patroni: the \
+                       section etcd3), delete the keys that ETCDCTL_API=2 etcdctl ls shows, and join with etcd 3.5";
+        all.push(Blocked::new(WaitReason::SourceMismatch, message));
+    }
+    all.extend(space(candidate));
+    all
+}
+
+fn unusable_source_member(voter: &Member) -> Option<Blocked> {
+    if voter.name.is_empty() {
+        let message =
+            format!("the source has {}: start it, or run etcdctl member remove {}", voter.title(), voter.id);
+        return Some(Blocked::new(WaitReason::SourceMismatch, message));
+    }
+    // Earlier minors have no learners.
+    let release = voter.release.filter(|release| release.minor < Minor::new(3, 4))?;
+    Some(Blocked::new(
+        WaitReason::Version,
+        format!("{} runs etcd {release}: update it to 3.4 or newer", voter.title()),
+    ))
+}
+
+/// Returns what is wrong with the spec's source, or with its image.
+pub(super) fn mistake_in_spec(config: &Config, live: &Live, own: Release) -> Option<Blocked> {
     // This comes first: if the user means another cluster, the other findings about this one don't help.
-    another_cluster(config, live)
-        .or_else(|| too_new(config, live, own))
-        .or_else(|| versions(live, own))
-        .or_else(|| listed(config, live))
-        .or_else(|| space(config, room))
+    another_cluster(config, live).or_else(|| too_new(config, live, own)).or_else(|| listed(config, live))
+}
+
+/// Returns why this member must not be added yet, although etcd would accept it, or `None`.
+pub fn blocker(config: &Config, live: &Live, own: Release, room: Room) -> Option<Blocked> {
+    let candidate = Candidate::of(config, live, own, room);
+    mistake_in_spec(config, live, own).or_else(|| misfits(live, &candidate).into_iter().next())
 }
 
 /// Checks that the image isn't too new for the source cluster. The message asks the user to create the Etcd again,
@@ -48,16 +114,20 @@ fn too_new(config: &Config, live: &Live, own: Release) -> Option<Blocked> {
 /// Returns why etcd of this release can't run together with the members of a cluster, or `None`. Members whose release
 /// isn't known are ignored.
 pub fn versions(live: &Live, own: Release) -> Option<Blocked> {
-    let known = live.members.iter().filter_map(|member| Some((member, member.release?)));
-    let oldest = known.clone().map(|(_, release)| release).min()?;
+    let oldest = live.members.iter().filter_map(|member| member.release).min()?;
     if !own.fits(oldest) {
         return Some(mismatch_with_oldest(own, oldest));
     }
+    losing_members(live).or_else(|| own_release(own))
+}
+
+fn losing_members(live: &Live) -> Option<Blocked> {
+    let known = live.members.iter().filter_map(|member| Some((member, member.release?)));
     let losing: Vec<String> = known
         .filter(|(_, release)| release.loses_promotions())
         .map(|(member, release)| format!("{} runs etcd {release}", member.title()))
         .collect();
-    if losing.is_empty() { own_release(own) } else { Some(losing_promotions(&losing.join(", "))) }
+    (!losing.is_empty()).then(|| losing_promotions(&losing.join(", ")))
 }
 
 /// Returns why etcd of this release can't be in a cluster of that version, or `None`.
@@ -104,20 +174,21 @@ fn mismatch(own: Release, other: &str, Release { minor, .. }: Release) -> Blocke
 fn listed(config: &Config, live: &Live) -> Option<Blocked> {
     let source = config.source.as_ref()?;
     let mut others = live.members.iter().filter(|member| !is_sibling(config, member));
-    let fault = others.find_map(|member| match source.members.get(&member.name) {
-        None => Some(unlisted(source, member)),
-        Some(urls) => differs(member, urls),
-    })?;
+    let fault = others.find_map(|member| mistake_about(source, member))?;
     Some(Blocked::new(WaitReason::SourceMismatch, format!("{fault}{AGAIN}")))
 }
 
-/// Describes a live member whose name isn't in the spec. If the spec has its URL, the name is wrong. Otherwise the
-/// member is missing.
-fn unlisted(source: &Source, member: &Member) -> String {
+/// Describes what the spec has wrong about a live member.
+fn mistake_about(source: &Source, member: &Member) -> Option<String> {
     let live = urls(&member.peer_urls);
-    match source.members.iter().find(|(_, listed)| !urls(*listed).is_disjoint(&live)) {
-        Some((name, _)) => format!("the spec calls {} by the name {name}: correct it", member.title()),
-        None => format!("{} is not in the spec's members: add it", member.title()),
+    let by_url = source.members.iter().find(|(_, listed)| !urls(*listed).is_disjoint(&live));
+    match (source.members.get(&member.name), by_url) {
+        (_, Some((_, listed))) if needs_alias(&member.name) => differs(member, listed),
+        (Some(listed), _) => differs(member, listed),
+        (None, Some((name, _))) => {
+            Some(format!("the spec calls {} by the name {name}: correct it", member.title()))
+        }
+        (None, None) => Some(format!("{} is not in the spec's members: add it", member.title())),
     }
 }
 
@@ -146,15 +217,21 @@ pub(in crate::agent) const fn room_to_join(database: u64) -> u64 {
 
 /// Checks the quota and the volume's free space. A member with too little of either raises an alarm for the whole
 /// cluster.
-fn space(config: &Config, Room { database, free }: Room) -> Option<Blocked> {
-    let quota = config.etcd.quota_bytes;
+fn space(candidate: &Candidate) -> Option<Blocked> {
+    let Room { database, free } = candidate.room;
+    let quota = candidate.quota_bytes;
     if quota < database {
-        let message =
-            format!("the cluster's database has {database} bytes, and the quota here is {quota}: raise it");
+        let message = format!(
+            "the cluster's database has {database} bytes, and the quota here is {quota}: raise it in spec.etcd.quota"
+        );
         return Some(Blocked::new(WaitReason::Space, message));
     }
     let needed = room_to_join(database);
-    let message = || format!("the volume has {free} free bytes, and a join needs {needed}: enlarge it");
+    let message = || {
+        format!(
+            "the volume has {free} free bytes, and a join needs {needed}: enlarge it with spec.storageCapacity"
+        )
+    };
     (free < needed).then(|| Blocked::new(WaitReason::Space, message()))
 }
 
@@ -179,6 +256,14 @@ mod tests {
     fn source_that_matches_the_spec_is_accepted() {
         let live = live(vec![others(1)]);
         assert_eq!(blocker(&config(3, SOURCE), &live, "3.6.16".parse().unwrap(), ROOM), None);
+    }
+
+    #[test]
+    fn member_whose_name_is_no_label_is_known_by_its_url() {
+        for name in ["cp1.example.org", "default"] {
+            let live = live(vec![voter(1, name, &["http://source-1:2380"])]);
+            assert_eq!(blocker(&config(3, SOURCE), &live, "3.6.16".parse().unwrap(), ROOM), None);
+        }
     }
 
     #[test]

@@ -3,6 +3,7 @@
 
 use std::time::{Duration, Instant};
 
+use crate::member::comparison::{Comparison, SEE_PAGE, Verdict};
 use crate::member::{MemberId, WaitReason, quorum};
 
 use crate::agent::decide::Blocked;
@@ -39,6 +40,11 @@ pub struct PromotionCheck {
 }
 
 impl PromotionCheck {
+    /// Whether all conditions were met at the last check.
+    pub(in crate::agent) const fn is_met(&self) -> bool {
+        self.since.is_some()
+    }
+
     /// Returns why the learner isn't promoted yet, or `None` if it may be.
     pub fn blocker(&mut self, view: &View<'_>, now: Instant) -> Option<Blocked> {
         if let Some(blocked) = blocker(view) {
@@ -53,6 +59,22 @@ impl PromotionCheck {
                 "has caught up, and is looked at once more before its promotion",
             )
         })
+    }
+}
+
+/// Returns why the comparison with its source keeps a learner from voting. Raft's index doesn't show that keys are missing.
+pub(in crate::agent) fn blocker_of_data(comparison: Option<&Comparison>) -> Option<Blocked> {
+    let Some(Comparison { verdict, message, .. }) = comparison else {
+        return Some(Blocked::new(WaitReason::CatchingUp, "has caught up, and its keys are being compared"));
+    };
+    match verdict {
+        Verdict::Equal | Verdict::NoHash => None,
+        Verdict::Different => {
+            Some(Blocked::new(WaitReason::SourceMismatch, format!("{message}. {SEE_PAGE}")))
+        }
+        Verdict::Undecided => {
+            Some(Blocked::new(WaitReason::CatchingUp, format!("its keys aren't compared yet: {message}")))
+        }
     }
 }
 

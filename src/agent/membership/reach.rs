@@ -123,7 +123,10 @@ fn validate(voter: &Member, cluster: ClusterId, answers: &[Result<Peer, Fault>])
     }
     let messages: Vec<String> = faults.iter().map(ToString::to_string).collect();
     let remedy = match telling.kind {
-        Kind::Certificate => "",
+        Kind::Certificate => {
+            ". etcd also checks the caller's IP address: the peer certificate must have the address that this member sees, or a \
+             name that resolves to it there"
+        }
         _ => " (does the name resolve in this pod, and do the network's rules let it through?)",
     };
     let message =

@@ -172,7 +172,7 @@ impl Child {
         }
         let how = status.map_or_else(|error| error.to_string(), |status| status.to_string());
         let lines = self.lines.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some((why, message)) = lines.reason() {
+        if let Some((why, message)) = lines.crash().or_else(|| lines.reason()) {
             return Ended { why, message: format!("etcd ended ({how}): {message}") };
         }
         let last = lines.last().unwrap_or_else(|| "nothing".to_owned());

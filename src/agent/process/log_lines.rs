@@ -19,11 +19,15 @@ pub struct Lines {
     pub streams: Streams,
     whole: VecDeque<String>,
     part: Vec<u8>,
+    /// The line with which Go began to report a crash. The stack traces after it may be longer than all that is kept.
+    crash: Option<String>,
 }
 
 // Remedies that several lines share.
 const OTHER_IMAGE: &str = "use an image of the cluster's minor, or one above";
 const HOST_NAMES: &str = "put the member's host names into its peer certificate";
+const V2_DATA: &str =
+    "the cluster once had keys of the v2 API, which etcd 3.6 rejects: join or run it with an image of 3.5";
 const CHANGED: &str = "the membership changed in between; tried again";
 
 /// What lines of etcd 3.4 to 3.7 mean. The most telling ones come first.
@@ -40,6 +44,9 @@ const MEANINGS: &[(&str, WaitReason, &str)] = &[
         "the log still contains entries of etcd 3.5, which 3.7 can't read: run 3.6 until it has taken about 10000 \
          writes",
     ),
+    ("disallowed v2 WAL", WaitReason::Version, V2_DATA),
+    ("illegal v2store content", WaitReason::Version, V2_DATA),
+    ("disallowed custom content in v2store", WaitReason::Version, V2_DATA),
     ("unknown authority", WaitReason::Certificate, "compare the peer CA of both sides"),
     ("does not match any of DNSNames", WaitReason::Certificate, HOST_NAMES),
     ("certificate is valid for", WaitReason::Certificate, HOST_NAMES),
@@ -92,6 +99,9 @@ impl Lines {
     fn end_line(&mut self) {
         let line = String::from_utf8_lossy(&std::mem::take(&mut self.part)).into_owned();
         self.streams.line(&line);
+        if line.starts_with("panic: ") || line.starts_with("fatal error: ") {
+            self.crash.get_or_insert_with(|| line.clone());
+        }
         self.whole.push_back(line);
         if self.whole.len() > KEPT {
             self.whole.pop_front();
@@ -117,6 +127,16 @@ impl Lines {
             Some(line.split_once("dial tcp: lookup ")?.1.split([' ', ':']).next()?.to_owned())
         };
         self.whole.iter().rev().find_map(host)
+    }
+
+    /// Returns the cause of a crash, with the remedy if one is known.
+    pub(crate) fn crash(&self) -> Option<(WaitReason, String)> {
+        let line = self.crash.as_ref()?;
+        Some(match (MEANINGS.iter().find(|(needle, ..)| line.contains(needle)), self.reason()) {
+            (Some((_, why, remedy)), _) => (*why, format!("{} ({remedy})", short(line))),
+            (None, Some((why, before))) => (why, format!("{}, after {before}", short(line))),
+            (None, None) => (WaitReason::EtcdCrashLooping, short(line)),
+        })
     }
 
     /// Returns the last line that isn't empty.
@@ -200,5 +220,13 @@ mod tests {
     #[test]
     fn unknown_lines_give_no_reason() {
         assert_eq!(lines("all is well\n").reason(), None);
+    }
+
+    #[test]
+    fn crash_is_quoted_after_a_long_stack_trace() {
+        let mut lines = Lines::default();
+        lines.feed(b"panic: not implemented\n");
+        lines.feed("\tschedule.go:101 +0x16f\n".repeat(2 * KEPT).as_bytes());
+        assert_eq!(lines.crash().unwrap().1, "panic: not implemented");
     }
 }

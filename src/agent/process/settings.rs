@@ -202,7 +202,7 @@ fn transport(paths: &Paths, mut section: Map<String, Value>) -> Value {
 
 /// Returns `initial-cluster` for a joining member: every URL of every member in the live list, verbatim, since etcd
 /// exits on anything else. etcd doesn't check the names of other members, but would treat two members with the same
-/// name as one.
+/// name as one, and parses the list as a URL's query.
 pub fn initial_cluster(own: (MemberId, &str), members: &[Member]) -> String {
     let (id, name) = own;
     let mut taken = std::collections::BTreeSet::from([name.to_owned()]);
@@ -210,7 +210,7 @@ pub fn initial_cluster(own: (MemberId, &str), members: &[Member]) -> String {
     for member in members {
         let title = if member.id == id {
             name.to_owned()
-        } else if !member.name.is_empty() && taken.insert(member.name.clone()) {
+        } else if crate::etcd::is_rfc1123_label(&member.name) && taken.insert(member.name.clone()) {
             member.name.clone()
         } else {
             format!("member-{}", member.id)

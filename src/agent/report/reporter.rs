@@ -12,6 +12,7 @@ use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::{Data, Member};
 use crate::agent::report::api::{ApiFault, ApiServer, OwnPod};
 use crate::agent::volume::record::{MembershipState, RecordState};
+use crate::etcd::source_names::{needs_alias, url_checksum};
 use crate::member::stamp::{RENEWED, Stamp};
 use crate::pb::etcdserverpb;
 use crate::pb::etcdserverpb::StatusResponse;
@@ -94,6 +95,9 @@ impl Reporter {
     /// Sets the members from an observed cluster.
     pub fn members(&mut self, members: &[Member]) {
         self.list(members.iter().map(Listed::from));
+        for member in members {
+            self.note_urls(member.id, &member.name, &member.peer_urls);
+        }
     }
 
     /// Sets the members from etcd's member list, and which of them are unhealthy voters.
@@ -104,11 +108,26 @@ impl Reporter {
             learner: member.is_learner,
             unhealthy: unhealthy.contains(&MemberId(member.id)),
         }));
+        for member in members {
+            self.note_urls(MemberId(member.id), &member.name, &member.peer_urls);
+        }
+    }
+
+    /// Lets the controller recognise a member that the spec lists under an alias.
+    fn note_urls(&mut self, id: MemberId, name: &str, peer_urls: &[String]) {
+        if needs_alias(name) {
+            self.stamp.peer_checksums.insert(id, peer_urls.iter().map(|url| url_checksum(url)).collect());
+        }
     }
 
     fn list(&mut self, members: impl Iterator<Item = Listed>) {
+        self.stamp.peer_checksums.clear();
         self.report.members = members.collect();
         self.report.members.sort_by_key(|member| member.id);
+        let mut before = std::mem::take(&mut self.stamp.unhealthy_since);
+        for member in self.report.members.iter().filter(|member| member.unhealthy) {
+            self.stamp.unhealthy_since.insert(member.id, before.remove(&member.id).unwrap_or_else(now));
+        }
     }
 
     /// Sets the member's role, which is `None` while etcd doesn't run.

@@ -26,7 +26,7 @@ use crate::text::shortened;
 const RESULT_MAX: usize = 300;
 
 impl Agent {
-    /// Begins a task. Returns `None` if it was done for this occasion already, or only needs the volume.
+    /// Begins a task. Returns `None` if it was done for this occasion already, or runs apart from the other tasks.
     pub(super) async fn begin_task(
         &mut self,
         facts: &Facts,
@@ -55,7 +55,9 @@ impl Agent {
             Action::DisableAuthentication => self.own_etcd().map(|own| authentication::disable(own).boxed()),
             Action::EnableDowngrade { ref minor } => self.enable_downgrade(minor).await,
             Action::CancelDowngrade => self.own_etcd().map(|own| downgrade::cancel(own).boxed()),
-            Action::Inspect { .. } | Action::Prepare(_) | Action::Discard { .. } => return None,
+            Action::CompareMembers | Action::Inspect { .. } | Action::Prepare(_) | Action::Discard { .. } => {
+                return None;
+            }
         };
         let work = work.unwrap_or_else(|fault| ready(Err(fault)).boxed());
         Some(Running::begin(request.clone(), work))

@@ -86,10 +86,13 @@ fn stranded(observed: &Observed, config: &Config, ordinal: u32) -> Option<Evicti
     Some(Eviction { request: EvictionRequest { member, name, peer_urls }, is_dead: true })
 }
 
-/// Lists the members of the source cluster that are still in the cluster, and that the spec no longer lists.
+/// Lists the members of the source cluster that are still in the cluster, that the spec no longer lists, and that wait
+/// for no comparison.
 fn retired_sources(observed: &Observed) -> Vec<Eviction> {
     let listed = listed(observed).unwrap_or_default();
-    let retired = leaving(&observed.etcd).into_iter().filter_map(|source| {
+    let held = observed.held_sources();
+    let cleared = leaving(&observed.etcd).into_iter().filter(|source| !held.contains(&source.name.as_str()));
+    let retired = cleared.filter_map(|source| {
         let entry = listed.iter().find(|entry| entry.name == source.name && !is_own(observed, entry))?;
         let request = EvictionRequest {
             member: entry.id,

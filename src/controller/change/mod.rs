@@ -13,6 +13,7 @@ pub(super) mod adoption;
 pub(super) mod autoscaling;
 pub(super) mod bootstrap;
 mod client_ca;
+mod comparison;
 pub(super) mod deletion;
 mod departure;
 pub(super) mod growth;
@@ -88,6 +89,7 @@ fn step(mechanism: Mechanism) -> Step {
         Mechanism::Tls => BeforeGate(|observed, _| tls::next(observed)),
         Mechanism::SourceStop => BeforeGate(source_stop::next),
         Mechanism::Departure => BeforeGate(departure::next),
+        Mechanism::Comparison => BeforeGate(comparison::next),
         Mechanism::Operation => AfterGate(|_, plan| operation::progress(plan)),
         Mechanism::Replacement => AfterGate(|observed, plan| operation::replacement(observed, plan)),
         Mechanism::Authentication => AfterGate(|observed, _| operation::authentication(observed)),

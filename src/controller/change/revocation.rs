@@ -33,6 +33,10 @@ pub(super) fn of_members(observed: &Observed, plan: &mut Plan) {
             plan.provide(observed, Need::Requests, [Write::RevokeTask(pod.into())]);
         } else if are_needed.contains(&Some(false)) && task != Some(true) {
             plan.provide(observed, Need::Requests, [Write::RevokeRequests(pod.into())]);
+        } else if pod.comparison_requested.is_some()
+            && observed.comparing_pod().is_none_or(|it| it.uid != pod.uid)
+        {
+            plan.provide(observed, Need::Requests, [Write::RevokeTask(pod.into())]);
         }
     }
 }

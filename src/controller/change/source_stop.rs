@@ -6,7 +6,7 @@ use super::departure::{Eviction, evictions};
 use crate::controller::kind::{Kind, Resource};
 use crate::controller::observe::Observed;
 use crate::controller::observe::membership::has_quorum;
-use crate::controller::observe::source_set::{REPLACED_BY, SourceSet, place};
+use crate::controller::observe::source_set::{REPLACED_BY, SourceSet, leaving, place};
 use crate::controller::plan::{Cost, Draft, Mechanism, MergePatch, Priority, Progress, Proposal, Write};
 use crate::etcd::OwnedSourceMember;
 use crate::member::Role;
@@ -70,6 +70,9 @@ fn next_to_stop(observed: &Observed) -> Result<&SourceSet, Progress> {
             format!("{name} -n {namespace}") == title && ordinal > set.ordinal
         })
     };
+    let held = observed.held_sources();
+    let held_later =
+        leaving(etcd).into_iter().filter(is_later).find(|later| held.contains(&later.name.as_str()));
     Err(match etcd.spec.source().into_iter().flat_map(|source| &source.members).find(is_later) {
         _ if set.has_dropped() => Progress::Waits(format!("{member} is being stopped")),
         _ if !set.is_replaced_by(etcd) && !set.rejoins() => Progress::Done,
@@ -80,6 +83,10 @@ fn next_to_stop(observed: &Observed) -> Result<&SourceSet, Progress> {
         )),
         Some(later) => Progress::Stalled(format!(
             "its StatefulSet can't stop {member} before {}: remove that from the spec, too",
+            later.name
+        )),
+        None if let Some(later) = held_later => Progress::Waits(format!(
+            "its StatefulSet can't stop {member} before {}, which waits for the members to agree",
             later.name
         )),
         None => return Ok(set),

@@ -149,6 +149,7 @@ impl<'a> Facts<'a> {
             last_reports: self.last_reports.to_vec(),
             namespace_ends: self.namespace_ends,
             definition_ends: self.definition_ends,
+            pods_lack_comparisons: true,
             tasks_lack_specs: more.tasks.is_none(),
             tasks: more.tasks.or_else(|| Some(self.ops_tasks?.iter().map(task).collect())),
             related_etcds: self

@@ -53,6 +53,8 @@ pub(in crate::controller) struct Inputs {
     pub(in crate::controller) tasks: Option<Vec<OpsTask>>,
     /// Whether only their names and ends are known, as to callers of the released `decide`.
     pub(in crate::controller) tasks_lack_specs: bool,
+    /// Whether the pods come from the released `decide`, whose types have no place for a comparison.
+    pub(in crate::controller) pods_lack_comparisons: bool,
     /// Etcds with members in the same cluster, or that join the same one.
     pub(in crate::controller) related_etcds: Vec<RelatedEtcd>,
     /// The `StatefulSets` that run source members which have to leave.

@@ -6,6 +6,7 @@
 //! | `pod`, `node`, `claim` | a member's pod with its agent's report, whether its node is lost, and its PVC |
 //! | `related_etcd`, `connection`, `source_set` | other Etcds with members in the same cluster, what proves that, and the source's `StatefulSets` |
 //! | `membership`, `join` | the cluster's voters, whether they are a quorum, and how far a join is |
+//! | `agreement` | whether the members have the same keys, and so which source members may leave |
 //! | `absence`, `attendance` | who is unavailable or has an open request: in any Etcd, and in this one's cluster |
 //! | `security`, `secrets` | how far TLS and authentication are, and whether their Secrets can be used |
 //! | `resize` | whether a pod can get its CPU and memory while it runs |
@@ -19,6 +20,7 @@
 //! | `replacement`, `succession` | what the stages of an operation mean for pods and volumes |
 
 pub(super) mod absence;
+pub(super) mod agreement;
 pub(super) mod attendance;
 mod claim;
 pub(super) mod condition;

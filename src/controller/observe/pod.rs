@@ -1,5 +1,6 @@
 //! A member's pod, and what its agent reported.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use jiff::{SignedDuration, Timestamp};
@@ -18,7 +19,7 @@ use crate::etcd::desired::CONTAINER;
 use crate::member::format::decode;
 use crate::member::stamp::{Stamp, VALID};
 use crate::member::{
-    ActionRequest, BACKUP_REPORT, BOOTSTRAP_PERMIT, BackupReport, BootstrapPermit, EVICTION_REQUEST,
+    Action, ActionRequest, BACKUP_REPORT, BOOTSTRAP_PERMIT, BackupReport, BootstrapPermit, EVICTION_REQUEST,
     EvictionRequest, Listed, MEMBER_REPORT, MemberId, REMOVAL_REQUEST, RemovalRequest, Report, Role,
     SNAPSHOT_REQUEST, SecurityReport, SnapshotRequest, TASK_REQUEST, TaskResult, Usage, Volume, WaitReason,
     Waiting,
@@ -61,6 +62,8 @@ pub(crate) struct Pod {
     pub(crate) eviction_requested: Option<MemberId>,
     /// The occasion of the task that it was given last.
     pub(crate) task_requested: Option<String>,
+    /// The occasion on which it is to compare the members. Unlike a task, that keeps nothing else waiting.
+    pub(in crate::controller) comparison_requested: Option<String>,
     /// The occasion of the snapshot that was requested of its backup process last.
     pub(crate) snapshot_requested: Option<String>,
     pub(crate) created: Option<Timestamp>,
@@ -72,6 +75,8 @@ pub(crate) struct Pod {
     /// It counts only with the report.
     pub(in crate::controller) security: SecurityReport,
     pub(in crate::controller) stamp: Stamp,
+    /// The names in etcd of the members that its report lists under an alias.
+    pub(in crate::controller) real_names: BTreeMap<MemberId, String>,
     pub(in crate::controller) node: Option<String>,
     pub(in crate::controller) placement: Placement,
     /// When it last became ready, by the clock of its node.
@@ -172,7 +177,9 @@ impl Pod {
                 .map(|text| decode(text).map_or(HeldPermit::Invalid, HeldPermit::Valid)),
             removal_requested: decoded(annotation(REMOVAL_REQUEST)).map(|it: RemovalRequest| it.member),
             eviction_requested: decoded(annotation(EVICTION_REQUEST)).map(|it: EvictionRequest| it.member),
-            task_requested: decoded(annotation(TASK_REQUEST)).map(|it: ActionRequest| it.occasion),
+            task_requested: None,
+            comparison_requested: None,
+            real_names: BTreeMap::new(),
             snapshot_requested: decoded(annotation(SNAPSHOT_REQUEST)).map(|it: SnapshotRequest| it.occasion),
             created: metadata.creation_timestamp.as_ref().map(|created| created.0),
             report_state,
@@ -187,10 +194,33 @@ impl Pod {
             // Its webhook writes this on each pod that it may change.
             has_vertical_autoscaler: pod.annotations().contains_key("vpaObservedContainers"),
         };
+        read.set_task(decoded(annotation(TASK_REQUEST)));
+        read.use_aliases(etcd);
         if read.placement == Placement::Lost {
             read.lose_node(&read.node.clone().unwrap_or_default());
         }
         Some(read)
+    }
+
+    pub(in crate::controller) fn set_task(&mut self, mut request: Option<ActionRequest>) {
+        let comparison = request.take_if(|request| request.task == Action::CompareMembers);
+        self.comparison_requested = comparison.map(|request| request.occasion);
+        self.task_requested = request.map(|request| request.occasion);
+    }
+
+    /// Gives the source members in its report the names that they have in the spec.
+    pub(in crate::controller) fn use_aliases(&mut self, etcd: &Etcd) {
+        let ReportState::Current(report) = &mut self.report_state else { return };
+        let recorded =
+            etcd.status.bootstrap_with_existing_cluster.iter().flat_map(|snapshot| &snapshot.members);
+        let sources = recorded.chain(etcd.spec.source().into_iter().flat_map(|source| &source.members));
+        for listed in &mut report.members {
+            let Some(checksums) = self.stamp.peer_checksums.get(&listed.id) else { continue };
+            if let Some(source) = sources.clone().find(|source| source.has_url_among(checksums)) {
+                let real = std::mem::replace(&mut listed.name, source.name.clone());
+                self.real_names.insert(listed.id, real);
+            }
+        }
     }
 
     /// Returns how much longer its report counts. `None` if there is none, or it has no time.

@@ -150,6 +150,19 @@ impl<'a> Secrets<'a> {
             .then(|| format!("the Secret {} {flaw}, the host in the bindings: add that name", names.server))
     }
 
+    /// Says why JSON requests fail. etcd's gateway calls its own member, with the server's certificate.
+    pub(in crate::controller) fn rejected_from_gateway(self, clients: &Side) -> Option<String> {
+        if !self.inputs.etcd.spec.etcd.enable_grpc_gateway {
+            return None;
+        }
+        let names = clients.secrets()?;
+        let flaw = self.pair(&names.server, names).ok()?.check_client(self.inputs.now).err()?;
+        Some(format!(
+            "the Secret {} {flaw}, so the JSON gateway fails: issue it with clientAuth too, or set spec.etcd.enableGRPCGateway to false",
+            names.server
+        ))
+    }
+
     /// Checks that members with the one Secrets and members with the others accept each other.
     pub(in crate::controller) fn check_mutual(
         self,

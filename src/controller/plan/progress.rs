@@ -28,6 +28,8 @@ pub(in crate::controller) enum Mechanism {
     /// A source member is stopped before it is removed.
     SourceStop,
     Departure,
+    /// Source members wait for the proof that the others have their keys.
+    Comparison,
     /// What was requested once.
     Operation,
     /// The operations that give members other pods or volumes.

@@ -25,6 +25,7 @@ impl Mechanism {
             | Self::Tls
             | Self::SourceStop
             | Self::Departure
+            | Self::Comparison
             | Self::Operation
             | Self::Replacement
             | Self::Authentication

@@ -33,7 +33,7 @@ use super::render::protection::Level;
 use super::render::selector;
 use super::safeguard::Safeguard;
 use crate::etcd::desired::OwnSecret;
-use crate::etcd::{BOOTSTRAPPED, Binding, CrossVersionRef, OwnedSnapshot, OwnedStatus};
+use crate::etcd::{BOOTSTRAPPED, Binding, CrossVersionRef, MEMBERS_AGREE, OwnedSnapshot, OwnedStatus};
 use crate::member::Authentication;
 pub(super) use recommendations::recommend;
 
@@ -148,7 +148,8 @@ fn health(status: &OwnedStatus, phase: Phase) -> &'static str {
 }
 
 fn has_endangered_data(status: &OwnedStatus) -> bool {
-    status.condition("DataVolumesReady").is_some_and(|volumes| volumes.status == "False")
+    let is_false = |kind| status.condition(kind).is_some_and(|condition| condition.status == "False");
+    is_false("DataVolumesReady") || is_false(MEMBERS_AGREE)
 }
 
 fn count(number: usize) -> i32 {

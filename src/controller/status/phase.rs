@@ -73,6 +73,7 @@ pub(super) fn updates(plan: &Plan) -> impl Iterator<Item = (Mechanism, &Progress
         | Mechanism::Hibernation
         | Mechanism::SourceStop
         | Mechanism::Departure
+        | Mechanism::Comparison
         | Mechanism::Operation
         | Mechanism::Authentication
         | Mechanism::Autoscaling
@@ -84,5 +85,6 @@ pub(super) fn updates(plan: &Plan) -> impl Iterator<Item = (Mechanism, &Progress
 
 /// Says what is next for the members that leave a cluster which goes on.
 pub(super) fn departure(plan: &Plan) -> Option<&str> {
-    plan.progress(Mechanism::SourceStop).message().or_else(|| plan.progress(Mechanism::Departure).message())
+    let steps = [Mechanism::SourceStop, Mechanism::Departure, Mechanism::Comparison];
+    steps.into_iter().find_map(|step| plan.progress(step).message())
 }

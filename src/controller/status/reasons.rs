@@ -37,7 +37,7 @@ fn explain_wait(reason: WaitReason) -> Explanation {
         WaitReason::Authentication => ("prepare-join.md#tls-and-authentication",
             "The cluster demands a user with the role `root`, and the member has none. Name root's password in `spec.etcd.authSecretRef`."),
         WaitReason::SourceMismatch => ("migrate.md#move-any-cluster",
-            "The spec and the source's member list differ, or the endpoints lead to another cluster. Delete the Etcd, and create it with the manifest of `etcd-warden import`. If the source has a member too many, remove that instead."),
+            "The spec and the source's member list differ, or the endpoints lead to another cluster. Delete the Etcd, and create it with the manifest of `etcd-warden import`. If the source has a member too many, remove that instead. If the message is about different data or v2 keys, follow its advice."),
         WaitReason::Unhealthy => (MEMBER,
             "Voters are down or have only just connected, an alarm is raised, or a promotion would endanger the quorum. Repair the voter that the message names. For NOSPACE in a source, compact and defragment it, and run `etcdctl alarm disarm`."),
         WaitReason::OtherLearner => ("",

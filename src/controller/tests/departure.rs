@@ -244,6 +244,7 @@ fn after_migration() -> World {
 #[test]
 fn members_of_the_source_leave_when_the_spec_no_longer_lists_them() {
     let mut world = after_migration();
+    world.find_members_equal();
     let steps = world.settle();
     let [Write::RequestEviction(pod, request)] = &steps[..] else { panic!("{steps:?}") };
     assert_eq!((pod.name.as_str(), request.name.as_str()), ("main-0", "src-0"));
@@ -253,10 +254,13 @@ fn members_of_the_source_leave_when_the_spec_no_longer_lists_them() {
     world.pods[0].eviction_requested = Some(request.member);
     of(&mut world.pods[0]).eviction = Some(Eviction { member: request.member, waiting: None });
     unlist(&mut world, request.member);
-    assert!(matches!(&world.settle()[..], [Write::RevokeRequests(pod)] if pod.name == "main-0"));
+    assert!(
+        matches!(&world.settle()[..], [Write::RevokeRequests(pod), Write::RevokeTask(_)] if pod.name == "main-0")
+    );
     world.pods[0].eviction_requested = None;
+    world.pods[2].set_task(None);
     assert_eq!(world.settle(), []);
-    assert!(world.etcd.status.is_true("SourcesLeft"));
+    assert!(world.etcd.status.is_true("SourcesLeft") && world.etcd.status.is_true("MembersAgree"));
     assert_eq!(scaling(&world).1, "NoScaleOperation");
 }
 
@@ -318,6 +322,7 @@ fn replacing(members: &[&str]) -> World {
     world.etcd.spec.etcd.bootstrap_with_existing_cluster = None;
     let object = json!({"metadata": {"name": "src", "annotations": {REPLACED_BY: "shop/main"}}, "spec": {"replicas": 1}});
     world.source_sets = vec![SourceSet { member: "src-0".to_owned(), ordinal: 0, object }];
+    world.find_members_equal();
     world
 }
 

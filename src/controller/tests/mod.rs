@@ -4,6 +4,7 @@ mod adapters;
 mod autoscaling;
 mod bootstrap;
 mod chance;
+mod comparison;
 mod copies;
 mod deadlines;
 mod deletion;

@@ -136,6 +136,7 @@ fn each_kind_of_request_is_stored_and_read_whole() {
         requests.iter().map(|stored| decode_whole::<ActionRequest>(stored).task),
         Action::Compact { .. },
         Action::Compare { .. },
+        Action::CompareMembers,
         Action::ClearCorruption,
         Action::Inspect { .. },
         Action::Prepare(_),

@@ -1,9 +1,10 @@
 //! Issued Secrets, and what existing clusters keep.
 
 use jiff::SignedDuration;
+use rcgen::ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
 use serde_json::{Value, json};
 
-use super::effects::issuers::signed;
+use super::effects::issuers::{secret, signed};
 use super::{Kind, World, Write, list, of};
 use crate::controller::change::tls::DORMANT;
 use crate::controller::secret::Secret;
@@ -284,5 +285,30 @@ fn peers_get_no_certificate_that_etcd_would_reject() {
             !is_used,
             "{other_name}"
         );
+    }
+}
+
+#[test]
+fn gateway_needs_a_server_certificate_for_clients_too() {
+    let key = rcgen::KeyPair::generate().unwrap();
+    let mut ca = rcgen::CertificateParams::default();
+    ca.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
+    ca.distinguished_name.push(rcgen::DnType::CommonName, "ca");
+    let issue = |name, usage| {
+        let mut leaf = rcgen::CertificateParams::new(["*.main-peer.shop.svc".to_owned()]).unwrap();
+        leaf.extended_key_usages = vec![usage];
+        let leaf = leaf.signed_by(&key, &rcgen::Issuer::from_params(&ca, &key)).unwrap().pem();
+        let ca = ca.self_signed(&key).unwrap().pem();
+        secret(name, &[("ca.crt", &ca), ("tls.crt", &leaf), ("tls.key", &key.serialize_pem())])
+    };
+    let tls = json!({"tlsCASecretRef": {"name": "server"}, "serverTLSSecretRef": {"name": "server"}, "clientTLSSecretRef": {"name": "client"}});
+    for (has_gateway, expected) in [(false, "clients use TLS"), (true, "the JSON gateway fails")] {
+        let mut world = World::running(
+            &json!({"replicas": 3, "etcd": {"clientUrlTls": tls, "enableGRPCGateway": has_gateway}}),
+        );
+        world.secrets = Some(vec![issue("server", ServerAuth), issue("client", ClientAuth)]);
+        world.record("9");
+        world.make();
+        assert!(world.condition("TLSReady").2.contains(expected), "{:?}", world.condition("TLSReady"));
     }
 }

@@ -112,10 +112,15 @@ impl<'a> View<'a> {
     fn read_bootstrap(&mut self, bootstrap: &'a Bootstrap<'a>) {
         self.members = items(&bootstrap.members).collect();
         let peers_of = |&(member, source): &(usize, &'a SourceMember<'a>)| {
-            urls(&source.peer_urls, move |url| UrlPlace::Peer(member, url), Address::with_port)
+            urls(
+                &source.peer_urls,
+                move |url| UrlPlace::Peer(member, url),
+                |url| Address::with_underscores(url, Address::with_port),
+            )
         };
         self.peer_urls = self.members.iter().flat_map(peers_of).collect();
-        self.client_endpoints = urls(&bootstrap.client_endpoints, UrlPlace::Client, Address::read).collect();
+        let read_endpoint = |url: &str| Address::with_underscores(url, Address::read);
+        self.client_endpoints = urls(&bootstrap.client_endpoints, UrlPlace::Client, read_endpoint).collect();
     }
 
     fn read_advertised(&mut self) {

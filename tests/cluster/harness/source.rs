@@ -18,6 +18,7 @@ pub struct Source<'a> {
     size: u32,
     /// Whether its peers use etcd's automatic TLS.
     has_auto_tls: bool,
+    is_on_machines: bool,
     /// The flags by which its members find each other. Without any, they get a list.
     discovery: Vec<String>,
 }
@@ -25,13 +26,28 @@ pub struct Source<'a> {
 impl<'a> Source<'a> {
     /// Starts the cluster. Its pods find each other at once; clients find it only after [`Self::publish`].
     pub fn start(shop: &'a Namespace<'a>, name: &str, size: u32, image: &str) -> Self {
-        Self { shop, name: name.to_owned(), size, has_auto_tls: false, discovery: Vec::new() }.create(image)
+        Self {
+            shop,
+            name: name.to_owned(),
+            size,
+            is_on_machines: false,
+            has_auto_tls: false,
+            discovery: Vec::new(),
+        }
+        .create(image)
     }
 
     /// Starts a cluster whose peers use etcd's automatic TLS, and waits until it serves.
     pub fn with_auto_tls(shop: &'a Namespace<'a>, name: &str, size: u32, image: &str) -> Self {
-        let source = Self { shop, name: name.to_owned(), size, has_auto_tls: true, discovery: Vec::new() }
-            .create(image);
+        let source = Self {
+            shop,
+            name: name.to_owned(),
+            size,
+            is_on_machines: false,
+            has_auto_tls: true,
+            discovery: Vec::new(),
+        }
+        .create(image);
         source.publish();
         source.until_ready();
         source
@@ -45,7 +61,36 @@ impl<'a> Source<'a> {
         image: &str,
         discovery: Vec<String>,
     ) -> Self {
-        Self { shop, name: name.to_owned(), size, has_auto_tls: false, discovery }.create(image)
+        Self { shop, name: name.to_owned(), size, is_on_machines: false, has_auto_tls: false, discovery }
+            .create(image)
+    }
+
+    /// Starts a cluster whose pods stand for machines: members have their host names, and can be stopped for a repair.
+    pub fn on_machines(shop: &'a Namespace<'a>, name: &str, size: u32, image: &str) -> Self {
+        let source = Self {
+            shop,
+            name: name.to_owned(),
+            size,
+            is_on_machines: true,
+            has_auto_tls: false,
+            discovery: Vec::new(),
+        }
+        .create(image);
+        source.publish();
+        source.until_ready();
+        source
+    }
+
+    /// Stops the etcd of such a machine, runs a script there, and starts etcd again.
+    pub fn while_stopped(&self, ordinal: u32, script: &str) {
+        let stop = "touch /tmp/stop; kill $(cat /tmp/pid); while [ -e /tmp/pid ]; do sleep 1; done";
+        self.shop
+            .exec(&self.member(ordinal), &["sh", "-ec", &format!("{stop}; {script}; rm /tmp/stop")])
+            .ok();
+    }
+
+    fn name_in_etcd(&self, ordinal: u32) -> String {
+        self.member(ordinal) + if self.is_on_machines { ".example.org" } else { "" }
     }
 
     fn create(self, image: &str) -> Self {
@@ -108,9 +153,10 @@ impl<'a> Source<'a> {
 
     fn pod(&self, ordinal: u32, image: &str) -> Value {
         let (name, url) = (self.member(ordinal), self.peer_url(ordinal));
-        let all = (0..self.size).map(|other| format!("{}={}", self.member(other), self.peer_url(other)));
+        let all =
+            (0..self.size).map(|other| format!("{}={}", self.name_in_etcd(other), self.peer_url(other)));
         let mut arguments = vec![
-            format!("--name={name}"),
+            format!("--name={}", self.name_in_etcd(ordinal)),
             "--data-dir=/data".to_owned(),
             "--listen-client-urls=http://0.0.0.0:2379".to_owned(),
             format!("--advertise-client-urls=http://{name}.{}.{}.svc:2379", self.name, self.shop.name),
@@ -124,6 +170,8 @@ impl<'a> Source<'a> {
                 .is_empty()
                 .then(|| format!("--initial-cluster={}", all.collect::<Vec<_>>().join(","))),
         );
+        let service = r#"while sleep 1; do [ -e /tmp/stop ] || { etcd "$@" & echo $! >/tmp/pid; wait; rm /tmp/pid; }; done"#;
+        let command = if self.is_on_machines { vec!["sh", "-c", service, "sh"] } else { vec!["etcd"] };
         json!({
             "apiVersion": "v1", "kind": "Pod",
             "metadata": {"name": name, "labels": {"source": self.name}},
@@ -132,7 +180,7 @@ impl<'a> Source<'a> {
                 "terminationGracePeriodSeconds": 2,
                 "containers": [{
                     "name": "etcd", "image": image, "imagePullPolicy": "Never",
-                    "command": ["etcd"], "args": arguments,
+                    "command": command, "args": arguments,
                     "resources": {"requests": {"cpu": "1m", "memory": "16Mi"}},
                     "readinessProbe": {"httpGet": {"path": "/health", "port": 2379}, "periodSeconds": 1},
                     "volumeMounts": [{"name": "data", "mountPath": "/data"}],

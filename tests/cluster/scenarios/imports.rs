@@ -65,7 +65,8 @@ fn clusters_of_each_bootstrap_are_imported_and_faults_are_named() {
     let refused = shell.run(&format!("etcd-warden import main -n shop {}", by_endpoint(&listed)));
     assert_eq!((refused.status.code(), &*refused.stdout), (Some(1), ""));
     assert!(
-        refused.stderr.contains("has never started") && refused.stderr.contains("listed-2 is down"),
+        refused.stderr.contains("never started")
+            && refused.stderr.contains(&format!("listed-2.listed.{}.svc:2380): it is down", shop.name)),
         "{refused:?}"
     );
 }

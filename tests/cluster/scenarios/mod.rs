@@ -48,6 +48,7 @@ mod manifests;
 mod monitoring;
 mod moving;
 mod namespaces;
+mod odd_sources;
 mod operations;
 mod outage;
 mod page;

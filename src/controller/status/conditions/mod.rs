@@ -20,7 +20,8 @@ use crate::controller::observe::{CORRUPT, Derived, Join, Observed, Pod, clusters
 use crate::controller::plan::{Mechanism, Plan};
 use crate::controller::safeguard::Safeguard;
 use crate::etcd::operation::State;
-use crate::etcd::{BOOTSTRAPPED, OwnedCondition, SCALE_OPERATION_COMPLETE, SOURCES_LEFT};
+use crate::etcd::{BOOTSTRAPPED, MEMBERS_AGREE, OwnedCondition, SCALE_OPERATION_COMPLETE, SOURCES_LEFT};
+use crate::member::comparison::Verdict;
 use crate::member::{Alarm, ClusterId, Volume, WaitReason};
 use crate::text::{escaped, shortened};
 use backup::{backup_ready, backup_verified, verification_scheduled};
@@ -47,7 +48,7 @@ fn finding(reason: Reason, message: impl Into<String>) -> Finding {
 type Check = fn(&Observed, &Plan) -> Option<Finding>;
 
 /// Every condition that the controller writes. Conditions of others are left as they are.
-const CONDITIONS: [(&str, Check); 19] = [
+const CONDITIONS: [(&str, Check); 20] = [
     ("AllMembersReady", all_members_ready),
     ("AllMembersUpdated", all_members_updated),
     (AUTHENTICATION_READY, authentication_ready),
@@ -58,6 +59,7 @@ const CONDITIONS: [(&str, Check); 19] = [
     ("ClusterIDMismatch", cluster_id_mismatch),
     ("DataVolumesReady", data_volumes_ready),
     ("Left", left),
+    (MEMBERS_AGREE, members_agree),
     ("Ready", ready),
     ("Reconciling", reconciling),
     (SCALE_OPERATION_COMPLETE, scale_operation_complete),
@@ -329,6 +331,19 @@ fn bootstrapped(observed: &Observed, _: &Plan) -> Option<Finding> {
         }
         (Join::Waits { joined, why }, _) => progress(format!("{joined}/{wanted} joined; {}", why.join("; "))),
     })
+}
+
+/// Keeps the last result of a migration, which a pod reports only for a while.
+fn members_agree(observed: &Observed, _: &Plan) -> Option<Finding> {
+    if let Some(difference) = observed.difference() {
+        return Some(finding(Reason::DataDiffers, difference));
+    }
+    let reason = |is_equal| if is_equal { Reason::HashesEqual } else { Reason::NotCompared };
+    if let Some(comparison) = observed.latest_comparison() {
+        return Some(finding(reason(comparison.verdict == Verdict::Equal), &comparison.message));
+    }
+    let before = observed.etcd.status.condition(MEMBERS_AGREE)?;
+    Some(finding(reason(before.status == "True"), &before.message))
 }
 
 /// Stays `True`: a member that joins the cluster later doesn't belong to the source.

@@ -10,6 +10,7 @@ use crate::controller::observe::{CORRUPT, Derived, NOSPACE, Observed};
 use crate::controller::plan::{DeletionStage, Mechanism, Plan, Progress, check_other_votes};
 use crate::controller::status::Phase;
 use crate::controller::status::phase::{departure, updates};
+use crate::member::comparison::SEE_PAGE;
 
 /// An obstacle that lasts this long is a stall. A restart of a webhook, or a pull of an image, passes sooner.
 const PATIENCE: SignedDuration = SignedDuration::from_mins(2);
@@ -49,6 +50,15 @@ pub(super) fn reconciling(observed: &Observed, plan: &Plan) -> Option<Finding> {
 }
 
 pub(super) fn stalled(observed: &Derived, plan: &Plan) -> Finding {
+    if let Some(difference) = observed.difference()
+        && !observed.etcd.is_terminating
+        && observed.target.pods > 0
+    {
+        let stalls = plan.open().filter(|(_, progress)| progress.is_stalled());
+        let other = stalls.filter_map(|(_, progress)| progress.message()).find(|why| !why.contains(SEE_PAGE));
+        let also = other.map(|why| format!(". Also, {why}")).unwrap_or_default();
+        return finding(Reason::MembersDisagree, difference + &also);
+    }
     let (etcd, mut stalls) = (&observed.etcd, plan.open().filter(|(_, progress)| progress.is_stalled()));
     // The patience begins again with a corrected spec.
     let is_corrected =

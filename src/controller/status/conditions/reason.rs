@@ -89,6 +89,8 @@ reasons! {
         "Something has hindered the controller for two minutes. Correct the cause in the message; the controller keeps trying.";
     DeadlineExceeded: "True", "Stalled", CHANGE,
         "A wait that normally ends by itself has passed its deadline. The message says what the Etcd waits for, and `etcd-warden status NAME` shows more.";
+    MembersDisagree: "True", "Stalled", "members-differ.md",
+        "A migration has stopped, because the members in the message have different keys.";
     NotWritable: "True", "Stalled", FULL,
         "etcd rejects writes, and the controller can't repair that. The condition `Writable` names the alarm.";
     AllFieldsSupported: "True", "Supported", "",
@@ -153,6 +155,12 @@ reasons! {
         "Every new member has a vote in the source's cluster, and every source member was still in it.";
     BootstrapInProgress: "False", "BootstrappedWithExistingCluster", "prepare-join.md",
         "The message counts the members that have joined, and says what each of the others waits for.";
+    HashesEqual: "True", "MembersAgree", "",
+        "At the revision in the message, the members of a migration had the same keys.";
+    DataDiffers: "False", "MembersAgree", "members-differ.md",
+        "The members have different keys, so no learner of the join gets a vote, and the source stays. You must choose the right copy.";
+    NotCompared: "Unknown", "MembersAgree", "members-differ.md#nothing-was-compared",
+        "A member offers no hash. The join goes on, but source members leave only after you have allowed it.";
     SourceMembersRemoved: "True", "SourcesLeft", "",
         "The source's members have left, and the cluster belongs to this Etcd alone.";
     LeaveInProgress: "False", "Left", "migrate.md#cancel-a-move",

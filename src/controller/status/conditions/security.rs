@@ -61,6 +61,11 @@ pub(super) fn tls_ready(observed: &Observed, plan: &Plan) -> Option<Finding> {
         {
             finding(Reason::InvalidSecret, why)
         }
+        _ if let Some(why) =
+            Secrets::of(observed).and_then(|it| it.rejected_from_gateway(&security.next.clients)) =>
+        {
+            finding(Reason::InvalidSecret, why)
+        }
         _ if let Some(why) = observed.pods.iter().find_map(Pod::rejected_certificates) => {
             finding(Reason::InvalidSecret, why)
         }

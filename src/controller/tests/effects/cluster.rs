@@ -136,7 +136,7 @@ impl Cluster {
                 tasks.push(OpsTask::read(&serde_json::from_value(task).unwrap()));
                 self.world.tasks = Some(tasks);
             }
-            Write::RevokeRequests(pod) | Write::RevokeTask(pod) => self.pod(&pod.name).task_requested = None,
+            Write::RevokeRequests(pod) | Write::RevokeTask(pod) => self.pod(&pod.name).set_task(None),
             // Pods follow their template at once here, so these would have another cause.
             Write::ReplacePod { .. }
             | Write::ResizePod { .. }
@@ -164,6 +164,9 @@ impl Cluster {
             Action::SyncUsers { .. } => {
                 let wanted: Users = decode(self.world.object_text("main-config", Users::KEY)).unwrap();
                 (self.root, self.users) = (Some(wanted.root), wanted.declared);
+            }
+            Action::CompareMembers => {
+                return crate::controller::tests::comparison::agree(self.pod(pod), occasion);
             }
             Action::DisableAuthentication => self.root = None,
             Action::EnableDowngrade { .. } => self.is_downgraded = true,

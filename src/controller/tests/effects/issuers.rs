@@ -9,7 +9,7 @@ use crate::pki::cluster::{Authority, Subject};
 
 const LIFE: Duration = Duration::from_hours(8760);
 
-fn secret(name: &str, values: &[(&str, &str)]) -> Secret {
+pub(in crate::controller) fn secret(name: &str, values: &[(&str, &str)]) -> Secret {
     let data =
         values.iter().map(|(key, value)| ((*key).to_owned(), value.as_bytes().to_vec().into())).collect();
     Secret { name: name.to_owned(), data, ..Secret::default() }

@@ -775,7 +775,7 @@ impl Agent {
 
     /// Carries out a task. The probes don't notice that a member defragments, since that is often over too soon.
     async fn carry_out(&mut self, log: Log, ActionRequest { occasion, task, .. }: ActionRequest) {
-        if self.report.as_ref().unwrap().result_of(&occasion).is_some() {
+        if task == Action::CompareMembers || self.report.as_ref().unwrap().result_of(&occasion).is_some() {
             return;
         }
         self.event(&format!("{task:?} for {occasion}"));
@@ -812,8 +812,8 @@ impl Agent {
                 clusters.extend((task != Action::CancelDowngrade).then_some(log.cluster));
                 true
             }
-            Action::Inspect { .. } | Action::Prepare(_) | Action::Discard { .. } => {
-                panic!("{task:?} needs no etcd")
+            Action::CompareMembers | Action::Inspect { .. } | Action::Prepare(_) | Action::Discard { .. } => {
+                panic!("{task:?} is done elsewhere")
             }
         };
         let (kind, message) = (task.kind().to_owned(), "has ended".to_owned());
@@ -835,6 +835,7 @@ impl Agent {
         self.world.borrow_mut().check_minor(self.site, self.ordinal, log.cluster);
         if let Ok(pod) = self.own_pod().await {
             self.evict(pod.eviction_request);
+            self.world.borrow_mut().compare(self.site, self.ordinal, log.cluster, pod.task_request.as_ref());
             if let Some(request) = pod.task_request.filter(|request| !request.task.is_about_volume()) {
                 self.carry_out(log, request).await;
             }

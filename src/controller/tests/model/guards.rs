@@ -76,6 +76,16 @@ fn without_a_safeguard_of_the_controller_a_promise_is_broken() {
                     find_in_edits(edits, [guard.into(), ""], "its quorum");
                 }
             }
+            Safeguard::CompareBeforeRemoval => {
+                for wish in [Wish::Retire, Wish::StopSource] {
+                    let loses_keys = |without| {
+                        let run = Run::new(&one(1, 3, Some(wish)), Choices::given([].into()), without);
+                        run.world.borrow_mut().upkeep.source_differs = true;
+                        run.finish().borrow().violations.iter().any(|found| found.contains("lack keys"))
+                    };
+                    assert!(loses_keys(guard.into()) && !loses_keys(""));
+                }
+            }
             Safeguard::NeededWritesOnly => {
                 find(BOOTSTRAP, [Lasting(Obstacle::ServiceLabels), RECOVER], "a write that it doesn't need");
             }

@@ -317,7 +317,9 @@ impl Kubernetes {
             permit: pod.permit.clone().map(HeldPermit::Valid),
             removal_requested: pod.removal_request.as_ref().map(|leave| leave.member),
             eviction_requested: pod.eviction_request.as_ref().map(|eviction| eviction.member),
-            task_requested: pod.task_request.as_ref().map(|request| request.occasion.clone()),
+            task_requested: None,
+            comparison_requested: None,
+            real_names: [].into(),
             snapshot_requested: pod.snapshot_request.clone(),
             created: Some(pod.created),
             report_state: match &pod.report {
@@ -337,6 +339,9 @@ impl Kubernetes {
             has_vertical_autoscaler: false,
         };
         let mut all: Vec<_> = self.pods.iter().map(read).collect();
+        for pod in &mut all {
+            pod.set_task(self.pods[&pod.ordinal].task_request.clone());
+        }
         all.iter_mut()
             .filter(|pod| self.pods[&pod.ordinal].placement == Placement::Lost)
             .for_each(|pod| pod.lose_node("lost"));

@@ -5,9 +5,47 @@ use serde_json::json;
 use super::world::{SOURCE, World};
 use crate::controller::Etcd;
 use crate::controller::observe::source_set::{REPLACED_BY, SourceSet, leaving, place};
-use crate::member::quorum;
+use crate::member::comparison::{Comparison, Verdict};
+use crate::member::{Action, ActionRequest, ClusterId, quorum};
 
 impl World {
+    /// Lets a pod report the comparison that it is asked for.
+    pub(super) fn compare(
+        &mut self,
+        site: usize,
+        ordinal: u32,
+        cluster: ClusterId,
+        request: Option<&ActionRequest>,
+    ) {
+        let comparison = request.filter(|request| request.task == Action::CompareMembers).map(|request| {
+            let voters: Vec<_> = self.members(cluster).into_iter().filter(|member| !member.learner).collect();
+            let mut groups = vec![Vec::new(), Vec::new()];
+            for voter in &voters {
+                groups[usize::from(self.upkeep.source_differs && self.source.contains(&voter.name))]
+                    .push(voter.id);
+            }
+            let all_run = voters.iter().all(|voter| self.running.values().any(|name| *name == voter.name));
+            let verdict = match (all_run, groups[1].is_empty()) {
+                (false, _) => Verdict::Undecided,
+                (true, true) => Verdict::Equal,
+                (true, false) => Verdict::Different,
+            };
+            Comparison {
+                occasion: Some(request.occasion.clone()),
+                verdict,
+                groups,
+                message: format!("{verdict:?}"),
+            }
+        });
+        let site = &mut self.sites[site];
+        if site.pods.get(&ordinal).is_some_and(|pod| pod.stamp.comparison != comparison) {
+            let version = site.next();
+            let pod = site.pods.get_mut(&ordinal).unwrap();
+            pod.version = version;
+            pod.stamp.comparison = comparison;
+        }
+    }
+
     pub(super) fn source_sets(&self, etcd: &Etcd) -> Vec<SourceSet> {
         let Some(replicas) = self.source_replicas else { return Vec::new() };
         let metadata = json!({"name": "source", "namespace": "shop", "annotations": {REPLACED_BY: format!("shop/{}", etcd.name)}});

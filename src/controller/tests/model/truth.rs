@@ -195,6 +195,8 @@ impl Truth<'_> {
                 let is_source = |cluster| source.map_or(cluster == SOURCE, |_| world.has_served(cluster));
                 site.formed().is_none_or(is_source) || !site.etcd.status.former_clusters.is_empty()
             }
+            ("MembersAgree", "True") => !world.upkeep.source_differs,
+            ("MembersAgree", "False") => world.upkeep.source_differs,
             (SOURCES_LEFT, "True") => !self.has_sources(),
             ("Left", "True") => !self.has_sources() || self.voters == 0,
             ("ClusterIDMismatch", "False") => {

@@ -210,6 +210,9 @@ impl World {
                 log.filter(|log| self.members(log.cluster).iter().any(|member| member.id == log.member))
                     .map(|_| "it has the data of a member")
             }
+            Write::RequestEviction(..) | Write::StopSource(..) if self.upkeep.source_differs => {
+                Some("the other members lack keys of the source")
+            }
             // A claim whose request has failed is tried again without waiting for the others.
             Write::GrowVolume { claim, size, .. } if !self.upkeep.ungrown.contains(&claim.uid) => {
                 let mut others = site

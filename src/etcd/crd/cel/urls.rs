@@ -15,6 +15,8 @@ struct Urls {
     syntax: &'static str,
     host: &'static str,
     port_is_optional: bool,
+    /// The pattern of one label of a host name.
+    label: &'static str,
 }
 
 const LISTS: [Urls; 3] = [
@@ -22,18 +24,21 @@ const LISTS: [Urls; 3] = [
         path: "spec.etcd.bootstrapWithExistingCluster.members[].peerUrls[]",
         syntax: "bootstrap-peer-url-syntax",
         host: "bootstrap-peer-url-host",
+        label: SOURCE_LABEL,
         port_is_optional: false,
     },
     Urls {
         path: "spec.etcd.bootstrapWithExistingCluster.clientEndpoints[]",
         syntax: "bootstrap-client-endpoint-syntax",
         host: "bootstrap-client-endpoint-host",
+        label: SOURCE_LABEL,
         port_is_optional: true,
     },
     Urls {
         path: "spec.etcd.additionalAdvertisePeerURLs[].urls[]",
         syntax: "advertise-peer-urls",
         host: "advertise-peer-urls",
+        label: LABEL,
         port_is_optional: false,
     },
 ];
@@ -50,6 +55,8 @@ const HOST: &str = "self.substring(self.indexOf('://') + 3).split(':')[0]";
 /// The text in the brackets of a URL.
 const BRACKETED: &str = "self.substring(self.indexOf('[') + 1, self.indexOf(']'))";
 const LABEL: &str = "[A-Za-z0-9]([-A-Za-z0-9]{0,61}[A-Za-z0-9])?";
+/// The same with underscores.
+const SOURCE_LABEL: &str = r"\w([-\w]{0,61}\w)?";
 
 const PORT: &str = "([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5])";
 
@@ -58,7 +65,8 @@ const PORT: &str = "([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2
 /// aren't checked further.
 fn syntax(urls: &Urls) -> Validation {
     let port = if urls.port_is_optional { format!("(:{PORT})?") } else { format!(":{PORT}") };
-    let shape = format!(r"^(?i:https?)://({LABEL}(\.{LABEL})*\.?|\[[0-9A-Fa-f:.]+\]){port}$");
+    let label = urls.label;
+    let shape = format!(r"^(?i:https?)://({label}(\.{label})*\.?|\[[0-9A-Fa-f:.]+\]){port}$");
     let numeric = r"^[^:]+://([^:]*\.)?([0-9]+|0[xX][^.:]*)\.?(:|$)";
     let mapped = r"\[[0:]+:(?i:ffff):[^]]+\]";
     let is_ipv6 = format!("isIP({BRACKETED}) && ip({BRACKETED}).family() == 6");

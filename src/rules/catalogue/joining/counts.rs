@@ -25,7 +25,7 @@ pub(super) fn bootstrap_members(view: &View<'_>, _: &Settings, report: &mut Repo
 }
 
 /// Checks that each source member has 1 to 5 peer URLs.
-pub(super) fn bootstrap_peer_urls(view: &View<'_>, _: &Settings, report: &mut Report) {
+pub(super) fn bootstrap_peer_urls(view: &View<'_>, settings: &Settings, report: &mut Report) {
     for (index, member) in &view.members {
         let field = format_args!("{BOOTSTRAP}.members[{index}].peerUrls");
         if is_empty(&member.peer_urls) {
@@ -33,8 +33,19 @@ pub(super) fn bootstrap_peer_urls(view: &View<'_>, _: &Settings, report: &mut Re
                        cluster knows";
             report.add(required(field).fix(fix).with(member.name.text().unwrap_or_default()));
         } else if let Some(urls) = longer_than(&member.peer_urls, URLS_MAX) {
-            let problem =
-                phrase!("must have at most {} entries, and a join fails if a URL is missing", URLS_MAX);
+            if settings.operator() != crate::etcd::Operator::Druid {
+                let problem = phrase!("must have at most {} entries", URLS_MAX);
+                report.add(
+                    too_many(field, urls)
+                        .because(problem)
+                        .fix("leave the others out: the agents read them from the member list"),
+                );
+                continue;
+            }
+            let problem = phrase!(
+                "must have at most {} entries, and etcd-druid's join fails if a URL is missing",
+                URLS_MAX
+            );
             let fix = phrase!(
                 "give the member at most {} peer URLs first (etcdctl member update), then list them all",
                 URLS_MAX

@@ -1,6 +1,6 @@
 //! The names of source members.
 
-use crate::etcd::is_rfc1123_label;
+use crate::etcd::{Operator, is_rfc1123_label};
 use crate::rules::finding::{Report, duplicate, fingerprint, invalid, required};
 use crate::rules::input::hash::HashMap;
 use crate::rules::input::{BOOTSTRAP, MEMBER_NAME_PREFIX, Settings, View};
@@ -19,7 +19,7 @@ fn names<'v>(view: &'v View<'_>) -> impl Iterator<Item = (usize, &'v str)> {
 }
 
 /// Checks that the name of each source member is an RFC 1123 label.
-pub(super) fn bootstrap_member_name(view: &View<'_>, _: &Settings, report: &mut Report) {
+pub(super) fn bootstrap_member_name(view: &View<'_>, settings: &Settings, report: &mut Report) {
     for (index, member) in view.members.iter().filter(|(_, member)| member.name.is_absent()) {
         let fix = "write the name that etcd knows the member by (etcdctl member list)";
         report.add(required(field(*index)).fix(fix).with(fingerprint(member)));
@@ -27,17 +27,25 @@ pub(super) fn bootstrap_member_name(view: &View<'_>, _: &Settings, report: &mut 
     for (index, name) in names(view).filter(|(_, name)| !is_rfc1123_label(name)) {
         let problem = "a member's name here is an RFC 1123 label: 1 to 63 characters of a-z, 0-9 and -, beginning and \
                        ending with a letter or a digit";
-        let fix = "use the name that `etcdctl member list` shows. If that name breaks this rule, first restart the member with another --name";
+        let fix = if settings.operator() == Operator::Druid {
+            "use the name that `etcdctl member list` shows. If that name breaks this rule, first restart the member with another --name"
+        } else {
+            "use the name that `etcdctl member list` shows. If that name breaks this rule, write any label: the controller recognises the member by its peer URLs"
+        };
         report.add(invalid(field(index), name).because(problem).fix(fix).if_kept(UNTIL_IT_LEAVES));
     }
 }
 
 /// Checks that no source member is called `default`.
-pub(super) fn bootstrap_member_name_default(view: &View<'_>, _: &Settings, report: &mut Report) {
+pub(super) fn bootstrap_member_name_default(view: &View<'_>, settings: &Settings, report: &mut Report) {
     for (index, name) in names(view).filter(|(_, name)| *name == "default") {
         let problem =
             "is etcd's name for a member that was started without one, so several members can have it";
-        let fix = "restart the source member with its own --name, and write that";
+        let fix = if settings.operator() == Operator::Druid {
+            "restart the source member with its own --name, and write that"
+        } else {
+            "write any other label: the controller recognises the member by its peer URLs"
+        };
         report.add(invalid(field(index), name).because(problem).fix(fix).if_kept(UNTIL_IT_LEAVES));
     }
 }

@@ -71,7 +71,8 @@ pub(super) const RULES: &[Rule] = &[
         "bootstrap-peer-url-syntax",
         &[Object(urls::bootstrap_peer_url_syntax)],
         "A peer URL must consist of scheme, host and port.",
-    ),
+    )
+    .beyond_crd("the CRD allows an underscore in a host with any operator"),
     rule!(
         "bootstrap-peer-url-scheme",
         &[Object(urls::bootstrap_peer_url_scheme)],
@@ -105,7 +106,8 @@ pub(super) const RULES: &[Rule] = &[
         "bootstrap-client-endpoint-syntax",
         &[Object(urls::bootstrap_client_endpoint_syntax)],
         "A client endpoint must consist of scheme, host and optionally a port.",
-    ),
+    )
+    .beyond_crd("the CRD allows an underscore in a host with any operator"),
     rule!(
         "bootstrap-client-endpoint-scheme",
         &[Object(urls::bootstrap_client_endpoint_scheme)],
@@ -170,6 +172,11 @@ pub(super) const WARNINGS: &[WarningRule] = &[
         "url-peer-and-client",
         On::Object(urls::url_peer_and_client),
         "A URL is both a peer URL and a client endpoint.",
+    ),
+    warning!(
+        "host-underscore",
+        On::Object(urls::host_underscore),
+        "A host of the existing cluster has an underscore."
     ),
     warning!(
         "endpoint-without-port",

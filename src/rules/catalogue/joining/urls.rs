@@ -1,15 +1,16 @@
 //! The peer URLs and client endpoints of the source cluster.
 
-use crate::etcd::Address;
 use crate::etcd::desired::Port;
+use crate::etcd::{Address, Operator};
 use crate::rules::common::urls::{Urls, check_host, check_scheme, check_syntax, check_unique};
 use crate::rules::finding::{Finding, Report, WarningCollector, field_warning, invalid, warning};
 use crate::rules::input::own_names::OwnNames;
 use crate::rules::input::{Settings, UrlAt, View, by_address};
 use crate::text::phrase::{phrase, plain, quote, value};
 
-pub(super) fn bootstrap_peer_url_syntax(view: &View<'_>, _: &Settings, report: &mut Report) {
+pub(super) fn bootstrap_peer_url_syntax(view: &View<'_>, settings: &Settings, report: &mut Report) {
     check_syntax(view, &view.peer_urls, Urls::SourcePeers, report);
+    check_underscores(&view.peer_urls, settings, report);
 }
 
 /// Checks that peer URLs use `https` exactly when peers use TLS.
@@ -39,8 +40,9 @@ pub(super) fn bootstrap_peer_url_own(view: &View<'_>, _: &Settings, report: &mut
     }
 }
 
-pub(super) fn bootstrap_client_endpoint_syntax(view: &View<'_>, _: &Settings, report: &mut Report) {
+pub(super) fn bootstrap_client_endpoint_syntax(view: &View<'_>, settings: &Settings, report: &mut Report) {
     check_syntax(view, &view.client_endpoints, Urls::SourceClients, report);
+    check_underscores(&view.client_endpoints, settings, report);
 }
 
 /// Checks that client endpoints use `https` exactly when clients use TLS.
@@ -62,6 +64,33 @@ pub(super) fn bootstrap_client_endpoint_host(view: &View<'_>, _: &Settings, repo
 pub(super) fn bootstrap_client_endpoint_own(view: &View<'_>, _: &Settings, report: &mut Report) {
     for url in &view.client_endpoints {
         report.add(check_own_name(view, url));
+    }
+}
+
+fn host_with_underscore<'u>(url: &'u UrlAt<'_>) -> Option<&'u str> {
+    url.address()?.name().filter(|host| host.contains('_'))
+}
+
+/// Only etcd-warden's agent is known to join a host that is no DNS name.
+fn check_underscores(urls: &[UrlAt<'_>], settings: &Settings, report: &mut Report) {
+    if settings.operator() != Operator::Druid {
+        return;
+    }
+    for url in urls {
+        let Some(host) = host_with_underscore(url) else { continue };
+        let problem = phrase!("has the host {}, and a join with etcd-druid needs a DNS name", quote(host));
+        report.add(invalid(url.place, url.text).because(problem).fix("write a host without underscores"));
+    }
+}
+
+pub(super) fn host_underscore(view: &View<'_>, warnings: &mut WarningCollector) {
+    if warnings.operator == Operator::Druid {
+        return;
+    }
+    for url in view.peer_urls.iter().chain(&view.client_endpoints) {
+        let Some(host) = host_with_underscore(url) else { continue };
+        let problem = phrase!("the host {} has an underscore, so pods may not resolve it", quote(host));
+        warnings.add(warning(url.place, problem).fix("check that they do, or use an IP address"));
     }
 }
 

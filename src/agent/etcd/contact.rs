@@ -1,0 +1,144 @@
+//! Finds the URLs at which one particular member answers.
+
+use futures_util::future::select_ok;
+
+use crate::agent::etcd::peer::{Peer, PeerPort};
+use crate::agent::etcd::tls::Mounted;
+use crate::etcd::is_local_url;
+use crate::etcd_client::endpoint::Hashed;
+use crate::etcd_client::{Endpoint, Fault, Kind};
+use crate::member::ClusterId;
+use crate::pb::etcdserverpb::{Member, StatusResponse};
+
+/// Creates clients with the credentials of a pod, or of a person.
+pub(crate) trait Dial: Sync {
+    fn client(&self, url: &str) -> Result<Endpoint, Fault>;
+    fn peer(&self, url: &str) -> Result<PeerPort, Fault>;
+}
+
+impl Dial for Mounted {
+    fn client(&self, url: &str) -> Result<Endpoint, Fault> {
+        self.connect(url, None)
+    }
+
+    fn peer(&self, url: &str) -> Result<PeerPort, Fault> {
+        PeerPort::of_pod(self, url)
+    }
+}
+
+/// A member, and how it answers at each of its two ports.
+#[derive(Clone, Debug)]
+pub(crate) struct Contact {
+    pub(crate) member: Member,
+    pub(crate) client: Result<AtClientPort, Fault>,
+    pub(crate) peer: Result<AtPeerPort, Fault>,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct AtClientPort {
+    pub(crate) endpoint: Endpoint,
+    pub(crate) status: StatusResponse,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct AtPeerPort {
+    port: PeerPort,
+    pub(crate) answer: Peer,
+}
+
+impl AtClientPort {
+    pub(crate) async fn ask(endpoint: Endpoint) -> Result<Self, Fault> {
+        Ok(Self { status: endpoint.status().await?, endpoint })
+    }
+
+    fn is_of(&self, cluster: ClusterId, member: &Member) -> bool {
+        self.status
+            .header
+            .is_some_and(|header| header.cluster_id == cluster.0 && header.member_id == member.id)
+    }
+}
+
+impl Contact {
+    /// Tries the member's URLs. `known` are further endpoints, which may lead to a member whose client URLs are private.
+    pub(crate) async fn find(
+        dial: &dyn Dial,
+        cluster: ClusterId,
+        member: Member,
+        known: &[AtClientPort],
+    ) -> Self {
+        let client = async {
+            if let Some(found) = known.iter().find(|known| known.is_of(cluster, &member)) {
+                return Ok(found.clone());
+            }
+            first_answer(&member.client_urls, |url| ask_client_port(dial, url, cluster, &member)).await
+        };
+        let peer = first_answer(&member.peer_urls, |url| ask_peer_port(dial, url, cluster));
+        let (client, peer) = tokio::join!(client, peer);
+        Self { member, client, peer }
+    }
+
+    /// Says why it answers at neither port.
+    pub(crate) fn why_silent(&self) -> Option<String> {
+        let client = self.client.as_ref().err()?;
+        let peer = self.peer.as_ref().err()?;
+        Some(format!("{client}; {peer}"))
+    }
+
+    /// Returns the hash of its keys up to a revision, or `None` if it offers none to this caller.
+    pub(crate) async fn hash(&self, revision: i64) -> Result<Option<Hashed>, Fault> {
+        if let Ok(peer) = &self.peer
+            && let Some(hashed) = peer.port.hash(revision).await?
+        {
+            return Ok(Some(hashed));
+        }
+        if let Ok(client) = &self.client {
+            match client.endpoint.comparable_hash(revision).await {
+                Err(fault) if matches!(fault.kind, Kind::Authentication | Kind::Learner) => {}
+                answer => return answer.map(Some),
+            }
+        }
+        match &self.peer {
+            // The port may answer the next time.
+            Err(fault) if fault.kind != Kind::Certificate => Err(fault.clone()),
+            _ => Ok(None),
+        }
+    }
+}
+
+/// Asks all URLs at once. Loopback URLs count only if there are no others, since they lead to the caller's own machine.
+async fn first_answer<T, F>(urls: &[String], ask: impl Fn(String) -> F) -> Result<T, Fault>
+where
+    F: Future<Output = Result<T, Fault>>,
+{
+    let mut urls = urls.to_vec();
+    if urls.is_empty() {
+        return Err(Fault::of_answer("the member list", "the member has no URL"));
+    }
+    if !urls.iter().all(|url| is_local_url(url)) {
+        urls.retain(|url| !is_local_url(url));
+    }
+    let (answer, _) = select_ok(urls.into_iter().map(ask).map(Box::pin)).await?;
+    Ok(answer)
+}
+
+async fn ask_client_port(
+    dial: &dyn Dial,
+    url: String,
+    cluster: ClusterId,
+    member: &Member,
+) -> Result<AtClientPort, Fault> {
+    let answer = AtClientPort::ask(dial.client(&url)?).await?;
+    if !answer.is_of(cluster, member) {
+        return Err(Fault::of_answer(&url, "another member answers"));
+    }
+    Ok(answer)
+}
+
+async fn ask_peer_port(dial: &dyn Dial, url: String, cluster: ClusterId) -> Result<AtPeerPort, Fault> {
+    let port = dial.peer(&url)?;
+    let answer = port.ask().await?;
+    if answer.cluster != cluster {
+        return Err(Fault::of_answer(&url, "another cluster answers"));
+    }
+    Ok(AtPeerPort { port, answer })
+}

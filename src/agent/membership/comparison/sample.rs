@@ -1,0 +1,114 @@
+//! Asks members for their hash of one revision, and tells lag from lost writes.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use futures_util::future::{join_all, try_join_all};
+use tokio::time::sleep;
+
+use super::verdict::{Sample, are_comparable, decide};
+use crate::agent::etcd::contact::Contact;
+use crate::etcd_client::endpoint::Hashed;
+use crate::etcd_client::{Endpoint, Fault};
+use crate::member::MemberId;
+use crate::member::comparison::Verdict;
+use crate::pb::etcdserverpb::StatusResponse;
+
+/// Time for a member to apply what the cluster has committed. If it takes longer, the round decides nothing.
+const APPLIED_WITHIN: Duration = Duration::from_secs(5);
+const BETWEEN_POLLS: Duration = Duration::from_millis(20);
+
+/// The revisions of the members that answer at a client port.
+type Revisions = BTreeMap<MemberId, i64>;
+
+pub(super) async fn take(members: &[Contact]) -> Result<Vec<Sample>, Fault> {
+    for contact in members {
+        if let Some(why) = contact.why_silent() {
+            return Err(Fault::of_answer(&contact.member.name, &why));
+        }
+    }
+    let target = revisions(members).await?.into_values().max().unwrap_or(Hashed::LATEST);
+    let behind = find_behind(members, target).await?;
+    let mut samples = hash_all(members, target, &behind).await;
+    // At exactly the compacted revision, etcd has no hash, or the one that it cached then. Without writes, no later one comes.
+    if revisions(members).await?.into_values().max() == Some(target) {
+        let fresh = hash_all(members, Hashed::LATEST, &behind).await;
+        let is_compacted = fresh.iter().filter_map(Sample::keys).any(|keys| keys.compacted == target);
+        if is_compacted || !are_comparable(&samples) {
+            samples = fresh;
+        }
+    }
+    // A member whose client port is private may lag, or have lost writes. Only a difference in what all have tells.
+    let lowest = samples.iter().filter_map(Sample::latest).fold(target, i64::min);
+    if behind.is_empty() && lowest < target {
+        let earlier = hash_all(members, lowest, &behind).await;
+        if decide(&earlier).verdict == Verdict::Different {
+            return Ok(earlier);
+        }
+    }
+    // Such a member may also have more revisions than all others.
+    if behind.is_empty() && members.iter().any(|contact| contact.client.is_err()) {
+        let highest = samples.iter().filter_map(Sample::latest).max().unwrap_or_default();
+        let behind = find_behind(members, highest).await?;
+        for sample in &mut samples {
+            sample.stuck_at = behind.get(&sample.id).copied();
+        }
+    }
+    Ok(samples)
+}
+
+/// Finds the members that lack a revision which another member has shown, although they have applied its Raft entry.
+async fn find_behind(members: &[Contact], revision: i64) -> Result<Revisions, Fault> {
+    let voter = members.iter().filter(|contact| !contact.member.is_learner).find_map(endpoint);
+    let Some(voter) = voter else { return Ok(Revisions::new()) };
+    voter.confirm_quorum().await?;
+    let committed = voter.status().await?.raft_index;
+    for endpoint in endpoints(members) {
+        wait_until_applied(endpoint, committed).await?;
+    }
+    // A status reads the revision before the applied index, so only a further one counts.
+    let mut behind = revisions(members).await?;
+    behind.retain(|_, reached| *reached < revision);
+    Ok(behind)
+}
+
+async fn wait_until_applied(endpoint: &Endpoint, index: u64) -> Result<(), Fault> {
+    let deadline = Instant::now() + APPLIED_WITHIN;
+    while endpoint.status().await?.raft_applied_index < index {
+        if Instant::now() > deadline {
+            return Err(Fault::of_answer(endpoint.url(), "the member lags behind the others"));
+        }
+        sleep(BETWEEN_POLLS).await;
+    }
+    Ok(())
+}
+
+async fn revisions(members: &[Contact]) -> Result<Revisions, Fault> {
+    let asked: Vec<_> = endpoints(members).into_iter().map(Endpoint::status).collect();
+    let statuses: Vec<StatusResponse> = try_join_all(asked).await?;
+    let headers = statuses.into_iter().filter_map(|status| status.header);
+    Ok(headers.map(|header| (MemberId(header.member_id), header.revision)).collect())
+}
+
+/// Asks all members at once, which leaves a compaction little time to come in between.
+async fn hash_all(members: &[Contact], revision: i64, behind: &Revisions) -> Vec<Sample> {
+    let lowest = behind.values().copied().fold(revision, i64::min);
+    let mut asked = Vec::new();
+    for contact in members {
+        let id = MemberId(contact.member.id);
+        let stuck_at = behind.get(&id).copied();
+        let hash = contact.hash(if stuck_at.is_some() { lowest } else { revision });
+        asked.push(
+            async move { Sample { id, name: contact.member.name.clone(), stuck_at, hash: hash.await } },
+        );
+    }
+    join_all(asked).await
+}
+
+fn endpoint(contact: &Contact) -> Option<&Endpoint> {
+    Some(&contact.client.as_ref().ok()?.endpoint)
+}
+
+fn endpoints(members: &[Contact]) -> Vec<&Endpoint> {
+    members.iter().filter_map(endpoint).collect()
+}

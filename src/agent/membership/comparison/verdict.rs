@@ -1,0 +1,169 @@
+//! Decides what the members' hashes prove. It never says which member is right.
+
+use crate::etcd_client::Fault;
+use crate::etcd_client::endpoint::{Hashed, KeyHash};
+use crate::member::MemberId;
+use crate::member::comparison::{Comparison, Verdict};
+use crate::text::{counted, shortened};
+
+/// Longest list of names in a message, in characters. Each group must fit into a report.
+const NAMES_MAX: usize = 160;
+
+/// What one member has answered.
+#[derive(Clone, Debug)]
+pub(super) struct Sample {
+    pub(super) id: MemberId,
+    pub(super) name: String,
+    /// Its revision, if the same Raft entries have given another member a higher one.
+    pub(super) stuck_at: Option<i64>,
+    /// `None` if it offers no hash.
+    pub(super) hash: Result<Option<Hashed>, Fault>,
+}
+
+impl Sample {
+    fn hashed(&self) -> Option<Hashed> {
+        *self.hash.as_ref().ok()?
+    }
+
+    pub(super) fn keys(&self) -> Option<KeyHash> {
+        Some(self.hashed()?.keys)
+    }
+
+    pub(super) fn latest(&self) -> Option<i64> {
+        Some(self.hashed()?.latest)
+    }
+
+    fn is_like(&self, other: &Self) -> bool {
+        self.keys() == other.keys() && self.stuck_at.is_some() == other.stuck_at.is_some()
+    }
+}
+
+/// Whether no request has failed, and all hashes cover the same revisions.
+pub(super) fn are_comparable(samples: &[Sample]) -> bool {
+    let hashes: Vec<KeyHash> = samples.iter().filter_map(Sample::keys).collect();
+    let cover_the_same =
+        |[one, other]: &[KeyHash; 2]| one.revision == other.revision && one.compacted == other.compacted;
+    samples.iter().all(|sample| sample.hash.is_ok()) && hashes.array_windows().all(cover_the_same)
+}
+
+pub(super) fn decide(samples: &[Sample]) -> Comparison {
+    let all = group(samples);
+    let hashed = all.iter().filter(|group| group.first.keys().is_some());
+    let groups: Vec<Vec<MemberId>> = hashed.map(Group::ids).collect();
+    let each = all.iter().map(Group::describe).collect::<Vec<_>>().join("; ");
+    let result = |verdict, message| Comparison { occasion: None, verdict, groups: groups.clone(), message };
+
+    let has_lost_writes = samples.iter().any(|sample| sample.stuck_at.is_some());
+    if has_lost_writes || are_comparable(samples) && groups.len() > 1 {
+        return result(Verdict::Different, format!("the members have different data: {each}"));
+    }
+    if let Some(fault) = samples.iter().find_map(|sample| sample.hash.as_ref().err()) {
+        return Comparison::undecided(fault.to_string());
+    }
+    if !are_comparable(samples) {
+        return Comparison::undecided(format!("the hashes cover different revisions: {each}"));
+    }
+    if let Some(without) = all.iter().find(|group| group.first.keys().is_none()) {
+        return result(
+            Verdict::NoHash,
+            format!("nothing was compared, since there is no hash of {}", without.names()),
+        );
+    }
+    let Some(KeyHash { revision, .. }) = samples.iter().find_map(Sample::keys) else {
+        return Comparison::undecided("no member has answered".to_owned());
+    };
+    result(Verdict::Equal, format!("{} agreed at revision {revision}", counted(samples.len(), "member")))
+}
+
+/// Members that have answered the same.
+struct Group<'a> {
+    first: &'a Sample,
+    members: Vec<&'a Sample>,
+}
+
+/// Returns the groups, the smallest first.
+fn group(samples: &[Sample]) -> Vec<Group<'_>> {
+    let mut groups: Vec<Group<'_>> = Vec::new();
+    for sample in samples {
+        match groups.iter_mut().find(|group| group.first.is_like(sample)) {
+            Some(group) => group.members.push(sample),
+            None => groups.push(Group { first: sample, members: vec![sample] }),
+        }
+    }
+    groups.sort_by_key(|group| group.members.len());
+    groups
+}
+
+impl Group<'_> {
+    fn ids(&self) -> Vec<MemberId> {
+        self.members.iter().map(|member| member.id).collect()
+    }
+
+    fn names(&self) -> String {
+        // Several members may have etcd's default name.
+        let title = |member: &&Sample| match member.name.as_str() {
+            "default" => format!("default ({})", member.id),
+            name => name.to_owned(),
+        };
+        let mut names: Vec<String> = self.members.iter().map(title).collect();
+        names.sort();
+        shortened(&names.join(", "), NAMES_MAX)
+    }
+
+    fn describe(&self) -> String {
+        let names = self.names();
+        let Some(Hashed { keys, latest }) = self.first.hashed() else {
+            let revision = self.first.stuck_at.map(|revision| format!(" at revision {revision}"));
+            return format!("{names}{} without a hash", revision.unwrap_or_default());
+        };
+        format!(
+            "{names} at revision {latest} (hash {} of revisions {} to {})",
+            keys.hash, keys.compacted, keys.revision
+        )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn sample(id: u64, hash: u32, compacted: i64, revision: i64) -> Sample {
+        let hashed = Hashed::new(KeyHash { revision, hash, compacted }, revision);
+        Sample { id: MemberId(id), name: format!("m{id}"), stuck_at: None, hash: Ok(Some(hashed)) }
+    }
+
+    /// Compares a third member with two that agree.
+    #[track_caller]
+    fn check(third: Sample, verdict: Verdict, words: &str) {
+        let found = decide(&[sample(1, 7, -1, 56), sample(2, 7, 0, 56), third]);
+        assert!(found.verdict == verdict && found.message.contains(words), "{found:?}");
+    }
+
+    #[test]
+    fn equal_hashes_agree() {
+        check(sample(3, 7, -1, 56), Verdict::Equal, "3 members agreed at revision 56");
+    }
+
+    #[test]
+    fn other_hash_or_lost_writes_are_a_difference() {
+        check(sample(3, 8, -1, 56), Verdict::Different, "m3 at revision 56 (hash 8");
+        let stuck = Sample { stuck_at: Some(6), ..sample(3, 8, -1, 6) };
+        check(stuck.clone(), Verdict::Different, "to 6); m1, m2 at revision 56");
+        check(Sample { hash: Ok(None), ..stuck }, Verdict::Different, "m3 at revision 6");
+    }
+
+    #[test]
+    fn lag_or_a_compaction_decides_nothing() {
+        check(sample(3, 8, 40, 56), Verdict::Undecided, "revisions 40 to 56");
+        check(sample(3, 8, -1, 55), Verdict::Undecided, "m3 at revision 55");
+        let future = Err(Fault::of_answer("http://m3", "mvcc: required revision is a future revision"));
+        check(Sample { hash: future, ..sample(3, 0, 0, 0) }, Verdict::Undecided, "future");
+    }
+
+    #[test]
+    fn missing_hash_neither_agrees_nor_hides_a_difference() {
+        let without = Sample { hash: Ok(None), ..sample(3, 0, 0, 0) };
+        check(without.clone(), Verdict::NoHash, "no hash of m3");
+        assert_eq!(decide(&[sample(1, 7, 0, 9), sample(2, 8, 0, 9), without]).verdict, Verdict::Different);
+    }
+}

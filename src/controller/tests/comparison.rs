@@ -1,0 +1,280 @@
+//! Tests what a comparison of the members' keys stops, and what it doesn't.
+
+use super::*;
+use crate::controller::observe::source_set::{REPLACED_BY, SourceSet};
+use crate::etcd::annotations::ALLOW_SOURCE_REMOVAL;
+use crate::etcd::source_names::url_checksum;
+use crate::member::Action;
+use crate::member::comparison::{Comparison, Verdict};
+
+/// Their ids are their positions.
+const MEMBERS: [&str; 5] = ["main-0", "main-1", "main-2", "src-0", "src-1"];
+const SRC_0_DIFFERS: &[&[u64]] = &[&[3], &[0, 1, 2, 4]];
+
+/// Lets a pod report that all members are equal.
+pub(super) fn agree(pod: &mut Pod, occasion: String) {
+    let all: Vec<u64> = of(pod).members.iter().map(|member| member.id.0).collect();
+    pod.comparison_requested = Some(occasion);
+    answer(pod, Verdict::Equal, &[&all]);
+}
+
+fn answer(pod: &mut Pod, verdict: Verdict, groups: &[&[u64]]) {
+    let groups = groups.iter().map(|group| group.iter().copied().map(MemberId).collect()).collect();
+    let occasion = pod.comparison_requested.clone();
+    pod.stamp.comparison = Some(Comparison { occasion, verdict, groups, message: format!("{verdict:?}") });
+}
+
+impl World {
+    #[track_caller]
+    pub(super) fn find_members_equal(&mut self) {
+        let writes = self.settle();
+        let [Write::RequestTask(asked, request)] = &writes[..] else { panic!("{writes:?}") };
+        assert_eq!(request.task, Action::CompareMembers);
+        agree(self.pods.iter_mut().find(|pod| pod.name == asked.name).unwrap(), request.occasion.clone());
+    }
+
+    /// Names the member that is removed or stopped next.
+    fn next_to_go(&mut self) -> Option<String> {
+        self.settle().into_iter().find_map(|write| match write {
+            Write::RequestEviction(_, request) => Some(request.name),
+            Write::RequestRemoval(pod, _) => Some(pod.name),
+            Write::StopSource(name, _) => Some(name),
+            _ => None,
+        })
+    }
+
+    fn allow(&mut self, names: &str) {
+        self.etcd.annotations.insert(ALLOW_SOURCE_REMOVAL.to_owned(), names.to_owned());
+    }
+}
+
+fn with_two_sources() -> World {
+    let mut spec = joining();
+    let member = |name| json!({"name": name, "peerUrls": [format!("http://{name}.src.shop.svc:2380")]});
+    spec["etcd"]["bootstrapWithExistingCluster"]["members"] = json!([member("src-0"), member("src-1")]);
+    let mut world = World::running(&spec);
+    world.pods.iter_mut().for_each(|pod| of(pod).members = list(&MEMBERS));
+    world
+}
+
+/// Returns a joined Etcd whose spec keeps these source members, after a comparison with this result.
+fn compared(kept: &[&str], verdict: Verdict, groups: &[&[u64]]) -> World {
+    let mut world = with_two_sources();
+    world.record("9");
+    world.settle();
+    let source = &mut world.etcd.spec.etcd.bootstrap_with_existing_cluster;
+    source.as_mut().unwrap().members.retain(|member| kept.contains(&member.name.as_str()));
+    source.take_if(|source| source.members.is_empty());
+    world.find_members_equal();
+    answer(&mut world.pods[2], verdict, groups);
+    world
+}
+
+#[test]
+fn difference_keeps_the_source_until_a_person_chooses() {
+    let mut world = compared(&[], Verdict::Different, SRC_0_DIFFERS);
+    assert_eq!(world.next_to_go(), None);
+    assert_eq!(world.condition("Stalled").1, "MembersDisagree");
+    assert_eq!(world.etcd.status.ready, Some(false));
+    world.allow("src-9, src-1");
+    assert_eq!(world.next_to_go().unwrap(), "src-1");
+    world.pods[0].real_names.insert(MemberId(3), "Src_0".to_owned());
+    world.allow("Src_0");
+    assert_eq!(world.next_to_go().unwrap(), "src-0");
+}
+
+#[test]
+fn differing_member_leaves_if_the_spec_drops_only_it() {
+    assert_eq!(compared(&["src-1"], Verdict::Different, SRC_0_DIFFERS).next_to_go().unwrap(), "src-0");
+    assert_eq!(compared(&["src-0"], Verdict::Different, SRC_0_DIFFERS).next_to_go(), None);
+    assert_eq!(compared(&["src-1"], Verdict::Different, &[&[3, 4], &[0, 1, 2]]).next_to_go(), None);
+}
+
+#[test]
+fn source_without_a_hash_leaves_by_the_advised_command() {
+    let mut world = compared(&[], Verdict::NoHash, &[&[0, 1, 2]]);
+    assert_eq!(world.next_to_go(), None);
+    assert_eq!(world.condition("MembersAgree").1, "NotCompared");
+    let advice = world.condition("Stalled").2;
+    world.allow(advice.rsplit_once('=').unwrap().1);
+    assert_eq!(world.next_to_go().unwrap(), "src-0");
+}
+
+#[test]
+fn result_for_other_members_or_an_older_spec_is_no_proof() {
+    assert_eq!(compared(&[], Verdict::Equal, &[&[0, 1, 3, 4]]).next_to_go(), None);
+    assert_eq!(compared(&[], Verdict::Equal, &[&[0, 1, 2]]).next_to_go(), None);
+    let mut world = compared(&[], Verdict::Equal, &[&[0, 1, 2, 3, 4]]);
+    assert!(world.next_to_go().is_some());
+    world.etcd.generation += 1;
+    assert_eq!(world.next_to_go(), None);
+}
+
+#[test]
+fn difference_blocks_no_repair_and_no_cancellation() {
+    let changes: [(Change, &str); 3] = [
+        (|world| world.pods.iter_mut().for_each(|pod| of(pod).members[4].unhealthy = true), "src-1"),
+        (|world| world.etcd.spec.replicas = 2, "main-2"),
+        (|world| world.etcd.is_terminating = true, "main-2"),
+    ];
+    for (change, leaves) in changes {
+        let mut world = compared(&[], Verdict::Different, SRC_0_DIFFERS);
+        world.settle();
+        change(&mut world);
+        assert_eq!(world.next_to_go().as_deref(), Some(leaves));
+    }
+}
+
+#[test]
+fn difference_lasts_until_the_members_are_found_equal() {
+    let mut world = compared(&[], Verdict::Different, SRC_0_DIFFERS);
+    world.settle();
+    world.pods[2].set_task(None);
+    world.pods.iter_mut().for_each(|pod| of(pod).members.truncate(3));
+    assert_eq!(world.condition("MembersAgree").0, "False");
+    world.find_members_equal();
+    assert_eq!(world.condition("MembersAgree").0, "True");
+}
+
+#[test]
+fn stateful_set_stops_no_held_member_on_the_way() {
+    let mut world = compared(&[], Verdict::Different, SRC_0_DIFFERS);
+    let metadata = json!({"name": "src", "namespace": "shop", "annotations": {REPLACED_BY: "shop/main"}});
+    let object = json!({"metadata": metadata, "spec": {"replicas": 2}});
+    let set = |ordinal| SourceSet { member: format!("src-{ordinal}"), ordinal, object: object.clone() };
+    world.source_sets = vec![set(0), set(1)];
+    world.allow("src-0");
+    assert_eq!(world.next_to_go(), None);
+    world.allow("src-0,src-1");
+    assert_eq!(world.next_to_go().unwrap(), "src-1");
+}
+
+#[test]
+fn learner_that_differs_stalls_the_join_at_once() {
+    let mut world = with_two_sources();
+    answer(&mut world.pods[1], Verdict::Equal, &[&[0, 1, 3, 4]]);
+    answer(&mut world.pods[2], Verdict::Different, &[&[2], &[0, 1, 3, 4]]);
+    of(&mut world.pods[2]).role = Some(Role::Learner);
+    world.settle();
+    // Its pod restarts.
+    world.pods[2].report_state = ReportState::Missing;
+    assert_eq!(world.condition("Stalled").1, "MembersDisagree");
+}
+
+#[test]
+fn member_with_an_alias_is_known_by_its_url_alone() {
+    for (url, joined) in [("http://src-0.src.shop.svc:2380", "True"), ("http://other:2380", "False")] {
+        let mut world = with_two_sources();
+        world.record("9");
+        for pod in &mut world.pods {
+            of(pod).members[3].name = "cp1.example.org".to_owned();
+            pod.stamp.peer_checksums.insert(MemberId(3), vec![url_checksum(url)]);
+            pod.use_aliases(&world.etcd);
+        }
+        assert_eq!(world.condition("BootstrappedWithExistingCluster").0, joined);
+    }
+}
+
+const SOURCE_DIFFERS: &[&[u64]] = &[&[3, 4], &[0, 1, 2]];
+
+fn set_unhealthy(world: &mut World, member: usize, unhealthy: bool) {
+    world.pods.iter_mut().for_each(|pod| of(pod).members[member].unhealthy = unhealthy);
+}
+
+#[test]
+fn source_that_one_pod_cannot_reach_is_not_dead() {
+    let mut world = compared(&[], Verdict::Different, SOURCE_DIFFERS);
+    world.settle();
+    of(&mut world.pods[0]).members[3].unhealthy = true;
+    assert_eq!(world.next_to_go(), None);
+}
+
+#[test]
+fn eviction_is_revoked_when_a_held_source_is_back() {
+    let mut world = compared(&[], Verdict::Different, SOURCE_DIFFERS);
+    world.settle();
+    set_unhealthy(&mut world, 3, true);
+    world.settle();
+    world.pods[0].eviction_requested = Some(MemberId(3));
+    set_unhealthy(&mut world, 3, false);
+    let writes = world.settle();
+    assert!(writes.iter().any(|write| matches!(write, Write::RevokeRequests(_))), "{writes:?}");
+}
+
+#[test]
+fn join_without_a_hash_of_one_source_is_not_green() {
+    let mut world = with_two_sources();
+    answer(&mut world.pods[0], Verdict::NoHash, &[&[0]]);
+    // The source was unhealthy when the last learner compared.
+    answer(&mut world.pods[2], Verdict::Equal, &[&[0, 1, 2, 3]]);
+    assert_ne!(world.condition("MembersAgree").0, "True");
+}
+
+#[test]
+fn difference_does_not_hide_the_advice_for_no_hash() {
+    let mut world = compared(&[], Verdict::Different, &[&[3], &[0, 1, 2]]);
+    world.settle();
+    world.pods.iter_mut().for_each(|pod| of(pod).members.retain(|member| member.name != "src-0"));
+    answer(&mut world.pods[2], Verdict::NoHash, &[&[0, 1, 2]]);
+    world.settle();
+    let stalled = world.condition("Stalled");
+    assert!(stalled.2.contains(ALLOW_SOURCE_REMOVAL), "{stalled:?}");
+}
+
+#[test]
+fn comparison_that_never_decides_is_a_stall() {
+    let mut world = compared(&[], Verdict::Equal, &[&[0, 1, 2, 3, 4]]);
+    world.settle();
+    answer(&mut world.pods[2], Verdict::Undecided, &[]);
+    world.settle();
+    world.waits = world.decide().waits;
+    world.pass(3600);
+    world.settle();
+    assert_eq!(world.condition("Stalled").0, "True");
+}
+
+#[test]
+fn differing_own_voter_can_be_replaced() {
+    let cases: [(&str, &[&[u64]]); 2] =
+        [("main-1", &[&[1], &[0, 2, 3, 4]]), ("main-2", &[&[2], &[0, 1, 3, 4]])];
+    for (member, groups) in cases {
+        let mut world = compared(&[], Verdict::Different, groups);
+        world.settle();
+        world.request("a", &json!({"replaceMember": {"member": member}}));
+        let next = world.next_to_go();
+        assert_eq!(next.as_deref(), Some(member), "{:?}", world.operation("a"));
+    }
+}
+
+#[test]
+fn rollout_goes_on_during_a_difference() {
+    let mut world = compared(&[], Verdict::Different, SOURCE_DIFFERS);
+    world.settle();
+    world.pods[1].revision = "old".to_owned();
+    let writes = world.settle();
+    assert!(writes.iter().any(|write| matches!(write, Write::ReplacePod { .. })), "{writes:?}");
+}
+
+#[test]
+fn difference_does_not_hide_the_way_out_of_a_stateful_set() {
+    let mut world = compared(&["src-1"], Verdict::Different, SRC_0_DIFFERS);
+    let metadata = json!({"name": "src", "namespace": "shop", "annotations": {REPLACED_BY: "shop/main"}});
+    let object = json!({"metadata": metadata, "spec": {"replicas": 2}});
+    world.source_sets = vec![SourceSet { member: "src-0".to_owned(), ordinal: 0, object }];
+    world.allow("src-0,src-1");
+    let next = world.next_to_go();
+    let stalled = world.condition("Stalled");
+    assert!(next.is_none() && stalled.2.contains("from the spec"), "{stalled:?}");
+}
+
+#[test]
+fn source_that_differs_survives_a_restart() {
+    let mut world = compared(&[], Verdict::Different, SOURCE_DIFFERS);
+    world.settle();
+    set_unhealthy(&mut world, 3, true);
+    world.pods[1].stamp.unhealthy_since.insert(MemberId(3), world.now.to_string());
+    world.pass(290);
+    assert_eq!(world.next_to_go(), None);
+    world.pass(20);
+    assert_eq!(world.next_to_go().unwrap(), "src-0");
+}

@@ -1,0 +1,68 @@
+//! Source members whose real names the rules reject. The spec gives such a member an alias, and agents and controller recognise
+//! it by its peer URLs.
+
+use crc_fast::{CrcAlgorithm, checksum};
+
+use super::names::{LABEL_MAX, is_rfc1123_label};
+use super::{MemberUrl, OwnedSourceMember};
+
+/// Whether the spec can't have this real name. A member without a name has never started, and can't be listed at all.
+pub(crate) fn needs_alias(name: &str) -> bool {
+    name == "default" || !name.is_empty() && !is_rfc1123_label(name)
+}
+
+/// Returns a label that resembles a member's name. It ends with the member's id if it would be taken otherwise.
+pub(crate) fn alias(name: &str, id: u64, is_taken: impl Fn(&str) -> bool) -> String {
+    let lower = name.to_ascii_lowercase();
+    let words = lower.split(|character: char| !character.is_ascii_alphanumeric());
+    let mut similar = words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-");
+    if similar.is_empty() {
+        similar.push_str("member");
+    }
+    if !needs_alias(&similar) && !is_taken(&similar) {
+        return similar;
+    }
+    let suffix = format!("-id{id:x}");
+    similar.truncate(LABEL_MAX - suffix.len());
+    similar + &suffix
+}
+
+/// Returns a number for the host and port of a URL. A report has no room for the URLs themselves.
+pub(crate) fn url_checksum(url: &str) -> u64 {
+    let url = MemberUrl::read(url);
+    let port = url.place().and_then(|place| place.port).unwrap_or_default();
+    checksum(CrcAlgorithm::Crc32Iscsi, format!("{}:{port}", url.host()).as_bytes())
+}
+
+impl OwnedSourceMember {
+    /// Whether one of its peer URLs has one of these checksums.
+    pub(crate) fn has_url_among(&self, checksums: &[u64]) -> bool {
+        self.peer_urls.iter().any(|url| checksums.contains(&url_checksum(url)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn alias_is_a_free_label_that_resembles_the_name() {
+        let long = "a".repeat(70);
+        for (name, expected) in [
+            ("cp1.example.org", "cp1-example-org"),
+            ("_Shop__etcd 1", "shop-etcd-1"),
+            ("Taken", "taken-idab"),
+            ("default", "default-idab"),
+            ("узел", "member"),
+            (&long, &format!("{}-idab", "a".repeat(58))),
+        ] {
+            assert_eq!(alias(name, 0xab, |label| label == "taken"), expected);
+        }
+    }
+
+    #[test]
+    fn checksum_ignores_the_spelling_of_a_url() {
+        assert_eq!(url_checksum("http://[fd00:0::1]:2380"), url_checksum("http://[FD00::1]:2380"));
+        assert_ne!(url_checksum("http://a:2380"), url_checksum("http://a:2381"));
+    }
+}

@@ -1,0 +1,199 @@
+//! What a person must prepare or know before the join, although nothing stops it.
+
+use serde_json::Value;
+
+use super::survey::{Evidence, Survey};
+use super::wish::{Wish, names_in_spec};
+use crate::etcd::raw::{at, items_of};
+use crate::etcd::{MemberUrl, Minor};
+use crate::etcd_client::V2Keys;
+use crate::member::comparison::Verdict;
+
+/// The notes, the most important first.
+const NOTES: &[fn(&Join<'_>) -> Option<String>] = &[
+    control_plane,
+    no_replicas,
+    unhealthy_members,
+    silent_members,
+    not_compared,
+    v2_unchecked,
+    v2_history,
+    old_image,
+    aliases,
+    peer_secret,
+    client_secrets,
+    password_secret,
+    network,
+    compaction,
+    guessed_quota,
+];
+
+struct Join<'a> {
+    survey: &'a Survey,
+    wish: &'a Wish,
+    manifest: &'a Value,
+}
+
+pub(super) fn notes(survey: &Survey, wish: &Wish, manifest: &Value) -> Vec<String> {
+    NOTES.iter().filter_map(|note| note(&Join { survey, wish, manifest })).collect()
+}
+
+impl Join<'_> {
+    fn secret(&self, path: &str) -> Option<&str> {
+        at(self.manifest, &format!("spec.etcd.{path}.name")).as_str()
+    }
+
+    /// Returns the full name of the Service `peer` or `client`.
+    fn service(&self, purpose: &str) -> String {
+        format!("{}-{purpose}.{}.svc", self.wish.name, self.wish.namespace.as_deref().unwrap_or("NAMESPACE"))
+    }
+
+    fn additional_hosts(&self) -> Vec<String> {
+        let entries = items_of(at(self.manifest, "spec.etcd.additionalAdvertisePeerURLs"));
+        let urls = entries.iter().flat_map(|entry| items_of(at(entry, "urls"))).filter_map(Value::as_str);
+        urls.map(|url| MemberUrl::read(url).host()).collect()
+    }
+
+    fn may_have_v2(&self) -> bool {
+        self.survey.release().is_some_and(|oldest| oldest.minor < Minor::new(3, 6))
+    }
+}
+
+/// Joins the items with commas. `None` if there are none.
+fn listed(items: impl Iterator<Item = String>) -> Option<String> {
+    items.reduce(|all, item| format!("{all}, {item}"))
+}
+
+fn control_plane(join: &Join<'_>) -> Option<String> {
+    join.survey.has_kubernetes_keys.then(|| {
+        "this etcd stores a Kubernetes control plane. Never move it into pods of that same Kubernetes cluster: after an outage, \
+         neither could start. If Cluster API manages it, that removes members which it doesn't know"
+            .to_owned()
+    })
+}
+
+fn no_replicas(join: &Join<'_>) -> Option<String> {
+    (at(join.manifest, "spec.replicas") == 0).then(|| "with 0 replicas, no member joins".to_owned())
+}
+
+fn unhealthy_members(join: &Join<'_>) -> Option<String> {
+    let unhealthy = join.survey.live().members.into_iter().filter(|member| member.unhealthy.is_some());
+    Some(format!("the join can go on without {}", listed(unhealthy.map(|member| member.trouble()))?))
+}
+
+fn silent_members(join: &Join<'_>) -> Option<String> {
+    let silent = join.survey.members.iter().filter_map(|member| {
+        let silent = join.survey.silent.get(&member.id)?;
+        match silent.evidence {
+            Evidence::Runs(_) => {
+                Some(format!("{} answers only at its peer port ({})", member.name, silent.why))
+            }
+            Evidence::None => Some(format!(
+                "{} can't be reached from here, and wasn't compared ({})",
+                member.name, silent.why
+            )),
+            Evidence::Down => None,
+        }
+    });
+    Some(format!("{}: to check every member, give a working URL of each in --endpoints", listed(silent)?))
+}
+
+fn not_compared(join: &Join<'_>) -> Option<String> {
+    let comparison = join.survey.comparison.as_ref().filter(|it| it.verdict == Verdict::NoHash)?;
+    Some(format!("{}: the new members try again", comparison.message))
+}
+
+fn v2_unchecked(join: &Join<'_>) -> Option<String> {
+    (join.may_have_v2() && join.survey.v2_keys == V2Keys::Unknown).then(|| {
+        "keys of the v2 API couldn't be checked, since the endpoints serve only gRPC. New members don't serve such keys: check \
+         /v2/keys/ at the source's --listen-client-http-urls"
+            .to_owned()
+    })
+}
+
+fn v2_history(join: &Join<'_>) -> Option<String> {
+    let image = Minor::of_image(at(join.manifest, "spec.etcd.image").as_str()?)?;
+    (join.may_have_v2() && image >= Minor::new(3, 6)).then(|| {
+        format!("etcd {image} can't join if the source ever had keys of the v2 API, even deleted ones: if it had, use an image of 3.5")
+    })
+}
+
+fn old_image(join: &Join<'_>) -> Option<String> {
+    let image = Minor::of_image(at(join.manifest, "spec.etcd.image").as_str()?)?;
+    (image < Minor::new(3, 5))
+        .then(|| format!("etcd {image} isn't supported for new members: use an image of 3.5"))
+}
+
+fn aliases(join: &Join<'_>) -> Option<String> {
+    let named = join.survey.members.iter().zip(names_in_spec(join.survey, join.wish));
+    let renamed = named.filter(|(member, name)| member.name != *name);
+    let pairs = listed(renamed.map(|(member, name)| format!("{} as {name}", member.name)))?;
+    Some(format!("the manifest lists {pairs}. In etcd, the names stay"))
+}
+
+fn peer_secret(join: &Join<'_>) -> Option<String> {
+    let secret = join.secret("peerUrlTls.serverTLSSecretRef")?;
+    let replicas = at(join.manifest, "spec.replicas").as_u64()?.clamp(1, 99);
+    let pods = (0..replicas).map(|ordinal| format!("{}-{ordinal}.{}", join.wish.name, join.service("peer")));
+    let hosts = listed(pods.chain(join.additional_hosts()))?;
+    let automatic = match join.wish.peer_auto_tls {
+        None => ". If the source has --peer-auto-tls, give that flag instead",
+        Some(_) => "",
+    };
+    Some(format!(
+        "create the Secret {secret} with the source's peer CA in ca.crt, and with tls.crt and tls.key from that CA: for \
+         {hosts}, with serverAuth and clientAuth. etcd also checks the caller's IP address: if the source can't resolve the pods' \
+         names, or sees the pods through NAT, add the addresses that it sees{automatic}"
+    ))
+}
+
+fn client_secrets(join: &Join<'_>) -> Option<String> {
+    let server = join.secret("clientUrlTls.serverTLSSecretRef")?;
+    let client = join.secret("clientUrlTls.clientTLSSecretRef")?;
+    let json_clients = if join.survey.has_authentication {
+        ". JSON clients such as Patroni need one without a common name, which you must issue"
+    } else {
+        ""
+    };
+    Some(format!(
+        "create the Secret {server} with the source's CA in ca.crt, and with tls.crt and tls.key for *.{}, {}-client and {}, with \
+         serverAuth and clientAuth; and the Secret {client} with a client's tls.crt and tls.key. The new members demand a \
+         certificate of each client{json_clients}",
+        join.service("peer"),
+        join.wish.name,
+        join.service("client")
+    ))
+}
+
+fn password_secret(join: &Join<'_>) -> Option<String> {
+    Some(format!(
+        "create the Secret {} with the password of root in the key password",
+        join.secret("authSecretRef")?
+    ))
+}
+
+fn network(join: &Join<'_>) -> Option<String> {
+    let is_inside =
+        join.survey.members.iter().all(|member| member.peer_urls.iter().any(|url| url.contains(".svc")));
+    (!is_inside && join.additional_hosts().is_empty()).then(|| {
+        format!(
+            "the source must resolve and reach *.{}, or the URLs that you add in spec.etcd.additionalAdvertisePeerURLs",
+            join.service("peer")
+        )
+    })
+}
+
+fn compaction(join: &Join<'_>) -> Option<String> {
+    at(join.manifest, "spec.sharedConfig.autoCompactionRetention").is_null().then(|| {
+        "a new member that leads compacts the history of the whole cluster, by default to 30 minutes: see spec.sharedConfig. New \
+         members accept requests of up to 1.5 MiB, unless you set max-request-bytes in spec.etcd.settings"
+            .to_owned()
+    })
+}
+
+fn guessed_quota(join: &Join<'_>) -> Option<String> {
+    let is_chosen = join.wish.patch.as_ref().is_some_and(|patch| !at(patch, "spec.etcd.quota").is_null());
+    let is_known = join.survey.statuses.values().any(|status| status.db_size_quota > 0);
+    (!is_chosen && !is_known)
+        .then(|| "spec.etcd.quota is a guess, since the source shows none: compare it with its --quota-backend-bytes".to_owned())
+}

@@ -1,0 +1,42 @@
+//! The Etcd that a person wants, and the names that the source's members get in it.
+
+use serde_json::Value;
+
+use super::survey::Survey;
+use crate::etcd::MemberNames;
+use crate::etcd::raw::at;
+use crate::etcd::source_names::{alias, needs_alias};
+
+/// What a person has asked for, and what was seen on the way to the cluster.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Wish {
+    pub(crate) name: String,
+    pub(crate) namespace: Option<String>,
+    pub(crate) replicas: u32,
+    pub(crate) image: Option<String>,
+    /// A merge patch of the manifest.
+    pub(crate) patch: Option<Value>,
+    pub(crate) endpoints: Vec<String>,
+    /// Whether peers have etcd's automatic TLS. `None` if none could be reached.
+    pub(crate) peer_auto_tls: Option<bool>,
+    pub(crate) client_auto_tls: bool,
+}
+
+/// Returns the name of each member in the spec: its real one, if the rules accept that.
+pub(super) fn names_in_spec(survey: &Survey, wish: &Wish) -> Vec<String> {
+    let prefix = wish.patch.as_ref().and_then(|patch| at(patch, "spec.memberNamePrefix").as_str());
+    let own = MemberNames { prefix, name: &wish.name };
+    let mut names: Vec<String> = Vec::new();
+    for member in &survey.members {
+        let is_taken = |label: &str| {
+            let mut others = survey.members.iter().map(|other| &other.name).chain(&names);
+            others.any(|name| name == label) || own.ordinal(label).is_some()
+        };
+        names.push(if needs_alias(&member.name) {
+            alias(&member.name, member.id, is_taken)
+        } else {
+            member.name.clone()
+        });
+    }
+    names
+}

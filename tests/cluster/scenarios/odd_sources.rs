@@ -1,0 +1,116 @@
+//! Moves from clusters that no operator has shaped, and the comparison of their members.
+
+use std::process::Command;
+
+use serde_json::json;
+
+use super::releases::install_release;
+use crate::harness::{Etcd, IMAGE_3_5, IMAGE_3_6, Installed, Shell, Source, Writer, joining};
+
+const IMAGE_3_4: &str = "docker.io/local/etcd:3.4";
+const AS_ROOT: &str = "--user=root:secret";
+
+/// Packs Debian's etcd with the libraries that it links.
+fn load_3_4(installed: &Installed) {
+    let folder = tempfile::tempdir().unwrap();
+    let archive = folder.path().join("image.tar");
+    let script = r#"etcd=$(./bed part debian-etcd-3.4)/etcd
+        lib/image "$0" "$1" --busybox "$(command -v busybox)" "$etcd:/usr/local/bin/etcd" \
+          "$(./bed part etcd-3.6)/etcdctl:/usr/local/bin/etcdctl" $(ldd "$etcd" | grep -o '/[^ ]*' | sed 's/.*/&:&/')"#;
+    let mut command = Command::new("sh");
+    command.current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster"));
+    assert!(command.args(["-ec", script]).arg(&archive).arg(IMAGE_3_4).status().unwrap().success());
+    installed.bed.load(&archive);
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn source_of_3_4_with_a_password_and_dotted_names_moves() {
+    let installed = Installed::with_controller();
+    load_3_4(installed);
+    let shop = installed.namespace();
+    let source = Source::on_machines(&shop, "cp", 3, IMAGE_3_4);
+    for words in ["put kept yes", "user add root:secret", "user grant-role root root", "auth enable"] {
+        source.etcdctl(0, &words.split(' ').collect::<Vec<_>>());
+    }
+    shop.kubectl(&["create", "secret", "generic", "main-password", "--from-literal=password=secret"]).ok();
+    let mut shell = Shell::new(&shop, IMAGE_3_5);
+    shell
+        .variables
+        .extend([("ETCDCTL_ENDPOINTS", source.endpoint()), ("ETCDCTL_USER", "root:secret".to_owned())]);
+
+    shell.follow("Move any cluster", 0);
+    let main = Etcd::named(&shop, "main");
+    main.until("MembersAgree", "True", "6 members agreed at revision 2");
+    assert_eq!(
+        main.object()["status"]["bootstrapWithExistingCluster"]["members"][0]["name"],
+        "cp-0-example-org"
+    );
+    assert!(source.etcdctl(1, &[AS_ROOT, "member", "list"]).contains("cp-0.example.org"));
+    assert!(main.shown().contains("6 members agreed at revision 2"), "{}", main.shown());
+
+    source.etcdctl(2, &[AS_ROOT, "put", "kept", "too"]);
+    shell.follow("Move any cluster", 1);
+    main.until("MembersAgree", "True", "agreed at revision 3");
+    source.end();
+    main.until_ready();
+    assert_eq!(shop.exec("main-0", &["etcdctl", AS_ROOT, "member", "list"]).ok().lines().count(), 3);
+    assert_eq!(shop.exec("main-2", &["etcdctl", AS_ROOT, "get", "kept"]).ok(), "kept\ntoo\n");
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn diverged_source_stalls_and_moves_after_its_restore() {
+    let installed = Installed::with_controller();
+    let shop = installed.namespace();
+    let source = Source::on_machines(&shop, "old", 1, IMAGE_3_5);
+    source.etcdctl(0, &["put", "kept", "yes"]);
+    source.while_stopped(0, "rm -r /data/member/wal");
+    source.etcdctl(0, &["--command-timeout=1s", "put", "later", "too"]);
+    let mut shell = Shell::new(&shop, IMAGE_3_5);
+    shell.variables.push(("ETCDCTL_ENDPOINTS", source.endpoint()));
+    shell.run("etcd-warden import main -n shop | kubectl apply -f -").ok();
+    let main = Etcd::named(&shop, "main");
+    main.until("Stalled", "True", "old-0.example.org at revision");
+    println!("{}", main.shown());
+    assert_eq!(source.voters(), ["old-0.example.org"]);
+
+    let page = include_str!("../../../docs/members-differ.md");
+    let block = |words| {
+        page.split("```").find(|block| block.starts_with("sh") && block.contains(words)).unwrap()[2..].trim()
+    };
+    shell.run(block("kubectl delete etcd")).ok();
+    shop.exec("old-0", &["sh", "-ec", block("snapshot save")]).ok();
+    let restore =
+        block("snapshot restore").replace("/var/lib/etcd", "/data").replace("old-0", "old-0.example.org");
+    source.while_stopped(0, &restore.replace("10.0.0.1", &format!("old-0.old.{}.svc", shop.name)));
+    source.etcdctl(0, &["get", "kept"]);
+
+    shell.follow("Move any cluster", 0);
+    shell.follow("Move any cluster", 1);
+    main.until("MembersAgree", "True", "4 members agreed");
+    assert_eq!([main.get(0, "kept"), main.get(2, "later")], ["yes", "too"]);
+}
+
+#[test]
+#[ignore = "needs a test bed and the image: tests/run rollouts"]
+fn join_that_54c50447_began_completes_after_an_upgrade() {
+    let installed = install_release("54c50447");
+    let shop = installed.namespace();
+    let source = Source::serving(&shop, "old", 3, IMAGE_3_6);
+    let writer = Writer::start(&shop, &source.endpoint(), None);
+    // The third new pod has to wait.
+    shop.kubectl(&["create", "quota", "two", "--hard=persistentvolumeclaims=2"]).ok();
+    let main = Etcd::create(&shop, "main", &joining(3, IMAGE_3_6, &source.bootstrap()));
+    main.until("BootstrappedWithExistingCluster", "False", "2/3 joined");
+
+    installed.apply("crd");
+    installed.apply("standalone");
+    installed.kubectl(&["rollout", "status", "deployment"]).ok();
+    shop.kubectl(&["delete", "quota", "two"]).ok();
+    main.until_joined();
+    main.change(&json!({"etcd": {"bootstrapWithExistingCluster": null}}));
+    main.until_within(std::time::Duration::from_mins(6), "SourcesLeft", "True", "");
+    main.until("MembersAgree", "True", "members agreed");
+    println!("{} acknowledged writes, none lost", writer.nothing_is_lost_by(&main, 0).0);
+}
