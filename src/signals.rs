@@ -67,7 +67,7 @@ async fn until_terminal_closes(hangup: Option<&mut Hangup>) {
         }
         tracing::info!("SIGHUP ignored: rotated audit logs and renewed certificates need no signal");
     }
-    pending().await
+    pending::<()>().await;
 }
 
 /// A shell passes the signal on before it exits, and the terminal only closes then.

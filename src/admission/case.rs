@@ -74,22 +74,21 @@ fn object<'a>(
     operation: &str,
 ) -> Result<Boxed<'a>, Mistake> {
     let Kind { group, version, name: kind } = expected;
-    if let Some(requested) = requested.get() {
-        if differs(&requested.group, group)
+    if let Some(requested) = requested.get()
+        && (differs(&requested.group, group)
             || differs(&requested.version, version)
-            || differs(&requested.kind, kind)
-        {
-            let problem = format!(
-                "request.kind is {} of {}/{}, but this resource has {kind} of {group}/{version}",
-                shown_or(&requested.kind, kind),
-                shown_or(&requested.group, group),
-                shown_or(&requested.version, version)
-            );
-            let fix = format!(
-                "remove request.kind, and write \"apiVersion\": \"{group}/{version}\" and \"kind\": \"{kind}\" in each object"
-            );
-            return Err(Mistake::new(plain(problem), fix_kind(&requested.kind, plain(fix))));
-        }
+            || differs(&requested.kind, kind))
+    {
+        let problem = format!(
+            "request.kind is {} of {}/{}, but this resource has {kind} of {group}/{version}",
+            shown_or(&requested.kind, kind),
+            shown_or(&requested.group, group),
+            shown_or(&requested.version, version)
+        );
+        let fix = format!(
+            "remove request.kind, and write \"apiVersion\": \"{group}/{version}\" and \"kind\": \"{kind}\" in each object"
+        );
+        return Err(Mistake::new(plain(problem), fix_kind(&requested.kind, plain(fix))));
     }
     let object = match value {
         Field::Set(object) => object,

@@ -95,7 +95,12 @@ fn silent_members(join: &Join<'_>) -> Option<String> {
             Evidence::Down => None,
         }
     });
-    Some(format!("{}: to check every member, give a working URL of each in --endpoints", listed(silent)?))
+    let purpose = if join.survey.has_authentication {
+        "with authentication, the new pods must reach the leader's client port, so"
+    } else {
+        "to check every member,"
+    };
+    Some(format!("{}: {purpose} give a working URL of each in --endpoints", listed(silent)?))
 }
 
 fn not_compared(join: &Join<'_>) -> Option<String> {

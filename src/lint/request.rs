@@ -177,11 +177,11 @@ fn read(source: &Source, namespace: &str) -> Result<Vec<Etcd>, NoEtcd> {
                 return Err(unreadable(source, own::too_large(etcd.part, VALUES_MAX)));
             }
             Subject::Etcd(etcd) => {
-                etcds.push(Etcd { key: own_key(etcd.part, Some(namespace)), object: etcd.part.value() })
+                etcds.push(Etcd { key: own_key(etcd.part, Some(namespace)), object: etcd.part.value() });
             }
             Subject::Foreign { part, why } => why_none = unreadable(source, own::foreign_etcd(part, &why)),
             Subject::Wrapped { part, within } => {
-                why_none = unreadable(source, own::wrapped_etcd(part, within))
+                why_none = unreadable(source, own::wrapped_etcd(part, within));
             }
             Subject::Review(_) => why_none = NoEtcd::Review(escaped(&source.name)),
             Subject::Unknown { .. } | Subject::Other(_) => {}

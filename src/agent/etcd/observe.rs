@@ -101,6 +101,17 @@ impl Seen {
         Err(rejected)
     }
 
+    /// Finds the service endpoint that leads to a member, whose own client URLs may be private.
+    async fn endpoint_of(&self, member: MemberId) -> Option<&Endpoint> {
+        for endpoint in &self.endpoints {
+            let header = endpoint.status().await.ok().and_then(|status| status.header);
+            if header.is_some_and(|header| header.member_id == member.0) {
+                return Some(endpoint);
+            }
+        }
+        None
+    }
+
     /// Returns the voters whose client URLs are private, or don't answer.
     pub fn private(&self) -> Vec<String> {
         self.live.voters().filter(|voter| !self.statuses.contains_key(&voter.id)).map(Member::title).collect()
@@ -248,14 +259,20 @@ impl Observer {
     /// Promotes a learner. A follower passes that on with the client's token, and waits in vain if the leader rejects it. So with
     /// authentication, the leader is asked itself if it can be reached.
     pub(in crate::agent) async fn promote(&self, seen: &Seen, learner: MemberId) -> Result<(), Fault> {
-        match seen
-            .leader()
-            .filter(|leader| self.mounted.token_key().is_some() && seen.statuses.contains_key(leader))
-        {
-            Some(leader) => {
-                self.ask_leader(seen, leader, async |endpoint| endpoint.promote(learner).await).await
-            }
-            None => seen.promote(learner).await,
+        let Some(leader) = seen.leader() else { return seen.promote(learner).await };
+        if self.mounted.token_key().is_none() {
+            return seen.promote(learner).await;
+        }
+        if seen.statuses.contains_key(&leader) || seen.endpoint_of(leader).await.is_some() {
+            return self.ask_leader(seen, leader, async |endpoint| endpoint.promote(learner).await).await;
+        }
+        match seen.promote(learner).await {
+            Err(fault) if fault.kind == Kind::Unknown => Err(Fault::of_answer(
+                &fault.to_string(),
+                "with authentication, the leader itself must be asked for a promotion, and it answers at no known client URL. Run \
+                 etcdctl move-leader to a member in clientEndpoints",
+            )),
+            answer => answer,
         }
     }
 
@@ -275,7 +292,10 @@ impl Observer {
                 Err(fault) => rejected = fault,
             }
         }
-        Err(rejected)
+        match seen.endpoint_of(leader).await {
+            Some(endpoint) => ask(endpoint.clone()).await,
+            None => Err(rejected),
+        }
     }
 
     /// Returns the name of each voter, with a client of that very member. Fails if one doesn't answer at a client URL.

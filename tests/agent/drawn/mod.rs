@@ -71,7 +71,7 @@ async fn migrate(draw: Draw) -> String {
     let new: Vec<String> = (0..site.draw.replicas).map(new_url).collect();
     let (stop, writer) = site.client.clone().keep_writing([&old[..], &new[..1]].concat());
 
-    if let Err(message) = site.import() {
+    if let Err(message) = site.import(&old[0]) {
         return site.assert_stopped("import", &message);
     }
     if site.draw.flaw == Some(Flaw::DivergedAfterImport) {
@@ -118,9 +118,9 @@ async fn migrate(draw: Draw) -> String {
 
 impl Site {
     /// Runs `import`, and follows its manifest and its notes.
-    fn import(&mut self) -> Result<(), String> {
+    fn import(&mut self, endpoints: &str) -> Result<(), String> {
         let mut command = self.client.command(&self.shop.program);
-        command.args(["import", "main", "-n", "shop", "--endpoints", &self.draw.client_url(1)]);
+        command.args(["import", "main", "-n", "shop", "--endpoints", endpoints]);
         let needs_certificate = self.draw.client_tls == Tls::Mutual;
         let is_needed =
             |flag: &&String| needs_certificate || !flag.starts_with("--cert") && !flag.starts_with("--key");
@@ -134,6 +134,10 @@ impl Site {
         let notes = String::from_utf8(output.stderr).unwrap();
         if !output.status.success() {
             return Err(notes);
+        }
+        if notes.contains("must reach the leader") && !endpoints.contains(',') {
+            let all: Vec<String> = self.numbers().map(|number| self.draw.client_url(number)).collect();
+            return self.import(&all.join(","));
         }
         let manifest: Value = serde_saphyr::from_slice(&output.stdout).unwrap();
         self.configure(&manifest["spec"]);

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use futures_util::FutureExt as _;
+use futures_util::FutureExt;
 use futures_util::future::join_all;
 use tokio_util::task::AbortOnDropHandle;
 
@@ -46,7 +46,7 @@ impl Comparer {
         if self.occasion.as_deref() != occasion {
             *self = Self { occasion: occasion.map(str::to_owned), ..Self::default() };
         }
-        if let Some(ended) = self.running.as_mut().and_then(|running| running.now_or_never()) {
+        if let Some(ended) = self.running.as_mut().and_then(FutureExt::now_or_never) {
             self.running = None;
             self.last = ended.ok();
         }

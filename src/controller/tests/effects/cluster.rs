@@ -166,7 +166,7 @@ impl Cluster {
                 (self.root, self.users) = (Some(wanted.root), wanted.declared);
             }
             Action::CompareMembers => {
-                return crate::controller::tests::comparison::agree(self.pod(pod), occasion);
+                return comparison::agree(self.pod(pod), occasion);
             }
             Action::DisableAuthentication => self.root = None,
             Action::EnableDowngrade { .. } => self.is_downgraded = true,
