@@ -19,9 +19,11 @@ pub struct Lines {
     pub streams: Streams,
     whole: VecDeque<String>,
     part: Vec<u8>,
-    /// The line with which Go began to report a crash. The stack traces after it may be longer than all that is kept.
+    /// The first line about a crash, or about the member's removal. What follows it may be longer than all that is kept.
     crash: Option<String>,
 }
+
+const REMOVED: &str = "permanently removed from the cluster";
 
 // Remedies that several lines share.
 const OTHER_IMAGE: &str = "use an image of the cluster's minor, or one above";
@@ -32,7 +34,7 @@ const CHANGED: &str = "the membership changed in between; tried again";
 
 /// What lines of etcd 3.4 to 3.7 mean. The most telling ones come first.
 const MEANINGS: &[(&str, WaitReason, &str)] = &[
-    ("permanently removed from the cluster", WaitReason::Removed, "the member was removed"),
+    (REMOVED, WaitReason::Removed, "the member was removed"),
     ("incompatible with current running cluster", WaitReason::Version, OTHER_IMAGE),
     ("is not compatible; too high", WaitReason::Version, OTHER_IMAGE),
     ("invalid downgrade", WaitReason::Version, OTHER_IMAGE),
@@ -99,7 +101,7 @@ impl Lines {
     fn end_line(&mut self) {
         let line = String::from_utf8_lossy(&std::mem::take(&mut self.part)).into_owned();
         self.streams.line(&line);
-        if line.starts_with("panic: ") || line.starts_with("fatal error: ") {
+        if line.starts_with("panic: ") || line.starts_with("fatal error: ") || line.contains(REMOVED) {
             self.crash.get_or_insert_with(|| line.clone());
         }
         self.whole.push_back(line);
@@ -129,7 +131,7 @@ impl Lines {
         self.whole.iter().rev().find_map(host)
     }
 
-    /// Returns the cause of a crash, with the remedy if one is known.
+    /// Returns the cause of a crash or of a removed member's exit, with the remedy if one is known.
     pub(crate) fn crash(&self) -> Option<(WaitReason, String)> {
         let line = self.crash.as_ref()?;
         Some(match (MEANINGS.iter().find(|(needle, ..)| line.contains(needle)), self.reason()) {
@@ -220,6 +222,13 @@ mod tests {
     #[test]
     fn unknown_lines_give_no_reason() {
         assert_eq!(lines("all is well\n").reason(), None);
+    }
+
+    #[test]
+    fn removal_is_remembered_while_many_peers_are_stopped() {
+        let mut lines = lines("the member has been permanently removed from the cluster\n");
+        lines.feed("stopped remote peer\n".repeat(2 * KEPT).as_bytes());
+        assert_eq!(lines.crash().unwrap().0, WaitReason::Removed);
     }
 
     #[test]

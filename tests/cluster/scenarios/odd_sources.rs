@@ -98,7 +98,7 @@ fn join_that_54c50447_began_completes_after_an_upgrade() {
     let installed = install_release("54c50447");
     let shop = installed.namespace();
     let source = Source::serving(&shop, "old", 3, IMAGE_3_6);
-    let writer = Writer::start(&shop, &source.endpoint(), None);
+    let writer = Writer::start(&shop, &format!("{},http://main-client:2379", source.endpoint()), None);
     // The third new pod has to wait.
     shop.kubectl(&["create", "quota", "two", "--hard=persistentvolumeclaims=2"]).ok();
     let main = Etcd::create(&shop, "main", &joining(3, IMAGE_3_6, &source.bootstrap()));
