@@ -59,7 +59,8 @@ async fn idle_source_agrees_at_its_compacted_revision() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
+/// Each join blocks a thread at times, and the API servers need one too.
+#[tokio::test(flavor = "multi_thread", worker_threads = 6)]
 #[ignore = "needs root and etcd: tests/run sources"]
 async fn twenty_joins_under_compaction_raise_no_false_alarm() {
     for _ in 0..5 {

@@ -37,7 +37,7 @@ pub struct Shop {
     pub config: Config,
     /// The directory of the etcd in the pods' image.
     pub etcd: PathBuf,
-    /// The etcd-warden in the pods' image.
+    /// The etcd-warden in the pods' image: this build, or `ETCD_WARDEN_PROGRAM`.
     pub program: PathBuf,
     /// Further flags of the agents.
     pub flags: Vec<&'static str>,
@@ -89,7 +89,9 @@ impl Shop {
             api,
             config: config(replicas),
             etcd: etcd.to_owned(),
-            program: env!("CARGO_BIN_EXE_etcd-warden").into(),
+            program: std::env::var_os("ETCD_WARDEN_PROGRAM")
+                .unwrap_or_else(|| env!("CARGO_BIN_EXE_etcd-warden").into())
+                .into(),
             flags: Vec::new(),
             user: None,
             password_secret: None,

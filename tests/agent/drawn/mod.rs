@@ -63,9 +63,6 @@ fn passes(seed: u64) -> bool {
 
 async fn migrate(draw: Draw) -> String {
     let mut site = Site::new(draw).await;
-    if let Some(program) = env::var_os("ETCD_WARDEN_PROGRAM") {
-        site.shop.program = program.into();
-    }
     let old: Vec<String> = site.numbers().map(|number| site.draw.client_url(number)).collect();
     let new_url = |ordinal| site.draw.client_tls.url(&site.shop.config.host(ordinal), 2379);
     let new: Vec<String> = (0..site.draw.replicas).map(new_url).collect();
@@ -250,7 +247,6 @@ impl Site {
 
     async fn remove(&self, source: Source) {
         assert_eq!(self.shop.compare(0, "before the source leaves").await["verdict"], "equal");
-        println!("{}", self.shop.api.annotation("main-0", etcd_warden::member::MEMBER_REPORT).unwrap());
         let listed = self.client.members(&self.draw.client_url(1));
         for (name, peer_urls) in source.members {
             let has_url = |member: &&Value| {

@@ -14,8 +14,6 @@ use crate::member::comparison::{Comparison, Verdict};
 use crate::member::{Listed, MemberId};
 use crate::text::shortened;
 
-/// A member applies no writes while it computes its hash. So a pause is at least this many times as long as the comparison.
-const PAUSE_FACTOR: u32 = 10;
 /// Longest message, in characters. A report may have it twice.
 const MESSAGE_MAX: usize = 600;
 
@@ -89,12 +87,13 @@ impl Subject {
         let took = began.elapsed();
         tracing::info!(verdict = ?comparison.verdict, ?took, "compared the members: {}", comparison.message);
         comparison.message = shortened(&comparison.message, MESSAGE_MAX);
+        // A hash delays the writes of its member, so the pause grows with the database.
         let pause = match comparison.verdict {
-            Verdict::Undecided => Duration::from_secs(1),
-            Verdict::Different | Verdict::NoHash => Duration::from_secs(30),
-            Verdict::Equal => Duration::from_mins(5),
+            Verdict::Undecided => Duration::from_secs(1).max(3 * took),
+            Verdict::Different | Verdict::NoHash => Duration::from_secs(30).max(10 * took),
+            Verdict::Equal => Duration::from_mins(5).max(10 * took),
         };
-        Finished { comparison, repeat_at: Instant::now() + pause.max(took * PAUSE_FACTOR) }
+        Finished { comparison, repeat_at: Instant::now() + pause }
     }
 
     async fn find_contacts(&self) -> Result<Vec<Contact>, Fault> {
