@@ -123,8 +123,22 @@ impl Derived {
             seen_in_cluster(self).flatten().any(|member| member.id == source.id && !member.unhealthy);
         let since = self.pods.iter().filter_map(|pod| pod.stamp.unhealthy_since.get(&source.id)).min();
         let may_return =
-            self.has_doubts() && since.is_some_and(|since| !self.is_older(since, RESTARTS_WITHIN));
+            self.time_to_return().is_some_and(|time| since.is_some_and(|since| !self.is_older(since, time)));
         source.unhealthy && !is_healthy && !may_return
+    }
+
+    /// Returns how long a source member that is down stays. On a slow disk, a member doesn't answer while it computes its hash.
+    fn time_to_return(&self) -> Option<SignedDuration> {
+        if self.has_doubts() {
+            return Some(RESTARTS_WITHIN);
+        }
+        self.comparing_pod()?;
+        // After a failed attempt, it is more likely to be down for good.
+        Some(if self.requested_comparison().is_some() {
+            SignedDuration::from_mins(1)
+        } else {
+            RESTARTS_WITHIN
+        })
     }
 
     fn is_cleared_by_comparison(&self, source: &Listed) -> bool {

@@ -278,3 +278,15 @@ fn source_that_differs_survives_a_restart() {
     world.pass(20);
     assert_eq!(world.next_to_go().unwrap(), "src-0");
 }
+
+#[test]
+fn source_that_is_busy_with_its_hash_is_not_dead() {
+    let mut world = compared(&[], Verdict::Undecided, &[]);
+    set_unhealthy(&mut world, 3, true);
+    world.pods[1].stamp.unhealthy_since.insert(MemberId(3), world.now.to_string());
+    assert_eq!(world.next_to_go(), None);
+    world.pass(70);
+    assert_eq!(world.clone().next_to_go().unwrap(), "src-0");
+    world.pods[2].stamp.comparison = None;
+    assert_eq!(world.next_to_go(), None);
+}
