@@ -75,7 +75,7 @@ async fn join_under_compaction(source: &str, image: &str) {
     let mut shop = Shop::open(2, &etcd(image)).await;
     shop.source(3, &etcd(source)).await;
     let writer = Writer::to_source(&shop, 3);
-    let (stop, stopped) = channel();
+    let (running, stopped) = channel();
     let gateway = shop.source_gateway(1);
     let compactor = std::thread::spawn(move || keep_compacting(gateway, &stopped));
     (0..2).for_each(|ordinal| shop.start(ordinal));
@@ -86,12 +86,12 @@ async fn join_under_compaction(source: &str, image: &str) {
     assert_eq!(shop.compare(0, "before the source leaves").await["verdict"], "equal");
     let logs = [0, 1].map(|ordinal| fs::read_to_string(shop.log(ordinal)).unwrap()).concat();
     assert_eq!(logs.lines().find(|line| line.contains("verdict=Different")), None);
-    drop(stop);
+    drop(running);
     let compactions = compactor.join().unwrap();
-    let writes = writer.lost_nothing(&shop, &shop.client_url(0)).writes;
+    let acknowledged = writer.lost_nothing(&shop, &shop.client_url(0)).writes;
     assert!(compactions > 1 && logs.contains("verdict=Equal"));
     println!(
-        "{image} joined {source}: {writes} writes, {compactions} compactions, {} retries",
+        "{image} joined {source}: {acknowledged} writes, {compactions} compactions, {} retries",
         logs.matches("verdict=Undecided").count()
     );
 }

@@ -115,6 +115,10 @@ async fn migrate(draw: Draw) -> String {
 
 impl Site {
     /// Runs `import`, and follows its manifest and its notes.
+    #[allow(
+        clippy::unwrap_in_result,
+        reason = "the error is the refusal of `import`, not a fault of the test"
+    )]
     fn import(&mut self, endpoints: &str) -> Result<(), String> {
         let mut command = self.client.command(&self.shop.program);
         command.args(["import", "main", "-n", "shop", "--endpoints", endpoints]);

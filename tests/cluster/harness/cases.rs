@@ -27,7 +27,7 @@ pub struct Case {
 }
 
 /// Folders of reviews that no API server sends.
-const UNSENT: [&str; 2] = ["malformed", "wrong-registration"];
+const UNSENT: [&str; 5] = ["malformed", "review-incomplete", "review-typo", "short", "wrong-registration"];
 
 impl Case {
     /// Returns all fixtures for `/validate` that contain the objects which their operation needs.
