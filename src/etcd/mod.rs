@@ -38,6 +38,7 @@ pub use json::path::Path;
 pub use json::raw::Raw;
 pub use json::scalar::{Int32, Int64, IntOrText, StringMap, Text};
 pub(crate) use json::{fields, raw, schema, shape};
+pub(crate) use names::hyphenated;
 pub(crate) use names::ordinal;
 pub use names::{
     LABEL_MAX, MemberNames, is_dns1035_label, is_label_value, is_qualified_name, is_rfc1123_label,

@@ -91,6 +91,12 @@ pub(crate) fn ordinal(text: &str) -> Option<u64> {
     bare.then(|| text.parse().unwrap_or(u64::MAX))
 }
 
+/// Joins the runs of ASCII letters and digits in a text with hyphens.
+pub(crate) fn hyphenated(text: &str) -> String {
+    let words = text.split(|character: char| !character.is_ascii_alphanumeric());
+    words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

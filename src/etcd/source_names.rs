@@ -3,7 +3,7 @@
 
 use crc_fast::{CrcAlgorithm, checksum};
 
-use super::names::{LABEL_MAX, is_rfc1123_label};
+use super::names::{LABEL_MAX, hyphenated, is_rfc1123_label};
 use super::{MemberUrl, OwnedSourceMember};
 
 /// Whether the spec can't have this real name. A member without a name has never started, and can't be listed at all.
@@ -13,9 +13,7 @@ pub(crate) fn needs_alias(name: &str) -> bool {
 
 /// Returns a label that resembles a member's name. It ends with the member's id if it would be taken otherwise.
 pub(crate) fn alias(name: &str, id: u64, is_taken: impl Fn(&str) -> bool) -> String {
-    let lower = name.to_ascii_lowercase();
-    let words = lower.split(|character: char| !character.is_ascii_alphanumeric());
-    let mut similar = words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-");
+    let mut similar = hyphenated(&name.to_ascii_lowercase());
     if similar.is_empty() {
         similar.push_str("member");
     }

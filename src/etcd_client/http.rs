@@ -40,7 +40,7 @@ impl V2Keys {
 impl Endpoint {
     /// Returns the version of the member's cluster. `None` if the port serves only gRPC, or the members haven't agreed yet.
     pub(super) async fn cluster_version(&self) -> Option<Minor> {
-        let answer = timeout(self.patience.max(READ), self.fetch("/version")).await.ok().flatten()?;
+        let answer = self.fetch("/version").await?;
         let versions: serde_json::Value = serde_json::from_str(&answer).ok()?;
         let version: Release = versions.get("etcdcluster")?.as_str()?.parse().ok()?;
         (version != Release::UNDECIDED).then_some(version.minor)
@@ -48,14 +48,14 @@ impl Endpoint {
 
     /// Returns the member's quota in bytes. `None` if the port serves no metrics, as behind a gRPC proxy.
     pub(crate) async fn quota(&self) -> Option<i64> {
-        let metrics = timeout(self.patience.max(READ), self.fetch("/metrics")).await.ok().flatten()?;
+        let metrics = self.fetch("/metrics").await?;
         let value = metrics.lines().find_map(|line| line.strip_prefix("etcd_server_quota_backend_bytes "))?;
         format!("{:.0}", value.parse::<f64>().ok()?).parse().ok()
     }
 
     /// Returns the ids of the peers that the member is connected to. `None` if the port serves no metrics.
     pub(crate) async fn active_peers(&self) -> Option<Vec<MemberId>> {
-        let metrics = timeout(self.patience.max(READ), self.fetch("/metrics")).await.ok().flatten()?;
+        let metrics = self.fetch("/metrics").await?;
         let gauges = metrics.lines().filter(|line| line.starts_with("etcd_network_active_peers{"));
         let active = gauges.filter(|line| !line.ends_with(" 0"));
         let ids = active.filter_map(|line| line.split_once("Remote=\"")?.1.split('"').next()?.parse().ok());
@@ -69,7 +69,7 @@ impl Endpoint {
     async fn v2_keys(&self) -> V2Keys {
         /// The API's code for a request without a user.
         const UNAUTHORIZED: u64 = 110;
-        let answer = timeout(self.patience.max(READ), self.fetch("/v2/keys/")).await.ok().flatten();
+        let answer = self.fetch("/v2/keys/").await;
         let text = answer.unwrap_or_default();
         let answer: serde_json::Value = serde_json::from_str(&text).unwrap_or_default();
         if answer.pointer("/node/nodes/0").is_some()
@@ -84,6 +84,10 @@ impl Endpoint {
     }
 
     async fn fetch(&self, path: &str) -> Option<String> {
+        timeout(self.patience.max(READ), self.fetch_without_timeout(path)).await.ok()?
+    }
+
+    async fn fetch_without_timeout(&self, path: &str) -> Option<String> {
         let request = Request::get(format!("{}{path}", self.url().trim_end_matches('/')));
         // Without TLS, etcd takes every connection with HTTP/2 for gRPC.
         let body = if self.url().starts_with("https:") {

@@ -8,7 +8,7 @@ use crate::member::comparison::{Comparison, SEE_PAGE, Verdict};
 
 pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
     let Some(occasion) = observed.comparison_occasion() else { return Progress::Done };
-    let held = observed.held_sources().join(",");
+    let held = observed.held_sources();
     let difference = observed.difference();
     // Dead members leave first, and can't be compared.
     let is_leaving = draft.is_open(Mechanism::SourceStop) || draft.is_open(Mechanism::Departure);
@@ -20,7 +20,7 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
     };
     let request =
         Proposal::new(Write::task(pod, occasion, Action::CompareMembers), Cost::Turn, Priority::Operation);
-    let preface = match observed.held_sources().first() {
+    let preface = match held.first() {
         Some(next) => format!("{next} is removed once all others are healthy: "),
         None => "the keys are compared again once all members are healthy: ".to_owned(),
     };
@@ -36,8 +36,10 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
         Some(Comparison { verdict: Verdict::NoHash, message, .. }) if !held.is_empty() => {
             Progress::Stalled(format!(
                 "{message}. Check the data yourself, and let the source leave: kubectl annotate etcd {} -n {} --overwrite \
-             {ALLOW_SOURCE_REMOVAL}={held}",
-                observed.etcd.name, observed.etcd.namespace
+             {ALLOW_SOURCE_REMOVAL}={}",
+                observed.etcd.name,
+                observed.etcd.namespace,
+                held.join(",")
             ))
         }
         _ if let Some(difference) = difference => Progress::Stalled(difference),

@@ -1,6 +1,6 @@
 //! The name of an Etcd, and the prefix of its members' names.
 
-use crate::etcd::{Field, LABEL_MAX, Operator, is_dns1035_label, is_rfc1123_label};
+use crate::etcd::{Field, LABEL_MAX, Operator, hyphenated, is_dns1035_label, is_rfc1123_label};
 use crate::rules::finding::{Finding, Report, invalid, required};
 use crate::rules::input::{MEMBER_NAME_PREFIX, NAME, NAMESPACE, Settings, View};
 use crate::text::phrase::{phrase, quote, string, value};
@@ -72,9 +72,7 @@ fn check_name(field: &str, written: &str, appended: usize) -> Option<Finding> {
 
 /// Returns the most similar DNS-1035 label, if the text has one.
 fn similar_label(text: &str) -> Option<String> {
-    let lower = text.to_lowercase();
-    let words = lower.split(|character: char| !character.is_ascii_alphanumeric());
-    let label = words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-");
+    let label = hyphenated(&text.to_lowercase());
     is_dns1035_label(&label).then_some(label)
 }
 
