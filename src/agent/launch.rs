@@ -1,7 +1,6 @@
 //! Starts etcd with a configuration file, if its version is compatible with the cluster.
 
 use std::io;
-use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use tokio_util::sync::CancellationToken;
@@ -45,10 +44,11 @@ impl Agent {
         }
         record.starts += 1;
         record.release = Some(binary.release.to_string());
-        let file = match self.write_settings(facts, begin, binary.release) {
-            Ok(file) => file,
+        let file = self.context.volume.root().join("etcd.conf.yaml");
+        match self.render_settings(facts, begin, binary.release) {
+            Ok(content) => std::fs::write(&file, content)?,
             Err(blocked) => return Ok(blocked.into()),
-        };
+        }
         self.context.volume.record().write(&record)?;
         if let Some(Some(claim)) = self.claim.get() {
             self.context.volume.note_claim(Some(claim))?;
@@ -125,7 +125,7 @@ impl Agent {
         joins.then(|| (id, Stall::new(self.context.patience + private)))
     }
 
-    fn write_settings(&self, facts: &Facts, begin: &StartMode, release: Release) -> Result<PathBuf, Blocked> {
+    fn render_settings(&self, facts: &Facts, begin: &StartMode, release: Release) -> Result<String, Blocked> {
         let unusable = |fault: String| Blocked::new(WaitReason::Configuration, fault);
         let mounted = &self.context.mounted;
         let paths = (mounted.paths(&TlsFiles::CLIENT), mounted.paths(&TlsFiles::PEER));
@@ -141,9 +141,6 @@ impl Agent {
         let closed_to = self.is_closed().then(|| self.context.local.address());
         let content = settings.file_for(mounted, closed_to).map_err(|error| unusable(error.to_string()))?;
         let content = with_further(content, &self.settings, release.minor).map_err(unusable)?;
-        let path = self.context.volume.root().join("etcd.conf.yaml");
-        let written = std::fs::write(&path, format!("{content:#}\n"));
-        written.map_err(|error| unusable(format!("can't write {}: {error}", path.display())))?;
-        Ok(path)
+        Ok(format!("{content:#}\n"))
     }
 }

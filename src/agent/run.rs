@@ -4,7 +4,8 @@ use std::fs::TryLockError;
 use std::io;
 use std::time::{Duration, Instant};
 
-use tokio::time::sleep;
+use rustix::io::Errno;
+use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use crate::member::{Config, MemberId, Scheme, Starts, WaitReason};
@@ -19,6 +20,7 @@ use crate::agent::report::api::{ApiFault, OwnPod};
 use crate::agent::report::reporter::Reporter;
 pub use crate::agent::state::{Agent, Context};
 use crate::agent::state::{FirstStart, Next, Observation, SOONEST, pace};
+use crate::agent::volume::access::Denied;
 use crate::agent::volume::record::{MembershipState, RecordState};
 use crate::agent::volume::succession::{held, next_move};
 
@@ -31,13 +33,16 @@ const BETWEEN_LOOKS: Duration = Duration::from_secs(2);
 const BEFORE_THE_WORD: Duration = Duration::from_secs(1);
 /// The permit normally comes within this time. Until then, a member looks for it as often as it may.
 const PERMIT_EXPECTED: Duration = Duration::from_secs(15);
+/// The report about etcd's exit delays the next start by at most this time.
+const REPORT_OF_EXIT: Duration = Duration::from_secs(2);
 
 impl Agent {
     /// Runs until `shutdown` is cancelled. etcd has exited when this returns.
     pub async fn run(mut self, shutdown: CancellationToken) -> io::Result<()> {
         while !shutdown.is_cancelled() {
-            let next =
-                Box::pin(self.reconcile(&shutdown)).await.unwrap_or_else(|error| unusable_volume(&error));
+            let next = Box::pin(self.reconcile(&shutdown))
+                .await
+                .unwrap_or_else(|error| self.note_volume_error(&error));
             let (blocked, wait) = match next {
                 Next::Now => (None, Duration::ZERO),
                 Next::End => break,
@@ -51,6 +56,15 @@ impl Agent {
                     };
                     (Some(blocked), pace(waited, longest))
                 }
+                Next::Restart(blocked, wait) => {
+                    self.set_withdrawal(None);
+                    self.log_wait(&blocked);
+                    let began = Instant::now();
+                    if timeout(wait.max(REPORT_OF_EXIT), self.report_wait(Some(&blocked))).await.is_err() {
+                        tracing::warn!("the report can't be written: no answer");
+                    }
+                    (None, wait.saturating_sub(began.elapsed()))
+                }
                 Next::Pause(blocked, wait) => {
                     self.set_withdrawal(None);
                     self.log_wait(&blocked);
@@ -63,6 +77,14 @@ impl Agent {
             shutdown.run_until_cancelled(sleep(wait)).await;
         }
         Ok(())
+    }
+
+    fn note_volume_error(&mut self, error: &io::Error) -> Next {
+        if let Some(reporter) = &mut self.reporter {
+            reporter.stamp().disk_fails =
+                matches!(Errno::from_io_error(error), Some(Errno::IO | Errno::ROFS));
+        }
+        unusable_volume(error)
     }
 
     /// Logs what the agent waits for, if that has changed. Returns how long it has waited for a reason of this kind.
@@ -171,7 +193,8 @@ impl Agent {
         let origin = stored.copied_from(self.context.api.namespace());
         let is_copy = origin.is_some();
         self.observer.set_copied_from(origin);
-        let (config, seen) = tokio::join!(self.context.api.config(), self.observer.observe());
+        let ((config, config_time), seen) =
+            tokio::join!(timed(self.context.api.config()), self.observer.observe());
         let last_config = stored.readable().and_then(|record| record.config.clone());
         let (config, starts) = match (config, last_config) {
             (Ok((config, starts)), _) => (config, Ok(starts)),
@@ -189,14 +212,16 @@ impl Agent {
             let message = format!("pod {} is none of {}'s", self.context.pod, config.owner.name);
             return Err(Blocked::new(WaitReason::Configuration, message));
         };
-        let controller_view = match starts {
-            Ok(starts) => {
-                self.read_controller_view(&config, &starts, ordinal).await.map_err(|fault| fault.to_string())
-            }
-            Err(fault) => Err(fault),
+        let read_view = async {
+            self.read_controller_view(&config, &starts?, ordinal).await.map_err(|fault| fault.to_string())
         };
-        self.unanswered_since =
-            controller_view.is_err().then(|| self.unanswered_since.unwrap_or_else(Instant::now));
+        let (controller_view, view_time) = timed(read_view).await;
+        if controller_view.is_ok() {
+            self.unanswered_since = None;
+        } else if self.unanswered_since.is_none() {
+            // A request whose packets are dropped has waited already when it fails.
+            self.unanswered_since = Instant::now().checked_sub(config_time + view_time);
+        }
         let formed = controller_view.as_ref().ok().and_then(|controller_view| controller_view.formed);
         // If the volume is empty, the first observation doesn't know yet which endpoints still lead to its cluster.
         let seen = if self.observer.belongs_to(formed) && seen.is_err() {
@@ -204,7 +229,9 @@ impl Agent {
         } else {
             seen
         };
-        let denied = self.context.volume.denied().map(|denied| denied.to_string());
+        let denied = self.context.volume.denied();
+        let disk_fails = denied.as_ref().is_some_and(Denied::is_fault_of_disk);
+        let denied = denied.map(|denied| denied.to_string());
         let denied =
             denied.or_else(|| self.context.volume.record().check_format().err().map(|why| why.to_string()));
         let data = denied.clone().map_or_else(|| self.context.volume.observe(), Data::Unreadable);
@@ -236,6 +263,7 @@ impl Agent {
             facts.peers = reach::peers(&self.context.mounted, &urls).await;
         }
         self.prepare_report(&facts);
+        self.report_volume_health(disk_fails, seen.as_ref().ok());
         self.check_certificates(&facts.config, ordinal, None);
         if let Some(denied) = denied {
             return Err(Blocked::new(WaitReason::Configuration, denied));
@@ -257,6 +285,15 @@ impl Agent {
             self.claim = self.context.api.claim_uid().await?.into();
         }
         Ok(view)
+    }
+
+    fn report_volume_health(&mut self, disk_fails: bool, seen: Option<&Seen>) {
+        let room = seen.and_then(|seen| self.room_without_aside(seen).ok());
+        let Some(reporter) = &mut self.reporter else { return };
+        reporter.stamp().disk_fails = disk_fails;
+        if let Some(room) = room {
+            reporter.usage().lacks_room = !room.suffices();
+        }
     }
 
     fn prepare_report(&mut self, facts: &Facts) {
@@ -302,7 +339,7 @@ impl Agent {
                 self.start(&facts, seen, shutdown).await
             }
             Step::Wait(blocked) => Ok(blocked.into()),
-            Step::SetAside => self.context.volume.set_aside().map(|()| Next::Now),
+            Step::SetAside => self.set_aside(&facts, seen.as_ref()),
             Step::Forget => self.forget(&facts),
             Step::Start => self.start(&facts, seen, shutdown).await,
             Step::Bootstrap(permit) => self.form(&facts, permit, shutdown).await,
@@ -359,12 +396,19 @@ impl Agent {
     }
 }
 
+/// Returns a result, and how long it has taken.
+async fn timed<T>(work: impl Future<Output = T>) -> (T, Duration) {
+    let began = Instant::now();
+    let result = work.await;
+    (result, began.elapsed())
+}
+
 /// Explains a failed file operation on the volume. etcd isn't running at this point, so the agent loses nothing by
 /// waiting.
 fn unusable_volume(error: &io::Error) -> Next {
     let (why, remedy) = match error.kind() {
         io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => {
-            (WaitReason::Space, "enlarge the volume")
+            (WaitReason::Space, "enlarge the volume with spec.storageCapacity")
         }
         _ => (WaitReason::Configuration, "look at the node's log and at the storage"),
     };

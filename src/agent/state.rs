@@ -92,6 +92,8 @@ pub(super) enum Next {
     Wait(Blocked),
     /// The same, but observe again after this time.
     Pause(Blocked, Duration),
+    /// etcd has exited: report why, and observe again after this time, even if the report gets no answer.
+    Restart(Blocked, Duration),
     /// Return, because the agent is shutting down.
     End,
 }

@@ -14,7 +14,7 @@ use crate::agent::etcd::peer;
 use crate::agent::etcd::tls::Authorities;
 use crate::agent::logins::LoginCheck;
 use crate::agent::membership::comparison::{Comparer, Subject};
-use crate::agent::membership::handshake::Handshakes;
+use crate::agent::membership::handshake::{Handshakes, find_unreached};
 use crate::agent::membership::leave;
 use crate::agent::membership::preflight::room_to_join;
 use crate::agent::membership::promotion::{PromotionCheck, View, blocker_of_data, not_reached};
@@ -123,16 +123,22 @@ impl Agent {
                 (request, done) = Running::end(&mut run.task) => finished = Some((request, done)),
                 () = self.wait_for_next_check(wait) => {}
             }
+            let closed = run.child.output_closed();
+            let exit = async {
+                closed.await;
+                sleep(BUSY).await;
+            };
             let check = async {
                 if let Some((request, done)) = finished {
                     self.end_task(facts, request, done).await;
                 }
                 self.supervise_once(facts, &mut run).await
             };
-            // A check must not delay the shutdown.
+            // A check that waits for an answer must delay neither the shutdown nor the next start.
             let outcome = tokio::select! {
                 outcome = check => outcome,
                 () = stop.cancelled() => continue,
+                () = exit => continue,
             };
             // If only the record can't be written, etcd keeps running.
             let outcome = outcome.unwrap_or_else(|error| {
@@ -190,7 +196,7 @@ impl Agent {
             String::new()
         };
         let message = format!("{message}; it is started again in {} s{remedy}", wait.as_secs());
-        Next::Pause(Blocked::new(why, message), wait)
+        Next::Restart(Blocked::new(why, message), wait)
     }
 
     /// Checks a running etcd once.
@@ -479,15 +485,16 @@ impl Agent {
 
     /// Reports a voter with the members of its cluster, or with the reason why there is no member list.
     async fn report_voter(&mut self, role: Role, list: Result<List, Fault>) -> Outcome {
-        let listed = match list {
-            Ok(list) => Ok((self.observer.unhealthy(&self.context.local, &list).await, list)),
-            Err(fault) => Err(fault),
-        };
         let Some(reporter) = &mut self.reporter else { return Outcome::Again(BUSY) };
         reporter.role(Some(role));
-        let blocked = match listed {
-            Ok((unhealthy, list)) => {
+        let blocked = match list {
+            Ok(list) => {
+                let (unhealthy, unreached) = tokio::join!(
+                    self.observer.unhealthy(&self.context.local, &list),
+                    find_unreached(&self.context.mounted, &list, reporter.report().id),
+                );
                 reporter.listed(&list.members, &unhealthy);
+                reporter.set_unreached(unreached.difference(&unhealthy).copied());
                 None
             }
             Err(fault) => Some(Blocked::new(WaitReason::Unhealthy, format!("{NO_QUORUM}: {fault}"))),

@@ -296,7 +296,7 @@ impl WaitReason {
     /// Whether etcd can't run in the pod for this reason. A restart of the pod then costs its cluster nothing more.
     pub const fn prevents_etcd(self) -> bool {
         match self {
-            Self::Configuration | Self::EtcdCrashLooping | Self::Version => true,
+            Self::Configuration | Self::EtcdCrashLooping | Self::Version | Self::Space => true,
             Self::AwaitingBootstrap
             | Self::ApiServer
             | Self::Unreachable
@@ -305,7 +305,6 @@ impl WaitReason {
             | Self::SourceMismatch
             | Self::Unhealthy
             | Self::OtherLearner
-            | Self::Space
             | Self::ForeignData
             | Self::DataLost
             | Self::Collision

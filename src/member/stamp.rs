@@ -41,6 +41,12 @@ pub(crate) struct Stamp {
     /// Since when the agent has found each unhealthy voter so, in UTC (RFC 3339).
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) unhealthy_since: BTreeMap<MemberId, String>,
+    /// The same for each other voter whose peer port the agent can't reach.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) unreached_since: BTreeMap<MemberId, String>,
+    /// Whether its storage is read-only or returns I/O errors.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) disk_fails: bool,
 }
 
 /// A restored volume, with the last entry of its WAL. By raft's rule, the greater one is the newer one.

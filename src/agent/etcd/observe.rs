@@ -61,6 +61,11 @@ impl Seen {
         })
     }
 
+    /// Returns the size of the largest member's database, in bytes.
+    pub(in crate::agent) fn database_bytes(&self) -> u64 {
+        self.statuses.values().map(|status| status.db_size.unsigned_abs()).max().unwrap_or_default()
+    }
+
     /// Adds a learner. Returns its id, and the member list that includes it.
     pub async fn add_learner(&self, peer_urls: &[String]) -> Result<(MemberId, List), Fault> {
         self.ask_in_turn(async |endpoint| endpoint.add_learner(peer_urls.to_vec()).await).await

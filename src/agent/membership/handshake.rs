@@ -5,13 +5,13 @@
 
 use std::collections::BTreeSet;
 
-use futures_util::future::join_all;
+use futures_util::future::{join_all, select_ok};
 
 use crate::agent::etcd::peer;
 use crate::agent::etcd::tls::Mounted;
 use crate::agent::membership::promotion::not_reached;
 use crate::agent::process::child::Child;
-use crate::etcd_client::{Fault, List};
+use crate::etcd_client::{Fault, Kind, List};
 use crate::member::MemberId;
 
 /// The voters with which both directions have worked since etcd has started.
@@ -45,8 +45,24 @@ impl Handshakes {
     }
 }
 
+/// Returns the other voters whose peer port gives no answer at all. Their client port may still answer.
+pub(in crate::agent) async fn find_unreached(
+    mounted: &Mounted,
+    list: &List,
+    own: Option<MemberId>,
+) -> BTreeSet<MemberId> {
+    let voters = list.members.iter().filter(|member| !member.is_learner && Some(MemberId(member.id)) != own);
+    let checks = voters.map(async |voter| {
+        let fault = dial(mounted, &voter.peer_urls).await.err()?;
+        matches!(fault.kind, Kind::Unreachable | Kind::Unknown).then_some(MemberId(voter.id))
+    });
+    join_all(checks).await.into_iter().flatten().collect()
+}
+
 /// Connects to a member as etcd does. One of its URLs must answer, since the others may be private.
 pub(super) async fn dial(mounted: &Mounted, urls: &[String]) -> Result<(), Fault> {
-    let answers = join_all(urls.iter().map(|url| peer::ask(mounted, url))).await;
-    answers.into_iter().map(|answer| answer.map(drop)).min_by_key(Result::is_err).unwrap_or(Ok(()))
+    if urls.is_empty() {
+        return Ok(());
+    }
+    select_ok(urls.iter().map(|url| Box::pin(peer::ask(mounted, url)))).await.map(drop)
 }

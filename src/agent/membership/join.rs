@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
-use crate::member::MemberId;
+use crate::member::{MemberId, Owner, WaitReason};
 
 use crate::agent::decide::facts::{Facts, Live};
 use crate::agent::decide::{Blocked, entry};
@@ -25,16 +25,24 @@ impl Agent {
     /// Adds this member as a learner, after the checks that etcd itself would do too late.
     pub(in crate::agent) async fn add(&mut self, facts: &Facts, seen: Option<Seen>) -> io::Result<Next> {
         let (Some(seen), Ok(binary)) = (seen, &self.context.binary) else { return Ok(self.no_binary()) };
-        let database = seen.statuses.values().map(|status| status.db_size).max().unwrap_or_default();
-        let room =
-            Room { database: u64::try_from(database).unwrap_or_default(), free: self.context.volume.free()? };
+        let room = Room { database: seen.database_bytes(), free: self.context.volume.free()? };
         if let Some(blocked) = preflight::mistake_in_spec(&facts.config, &seen.live, binary.release) {
             return Ok(blocked.into());
         }
         let mut candidate = Candidate::of(&facts.config, &seen.live, binary.release, room);
         candidate.finds_v2_keys =
             candidate.begins_join && V2Keys::find(&seen.endpoints).await == V2Keys::Present;
-        if let Some(blocked) = preflight::obstacles(&seen.live, &candidate).into_iter().next() {
+        if let Some(mut blocked) = preflight::obstacles(&seen.live, &candidate).into_iter().next() {
+            if blocked.why == WaitReason::Space
+                && !room.suffices()
+                && self.room_without_aside(&seen)?.suffices()
+            {
+                let Owner { name, namespace, .. } = &facts.config.owner;
+                blocked.message = format!(
+                    "{}. Or delete the data that it has set aside: etcd-warden discard {name} -n {namespace}",
+                    blocked.message
+                );
+            }
             return Ok(blocked.into());
         }
         if let Some(blocked) = reach::blocker(&self.context.mounted, facts, &seen.live, binary.release).await
@@ -68,6 +76,28 @@ impl Agent {
                 Ok(Blocked::new(fault.why(), fault.to_string()).into())
             }
         }
+    }
+
+    /// Sets the data aside, unless it is that of a voter which couldn't join again.
+    pub(in crate::agent) fn set_aside(&self, facts: &Facts, seen: Option<&Seen>) -> io::Result<Next> {
+        let Ok(binary) = &self.context.binary else { return Ok(self.no_binary()) };
+        if let Some(seen) = seen
+            && let Some(blocked) =
+                preflight::blocker_of_rejoin(facts, binary.release, self.room_without_aside(seen)?)
+        {
+            return Ok(blocked.into());
+        }
+        self.context.volume.set_aside()?;
+        Ok(Next::Now)
+    }
+
+    /// Returns the room once the data that was set aside earlier is deleted.
+    pub(in crate::agent) fn room_without_aside(&self, seen: &Seen) -> io::Result<Room> {
+        let volume = &self.context.volume;
+        Ok(Room {
+            database: seen.database_bytes(),
+            free: volume.free()?.saturating_add(volume.aside_bytes()),
+        })
     }
 
     pub(in crate::agent) async fn remove_own(

@@ -5,7 +5,7 @@ use crate::etcd::MemberUrl;
 use crate::member::{Config, Source, WaitReason};
 
 use crate::agent::decide::entry::{is_sibling, urls};
-use crate::agent::decide::facts::{Live, Member};
+use crate::agent::decide::facts::{Data, Facts, Live, Member};
 use crate::agent::decide::{Blocked, obstacles_to_add};
 use crate::agent::etcd::source::{AGAIN, another_cluster};
 use crate::etcd::source_names::needs_alias;
@@ -18,6 +18,12 @@ pub struct Room {
     pub database: u64,
     /// Bytes that can still be written to this volume.
     pub free: u64,
+}
+
+impl Room {
+    pub(in crate::agent) const fn suffices(self) -> bool {
+        self.free >= room_to_join(self.database)
+    }
 }
 
 /// The member that would be added, and what the member list doesn't show about its cluster.
@@ -49,6 +55,19 @@ impl Candidate {
 /// Lists all that keeps a member from joining a cluster. `import` prints the list, and an agent waits until it is empty.
 pub(crate) fn obstacles(live: &Live, candidate: &Candidate) -> Vec<Blocked> {
     obstacles_to_add(live).chain(misfits(live, candidate)).collect()
+}
+
+/// Returns why a voter must keep its data for now: it couldn't join again without it.
+pub(crate) fn blocker_of_rejoin(facts: &Facts, own: Release, room: Room) -> Option<Blocked> {
+    let Data::Log { member, .. } = facts.data else { return None };
+    let live = facts.live()?;
+    live.voters().find(|voter| voter.id == member)?;
+    let misfit = misfits(live, &Candidate::of(&facts.config, live, own, room)).into_iter().next()?;
+    let message = format!(
+        "its volume counts as restored, and keeps its data until the member can join again: {}",
+        misfit.message
+    );
+    Some(Blocked::new(misfit.why, message))
 }
 
 /// Lists what etcd would accept, although the join would fail.

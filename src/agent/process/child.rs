@@ -12,6 +12,7 @@ use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::process::{Child as Process, Command};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
+use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 
 use crate::agent::decide::facts::Member;
 use crate::agent::process::log_lines::Lines;
@@ -82,6 +83,7 @@ pub struct Child {
     process: Process,
     lines: Arc<Mutex<Lines>>,
     readers: [JoinHandle<()>; 2],
+    closed: CancellationToken,
 }
 
 /// How etcd ended.
@@ -116,11 +118,17 @@ impl Child {
             .process_group(0)
             .spawn()?;
         let lines = Arc::new(Mutex::new(Lines::default()));
+        let closed = CancellationToken::new();
         let readers = [
-            forward_output(process.stdout.take(), Arc::clone(&lines), hidden),
-            forward_output(process.stderr.take(), Arc::clone(&lines), hidden),
+            forward_output(process.stdout.take(), Arc::clone(&lines), hidden, closed.clone()),
+            forward_output(process.stderr.take(), Arc::clone(&lines), hidden, closed.clone()),
         ];
-        Ok(Self { process, lines, readers })
+        Ok(Self { process, lines, readers, closed })
+    }
+
+    /// Waits until etcd's output ends, as it does at its exit. Unlike [`Self::ended`], this doesn't borrow the child.
+    pub(in crate::agent) fn output_closed(&self) -> WaitForCancellationFutureOwned {
+        self.closed.clone().cancelled_owned()
     }
 
     /// Returns the process id, or `None` once etcd has ended.
@@ -206,6 +214,7 @@ fn forward_output(
     from: Option<impl AsyncRead + Unpin + Send + 'static>,
     lines: Arc<Mutex<Lines>>,
     hidden: &'static [&str],
+    closed: CancellationToken,
 ) -> JoinHandle<()> {
     tokio::spawn(async move {
         let Some(mut from) = from else { return };
@@ -216,6 +225,7 @@ fn forward_output(
             // An output that can't be written must neither end nor block a member.
             telemetry::write(&shown(bytes, hidden, &mut hides));
         }
+        closed.cancel();
     })
 }
 

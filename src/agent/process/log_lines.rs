@@ -75,7 +75,7 @@ const MEANINGS: &[(&str, WaitReason, &str)] = &[
     ("tocommit", WaitReason::DataLost, "the member's data is older than what it promised"),
     ("crc mismatch", WaitReason::DataLost, "the log is damaged"),
     ("invalid database", WaitReason::DataLost, "the database is damaged"),
-    ("no space left on device", WaitReason::Space, "enlarge the volume"),
+    ("no space left on device", WaitReason::Space, "enlarge the volume with spec.storageCapacity"),
     ("member count is unequal", WaitReason::SourceMismatch, CHANGED),
     ("no match found for existing member", WaitReason::SourceMismatch, CHANGED),
     ("address already in use", WaitReason::Configuration, "another process listens on that port"),

@@ -130,9 +130,18 @@ impl Reporter {
         }
     }
 
+    /// Sets the voters that are healthy, and whose peer port can't be reached.
+    pub(in crate::agent) fn set_unreached(&mut self, voters: impl Iterator<Item = MemberId>) {
+        let mut before = std::mem::take(&mut self.stamp.unreached_since);
+        self.stamp.unreached_since = voters.map(|id| (id, before.remove(&id).unwrap_or_else(now))).collect();
+    }
+
     /// Sets the member's role, which is `None` while etcd doesn't run.
     pub fn role(&mut self, role: Option<Role>) {
         self.report.role = role;
+        if role.is_none() {
+            self.stamp.unreached_since.clear();
+        }
         self.stamp.term = self.stamp.term.filter(|_| role == Some(Role::Leader));
         self.report.progress = self.report.progress.filter(|_| role == Some(Role::Learner));
     }
@@ -201,6 +210,8 @@ impl Reporter {
     }
 
     async fn write_over(&mut self, pod: Option<&OwnPod>) -> Result<(), ApiFault> {
+        // A write without an answer may have been stored.
+        self.written = None;
         self.send(&self.report, &self.usage, pod).await?;
         self.renewed = Instant::now();
         self.written = Some((self.report.clone(), self.renewed));

@@ -5,10 +5,10 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 
 use super::{Done, Failure, Work, done};
-use crate::agent::decide::facts::Facts;
+use crate::agent::decide::facts::{Facts, Live};
 use crate::agent::etcd::observe::Seen;
 use crate::agent::state::Agent;
-use crate::member::MemberId;
+use crate::member::{MemberId, quorum};
 use crate::pb::etcdserverpb::StatusResponse;
 use crate::text::size;
 
@@ -49,6 +49,10 @@ impl Agent {
                 format!("can't defragment {total}: that needs {used} next to it, and the volume has {free}");
             return Err(why.into());
         }
+        // The request may be old, and evictions don't wait for ever.
+        if !is_full && !can_pause(&self.observe_cluster().await?.live, own) {
+            return Err("wasn't defragmented: the cluster has no quorum without it now".into());
+        }
         if status.leader == own.0 {
             // The leader renews leases, and couldn't do that meanwhile.
             self.hand_over(own, &facts.config).await;
@@ -81,6 +85,13 @@ impl Agent {
         }
         Ok(true)
     }
+}
+
+/// Whether the other voters are a quorum. A cluster of one or two can never spare a member.
+fn can_pause(live: &Live, own: MemberId) -> bool {
+    let voters = live.voters().count();
+    let others = live.voters().filter(|voter| voter.id != own && voter.healthy_for.is_some());
+    voters < 3 || others.count() >= quorum(voters)
 }
 
 /// Whether a defragmentation gains enough for the time in which the member doesn't answer. While the cluster accepts no writes, etcd

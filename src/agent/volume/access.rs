@@ -15,6 +15,12 @@ pub struct Denied {
     message: String,
 }
 
+impl Denied {
+    pub(in crate::agent) fn is_fault_of_disk(&self) -> bool {
+        ![io::ErrorKind::PermissionDenied, io::ErrorKind::NotADirectory].contains(&self.cause)
+    }
+}
+
 impl fmt::Display for Denied {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { path, cause, message } = self;

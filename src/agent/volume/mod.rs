@@ -16,6 +16,7 @@ pub mod v2_store;
 
 use std::fs::{self, File, TryLockError};
 use std::io;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use crate::data_dir::wal;
@@ -117,6 +118,14 @@ impl Volume {
     /// Returns where the data is that a member has given up to join again.
     fn aside(&self) -> PathBuf {
         self.root.join(format!("{DATA}.aside"))
+    }
+
+    /// Returns the size of the data that was set aside, in bytes.
+    pub(in crate::agent) fn aside_bytes(&self) -> u64 {
+        let folders = ["member/snap", "member/wal"].map(|folder| fs::read_dir(self.aside().join(folder)));
+        let files = folders.into_iter().flatten().flatten().flatten();
+        // A WAL file may be sparse.
+        files.filter_map(|file| file.metadata().ok()).map(|file| file.blocks().saturating_mul(512)).sum()
     }
 
     /// Renames the data directory. It replaces an older copy, so that copies never fill up the volume.
