@@ -211,6 +211,7 @@ fn again(observed: &Observed, plan: &Plan, status: &OwnedStatus) -> Duration {
         (plan.writes().iter().any(|write| !matches!(write, Write::GrowVolume { .. })), SOON),
         // Another Etcd that joins the same cluster changes nothing that belongs to this one.
         (observed.is_joining(), SOON),
+        (!observed.broken_links().is_empty(), SOON),
         (secured.any(OwnedCondition::is_bad), SOON),
         (plan.holds_evictions || is_verifying(observed) || !plan.problems.is_empty(), WAITING),
         (status.condition("AllMembersReady").is_some_and(OwnedCondition::is_bad), WAITING),

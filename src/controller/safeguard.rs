@@ -50,6 +50,12 @@ pub(super) enum Safeguard {
     RecreateAsItWas,
     /// A source member leaves only once the other members are known to have its keys.
     CompareBeforeRemoval,
+    /// No restart waits for the end of a pod on a lost node.
+    SkipLostPods,
+    /// No repair waits for a request that a broken member will never answer.
+    SkipUnresponsive,
+    /// Health and evictions depend on the links between members.
+    CountLinks,
 }
 
 #[cfg(test)]

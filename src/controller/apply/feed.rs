@@ -1,16 +1,21 @@
 //! Fills a cache from one watch, and reports that watch's faults.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::{BoxStream, iter, unfold};
 use kube::core::DynamicObject;
 use kube::runtime::watcher::Event;
+use tokio::time::timeout;
 
-use super::cache::Cache;
+use super::cache::{Cache, Listing};
 use super::health::Health;
 use super::watcher::Watcher;
 use crate::kubernetes::CallError;
+
+/// Longer than the longest backoff and the timeout of a connection together.
+const RESUMED_WITHIN: Duration = Duration::from_secs(90);
 
 /// What has happened to an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,13 +36,24 @@ impl Feed {
     /// Returns each change after the cache has it.
     pub(super) fn into_changes(self) -> BoxStream<'static, (Change, DynamicObject)> {
         let steps = unfold(self, |mut feed| async move {
-            let changes = match feed.watcher.next().await {
+            let changes = match feed.next_event().await {
                 Ok(event) => feed.apply(event),
                 Err(error) => feed.fail(&error),
             };
             Some((iter(changes), feed))
         });
         steps.flatten().boxed()
+    }
+
+    /// A watch that has resumed after a failure shows no event, so it counts as working once it hasn't failed again.
+    async fn next_event(&mut self) -> Result<Event<DynamicObject>, CallError> {
+        if let Ok(event) = timeout(RESUMED_WITHIN, self.watcher.next()).await {
+            return event;
+        }
+        if self.cache.listing(&self.watcher.extent) == Listing::Complete {
+            self.health.watched(self.watcher.resource.describe().1, &self.watcher.extent);
+        }
+        self.watcher.next().await
     }
 
     fn apply(&self, mut event: Event<DynamicObject>) -> Vec<(Change, DynamicObject)> {

@@ -16,7 +16,10 @@ pub(super) fn check_replaceable(observed: &Observed) -> Result<(), Progress> {
             "the namespace is being deleted, and no pod can be created in it any more".to_owned(),
         ));
     }
-    let terminating = || observed.pods.iter().find(|pod| pod.is_terminating).map(|pod| pod.name.clone());
+    // A pod on a lost node never ends. The gate counts its member as absent.
+    let will_end = |pod: &&Pod| observed.lost_node(pod).is_none() || !Safeguard::SkipLostPods.is_on();
+    let terminating =
+        || observed.pods.iter().filter(will_end).find(|pod| pod.is_terminating).map(|pod| pod.name.clone());
     let pod = observed.missing_pod().map(|ordinal| observed.etcd.pod_name(ordinal)).or_else(terminating);
     pod.map_or(Ok(()), |pod| Err(Progress::Waits(format!("{pod} is being replaced"))))
 }
@@ -38,7 +41,7 @@ pub(super) fn next_pod<'a>(observed: &Observed, pods: &[&'a Pod]) -> Result<&'a 
         return Err(Progress::Stalled(why));
     }
     let next = pods().max_by_key(|pod| {
-        let is_impaired = pod.failed_handshake().is_some() || reaches_no_other(observed, pod);
+        let is_impaired = pod.failed_handshake().is_some() || is_cut_off(observed, pod);
         (is_impaired, pod.role() != Some(Role::Leader), pod.ordinal)
     });
     next.ok_or_else(|| Progress::Waits("the remaining pods are on nodes that don't answer".to_owned()))
@@ -54,10 +57,17 @@ pub(super) fn propose(observed: &Derived, pod: &Pod, write: Write, priority: Pri
         return Proposal { excused, ..Proposal::new(write, Cost::Voter, Priority::Repair) };
     }
     let mut proposal = Proposal::new(write, Cost::Voter, priority);
-    if reaches_no_other(observed, pod) {
+    if is_cut_off(observed, pod) {
         proposal.excused.push(observed.etcd.member(pod.ordinal));
     }
     proposal
+}
+
+/// Whether only the links of this member are broken. A new pod may repair them, and the others are a quorum meanwhile.
+fn is_cut_off(observed: &Derived, pod: &Pod) -> bool {
+    let has_several_others = pod.report().is_some_and(|report| report.members.len() > 2);
+    has_several_others && observed.is_in_every_broken_link(&observed.etcd.member(pod.ordinal))
+        || reaches_no_other(observed, pod)
 }
 
 /// Whether a member serves, but its agent reaches none of several others, which another agent finds healthy. The fault is then in
@@ -79,7 +89,12 @@ fn reaches_no_other(observed: &Derived, pod: &Pod) -> bool {
 /// Whether a pod doesn't run; or runs no etcd, and the present spec isn't to blame; or has no quorum to lose.
 pub(super) fn is_down(observed: &Derived, pod: &Pod) -> bool {
     // A pod that is as the spec wants it, and isn't ready, may show that the spec is wrong.
-    let is_unready = |pod: &Pod| observed.is_current(pod) && !pod.is_ready;
+    let is_unready = |pod: &Pod| {
+        observed.is_current(pod)
+            && !pod.is_ready
+            && observed.lost_node(pod).is_none()
+            && !pod.has_unusable_volume()
+    };
     let spec_may_be_wrong = || observed.pods.iter().any(is_unready);
     !pod.is_running
         || pod.runs_no_etcd() && !spec_may_be_wrong() && image_jumps(observed).is_none()
@@ -91,7 +106,7 @@ pub(super) fn is_down(observed: &Derived, pod: &Pod) -> bool {
 fn may_restore_quorum(observed: &Derived, pod: &Pod) -> bool {
     let is_waiting = |pod: &Pod| !pod.is_ready && pod.wait_reason().is_some();
     let mut current =
-        observed.pods.iter().filter(|other| other.outdated.is_none() && !observed.is_stranded(other));
+        observed.pods.iter().filter(|other| other.outdated.is_none() && !observed.is_broken(other));
     let minor = observed.present_image().and_then(Minor::of_image);
     let has_data = pod.report().is_some_and(|report| matches!(report.volume, Volume::Data { .. }));
     pod.outdated.is_some()

@@ -1,35 +1,93 @@
 //! A change is complete once every member has a pod, and has started in it.
 
 use crate::controller::etcd::Etcd;
-use crate::controller::observe::membership::has_quorum;
+use crate::controller::observe::membership::{has_lost_quorum, has_quorum};
+use crate::controller::observe::node::{command_to_delete, command_to_replace};
 use crate::controller::observe::{Derived, Observed, Pod, ReportState};
 use crate::controller::plan::Progress;
 use crate::controller::render::backup_store;
 use crate::controller::safeguard::Safeguard;
-use crate::member::{Volume, WaitReason};
+use crate::member::{Volume, WaitReason, quorum};
 
 pub(super) fn next(observed: &Observed) -> Progress {
     let (present, wanted) = (observed.pods.len(), observed.target.pods);
-    // A member that knows why there is no quorum names the remedy. The others only wait for it.
-    let knows_cause = |ordinal: &u32| {
-        let reason = observed.pod(*ordinal).and_then(Pod::wait_reason);
-        matches!(reason, Some(WaitReason::RolledBack | WaitReason::DataLost | WaitReason::ForeignData))
-    };
-    let ordinals = (0..wanted).filter(knows_cause).chain(0..wanted);
-    let absent: Vec<Progress> = ordinals.filter_map(|ordinal| of_member(observed, ordinal)).collect();
-    match absent.into_iter().min_by_key(|progress| !progress.is_stalled()) {
-        Some(Progress::Stalled(why)) if needs_backup(observed) => {
-            let Etcd { name, namespace, .. } = &observed.etcd;
-            Progress::Stalled(format!(
-                "{why}. To restore the latest backup: etcd-warden restore {name} -n {namespace}"
-            ))
+    let mut ordinals: Vec<u32> = (0..wanted).collect();
+    ordinals.sort_by_key(|ordinal| observed.pod(*ordinal).map_or(Cause::Pod, |pod| Cause::of(observed, pod)));
+    let absent = ordinals.into_iter().filter_map(|ordinal| Some((ordinal, of_member(observed, ordinal)?)));
+    match absent.min_by_key(|(_, progress)| !progress.is_stalled()) {
+        Some((ordinal, Progress::Stalled(why))) if let Some(remedy) = find_remedy(observed, ordinal) => {
+            Progress::Stalled(format!("{}. {remedy}", why.trim_end_matches('.')))
         }
-        Some(progress) => progress,
-        None if observed.pods.iter().any(|pod| pod.ordinal >= wanted) => {
-            Progress::Working(format!("there are {present} pods, of which {wanted} stay"))
-        }
+        Some((_, progress)) => progress,
+        None if observed.pods.iter().any(|pod| pod.ordinal >= wanted) => match observed.check_nodes() {
+            Ok(()) => Progress::Working(format!("there are {present} pods, of which {wanted} stay")),
+            Err(why) => Progress::Stalled(why),
+        },
         None => Progress::Done,
     }
+}
+
+/// What keeps a member away. The first one has the remedy that a person should try first.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Cause {
+    Data,
+    /// A corrected spec or more room may help.
+    Pod,
+    NodeOrDisk,
+    /// It only waits for the other members.
+    Others,
+}
+
+impl Cause {
+    fn of(observed: &Observed, pod: &Pod) -> Self {
+        match pod.wait_reason() {
+            Some(WaitReason::RolledBack | WaitReason::DataLost | WaitReason::ForeignData) => Self::Data,
+            _ if observed.is_stranded(pod) || pod.has_failing_disk() => Self::NodeOrDisk,
+            _ if pod.runs_no_etcd() || pod.trouble.is_some() => Self::Pod,
+            _ => Self::Others,
+        }
+    }
+}
+
+/// Names the command that helps if a member's volume is lost for good.
+fn find_remedy(observed: &Observed, ordinal: u32) -> Option<String> {
+    let etcd = &observed.etcd;
+    let Etcd { name, namespace, .. } = etcd;
+    if needs_backup(observed) {
+        return Some(format!("To restore the latest backup: etcd-warden restore {name} -n {namespace}"));
+    }
+    let pod = observed.pod(ordinal)?;
+    if !observed.is_broken(pod) || observed.succession().is_some() || observed.record.is_none() {
+        return None;
+    }
+    let is_lost = |pod: &&Pod| Cause::of(observed, pod) == Cause::NodeOrDisk;
+    let has_data = pod.report().is_some_and(|report| matches!(report.volume, Volume::Data { .. }));
+    if !is_lost(&pod) && !has_data {
+        // A new volume would be no larger.
+        return None;
+    }
+    let new_volume = "If its volume stays unusable, give the member a new one";
+    if has_quorum(observed) {
+        return Some(format!("{new_volume}: {}", command_to_replace(etcd, &etcd.member(ordinal))));
+    }
+    // No member of this Etcd can remove it, so it replaces itself on an empty volume.
+    if observed.related_etcds.iter().any(|related| !related.serving.is_empty()) {
+        return Some(format!("{new_volume}: {}", command_to_delete(etcd, &pod.name, pod.placement)));
+    }
+    let members = etcd.status.members.len();
+    let survivors = members.saturating_sub(observed.pods.iter().filter(is_lost).count());
+    if survivors >= quorum(members) || !is_lost(&pod) {
+        return None;
+    }
+    Some(if !etcd.status.other_voters.is_empty() {
+        "If its volume stays unusable, see docs/lost-nodes.md#a-shared-cluster".to_owned()
+    } else if survivors > 0 {
+        format!(
+            "If the lost volumes won't return, go on from a surviving member: etcd-warden recover {name} -n {namespace}"
+        )
+    } else {
+        "No other volume has the data. If it stays unusable, see docs/recover.md".to_owned()
+    })
 }
 
 /// Whether the Etcd has a store, and every member of its cluster reports that its volume has become empty.
@@ -65,9 +123,11 @@ pub(super) fn of_member(observed: &Derived, ordinal: u32) -> Option<Progress> {
         || pod.is_starting()
         || pod.runs_no_etcd()
         || pod.wait_reason() == Some(WaitReason::DataLost)
-        || pod.trouble.is_some();
+        || pod.trouble.is_some()
+        || has_lost_quorum(observed);
     // Without a quorum it can't leave, and only its message has the remedy.
-    let is_stuck = pod.wait_reason() == Some(WaitReason::RolledBack) && !has_quorum(observed);
+    let needs_person = pod.wait_reason() == Some(WaitReason::RolledBack) || observed.is_broken(pod);
+    let is_stuck = needs_person && !has_quorum(observed);
     let leaves = observed.is_to_leave(pod) && !is_stuck;
     if pod.proves_quorum() || !was_away || leaves || !Safeguard::AwaitReturn.is_on() {
         return None;

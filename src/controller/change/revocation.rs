@@ -19,8 +19,11 @@ pub(super) fn of_members(observed: &Observed, plan: &mut Plan) {
         };
         let removal = pod.removal_requested.map(|id| stays(id) || observed.is_to_leave(pod));
         let eviction = pod.eviction_requested.map(|id| {
-            // Another member takes over from one that was to remove itself, and has failed.
+            // Another member takes over from one that has failed.
             if observed.member_id(pod.ordinal) == Some(id) && (!pod.is_running || observed.is_stranded(pod)) {
+                return false;
+            }
+            if (pod.is_unresponsive() || pod.runs_no_etcd()) && !pod.has_evicted(id) {
                 return false;
             }
             stays(id) || evictions.as_ref().is_none_or(|evictions| is_evicting(observed, evictions, id))

@@ -35,7 +35,8 @@ fn next_update(observed: &Observed) -> Result<(Proposal, String), Progress> {
     }
     check_replaceable(observed)?;
     let resized = |pod: &Pod| format!("{} gets its new CPU and memory", pod.name);
-    for pod in outdated.iter().copied() {
+    // A lost node never completes a resize.
+    for pod in outdated.iter().copied().filter(|pod| observed.lost_node(pod).is_none()) {
         match resize(observed, pod, set) {
             Resize::Done => {
                 let mark = Write::MarkRevision(pod.into(), revision.to_owned());

@@ -69,9 +69,11 @@ pub(super) fn requested(
 ) -> Vec<Absence> {
     let mut all = Vec::new();
     for pod in pods {
-        let mut note = |member: String, why: String| all.push(Absence::new(member, Cause::Request, why));
-        // A container that doesn't run is absent anyway, and must not keep its member from being removed.
-        if pod.open_task().is_some() && pod.is_running {
+        // Such a member is absent anyway, and its request must not keep it from being replaced.
+        let cause = if pod.is_unresponsive() { Cause::Pod } else { Cause::Request };
+        let mut note = |member: String, why: String| all.push(Absence::new(member, cause.clone(), why));
+        // The same holds if its container or its etcd doesn't run.
+        if pod.open_task().is_some() && pod.is_running && !pod.runs_no_etcd() {
             note(etcd.member(pod.ordinal), format!("{} is at work on a request", pod.name));
         }
         if pod.is_leaving() && !is_gone(pod) {

@@ -29,6 +29,10 @@ pub(in crate::controller) fn absences(observed: &Derived) -> Vec<Absence> {
     let budget = observed.object(Kind::PodDisruptionBudget, &etcd.name);
     all.extend(evicted(etcd, &observed.pods, budget.map(|budget| &budget.object)));
     all.extend(listed(observed));
+    for link in observed.broken_links() {
+        let why = link.describe();
+        all.push(Absence::new(link.to, Cause::SeenBy(link.from), why));
+    }
     all.extend(stopping(observed));
     all.extend(observed.pods.iter().filter(|pod| is_being_resized(observed, pod)).map(|pod| {
         Absence::new(

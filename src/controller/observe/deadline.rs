@@ -7,6 +7,8 @@ use jiff::{SignedDuration, Timestamp};
 
 /// So many milestones are remembered. A member that keeps failing returns to earlier ones, which is no progress.
 const MILESTONES: usize = 32;
+/// An obstacle that lasts this long is a stall. A restart of a webhook, or a pull of an image, passes sooner.
+pub(in crate::controller) const PATIENCE: SignedDuration = SignedDuration::from_mins(2);
 
 /// What an Etcd waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -34,6 +36,16 @@ impl Wait {
 pub(in crate::controller) struct Waits {
     since: BTreeMap<Wait, Timestamp>,
     milestones: VecDeque<u64>,
+    /// Since when a member has had a request without a result.
+    pub(in crate::controller) requested_since: Option<Timestamp>,
+    failures: Option<Failures>,
+}
+
+/// When a member has failed to start or join since the last milestone.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Failures {
+    first: Timestamp,
+    last: Timestamp,
 }
 
 impl Waits {
@@ -42,6 +54,7 @@ impl Waits {
         let mut next = if open.is_empty() { Self::default() } else { self.clone() };
         if !next.milestones.contains(&milestone) {
             next.since.clear();
+            next.failures = None;
             next.milestones.push_front(milestone);
             next.milestones.truncate(MILESTONES);
         }
@@ -50,6 +63,19 @@ impl Waits {
             next.since.entry(*wait).or_insert(now);
         }
         next
+    }
+
+    /// Notes whether a member fails now. Earlier failures count until an attempt has lasted for [`PATIENCE`].
+    pub(in crate::controller) fn note_attempt(&mut self, fails: bool, now: Timestamp) {
+        self.failures.take_if(|failures| now.duration_since(failures.last) > PATIENCE);
+        if fails {
+            self.failures.get_or_insert(Failures { first: now, last: now }).last = now;
+        }
+    }
+
+    /// Whether one attempt after another has failed for [`PATIENCE`].
+    pub(in crate::controller) fn keeps_failing(&self) -> bool {
+        self.failures.is_some_and(|failures| failures.last.duration_since(failures.first) >= PATIENCE)
     }
 
     pub(in crate::controller) fn expire_shortest(&mut self) {

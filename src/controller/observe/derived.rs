@@ -4,6 +4,7 @@ use std::ops::Deref;
 
 use super::inputs::{Inputs, SEE_STATUS};
 use super::namesake::was_created_for;
+use super::node::Placement;
 use super::object::LiveObject;
 use super::pod::Pod;
 use super::source_set::SourceSet;
@@ -47,6 +48,10 @@ impl Derived {
     pub(in crate::controller) fn new(mut inputs: Inputs) -> Self {
         for pod in inputs.pods.iter_mut().filter(|_| Safeguard::ReportsExpire.is_on()) {
             pod.expire_report(inputs.now);
+        }
+        for pod in inputs.pods.iter_mut().filter(|pod| pod.placement.is_lost(inputs.now)) {
+            pod.placement = Placement::Lost;
+            pod.lose_node(&pod.node.clone().unwrap_or_default());
         }
         let record = read_record(&inputs);
         let cluster = record.iter().flatten().next().map(|record| record.cluster);

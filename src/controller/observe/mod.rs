@@ -6,6 +6,7 @@
 //! | `pod`, `node`, `claim` | a member's pod with its agent's report, whether its node is lost, and its PVC |
 //! | `related_etcd`, `connection`, `source_set` | other Etcds with members in the same cluster, what proves that, and the source's `StatefulSets` |
 //! | `membership`, `join` | the cluster's voters, whether they are a quorum, and how far a join is |
+//! | `broken`, `links` | which members can't work or answer, and which can't reach each other |
 //! | `agreement` | whether the members have the same keys, and so which source members may leave |
 //! | `absence`, `attendance` | who is unavailable or has an open request: in any Etcd, and in this one's cluster |
 //! | `security`, `secrets` | how far TLS and authentication are, and whether their Secrets can be used |
@@ -22,6 +23,7 @@
 pub(super) mod absence;
 pub(super) mod agreement;
 pub(super) mod attendance;
+mod broken;
 mod claim;
 pub(super) mod condition;
 mod connection;
@@ -30,6 +32,7 @@ pub(super) mod deadline;
 mod derived;
 mod inputs;
 mod join;
+pub(super) mod links;
 pub(super) mod membership;
 pub(super) mod namesake;
 pub(super) mod node;

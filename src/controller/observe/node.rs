@@ -4,6 +4,7 @@ use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::{Pod as KubernetesPod, PodCondition};
 
 use crate::controller::etcd::Etcd;
+use crate::controller::render::claim_name;
 
 /// A kubelet that runs has removed a pod this long after its grace period.
 const REMOVED_WITHIN: SignedDuration = SignedDuration::from_secs(30);
@@ -55,6 +56,12 @@ pub(crate) fn how_to_fence<'a>(nodes: impl IntoIterator<Item = &'a str>) -> Stri
 /// Returns the command that gives a member a new volume.
 pub(in crate::controller) fn command_to_replace(etcd: &Etcd, member: &str) -> String {
     format!("etcd-warden replace-member {} {member} -n {} --delete-volume", etcd.name, etcd.namespace)
+}
+
+/// Returns the command that deletes a member's PVC and its pod. A pod on a lost node ends only by force.
+pub(in crate::controller) fn command_to_delete(etcd: &Etcd, pod: &str, placement: Placement) -> String {
+    let force = if placement == Placement::Lost { " --force" } else { "" };
+    format!("kubectl delete pvc/{} pod/{pod} -n {}{force}", claim_name(etcd, pod), etcd.namespace)
 }
 
 /// Returns the node of a pod, if that is lost.

@@ -133,6 +133,8 @@ impl<'g> Gate<'g> {
         let hold = present.map(|present| match unmet {
             // An eviction would release a volume with the last data.
             _ if !observed.irreplaceable_pods().is_empty() => Hold::Own,
+            // The members that an eviction leaves may not reach each other.
+            _ if observed.explain_partition().is_some() => Hold::Own,
             Some(_) => present,
             None => self.hold(present, takes_voter),
         });
@@ -262,13 +264,14 @@ impl<'g> Gate<'g> {
         let is_alone = own == 1 && self.observed.target.others.all == 0;
         // A container that restarts would repeat a task until its request is gone.
         let is_revoking = self.unmet.get(&Need::Requests) == Some(&None);
+        // An agent that finds its request later checks for itself that the others are a quorum.
+        let requested_since = self.observed.waits.requested_since;
+        let is_overdue =
+            requested_since.is_some_and(|since| self.observed.now.duration_since(since) >= RETURNS_WITHIN);
+        let is_at_work = self.has_request || present == Hold::Own && (is_revoking || self.expects_return());
         if own == 0 || is_alone {
             Hold::None
-        } else if takes_voter
-            || self.has_request
-            || self.observed.has_unfound_pod(RETURNS_WITHIN)
-            || present == Hold::Own && (is_revoking || self.expects_return())
-        {
+        } else if takes_voter || is_at_work && !is_overdue || self.observed.has_unfound_pod(RETURNS_WITHIN) {
             Hold::Own
         } else if self.observed.related_etcds.iter().any(|related| related.hold == Some(Hold::Own)) {
             Hold::ForNeighbour
@@ -281,7 +284,9 @@ impl<'g> Gate<'g> {
     fn expects_return(&self) -> bool {
         let observed = self.observed;
         let is_down = |ordinal: &u32| {
-            observed.pod(*ordinal).is_none_or(|pod| pod.is_terminating || !pod.is_ready || !pod.is_voter())
+            observed.pod(*ordinal).is_none_or(|pod| {
+                pod.is_terminating || !pod.is_ready || !pod.is_voter() && !pod.serves_without_report()
+            })
         };
         (0..observed.target.members).filter(is_down).any(|ordinal| {
             let name = observed.etcd.member(ordinal);

@@ -3,6 +3,8 @@
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
 use super::{Mechanism, Plan};
+use crate::controller::observe::absence::Cause;
+use crate::controller::observe::attendance::absences;
 use crate::controller::observe::deadline::{Wait, Waits};
 use crate::controller::observe::{Derived, Pod};
 use crate::etcd::operation::Stage;
@@ -59,6 +61,9 @@ impl Plan {
         if was_overdue_before_restart(observed) {
             waits.expire_shortest();
         }
+        waits.note_attempt(self.progress(Mechanism::Return).is_stalled(), observed.now);
+        let has_request = absences(observed).iter().any(|absence| absence.cause == Cause::Request);
+        waits.requested_since = has_request.then(|| observed.waits.requested_since.unwrap_or(observed.now));
         let overdue = open.iter().find(|(wait, _)| waits.is_overdue(*wait, observed.now));
         self.overdue =
             overdue.map(|(wait, why)| format!("no progress for over {:#}: {why}", wait.deadline()));

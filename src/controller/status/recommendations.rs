@@ -111,6 +111,9 @@ fn describe_loss(of: Evidence<'_>, member: &str) -> Option<String> {
     if pod.wait_reason() == Some(WaitReason::DataLost) {
         return Some(format!("{} has lost its data", pod.name));
     }
+    if pod.has_failing_disk() {
+        return Some(format!("the disk of {} fails", pod.name));
+    }
     stranded(of).find(|(pod, _)| pod.ordinal == ordinal).map(|(_, why)| why)
 }
 

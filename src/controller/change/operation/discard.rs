@@ -4,11 +4,12 @@ use serde::Deserialize;
 
 use super::kind::{Entry, Fault, Kind, Next, end_with, follow, why_no_voter};
 use crate::controller::etcd::Etcd;
-use crate::controller::observe::Observed;
+use crate::controller::observe::membership::has_quorum;
+use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Cost, Priority, Proposal, Write};
 use crate::etcd::operation::Stage;
 use crate::etcd::{FormerCluster, Operation};
-use crate::member::{Action, ClusterId};
+use crate::member::{Action, ClusterId, WaitReason};
 
 pub(super) const NAME: &str = "discard";
 
@@ -53,16 +54,14 @@ impl Kind for Discard {
         if let Some(next) = failure.or_else(|| follow(observed, operation, Stage::Discard, &occasion)) {
             return next;
         }
-        let mut members = (0..observed.target.members).map(|ordinal| observed.etcd.member(ordinal));
-        let Some(member) = members
-            .find(|member| operation.results_of(Stage::Discard).all(|result| result.member != *member))
-        else {
+        let members = (0..observed.target.members).map(|ordinal| observed.etcd.member(ordinal));
+        let left = members
+            .filter(|member| operation.results_of(Stage::Discard).all(|result| result.member != *member));
+        let able_pod = |member: &str| observed.pod_of(member).filter(|pod| can_discard(observed, pod));
+        let Some(member) = left.min_by_key(|member| able_pod(member).is_none()) else {
             return Next::Succeeded(format!("{} is deleted", self.data()));
         };
-        // One that doesn't vote may not have set its data aside yet.
-        let Some(pod) = observed.pod_of(&member).filter(|pod| pod.proves_quorum()) else {
-            return Next::Waits(why_no_voter(observed, &member));
-        };
+        let Some(pod) = able_pod(&member) else { return Next::Waits(why_no_voter(observed, &member)) };
         let stage =
             Entry::new(Stage::Discard, Some(member), format!("{} is asked to delete the data", pod.name));
         // No cluster has the id 0.
@@ -70,4 +69,13 @@ impl Kind for Discard {
             Write::task(pod, occasion, Action::Discard { cluster: self.cluster.unwrap_or(ClusterId(0)) });
         Next::Propose(stage, Proposal::new(task, Cost::Turn, Priority::Operation))
     }
+}
+
+/// Whether a member votes, or waits for the very room that this frees while the others serve. Any other one may not have set its
+/// data aside yet.
+fn can_discard(observed: &Observed, pod: &Pod) -> bool {
+    let has_former_data =
+        pod.report().and_then(|report| report.cluster).is_some_and(|id| Some(id) != observed.cluster());
+    pod.proves_quorum()
+        || pod.wait_reason() == Some(WaitReason::Space) && has_quorum(observed) && !has_former_data
 }

@@ -40,6 +40,16 @@ pub(super) trait Kind {
         None
     }
 
+    /// Whether the step that has committed it may turn out to have had no effect.
+    fn awaits_effect(&self, _operation: &Operation) -> bool {
+        false
+    }
+
+    /// Whether that step has had none, so that it can be cancelled after all.
+    fn has_had_no_effect(&self, _observed: &Observed, _operation: &Operation) -> bool {
+        false
+    }
+
     /// Returns its failure at its deadline, given what it has waited for.
     fn expired(&self, _observed: &Observed, wait: &str) -> Fault {
         Fault::new("ERR_DEADLINE_EXCEEDED", format!("no progress until its deadline: {wait}"))
@@ -207,6 +217,11 @@ pub(super) fn why_no_voter(observed: &Observed, member: &str) -> String {
     match observed.pod_of(member) {
         Some(pod) if observed.is_stranded(pod) => format!(
             "if the volume of {member} is lost with its node, run {} ({})",
+            command_to_replace(&observed.etcd, member),
+            pod.waits_for().unwrap_or_default()
+        ),
+        Some(pod) if pod.has_failing_disk() => format!(
+            "if the volume of {member} stays unusable, run {} ({})",
             command_to_replace(&observed.etcd, member),
             pod.waits_for().unwrap_or_default()
         ),

@@ -181,5 +181,8 @@ pub(super) fn has_discarded(status: &OwnedStatus, cluster: &str) -> bool {
 
 /// Checks that an operation can still be cancelled. The error says why not.
 pub(crate) fn check_cancellable(operation: &Operation) -> Result<(), String> {
-    Request::of(operation).read().ok().and_then(|kind| kind.committed(operation)).map_or(Ok(()), Err)
+    match Request::of(operation).read() {
+        Ok(kind) if !kind.awaits_effect(operation) => kind.committed(operation).map_or(Ok(()), Err),
+        Ok(_) | Err(_) => Ok(()),
+    }
 }

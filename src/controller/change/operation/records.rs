@@ -163,7 +163,10 @@ fn forget(observed: &Observed, requested: &[Requested], records: &mut Vec<Operat
 
 /// Returns how an operation ends that must not go on.
 fn reason_to_stop(kind: &dyn Kind, observed: &Observed, operation: &Operation) -> Option<(State, Fault)> {
-    if kind.committed(operation).is_some() {
+    let is_cancelled_in_time = is_withdrawn(observed, operation)
+        && kind.awaits_effect(operation)
+        && kind.has_had_no_effect(observed, operation);
+    if kind.committed(operation).is_some() && !is_cancelled_in_time {
         let fault = check_running(kind, &observed.etcd, observed.target.pods).err()?;
         return Some((State::Failed, fault));
     }
@@ -175,7 +178,8 @@ fn reason_to_stop(kind: &dyn Kind, observed: &Observed, operation: &Operation) -
 }
 
 fn is_at_work(observed: &Observed, operation: &Operation) -> bool {
-    let mut open = observed.pods.iter().filter_map(Pod::open_task);
+    let working = observed.pods.iter().filter(|pod| !pod.is_unresponsive() && !pod.runs_no_etcd());
+    let mut open = working.filter_map(Pod::open_task);
     open.any(|occasion| operation.has_requested(occasion))
 }
 

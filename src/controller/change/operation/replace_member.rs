@@ -7,6 +7,7 @@
 //! | `ClearAlarm` | `CORRUPT` is cleared, since no member joins while it is raised |
 //! | `Join` | its agent joins again. For a new volume, its claim is deleted first: by a person, or with `deleteVolume` |
 
+use jiff::SignedDuration;
 use serde::Deserialize;
 
 use super::kind::{
@@ -15,10 +16,9 @@ use super::kind::{
 use crate::controller::change::tls::failed_handshake;
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::membership::{has_quorum, seen_in_cluster};
-use crate::controller::observe::node::command_to_replace;
+use crate::controller::observe::node::{command_to_delete, command_to_replace};
 use crate::controller::observe::{CORRUPT, NOSPACE, Observed, Pod};
 use crate::controller::plan::{Cost, Priority, Proposal, Write};
-use crate::controller::render::claim_name;
 use crate::etcd::Operation;
 use crate::etcd::operation::Stage;
 use crate::member::{Action, EvictionRequest, MemberId, RemovalRequest};
@@ -27,6 +27,8 @@ pub(super) const NAME: &str = "replaceMember";
 
 /// Seconds in which the voters hash their databases.
 const COMPARE_TIME: u64 = 900;
+/// An agent that can carry out a removal has done so by then, including the time for its clients.
+const REMOVED_WITHIN: SignedDuration = SignedDuration::from_mins(2);
 
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -73,6 +75,21 @@ impl Kind for ReplaceMember {
         has_begun.then(|| format!("the removal of {} has begun, and it has to join again", self.member))
     }
 
+    fn awaits_effect(&self, operation: &Operation) -> bool {
+        operation.is_at(&[Stage::Remove])
+    }
+
+    fn has_had_no_effect(&self, observed: &Observed, operation: &Operation) -> bool {
+        let Some(id) = operation.member_id.as_deref().and_then(|id| id.parse().ok()) else { return true };
+        let Some(ordinal) = observed.etcd.ordinal(&self.member) else { return true };
+        // The deadline was set when the stage began.
+        let timeout = SignedDuration::from_secs(operation.timeout_seconds.into());
+        let is_late =
+            operation.deadline.as_ref().is_some_and(|time| observed.is_older(time, REMOVED_WITHIN - timeout));
+        let is_listed = seen_in_cluster(observed).all(|list| list.iter().any(|member| member.id == id));
+        is_late && is_listed && !is_removed(observed, ordinal, id)
+    }
+
     fn next(&self, observed: &Observed, operation: &Operation, _: &[Operation]) -> Next {
         if observed.target.members == 0 {
             return Next::Waits("no member runs".to_owned());
@@ -107,9 +124,7 @@ impl ReplaceMember {
         if operation.is_at(&[Stage::Join]) {
             return Some(self.join(observed, operation, ordinal, None));
         }
-        let pod = observed
-            .pod(ordinal)
-            .filter(|pod| self.delete_volume && observed.is_stranded(pod) && !pod.is_running)?;
+        let pod = observed.pod(ordinal).filter(|pod| self.delete_volume && observed.is_broken(pod))?;
         let is_listed = observed.member_id(ordinal).is_some()
             || seen_in_cluster(observed).flatten().any(|listed| listed.name == self.member);
         let message = format!("{} isn't in the cluster", self.member);
@@ -177,14 +192,32 @@ impl ReplaceMember {
 
     pub(super) fn remove(&self, observed: &Observed, ordinal: u32, id: MemberId) -> Next {
         let name = &self.member;
-        let is_asked = |pod: &&Pod| [pod.removal_requested, pod.eviction_requested].contains(&Some(id));
+        let own = observed.pod(ordinal);
+        let gets_volume = self.new_volume || self.delete_volume;
+        if !gets_volume
+            && let Some(pod) = own
+            && pod.is_unresponsive()
+        {
+            let message = format!(
+                "{name} can't leave the cluster by itself. Repair it, or give it a new volume: {} ({})",
+                command_to_replace(&observed.etcd, name),
+                pod.waits_for().unwrap_or_default()
+            );
+            return Next::Failed(Fault::new(NOT_READY, message));
+        }
+        let is_asked = |pod: &&Pod| {
+            pod.eviction_requested == Some(id) || pod.removal_requested == Some(id) && !pod.is_unresponsive()
+        };
         if let Some(asked) = observed.pods.iter().find(is_asked) {
             let eviction = asked.report().and_then(|report| report.eviction.as_ref()?.waiting.clone());
             let wait = eviction.or_else(|| asked.waits_for());
             return Next::Waits(wait.unwrap_or_else(|| format!("{name} is being removed from the cluster")));
         }
-        let (own, gets_volume) = (observed.pod(ordinal), self.new_volume || self.delete_volume);
-        let is_stranded = own.is_some_and(|pod| observed.is_stranded(pod));
+        if own.is_some_and(Pod::proves_quorum)
+            && let Some(link) = observed.broken_links().first()
+        {
+            return Next::Waits(format!("{name} stays until it could join again: {}", link.describe()));
+        }
         // Only the member itself can send its clients to the others first.
         let itself = able(observed).find(|pod| pod.ordinal == ordinal && pod.open_task().is_none());
         let remover = self
@@ -197,7 +230,6 @@ impl ReplaceMember {
                 Write::RequestEviction(pod.into(), request)
             }
             _ if gets_volume => return self.no_helper(),
-            _ if is_stranded => return Next::Failed(Fault::new(NOT_READY, why_no_voter(observed, name))),
             (Some(pod), _) if pod.report().is_some() => {
                 Write::RequestRemoval(pod.into(), RemovalRequest { member: id })
             }
@@ -206,8 +238,9 @@ impl ReplaceMember {
         let message = format!("{name} is being removed from the cluster");
         let stage = Entry::new(Stage::Remove, Some(name.clone()), message);
         // The removal of a dead voter costs no vote. No member could join while a second dead one stays.
-        let is_dead = is_stranded
-            && seen_in_cluster(observed).flatten().any(|listed| listed.id == id && listed.unhealthy);
+        let is_dead = own.is_some_and(|pod| observed.is_broken(pod))
+            && seen_in_cluster(observed)
+                .any(|list| list.iter().all(|listed| listed.id != id || listed.unhealthy));
         let proposal = Proposal {
             excused: vec![name.clone()],
             replaces: own.filter(|pod| gets_volume && pod.is_ready).map(|pod| pod.name.clone()),
@@ -250,11 +283,8 @@ impl ReplaceMember {
                 Next::Enter(stage(message), Some(write))
             }
             Some(pod) if self.new_volume && (id == former || is_stuck(pod)) => {
-                let (claim, namespace) = (claim_name(&observed.etcd, &pod.name), &observed.etcd.namespace);
-                let message = format!(
-                    "{name} is out of the cluster. To give it a new volume: kubectl delete pvc/{claim} pod/{} -n {namespace}",
-                    pod.name
-                );
+                let command = command_to_delete(&observed.etcd, &pod.name, pod.placement);
+                let message = format!("{name} is out of the cluster. To give it a new volume: {command}");
                 Next::Enter(stage(message), None)
             }
             // Its pod was replaced before it could note that it has left, and takes the removal for a person's.

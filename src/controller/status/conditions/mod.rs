@@ -250,10 +250,12 @@ fn all_members_ready(observed: &Observed, plan: &Plan) -> Option<Finding> {
         return Some(finding(Reason::NoMembersInStatus, no_cluster_yet(plan)));
     }
     let waits = waits(observed);
-    Some(if waits.is_empty() {
-        finding(Reason::AllMembersReady, format!("all {wanted} members are ready"))
-    } else {
+    Some(if !waits.is_empty() {
         finding(Reason::NotAllMembersReady, waits)
+    } else if let Some(partition) = observed.explain_partition() {
+        finding(Reason::MembersPartitioned, partition)
+    } else {
+        finding(Reason::AllMembersReady, format!("all {wanted} members are ready"))
     })
 }
 

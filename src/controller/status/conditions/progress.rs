@@ -1,19 +1,15 @@
 //! The conditions about changes. They follow from how far the mechanisms are.
 #![allow(clippy::unnecessary_wraps, reason = "the checks are rows of one table")]
 
-use jiff::SignedDuration;
-
 use super::reason::Reason;
 use super::{Finding, STALLED, finding, stopped};
+use crate::controller::observe::deadline::PATIENCE;
 use crate::controller::observe::membership::new_members;
 use crate::controller::observe::{CORRUPT, Derived, NOSPACE, Observed};
 use crate::controller::plan::{DeletionStage, Mechanism, Plan, Progress, check_other_votes};
 use crate::controller::status::Phase;
 use crate::controller::status::phase::{departure, updates};
 use crate::member::comparison::SEE_PAGE;
-
-/// An obstacle that lasts this long is a stall. A restart of a webhook, or a pull of an image, passes sooner.
-const PATIENCE: SignedDuration = SignedDuration::from_mins(2);
 
 pub(super) fn all_members_updated(observed: &Observed, plan: &Plan) -> Option<Finding> {
     if observed.stateful_set().is_none() {
@@ -68,11 +64,20 @@ pub(super) fn stalled(observed: &Derived, plan: &Plan) -> Finding {
         status => status == "True" && !is_corrected,
     });
     let has_remedy = plan.is_open(Mechanism::Operation) || updates(plan).next().is_some();
-    match stalls.next().and_then(|(_, progress)| progress.message()) {
+    let keeps_failing = plan.waits.keeps_failing();
+    let partition = observed.explain_partition();
+    match stalls.next().and_then(|(_, progress)| progress.message()).or(partition.as_deref()) {
         Some(why) => finding(
-            if has_lasted || plan.overdue.is_some() { Reason::NoProgress } else { Reason::Hindered },
+            if has_lasted || keeps_failing || plan.overdue.is_some() {
+                Reason::NoProgress
+            } else {
+                Reason::Hindered
+            },
             why,
         ),
+        None if keeps_failing && let Some(attempt) = plan.progress(Mechanism::Return).message() => {
+            finding(Reason::NoProgress, format!("{attempt}, and its last attempts have failed"))
+        }
         None if !has_remedy && [NOSPACE, CORRUPT].iter().any(|alarm| observed.has_alarm(alarm)) => {
             finding(Reason::NotWritable, "etcd rejects writes: see the condition Writable")
         }

@@ -53,6 +53,8 @@ reasons! {
         "Every member has a vote, and answers.";
     NotAllMembersReady: "False", "AllMembersReady", MEMBER,
         "A member has no vote, or doesn't answer. The word in brackets in the message is the member's own reason.";
+    MembersPartitioned: "False", "AllMembersReady", "member-down.md#members-cant-reach-each-other",
+        "All members serve, but some can't reach each other. Repair the network between them: evictions wait until then.";
     AllMembersUpdated: "True", "AllMembersUpdated", "",
         "Every pod is as the spec wants it, and its member has started in it.";
     NotAllMembersUpdated: "False", "AllMembersUpdated", CHANGE,

@@ -9,6 +9,7 @@ use crate::agent::decide::restored::{Restored, Voters};
 use crate::agent::decide::{Blocked, ROWS, Step, decide_by, note_of_rollback};
 use crate::agent::membership::first_start::FirstStart;
 use crate::agent::membership::leave::{blocker_of_leave, evicted};
+use crate::agent::membership::preflight::{Room, blocker_of_rejoin};
 use crate::agent::membership::promotion::{PromotionCheck, View};
 use crate::agent::report::reporter::describe_volume;
 use crate::agent::supervise::PROMOTION;
@@ -22,6 +23,8 @@ use crate::member::{
 use crate::pb::etcdserverpb::{ResponseHeader, StatusResponse};
 
 use super::etcd::{Answer, Log, StartMode};
+use super::namespace::memory;
+use super::obstacles::Obstacle;
 use super::run::pause;
 use super::world::Shared;
 
@@ -111,6 +114,9 @@ impl Agent {
             Err(blocked) => return Some(blocked),
         };
         self.prepare_report(&facts);
+        if self.world.borrow().sites[self.site].read_only.as_ref() == Some(&self.volume) {
+            return Some(Blocked::new(WaitReason::Configuration, "the volume is read-only"));
+        }
         if self.world.borrow_mut().follow_succession(self.site, &self.volume, &facts) {
             self.report = None;
             return None;
@@ -141,6 +147,7 @@ impl Agent {
         }
         match step {
             Step::Wait(blocked) => return Some(blocked),
+            Step::SetAside if let Some(blocked) = self.check_room(&facts) => return Some(blocked),
             Step::SetAside => self.set_aside(),
             Step::Forget => {
                 self.set_aside();
@@ -177,6 +184,17 @@ impl Agent {
             Step::Add => return self.add(&facts).await,
         }
         None
+    }
+
+    fn check_room(&self, facts: &Facts) -> Option<Blocked> {
+        let free = if self.world.borrow().has(Obstacle::NewClaimWithoutRoom) { 0 } else { u64::MAX };
+        blocker_of_rejoin(facts, "3.6.16".parse().unwrap(), Room { database: 0, free })
+    }
+
+    fn lacks_memory(&self) -> bool {
+        let site = &self.world.borrow().sites[self.site];
+        site.least_memory > 0
+            && site.pods.get(&self.ordinal).is_some_and(|pod| memory(&pod.template) < site.least_memory)
     }
 
     fn check_restored(&mut self, facts: &Facts, step: Step) -> Step {
@@ -627,6 +645,9 @@ impl Agent {
     }
 
     async fn etcd(&mut self, facts: &Facts, mut record: Record, begin: StartMode) -> Option<Blocked> {
+        if self.lacks_memory() {
+            return Some(Blocked::new(WaitReason::EtcdCrashLooping, "etcd lacks memory"));
+        }
         record.starts += 1;
         self.volume(|volume| volume.claim = Some(self.volume.clone()));
         self.write(&record);

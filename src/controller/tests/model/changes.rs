@@ -187,9 +187,7 @@ impl Change {
     pub(super) fn is_gentle(self) -> bool {
         match self {
             Self::Lasting(obstacle) => {
-                obstacle != Obstacle::BrokenPeers
-                    && obstacle != Obstacle::LostNode
-                    && obstacle != Obstacle::DeadSource
+                obstacle == Obstacle::WrongImage || obstacle.cost() == 0 && obstacle != Obstacle::DeadSource
             }
             change => ![
                 RESTORE,

@@ -4,12 +4,13 @@ use std::time::Duration;
 
 use strum::IntoEnumIterator;
 
-use super::changes::{Change, DEFRAGMENT, DOWNGRADE, RECOVER, RESTORE};
+use super::changes::{Change, DEFRAGMENT, DOWNGRADE, RECOVER, REPLACE, RESTORE};
 use super::choices::Choices;
 use super::edits::{Cluster, Edit, Edits};
 use super::incidents::{Act, Incident};
 use super::obstacles::Obstacle;
 use super::pairs::Pair;
+use super::repairs::repair;
 use super::run::{Fault, Run};
 use super::searches::{
     BOOTSTRAP, JOIN_AND_LEAVE, JOIN_ONE, JOIN_THREE, NAMESAKES, TWO_ETCDS, one, search, seeds,
@@ -49,7 +50,13 @@ fn find_without(guard: &'static str, scenario: Scenario, changes: [Change; 2], w
     println!("{guard}: {:.200}", found.lines().next().unwrap());
 }
 
+fn find_in_repair(guard: Safeguard, obstacle: Obstacle, change: Change, wrong: &str) {
+    let found = repair(obstacle, change, None, guard.into()).unwrap_err();
+    assert!(found.lines().next().unwrap().contains(wrong), "{found}");
+}
+
 #[test]
+#[allow(clippy::too_many_lines, reason = "one arm for each safeguard")]
 fn without_a_safeguard_of_the_controller_a_promise_is_broken() {
     use Change::{Lasting, Nothing};
     let single = one(0, 1, None);
@@ -130,6 +137,18 @@ fn without_a_safeguard_of_the_controller_a_promise_is_broken() {
             Safeguard::ProvePresence => {
                 assert!(hibernate_without_reports(guard.into()).unwrap_err().contains("two of four voters"));
                 hibernate_without_reports("").unwrap_or_else(|too| panic!("with the guard, too: {too}"));
+            }
+            Safeguard::SkipLostPods => find_in_repair(
+                guard,
+                Obstacle::EvictedFromLostNode,
+                Lasting(Obstacle::OutOfMemory),
+                "the repair waits",
+            ),
+            Safeguard::SkipUnresponsive => {
+                find_in_repair(guard, Obstacle::ReadOnlyDisk, REPLACE, "the repair waits")
+            }
+            Safeguard::CountLinks => {
+                find_in_repair(guard, Obstacle::BrokenLink, Change::Drain, "can't reach each other")
             }
             Safeguard::RecallStatus => find(BOOTSTRAP, [RESTORE, Change::LoseStatus], "doesn't succeed"),
             Safeguard::KeepDeletedClaims

@@ -45,6 +45,12 @@ pub(super) struct Kubernetes {
     pub(super) volumes: BTreeMap<String, Claim>,
     /// The volumes whose node is lost.
     pub(super) stranded: BTreeSet<String>,
+    /// The volume that can't be written.
+    pub(super) read_only: Option<String>,
+    /// etcd is killed in a pod with fewer bytes of memory.
+    pub(super) least_memory: u64,
+    /// Since when the first and the last of three members can't reach each other.
+    pub(super) link_broken_since: Option<Timestamp>,
     /// The volumes whose claims have etcd-druid's label.
     pub(super) of_druid: BTreeSet<String>,
     /// What a `ResourceQuota` allows all pods to request, in bytes of memory.
@@ -306,7 +312,7 @@ impl Kubernetes {
             uid: pod.uid.clone(),
             resource_version: pod.version.to_string(),
             ordinal: *ordinal,
-            is_terminating: false,
+            is_terminating: pod.is_terminating,
             is_ready: pod.ready,
             is_running: pod.trouble().is_none(),
             trouble: pod.trouble().map(str::to_owned),
@@ -341,6 +347,11 @@ impl Kubernetes {
         let mut all: Vec<_> = self.pods.iter().map(read).collect();
         for pod in &mut all {
             pod.set_task(self.pods[&pod.ordinal].task_request.clone());
+            pod.stamp.disk_fails = self.read_only.as_ref() == Some(&self.pods[&pod.ordinal].claim);
+            if let (Some(since), 0 | 2) = (self.link_broken_since, pod.ordinal) {
+                let other = self.pods.get(&(2 - pod.ordinal)).and_then(|other| other.report.as_ref()?.1.id);
+                pod.stamp.unreached_since.extend(other.map(|id| (id, since.to_string())));
+            }
         }
         all.iter_mut()
             .filter(|pod| self.pods[&pod.ordinal].placement == Placement::Lost)

@@ -31,6 +31,7 @@ mod obstacles;
 mod pairs;
 mod person;
 mod pod;
+mod repairs;
 mod run;
 mod searches;
 mod security;

@@ -38,6 +38,16 @@ pub(super) enum Obstacle {
     TooMuchData,
     /// The node of the last member is lost. The person has it replaced with its volume.
     LostNode,
+    /// The same, and Kubernetes has deleted its pod, which never ends.
+    EvictedFromLostNode,
+    /// The volume of the second member is read-only. The person has it replaced, too.
+    ReadOnlyDisk,
+    /// That volume has a new PVC, and no room for a second copy of the data.
+    NewClaimWithoutRoom,
+    /// etcd is killed in each pod with the default memory.
+    OutOfMemory,
+    /// The first and the last member can't reach each other.
+    BrokenLink,
     /// A voter of the source is down.
     DeadSource,
     /// etcd-warden is upgraded, and other Etcds come first.
@@ -70,6 +80,7 @@ impl Obstacle {
 
     pub(super) fn begin(self, world: &mut World) {
         world.obstacles.push(self);
+        let time = world.time();
         let site = &mut world.sites[0];
         match self {
             Self::Rejected(_) | Self::NoTaskDefinition => {}
@@ -97,11 +108,33 @@ impl Obstacle {
                 name_certificate(site, MISFIT);
             }
             Self::TooMuchData => Change::Fill.happen(world, 0),
-            Self::LostNode => {
+            Self::ReadOnlyDisk => {
+                site.read_only = site.claims.get(&1).cloned();
+                world.damaged.extend(site.read_only.clone());
+                site.delete_pod(1);
+            }
+            Self::NewClaimWithoutRoom => {
+                let claim = site.claims[&1].clone();
+                site.delete_pod(1);
+                world.volumes.get_mut(&claim).unwrap().claim = Some("earlier".to_owned());
+                world.damaged.insert(claim);
+            }
+            Self::OutOfMemory => {
+                site.least_memory = 400 << 20;
+                for claim in site.claims.clone().values() {
+                    world.stop(claim);
+                }
+            }
+            Self::BrokenLink => {
+                site.link_broken_since = Some(time);
+                site.next();
+            }
+            Self::LostNode | Self::EvictedFromLostNode => {
                 world.damaged.extend(site.claims.get(&2).cloned());
                 site.stranded.extend(site.claims.get(&2).cloned());
                 if let Some(pod) = site.change_pod(2) {
                     pod.placement = Placement::Lost;
+                    pod.is_terminating = self == Self::EvictedFromLostNode;
                 }
             }
             Self::PasswordByHand => world.upkeep.authenticated.values_mut().for_each(String::clear),
@@ -119,6 +152,7 @@ impl Obstacle {
             | Self::ServiceLabels
             | Self::NoTaskDefinition
             | Self::TooMuchData
+            | Self::NewClaimWithoutRoom
             | Self::UpgradeQueue => {}
             Self::WrongImage => site.change(|etcd| {
                 etcd.spec.etcd.image = etcd.spec.etcd.image.as_ref().map(|image| image.replace(TYPO, ""));
@@ -133,8 +167,16 @@ impl Obstacle {
             Self::WrongCertificate | Self::BrokenPeers => {
                 site.change(|etcd| etcd.spec.etcd.peer_url_tls = None);
             }
-            Self::LostNode => Change::Task("replaceMember", r#"{"member": "main-2", "deleteVolume": true}"#)
-                .happen(world, 0),
+            Self::OutOfMemory => request(site, "512Mi"),
+            Self::BrokenLink => site.link_broken_since = None,
+            Self::ReadOnlyDisk => {
+                Change::Task("replaceMember", r#"{"member": "main-1", "deleteVolume": true}"#)
+                    .happen(world, 0)
+            }
+            Self::LostNode | Self::EvictedFromLostNode => {
+                Change::Task("replaceMember", r#"{"member": "main-2", "deleteVolume": true}"#)
+                    .happen(world, 0)
+            }
             Self::PasswordByHand => SYNC.happen(world, 0),
             Self::DeadSource => world.run("source-1", "source-1"),
         }
@@ -154,6 +196,10 @@ impl Obstacle {
             Self::BrokenPeers => Some(("Ready", "no member answers")),
             Self::TooMuchData => Some(("Stalled", "rejects writes")),
             Self::LostNode => Some(("AllMembersReady", "node")),
+            Self::EvictedFromLostNode | Self::ReadOnlyDisk => Some(("Stalled", "--delete-volume")),
+            Self::NewClaimWithoutRoom => Some(("Stalled", "keeps its data")),
+            Self::OutOfMemory => Some(("Stalled", "memory")),
+            Self::BrokenLink => Some(("Stalled", "can't reach")),
             Self::PasswordByHand => Some(("AuthenticationReady", "etcd rejects the user root")),
             Self::DeadSource => Some(("Ready", "source-1")),
             Self::UpgradeQueue => Some(("AllMembersUpdated", "other Etcds come first")),
@@ -164,8 +210,12 @@ impl Obstacle {
     /// Returns how many members it may cost.
     pub(super) const fn cost(self) -> usize {
         match self {
-            Self::WrongImage | Self::LostNode => 1,
-            Self::BrokenPeers => 5,
+            Self::WrongImage
+            | Self::LostNode
+            | Self::EvictedFromLostNode
+            | Self::ReadOnlyDisk
+            | Self::NewClaimWithoutRoom => 1,
+            Self::BrokenPeers | Self::OutOfMemory => 5,
             _ => 0,
         }
     }

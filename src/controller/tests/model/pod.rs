@@ -43,6 +43,7 @@ pub(super) struct Pod {
     /// The CAs for peers that its etcd has read when it started.
     pub(super) trusted: Rc<str>,
     pub(super) placement: Placement,
+    pub(super) is_terminating: bool,
     pub(super) created: Timestamp,
     /// The template that it was created from, with the resources that it has now.
     pub(super) template: Arc<Value>,

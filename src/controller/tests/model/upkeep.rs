@@ -94,6 +94,10 @@ impl World {
         let other =
             other.map(|((site, ordinal), away)| format!("{} {}", self.sites[*site].pod(*ordinal), away.why));
         let votes = self.votes(&claim);
+        let is_known = |since| self.time().duration_since(since).as_secs() > 90;
+        if votes && ordinal == 1 && self.sites[site].link_broken_since.is_some_and(is_known) {
+            self.violation(format!("main-1 {why}, and the others can't reach each other"));
+        }
         if let Some(other) = other.filter(|_| votes) {
             self.violation(format!(
                 "two voters are away on purpose: {} {why}, and {other}",

@@ -36,7 +36,8 @@ pub(super) fn prepare(
     let origin =
         present(observed).and_then(|present| kind.origin(observed, present)).map_err(Next::Failed)?;
     check_claims(observed).map_err(Next::Failed)?;
-    observed.check_nodes().map_err(|why| Next::Waits(format!("waits: {why}")))?;
+    observed.check_nodes().map_err(|why| Next::Stalled(format!("waits: {why}")))?;
+    check_preparer(observed, operation).map_err(Next::Failed)?;
     let replicas = size(&observed.etcd, observed.target.pods);
     if operation.stage.is_none() {
         let inspects = kind.member().is_none() && matches!(origin, Origin::Volumes { .. });
@@ -79,6 +80,19 @@ pub(super) fn prepare(
         (None, Origin::Volumes { cluster, needed }) => newest(observed, operation, *cluster, *needed)?,
     };
     ask_to_prepare(observed, operation, pod, origin)
+}
+
+/// Checks that the chosen member hasn't lost its node or its disk. Its replacement would wait for this operation.
+fn check_preparer(observed: &Observed, operation: &Operation) -> Result<(), Fault> {
+    let has_prepared = operation.results_of(Stage::Prepare).map(|result| &result.member).next();
+    let pod = operation.member.as_ref().or(has_prepared).and_then(|member| observed.pod_of(member));
+    let Some(pod) = pod else { return Ok(()) };
+    let is_old = pod.created.is_some_and(|created| observed.now.duration_since(created) >= ANSWER);
+    if pod.has_failing_disk() || observed.is_stranded(pod) && is_old {
+        let why = pod.waits_for().unwrap_or_default();
+        return Err(Fault::new(MEMBER_FAILED, format!("{why}; the cluster wasn't replaced")));
+    }
+    Ok(())
 }
 
 /// Checks that the volumes outlast their pods. They have both the prepared data and the present data.
@@ -125,7 +139,9 @@ fn least_needed(observed: &Observed) -> Option<&Pod> {
             && pod.report().is_some_and(|report| !matches!(report.volume, Volume::Unreadable(_)))
     };
     let usable = observed.pods.iter().filter(is_usable).filter(|pod| !observed.is_to_leave(pod));
-    usable.min_by_key(|pod| (pod.is_ready, pod.role() == Some(Role::Leader), pod.ordinal))
+    usable.min_by_key(|pod| {
+        (pod.has_unusable_volume(), pod.is_ready, pod.role() == Some(Role::Leader), pod.ordinal)
+    })
 }
 
 /// Asks each member where its log of a cluster ends. Returns the pod with the newest one.
@@ -152,7 +168,8 @@ fn newest<'a>(
         return Err(ask(observed, operation, pod, stage, task, !pod.proves_quorum()));
     }
     let is_expected = |ordinal: &u32| {
-        !has_answered(*ordinal) && observed.pod(*ordinal).is_none_or(|pod| pod.trouble.is_none())
+        !has_answered(*ordinal)
+            && observed.pod(*ordinal).is_none_or(|pod| pod.trouble.is_none() && !pod.has_failing_disk())
     };
     if let Some(ordinal) = (0..observed.target.pods).find(is_expected)
         && !has_waited(observed, operation)

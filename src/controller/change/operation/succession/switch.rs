@@ -26,7 +26,10 @@ pub(super) fn switch(observed: &Observed, operation: &Operation) -> Next {
             if observed.is_new { (Stage::Start, "starts") } else { (Stage::Switch, "is being recorded") };
         return Next::Enter(Entry::new(stage, None, format!("cluster {cluster} {what}")), None);
     }
-    Next::Waits(observed.check_nodes().err().unwrap_or_else(|| "all members stop".to_owned()))
+    match observed.check_nodes() {
+        Ok(()) => Next::Waits("all members stop".to_owned()),
+        Err(why) => Next::Stalled(why),
+    }
 }
 
 pub(super) fn start(observed: &Observed, operation: &Operation) -> Next {
@@ -48,15 +51,15 @@ pub(super) fn start(observed: &Observed, operation: &Operation) -> Next {
         .map(|ordinal| observed.etcd.member(ordinal))
         .filter(|member| !votes(member))
         .collect();
-    // A member without a node needs a person, who would otherwise wait for this operation.
-    let has_no_node = |pod: &Pod| {
-        (observed.is_stranded(pod) || pod.placement == Placement::Unschedulable)
+    // A member without a node or a usable volume needs a person, who would otherwise wait for this operation.
+    let needs_person = |pod: &Pod| {
+        (observed.is_broken(pod) || pod.placement == Placement::Unschedulable)
             && pod.created.is_some_and(|created| observed.now.duration_since(created) > SCHEDULED_WITHIN)
     };
     let Some(first) = absent.first() else {
         return Next::Succeeded(format!("cluster {cluster} runs with all members"));
     };
-    if absent.iter().all(|member| observed.pod_of(member).is_some_and(has_no_node)) {
+    if absent.iter().all(|member| observed.pod_of(member).is_some_and(needs_person)) {
         let why = why_no_voter(observed, first);
         return Next::Succeeded(format!("cluster {cluster} serves without {}: {why}", absent.join(", ")));
     }

@@ -1,0 +1,38 @@
+//! Members that won't recover or answer by themselves. No repair may wait for them.
+
+use super::inputs::Inputs;
+use super::node::Placement;
+use super::pod::{Pod, ReportState};
+use crate::controller::safeguard::Safeguard;
+use crate::member::{Volume, WaitReason};
+
+impl Pod {
+    /// Whether its volume is read-only, or returns I/O errors.
+    pub(in crate::controller) fn has_failing_disk(&self) -> bool {
+        self.runs_no_etcd() && self.stamp.disk_fails
+    }
+
+    /// Whether its volume fails, or has too little room for its member.
+    pub(in crate::controller) fn has_unusable_volume(&self) -> bool {
+        self.has_failing_disk() || self.runs_no_etcd() && self.wait_reason() == Some(WaitReason::Space)
+    }
+
+    /// Whether its agent may never carry out a request.
+    pub(in crate::controller) fn is_unresponsive(&self) -> bool {
+        let is_unreadable =
+            self.report().is_some_and(|report| matches!(report.volume, Volume::Unreadable(_)));
+        let is_locked_out = is_unreadable && self.wait_reason() == Some(WaitReason::Configuration);
+        let cannot_start = !self.is_running && self.trouble.is_some();
+        let is_silent =
+            self.placement == Placement::Lost || matches!(self.report_state, ReportState::Invalid(_));
+        (is_silent || cannot_start || is_locked_out || self.has_unusable_volume())
+            && Safeguard::SkipUnresponsive.is_on()
+    }
+}
+
+impl Inputs {
+    /// Whether a member stays down until its node or its volume is repaired or replaced.
+    pub(in crate::controller) fn is_broken(&self, pod: &Pod) -> bool {
+        self.is_stranded(pod) || pod.has_unusable_volume()
+    }
+}

@@ -1,0 +1,83 @@
+//! The links between members. Two followers that can't reach each other both serve, but can't elect a leader together.
+
+use jiff::{SignedDuration, Timestamp};
+
+use super::inputs::Inputs;
+use super::pod::Pod;
+use crate::controller::safeguard::Safeguard;
+use crate::member::Listed;
+
+/// An agent checks twice in this time, so a single timeout is no partition.
+const CONFIRMED_AFTER: SignedDuration = SignedDuration::from_secs(15);
+/// DNS and the other agents may need this long to find a pod that has become ready.
+const FOUND_WITHIN: SignedDuration = SignedDuration::from_secs(45);
+
+/// A serving member can't reach another one that runs.
+pub(in crate::controller) struct BrokenLink {
+    pub(in crate::controller) from: String,
+    pub(in crate::controller) to: String,
+    /// Whether it has lasted too long for a timeout or a restart.
+    pub(in crate::controller) is_confirmed: bool,
+}
+
+impl BrokenLink {
+    pub(in crate::controller) fn describe(&self) -> String {
+        format!("{} can't reach {}", self.from, self.to)
+    }
+}
+
+impl Inputs {
+    pub(in crate::controller) fn broken_links(&self) -> Vec<BrokenLink> {
+        let mut links = Vec::new();
+        if !Safeguard::CountLinks.is_on() {
+            return links;
+        }
+        for pod in self.pods.iter().filter(|pod| pod.proves_quorum() && !pod.is_terminating) {
+            let Some(report) = pod.report() else { continue };
+            let others = report.members.iter().filter(|member| Some(member.id) != report.id);
+            links.extend(others.filter_map(|other| self.find_broken_link(pod, other)));
+        }
+        links
+    }
+
+    fn find_broken_link(&self, from: &Pod, to: &Listed) -> Option<BrokenLink> {
+        let target = self.pod_of(&to.name);
+        let unreached = from.stamp.unreached_since.get(&to.id);
+        let since = match target {
+            Some(pod) if !pod.proves_quorum() || pod.is_terminating || pod.report()?.id != Some(to.id) => {
+                return None;
+            }
+            Some(_) => unreached.or_else(|| from.stamp.unhealthy_since.get(&to.id))?,
+            // A voter of others that is unhealthy counts as dead.
+            None => unreached?,
+        };
+        let is_recent = |time: Timestamp| self.now.duration_since(time) < FOUND_WITHIN;
+        let has_new_end = target.into_iter().chain([from]).filter_map(|pod| pod.ready_since).any(is_recent);
+        Some(BrokenLink {
+            from: self.etcd.member(from.ordinal),
+            to: to.name.clone(),
+            is_confirmed: self.is_older(since, CONFIRMED_AFTER) && !has_new_end,
+        })
+    }
+
+    /// Names the links that have stayed broken, and their consequence.
+    pub(in crate::controller) fn explain_partition(&self) -> Option<String> {
+        let links = self.broken_links();
+        let confirmed: Vec<String> =
+            links.iter().filter(|link| link.is_confirmed).map(BrokenLink::describe).collect();
+        if confirmed.is_empty() {
+            return None;
+        }
+        Some(format!(
+            "{}: repair the network between them. Until then, evictions wait, since the loss of another member could stop the cluster",
+            confirmed.join(", ")
+        ))
+    }
+
+    /// Whether a member is at one end of each broken link, so that the others all reach each other.
+    pub(in crate::controller) fn is_in_every_broken_link(&self, member: &str) -> bool {
+        let links = self.broken_links();
+        !links.is_empty()
+            && links.iter().all(|link| link.is_confirmed && (link.from == member || link.to == member))
+    }
+}
