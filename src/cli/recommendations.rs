@@ -1,5 +1,6 @@
 //! `recommendations`: lists what should be done about one Etcd or many.
 
+use kube::ResourceExt as _;
 use serde::Serialize;
 
 use super::format::Output;
@@ -44,10 +45,16 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
         let named = args.which.connect().await?;
         let objects = args.which.read(&named).await?;
         let mut items = Vec::new();
+        let mut unreadable = Vec::new();
         for object in &objects {
-            let name = object.metadata.name.as_deref().unwrap_or_default();
-            let etcd =
-                Etcd::read(object).map_err(|error| Failure::Failed(escaped(&format!("{name}: {error}"))))?;
+            let etcd = match Etcd::read(object) {
+                Ok(etcd) => etcd,
+                Err(error) => {
+                    let namespace = object.namespace().unwrap_or_default();
+                    unreadable.push(format!("{namespace}/{}: {error}", object.name_any()));
+                    continue;
+                }
+            };
             let item = |recommendation| Item {
                 namespace: etcd.namespace.clone(),
                 name: etcd.name.clone(),
@@ -58,9 +65,10 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
         let text = match args.output.document(&items)? {
             Some(document) => document,
             None if objects.is_empty() => args.which.describe_none(&named) + "\n",
-            None if items.is_empty() => "There are no recommendations.\n".to_owned(),
+            None if items.is_empty() && unreadable.is_empty() => "There are no recommendations.\n".to_owned(),
             None => items.iter().map(describe).collect(),
         };
-        print_as_is(text.as_bytes())
+        print_as_is(text.as_bytes())?;
+        if unreadable.is_empty() { Ok(()) } else { Err(Failure::Failed(escaped(&unreadable.join("; ")))) }
     })
 }

@@ -65,5 +65,5 @@ impl Overview {
 /// Formats the whole overview.
 pub fn lines(overview: &Overview, ages: Ages) -> Vec<Line> {
     let overview = overview.clone();
-    convert!(overview => Summary ..Summary::default()).lines(ages)
+    convert!(overview => Summary ..Summary::default()).all_lines(ages)
 }

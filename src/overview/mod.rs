@@ -7,10 +7,12 @@
 //! | `summary` | all that `status` shows |
 //! | `row` | an Etcd in one row of a list |
 //! | `text` | formats the summary as lines for a person |
+//! | `outage` | the shorter text for a cluster that is down |
 //! | `compat` | released names, as adapters |
 
 mod compat;
 mod members;
+mod outage;
 pub(crate) mod row;
 mod summary;
 #[cfg(test)]

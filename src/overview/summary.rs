@@ -12,6 +12,8 @@ use crate::etcd::{Autoscaled, FormerCluster, LastError, Operation, OwnedConditio
 
 /// The condition that only repeats what the lines of the members show.
 const OF_MEMBERS: &str = "AllMembersReady";
+/// The one of its reasons that those lines don't show.
+pub(super) const PARTITIONED: &str = "MembersPartitioned";
 
 /// Maximum number of events that are shown: the latest ones.
 const EVENTS_MAX: usize = 10;
@@ -59,6 +61,9 @@ pub(crate) struct Summary {
     pub(crate) autoscaling: Option<Autoscaled>,
     /// The restart that is due after an upgrade of etcd-warden.
     pub(crate) upgrade: Option<Upgrade>,
+    /// The condition that shows that clients can't read or write.
+    #[serde(skip)]
+    pub(crate) outage: Option<OwnedCondition>,
 }
 
 /// One event.
@@ -84,6 +89,7 @@ impl Summary {
     /// Summarizes an Etcd, its pods and its events.
     pub(crate) fn of(etcd: Etcd, pods: &[Pod], events: Option<&[KubernetesEvent]>) -> Self {
         let (members, recommendations) = (members::members(&etcd, pods), recommendations(&etcd, pods));
+        let outage = find_outage(&etcd, pods).cloned();
         let (votes, status) = (members::votes(pods, &members), etcd.status);
         Self {
             namespace: etcd.namespace,
@@ -109,13 +115,26 @@ impl Summary {
             recommendations,
             autoscaling: status.autoscaling,
             upgrade: status.upgrade,
+            outage,
         }
     }
 }
 
+fn find_outage<'e>(etcd: &'e Etcd, pods: &[Pod]) -> Option<&'e OwnedCondition> {
+    let ready = etcd.status.condition("Ready")?;
+    let is_down = match ready.reason.as_str() {
+        "QuorumLost" => true,
+        "NotReported" => pods.iter().all(|pod| !pod.is_ready),
+        _ => false,
+    };
+    if is_down { Some(ready) } else { etcd.status.condition("Writable").filter(|writable| writable.is_bad()) }
+}
+
 /// Lists the conditions with a problem. What members wait for is shown with the members.
 pub(super) fn problems(conditions: &[OwnedCondition]) -> impl Iterator<Item = OwnedCondition> {
-    let bad = conditions.iter().filter(|condition| condition.is_bad() && condition.kind != OF_MEMBERS);
+    let bad = conditions.iter().filter(|condition| {
+        condition.is_bad() && (condition.kind != OF_MEMBERS || condition.reason == PARTITIONED)
+    });
     bad.map(|condition| OwnedCondition {
         message: without_hint(&condition.message).to_owned(),
         ..condition.clone()

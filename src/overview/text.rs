@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 
 use super::members::{Member, Of, Votes};
-use super::summary::{Event, Summary, problems};
+use super::summary::{Event, PARTITIONED, Summary, problems};
 use crate::controller::status::explanations;
 use crate::etcd::MEMBERS_AGREE;
 use crate::etcd::operation::State;
@@ -14,9 +14,11 @@ use crate::text::{counted, escaped, shortened, size};
 
 /// Maximum length of untrusted text in a line, in characters.
 const TEXT_MAX: usize = 600;
+/// A longer message is shown for one condition only.
+const REPEATED_MAX: usize = 80;
 
 /// The recommendations that come before all else, each with its section of the manual.
-const DISASTERS: [(&str, &str); 2] = [
+pub(super) const DISASTERS: [(&str, &str); 2] = [
     ("QuorumLost", "docs/lost-nodes.md#two-nodes-are-lost"),
     ("NodeLost", "docs/lost-nodes.md#one-node-is-lost"),
 ];
@@ -56,7 +58,7 @@ pub enum Ages {
 
 impl Summary {
     /// Formats all of it.
-    pub(crate) fn lines(&self, ages: Ages) -> Vec<Line> {
+    pub(crate) fn all_lines(&self, ages: Ages) -> Vec<Line> {
         let kept = |former: &FormerCluster| {
             line(Mark::Plain, format!("  cluster {}, until {}", clean(&former.id), clean(&former.ended_at)))
         };
@@ -72,16 +74,20 @@ impl Summary {
             titled("advice", advice(self, false)),
             events(self, ages),
         ];
-        parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(&line(Mark::Plain, ""))
+        join_parts(parts)
     }
 }
 
-fn line(mark: Mark, text: impl Into<String>) -> Line {
+pub(super) fn join_parts(parts: impl IntoIterator<Item = Vec<Line>>) -> Vec<Line> {
+    parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(&line(Mark::Plain, ""))
+}
+
+pub(super) fn line(mark: Mark, text: impl Into<String>) -> Line {
     Line { mark, text: text.into() }
 }
 
 /// Escapes and shortens untrusted text.
-fn clean(text: &str) -> String {
+pub(super) fn clean(text: &str) -> String {
     escaped(&shortened(text, TEXT_MAX))
 }
 
@@ -95,6 +101,7 @@ fn head(summary: &Summary) -> Vec<Line> {
         _ if has_reason("QuorumLost") && has_reason("DataLost") => ", but down",
         _ if has_reason("ClaimDeleted") => ", but a PVC is deleted",
         _ if is_false(MEMBERS_AGREE) => ", but members have different data",
+        _ if has_reason(PARTITIONED) => ", but members can't reach each other",
         "Running" if is_false("Writable") => ", but rejects writes",
         _ => "",
     };
@@ -122,7 +129,7 @@ fn head(summary: &Summary) -> Vec<Line> {
     lines
 }
 
-fn votes(votes: Votes) -> Line {
+pub(super) fn votes(votes: Votes) -> Line {
     let Votes { voters, needed, ready, down, unseen } = votes;
     let (mark, proof) = if votes.prove_quorum() {
         (Mark::Good, "there is quorum")
@@ -207,7 +214,7 @@ fn progress(progress: Progress) -> String {
 }
 
 /// Formats a time and, if `ages` asks for it, how long ago that was.
-fn since(time: &str, ages: Ages) -> String {
+pub(super) fn since(time: &str, ages: Ages) -> String {
     let age = match (ages, time.parse::<Timestamp>()) {
         (Ages::At(now), Ok(then)) => Some(now.as_second() - then.as_second()),
         _ => None,
@@ -227,7 +234,7 @@ fn span(seconds: i64) -> String {
     }
 }
 
-fn operation(operation: &Operation, ages: Ages) -> Line {
+pub(super) fn operation(operation: &Operation, ages: Ages) -> Line {
     let mark = match State::read(&operation.state) {
         Some(State::Pending | State::InProgress) => Mark::Waiting,
         Some(State::Failed | State::Rejected) => Mark::Bad,
@@ -243,7 +250,12 @@ fn operation(operation: &Operation, ages: Ages) -> Line {
 }
 
 fn conditions(summary: &Summary, ages: Ages) -> Vec<Line> {
-    let bad = problems(&summary.conditions).map(|condition| {
+    let mut shown: Vec<OwnedCondition> = Vec::new();
+    let bad = problems(&summary.conditions).map(|mut condition| {
+        for earlier in shown.iter().filter(|earlier| earlier.message.len() > REPEATED_MAX) {
+            condition.message = condition.message.replace(&earlier.message, &format!("see {}", earlier.kind));
+        }
+        shown.push(condition.clone());
         let OwnedCondition { kind, status, reason, message, last_transition_time, .. } = &condition;
         let since = since(last_transition_time, ages);
         let [kind, status, reason, message] = [kind, status, reason, message].map(|text| clean(text));
@@ -264,7 +276,7 @@ fn steps(summary: &Summary) -> impl Iterator<Item = Line> {
         .filter_map(|it| Some(line(Mark::Plain, format!("  {}: etcd-warden explain {}", it.id, it.steps?))))
 }
 
-fn errors(summary: &Summary, ages: Ages) -> Vec<Line> {
+pub(super) fn errors(summary: &Summary, ages: Ages) -> Vec<Line> {
     let errors = summary.errors.iter().map(|error| {
         let since = since(&error.observed_at, ages);
         line(Mark::Bad, format!("  {} since {since}: {}", clean(&error.code), clean(&error.description)))
@@ -304,7 +316,7 @@ fn event_line(event: &Event, ages: Ages) -> Line {
     line(mark, format!("  {} {reason}{name}{often}: {message}", since(&event.time, ages)))
 }
 
-fn titled(title: &str, lines: impl IntoIterator<Item = Line>) -> Vec<Line> {
+pub(super) fn titled(title: &str, lines: impl IntoIterator<Item = Line>) -> Vec<Line> {
     let lines: Vec<Line> = lines.into_iter().collect();
     if lines.is_empty() { lines } else { [line(Mark::Title, title)].into_iter().chain(lines).collect() }
 }

@@ -45,7 +45,7 @@ impl<'a> Report<'a> {
             Self { named, files: BTreeMap::new(), names: BTreeSet::new(), missing: BTreeSet::new() };
         report.add_objects("objects/etcd", &[named.read().await?], OF_ETCD);
         let summary = report.note(named.summary().await);
-        let lines = summary.iter().flat_map(|summary| summary.lines(Ages::At(Timestamp::now())));
+        let lines = summary.iter().flat_map(|summary| summary.all_lines(Ages::At(Timestamp::now())));
         report.add_text(
             "status.txt".to_owned(),
             &lines.map(|line| redact::until_request(&line.text) + "\n").collect::<String>(),

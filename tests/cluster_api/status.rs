@@ -72,6 +72,13 @@ async fn all_etcds_are_listed_with_the_troubled_ones_first() {
     let json: Value = serde_json::from_str(&shown(&["-n", "shop", "-o", "json"])).unwrap();
     assert_eq!((&json[0]["ready"], &json[1]), (&json!("3/3"), &Value::Null));
     assert_eq!(serde_saphyr::from_str::<Value>(&shown(&["-n", "shop", "-o", "yaml"])).unwrap(), json);
+    let advised = command(bed.directory.path())
+        .args(["recommendations", "-A", "--kubeconfig", "kubeconfig"])
+        .output()
+        .unwrap();
+    assert_eq!(advised.status.code(), Some(1));
+    assert!(String::from_utf8(advised.stdout).unwrap().contains("shop/main: name a store"));
+    assert!(String::from_utf8(advised.stderr).unwrap().contains("zoo/main: "));
     assert!(shown(&["-n", "empty"]).contains("no Etcd in the namespace empty"));
 }
 

@@ -1,0 +1,225 @@
+//! Formats the summary of a cluster that is down or rejects writes for one screen: what is down, why, and the next command.
+
+use textwrap::{Options, WordSeparator, WordSplitter};
+
+use super::members::{Member, Of};
+use super::summary::{Summary, without_hint};
+use super::text::{
+    Ages, DISASTERS, Line, Mark, clean, errors, join_parts, line, operation, since, titled, votes,
+};
+use crate::controller::status::explanations;
+use crate::etcd::{MEMBERS_AGREE, OwnedCondition};
+use crate::member::WaitReason;
+
+const WIDTH: usize = 100;
+/// The lines for all causes together. Each gets at least one.
+const LINES_OF_CAUSES: usize = 10;
+
+/// A message, and the members that have it.
+struct Cause {
+    members: Vec<String>,
+    reason: Option<WaitReason>,
+    text: String,
+}
+
+struct NextStep {
+    purpose: String,
+    command: String,
+}
+
+impl Summary {
+    /// Formats what a person needs now.
+    pub(crate) fn lines(&self, ages: Ages) -> Vec<Line> {
+        let Some(outage) = &self.outage else { return self.all_lines(ages) };
+        let state = if outage.kind == "Ready" { "down" } else { "rejects writes" };
+        let time = since(&outage.last_transition_time, ages);
+        let mut head =
+            vec![line(Mark::Title, format!("Etcd {}/{}: {state} since {time}", self.namespace, self.name))];
+        head.extend(self.votes.map(votes));
+
+        let causes = self.causes(outage);
+        let most = (LINES_OF_CAUSES / causes.len().max(1)).max(1);
+        let why = causes.iter().flat_map(|cause| wrap(&line(Mark::Bad, cause.describe()), most));
+        let active = self.operations.iter().filter(|it| it.is_active()).take(2);
+        let errors = errors(self, ages).into_iter().skip(1).take(2);
+
+        let step = self.next_step(&causes);
+        let mut next = wrap(&line(Mark::Waiting, clean(&step.purpose)), 2);
+        next.push(line(Mark::Plain, format!("    {}", clean(&step.command))));
+        next.extend(
+            self.page(outage)
+                .map(|page| line(Mark::Plain, format!("  all steps: etcd-warden explain {page}"))),
+        );
+        next.push(line(
+            Mark::Plain,
+            format!("  all details: etcd-warden status {} -n {} -o yaml", self.name, self.namespace),
+        ));
+        join_parts([
+            head,
+            titled("why", errors.flat_map(|error| wrap(&error, 2)).chain(why)),
+            titled("operations", active.flat_map(|it| wrap(&operation(it, Ages::Without), 2))),
+            titled("next step", next),
+        ])
+    }
+
+    /// Lists each cause once.
+    fn causes(&self, outage: &OwnedCondition) -> Vec<Cause> {
+        let is_cause = |it: &&OwnedCondition| {
+            it.reason == "ClaimDeleted"
+                || it.is_bad() && ["Writable", "TLSReady", MEMBERS_AGREE].contains(&it.kind.as_str())
+        };
+        let mut causes: Vec<Cause> =
+            self.conditions.iter().filter(is_cause).map(|it| Cause::of_cluster(&it.message)).collect();
+        let mut of_members: Vec<Cause> =
+            self.members.iter().filter_map(|member| self.cause_of(member)).collect();
+        of_members.sort_by_key(Cause::only_waits);
+        let is_explained = of_members.first().is_some_and(|first| !first.only_waits());
+        for mut cause in of_members {
+            if is_explained && cause.only_waits() {
+                cause.reason = None;
+                "waits for a quorum".clone_into(&mut cause.text);
+            }
+            match causes.iter_mut().find(|other| other.text == cause.text) {
+                Some(same) => same.members.extend(cause.members),
+                None => causes.push(cause),
+            }
+        }
+        if let Some(obstacle) = self.obstacle() {
+            let is_of_member = |member: &Member| {
+                member
+                    .waiting
+                    .as_ref()
+                    .is_some_and(|waiting| obstacle.contains(&format!("[{:?}]", waiting.why)))
+                    || member
+                        .trouble
+                        .as_ref()
+                        .is_some_and(|trouble| obstacle.contains(trouble.trim_end_matches('.')))
+            };
+            if !self.members.iter().any(is_of_member)
+                && causes.iter().all(|cause| !obstacle.contains(&cause.text))
+            {
+                causes.insert(0, Cause::of_cluster(obstacle));
+            }
+        }
+        if causes.is_empty() {
+            causes.push(Cause::of_cluster(without_hint(&outage.message)));
+        }
+        causes
+    }
+
+    fn cause_of(&self, member: &Member) -> Option<Cause> {
+        let name = &member.name;
+        let text = match (&member.trouble, &member.waiting) {
+            (_, Some(waiting)) => waiting.message.replace(&format!("the PVC of pod {name} "), "its PVC "),
+            (Some(trouble), None) => {
+                let trouble = trouble.strip_prefix(name).unwrap_or(trouble).trim_start();
+                // Only an event says why a volume or a Secret can't be mounted.
+                let mut events = self.events.iter().flatten();
+                let mount = events.rfind(|it| {
+                    it.object == format!("pod/{name}")
+                        && ["FailedMount", "FailedAttachVolume"].contains(&it.reason.as_str())
+                });
+                mount.map_or_else(|| trouble.to_owned(), |event| format!("{trouble}: {}", event.message))
+            }
+            (None, None) if member.ready == Some(false) => "doesn't answer".to_owned(),
+            (None, None) if member.of != Of::Own && self.may_fail.is_none() => {
+                "votes, and isn't seen from here".to_owned()
+            }
+            (None, None) => return None,
+        };
+        Some(Cause {
+            members: vec![name.clone()],
+            reason: member.waiting.as_ref().map(|waiting| waiting.why),
+            text,
+        })
+    }
+
+    /// Returns what hinders the controller, apart from an alarm.
+    fn obstacle(&self) -> Option<&str> {
+        let stalled = self.conditions.iter().find(|it| it.kind == "Stalled")?;
+        (stalled.status != "False" && stalled.reason != "NotWritable").then(|| without_hint(&stalled.message))
+    }
+
+    fn next_step(&self, causes: &[Cause]) -> NextStep {
+        let namespace = &self.namespace;
+        let mut messages = self.obstacle().into_iter().chain(causes.iter().map(|cause| cause.text.as_str()));
+        if let Some((_, step)) = messages.find_map(split_off_step) {
+            return step;
+        }
+        if let Some(advice) =
+            self.recommendations.iter().find(|it| ["QuorumLost", "NodeLost"].contains(&it.kind.as_str()))
+        {
+            return NextStep { purpose: advice.action.clone(), command: advice.command.clone() };
+        }
+        if causes.iter().any(|cause| cause.text.contains(" spec.")) {
+            let command = format!("kubectl edit etcd {} -n {namespace}", self.name);
+            return NextStep { purpose: "correct the field that is named above".to_owned(), command };
+        }
+        let pods = format!("-n {namespace} -l app.kubernetes.io/part-of={}", self.name);
+        if causes.first().is_some_and(|cause| cause.reason.is_some()) {
+            let command = format!("kubectl logs {pods} -c etcd --prefix --tail 30");
+            return NextStep { purpose: "read the members' logs".to_owned(), command };
+        }
+        NextStep { purpose: "check the pods".to_owned(), command: format!("kubectl describe pods {pods}") }
+    }
+
+    /// Returns the section of the manual with all steps.
+    fn page(&self, outage: &OwnedCondition) -> Option<String> {
+        let disaster =
+            DISASTERS.iter().find(|(kind, _)| self.recommendations.iter().any(|it| it.kind == *kind));
+        match disaster {
+            Some((_, page)) => Some((*page).to_owned()),
+            None => explanations().find(|it| it.id == outage.reason)?.steps,
+        }
+    }
+}
+
+impl Cause {
+    fn of_cluster(text: &str) -> Self {
+        Self { members: Vec::new(), reason: None, text: text.to_owned() }
+    }
+
+    const fn only_waits(&self) -> bool {
+        matches!(self.reason, Some(WaitReason::Unhealthy | WaitReason::CatchingUp))
+    }
+
+    fn describe(&self) -> String {
+        let text = split_off_step(&self.text).map_or(self.text.as_str(), |(rest, _)| rest);
+        if self.members.is_empty() {
+            return clean(text);
+        }
+        let reason = self.reason.map(|reason| format!(" [{reason:?}]")).unwrap_or_default();
+        clean(&format!("{}{reason}: {text}", self.members.join(", ")))
+    }
+}
+
+/// Splits a message whose last sentence is `PURPOSE: COMMAND`. Agents of all releases write their remedies so.
+fn split_off_step(message: &str) -> Option<(&str, NextStep)> {
+    let (before, last) = message.rsplit_once(". ")?;
+    let (purpose, command) = last.rsplit_once(": ")?;
+    let command = command.split(" [").next()?;
+    let is_command = ["etcd-warden ", "kubectl "].iter().any(|program| command.starts_with(program));
+    (is_command && !command.contains([',', ';', '(']))
+        .then(|| (before, NextStep { purpose: purpose.to_owned(), command: command.to_owned() }))
+}
+
+/// Breaks a line at spaces. Of more than `most` lines, those in the middle are left out: a remedy comes last.
+fn wrap(long: &Line, most: usize) -> Vec<Line> {
+    let options = Options::new(WIDTH - 2)
+        .initial_indent("  ")
+        .subsequent_indent("    ")
+        .word_separator(WordSeparator::AsciiSpace)
+        .word_splitter(WordSplitter::NoHyphenation);
+    let mut lines: Vec<Line> = textwrap::wrap(long.text.trim_start(), options)
+        .into_iter()
+        .map(|text| line(long.mark, text))
+        .collect();
+    if lines.len() > most {
+        let head = most.div_ceil(2);
+        lines.drain(head..head + lines.len() - most);
+        if let Some(last) = lines.get_mut(head - 1) {
+            last.text.push_str(" …");
+        }
+    }
+    lines
+}
