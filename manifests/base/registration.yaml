@@ -3,7 +3,7 @@
 #
 # Common to both:
 # - No namespaceSelector: an Etcd in kube-system can be broken like any other, and the server's own pods are no Etcds,
-#   so nothing that it needs to start is held back by it.
+#   so nothing that it needs to start is held back by it. The label keeps AKS from adding one.
 # - No objectSelector: labels are the user's, and a label that opts out is a hole.
 # - sideEffects None: nothing is written but the audit log, so dry runs are validated too.
 # - matchPolicy Equivalent: a later version of the API is converted to this one, and doesn't pass by.
@@ -15,6 +15,8 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingWebhookConfiguration
 metadata:
   name: etcd-warden
+  labels:
+    admissions.enforcer/disabled: "true"
 webhooks:
 - name: mutate.etcd-warden.dev
   clientConfig:
@@ -88,6 +90,8 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingWebhookConfiguration
 metadata:
   name: etcd-warden
+  labels:
+    admissions.enforcer/disabled: "true"
 webhooks:
 - name: validate.etcd-warden.dev
   clientConfig:

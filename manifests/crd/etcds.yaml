@@ -2183,6 +2183,8 @@ spec:
                 has(self.volumeClaimTemplate) == has(oldSelf.volumeClaimTemplate) &&
                 (!has(self.volumeClaimTemplate) || self.volumeClaimTemplate == oldSelf.volumeClaimTemplate)
           status:
+            default:
+              observedGeneration: -1
             description: The state of the cluster. Only the controller writes it.
             properties:
               authenticationRevision:

@@ -72,9 +72,10 @@ const ADDED: [&str; 33] = [
 
 /// Reasons for the differences, as `docs/rules/crd.md` names them: a keyword of the schema, the beginning of the
 /// path at which it differs, and the first cell of the row.
-const REASONS: [(&str, &str, &str); 13] = [
+const REASONS: [(&str, &str, &str); 14] = [
     ("required", "spec", "required fields"),
     ("default", "spec", "defaults"),
+    ("default", "status", "a new Etcd's status"),
     ("pattern", "spec", "patterns"),
     ("maxProperties", "spec.labels", "bounds on texts and maps"),
     ("maxProperties", "spec.annotations", "bounds on texts and maps"),

@@ -96,9 +96,11 @@ tier_scripts() {
     tests/browser/{packages,picture} tests/cluster/{earlier-images,trials/run} manifests/{release,image/{build,contents,notices},chart/package} \
     examples/demo{,-cluster.sh}
   tests/scripts/json-schema
+  tests/scripts/argo-health
   tests/scripts/verdict
   go -C tests/cluster/client vet .
   go -C tests/cluster/trials vet .
+  go -C tests/cluster/trials test .
   actionlint .github/workflows/*.yml
   tests/browser/packages
   tests/browser/node_modules/.bin/eslint --config tests/browser/eslint.config.mjs src/ui src/audit/report tests/browser/{eslint.config,joining,picture,rejected.test,ui,ui.test}.mjs
@@ -170,7 +172,6 @@ tier_apps() { run_tests 1 prepare_apps; }
 tier_trials() {
   local first=${ETCD_WARDEN_SEED:-1} count=20
   [ -z "${ETCD_WARDEN_LONG:-}" ] || count=150
-  go -C tests/cluster/trials test .
   cargo build --locked
   prepare_beds
   tests/cluster/trials/run "$ETCD_WARDEN_IMAGE" manifests target/debug/etcd-warden --seeds "$first-$((first + count - 1))" --time 3h

@@ -145,6 +145,8 @@ pub fn schema(strength: Strength, with_cel: bool) -> Result<Value, NoSuchField> 
         property::<Status<'_>>("status", &["The state of the cluster. Only the controller writes it."], &[]),
     ]);
     node::describe(&mut schema, "", "An etcd cluster.")?;
+    // Helm and Flux take an object without a status for ready.
+    node::set(&mut schema, "status", "default", json!({"observedGeneration": -1}))?;
     bounds::apply(&mut schema, strength)?;
     if with_cel {
         cel::apply(&mut schema, strength)?;
