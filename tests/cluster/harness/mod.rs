@@ -7,6 +7,7 @@ pub mod cases;
 pub mod certificates;
 pub mod chart;
 pub mod clients;
+mod container;
 mod dice;
 #[path = "../../support/druid.rs"]
 pub mod druid;
@@ -30,6 +31,7 @@ mod writer;
 pub(crate) use crate::support::long::is_long;
 pub use audit::{Mark, Write};
 pub use bed::{Bed, FOLDER, Options, part};
+pub use container::Container;
 pub use dice::Dice;
 pub use etcd::{Etcd, IMAGE_3_5, IMAGE_3_6, IMAGE_3_7, IMAGE_WITHOUT, Listed, joining, secure, spec};
 pub use follow::Follow;

@@ -3,7 +3,7 @@
 
 use serde_json::json;
 
-use super::{Bed, Etcd};
+use super::{Bed, Etcd, Namespace};
 
 /// The directory of one volume.
 pub struct Volume<'a> {
@@ -26,6 +26,41 @@ impl<'a> Volume<'a> {
     #[track_caller]
     fn run(&self, script: &str, argument: &str) -> String {
         self.bed.exec(&["bash", "-euc", script, "bash", &self.path, argument]).ok()
+    }
+
+    /// Creates a PVC on a file system of its own, with so many mebibytes.
+    #[track_caller]
+    pub fn with_size(shop: &Namespace<'a>, claim: &str, size: u32) -> Self {
+        let volume = Self { bed: shop.bed, path: format!("/tmp/hostpath_pv/{}-{claim}", shop.name) };
+        volume.run(r#"mkdir "$1" && mount -t tmpfs -o "size=$2m" volume "$1""#, &size.to_string());
+        volume.bind(shop, claim);
+        volume
+    }
+
+    /// Creates a PVC for it.
+    #[track_caller]
+    pub fn bind(&self, shop: &Namespace<'_>, claim: &str) {
+        self.provide(&shop.name, claim);
+        let spec = json!({
+            "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}},
+            "volumeName": format!("{}-{claim}", shop.name),
+        });
+        shop.apply(&json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": claim}, "spec": spec}).to_string());
+    }
+
+    /// Changes the options of its own file system. A process that is exiting may still hold a file.
+    #[track_caller]
+    pub fn remount(&self, options: &str) {
+        self.run(
+            r#"for _ in {1..50}; do mount -o "remount,$2" "$1" && exit; sleep 0.2; done; exit 1"#,
+            options,
+        );
+    }
+
+    /// Uses all free space of its own file system.
+    #[track_caller]
+    pub fn fill(&self) {
+        self.run(r#"mountpoint -q "$1" && ! cat /dev/zero >"$1/filler""#, "");
     }
 
     /// Exchanges the contents of two volumes.

@@ -1,14 +1,16 @@
 //! A node is lost, with the volumes that are bound to it. The test runs the manual's commands, which the program must name too.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use serde_json::json;
 
 use super::emergencies::follow;
 use super::operations::refused;
+use super::repairs::assert_one_screen;
+use super::upkeep::asked;
 use crate::harness::installed::{manifests, with_image};
 use crate::harness::{
-    Etcd, FOLDER, IMAGE_3_6, Installed, Namespace, Options, Shell, Writer, eventually, secure,
+    Bed, Etcd, FOLDER, IMAGE_3_6, Installed, Namespace, Options, Shell, Writer, eventually, secure,
 };
 
 const SOON: Duration = Duration::from_mins(3);
@@ -44,9 +46,7 @@ fn until_named(main: &Etcd<'_>, line: &str) {
     eventually(SOON, "status names the command", || command(&main.shown(), &line));
 }
 
-#[test]
-#[ignore = "needs a test bed: tests/run scenarios"]
-fn a_lost_node_leads_back_to_all_members() {
+fn install_on_first_node() -> Installed {
     let installed = Installed::on(
         with_image(&Options { two_nodes: true, ..Options::default() }),
         &manifests("standalone"),
@@ -57,14 +57,10 @@ fn a_lost_node_leads_back_to_all_members() {
     installed.apply_again();
     installed.validates();
     bed.kubectl(&["uncordon", "node-2"]).ok();
-    let shops = [installed.namespace(), installed.namespace()];
-    let etcds = [spread(&shops[0], "node-1"), spread(&shops[1], "node-2")];
-    etcds.iter().for_each(Etcd::until_ready);
-    bed.kubectl(&["cordon", "node-2"]).ok();
-    let (writers, [one, two]) = (etcds.each_ref().map(|etcd| Writer::of(etcd, 1)), &etcds);
-    super::upkeep::asked(one, &["lead", "main", "main-2"]);
-    // A write that only the lost members have can't be recovered, and the leader has all.
-    super::upkeep::asked(two, &["lead", "main", "main-0"]);
+    installed
+}
+
+fn lose_second_node(bed: &Bed) {
     bed.stop("kubelet-2");
     let ctr = format!("ctr --address {FOLDER}/{}/node-2/containerd.sock --namespace k8s.io task", bed.number);
     bed.exec(&[
@@ -73,10 +69,26 @@ fn a_lost_node_leads_back_to_all_members() {
         &format!("for task in $({ctr} ls -q); do {ctr} kill --signal SIGKILL $task; done; true"),
     ])
     .ok();
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn a_lost_node_leads_back_to_all_members() {
+    let installed = install_on_first_node();
+    let bed = &installed.bed;
+    let shops = [installed.namespace(), installed.namespace()];
+    let etcds = [spread(&shops[0], "node-1"), spread(&shops[1], "node-2")];
+    etcds.iter().for_each(Etcd::until_ready);
+    bed.kubectl(&["cordon", "node-2"]).ok();
+    let (writers, [one, two]) = (etcds.each_ref().map(|etcd| Writer::of(etcd, 1)), &etcds);
+    asked(one, &["lead", "main", "main-2"]);
+    // A write that only the lost members have can't be recovered, and the leader has all.
+    asked(two, &["lead", "main", "main-0"]);
+    lose_second_node(bed);
 
     let early = eventually(SOON, "the survivor notices", || {
         let shown = two.shown();
-        command(&shown, "main-0 waits").map(|_| shown)
+        command(&shown, "there is no quorum").or_else(|_| command(&shown, "down since")).map(|_| shown)
     });
     assert!(early.contains("no member here proves"), "{early}");
     one.until("AllMembersReady", "False", "node node-2");
@@ -96,7 +108,7 @@ fn a_lost_node_leads_back_to_all_members() {
     let survivor = two.pod_uid(0);
     until_named(two, step(1).trim().lines().last().unwrap());
     let shown = follow(two, Shell::block("First steps", 0));
-    for part in ["Running, but down", "#two-nodes-are-lost", "of main-0 in main.db"] {
+    for part in ["main: down since", "#two-nodes-are-lost", "of main-0 in main.db"] {
         assert!(shown.contains(part), "{part}");
     }
     let taint = command(&Shell::new(two.shop, IMAGE_3_6).run(&step(1)).rejected(), "kubectl taint").unwrap();
@@ -107,5 +119,47 @@ fn a_lost_node_leads_back_to_all_members() {
     for (etcd, writer) in etcds.iter().zip(writers) {
         etcd.until_ready();
         writer.nothing_is_lost_by(etcd, 2);
+    }
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn repairs_wait_for_no_pod_on_a_lost_node() {
+    let installed = install_on_first_node();
+    let bed = &installed.bed;
+    let shops = [installed.namespace(), installed.namespace()];
+    let etcds = shops.each_ref().map(|shop| spread(shop, "node-1"));
+    etcds.iter().for_each(Etcd::until_ready);
+    bed.kubectl(&["cordon", "node-2"]).ok();
+    let writers = etcds.each_ref().map(|etcd| Writer::of(etcd, 1));
+    let [starved, replaced] = &etcds;
+    for source in [format!("10.244.{}.128/25", bed.number), format!("10.200.{}.2", bed.number)] {
+        bed.exec(&["iptables", "-w", "-t", "mangle", "-A", "PREROUTING", "-s", &source, "-j", "DROP"]).ok();
+    }
+    let lost_at = Instant::now();
+    lose_second_node(bed);
+
+    let refusal = refused(replaced, &["replace-member", "main", "main-2", "--yes", "--timeout=2m"]);
+    assert!(refusal.contains("--delete-volume"), "{refusal}");
+    starved.until("AllMembersReady", "False", "node node-2");
+    println!("the lost node is noticed after {:.0?}", lost_at.elapsed());
+    asked(replaced, &["replace-member", "main", "main-2", "--yes", "--delete-volume", "--timeout=3m"]);
+
+    // Kubernetes does this after five minutes.
+    starved.shop.kubectl(&["delete", "pod", "main-2", "--wait=false"]).ok();
+    let limit =
+        |memory: &str| starved.change(&json!({"etcd": {"resources": {"limits": {"memory": memory}}}}));
+    limit("48Mi");
+    eventually(SOON, "the template has the limit", || {
+        starved.shop.kubectl(&["get", "statefulset", "main", "--output=yaml"]).ok().contains("48Mi")
+    });
+    starved.shop.kubectl(&["delete", "pod", "main-0", "main-1", "--grace-period=1"]).ok();
+    assert_one_screen(starved, "limits.memory");
+    let written = writers[0].count();
+    limit("512Mi");
+    starved.until_within(SOON, "Ready", "True", "2 of 3");
+    writers[0].until_more_than(written);
+    for (etcd, writer) in etcds.iter().zip(writers) {
+        writer.nothing_is_lost_by(etcd, 0);
     }
 }

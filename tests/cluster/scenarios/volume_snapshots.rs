@@ -93,6 +93,7 @@ fn snapshot_that_arrives_after_a_recovery_is_set_aside() {
     provide(&main, &snapshots, 0);
     provide(&main, &snapshots, 1);
     until_hindered(&main, "etcd-warden recover main");
+    super::repairs::assert_one_screen(&main, "etcd-warden recover main");
     command(&main, "recover", &["--yes", "--timeout=4m"]).ok();
     provide(&main, &snapshots, 2);
     assert_consistent(&main, "1");
