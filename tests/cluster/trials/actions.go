@@ -4,56 +4,29 @@ import (
 	"errors"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 )
 
-// An action returns an error if it has changed nothing.
-type action func(*trial, *rand.Rand) error
-
 var errNoTarget = errors.New("nothing to act on")
 
-func weighted(weight int, actions ...action) []action { return slices.Repeat(actions, weight) }
-
-var (
-	faults = slices.Concat(
-		weighted(18, (*trial).tamper),
-		weighted(3, (*trial).freeze),
-		weighted(1, (*trial).kill, (*trial).takeControllerAway),
-	)
-	requests = slices.Concat(
-		weighted(9, (*trial).scale),
-		weighted(6, (*trial).runRandomCommand),
-		weighted(4, (*trial).editSpec),
-		weighted(3, (*trial).restoreNamespace),
-		weighted(2, (*trial).drain, (*trial).endMigration),
-		weighted(1, (*trial).copyNamespace),
-	)
-)
-
-// act tries random actions until one is accepted, and then pauses.
-// Faults and requests mostly alternate, since many faults only do harm once the controller acts.
-func (t *trial) act(step int, random *rand.Rand) {
-	actions := pick(random, faults, faults, faults, requests)
-	if step%2 == 1 {
-		actions = pick(random, requests, requests, requests, faults)
-	}
-	pause := pick(random, 1, 6, 6, 9) * int(time.Second)
-	waitsForGreen := random.IntN(4) == 0
+// act tries a step's actions until one is accepted, and then pauses.
+func (t *trial) act(s step, random *rand.Rand) {
 	t.applyManifests()
-	for range 6 {
-		attempt := dice(random.IntN(1<<30), 0)
-		err := pick(attempt, actions...)(t, attempt)
+	t.isActing.Store(true)
+	for _, candidate := range s.candidates {
+		err := candidate.run(t, dice(random.IntN(1<<30), 0))
 		if err == nil {
+			t.actions = append(t.actions, candidate.name)
 			break
 		}
 		if err != errNoTarget {
 			t.note("  rejected: %.300s", err)
 		}
 	}
-	time.Sleep(time.Duration(pause))
-	if waitsForGreen {
+	time.Sleep(s.pause)
+	t.isActing.Store(false)
+	if s.waitsForGreen {
 		within(20*time.Second, t.isGreen)
 	}
 }
@@ -61,6 +34,10 @@ func (t *trial) act(step int, random *rand.Rand) {
 // members returns the pods that run etcd.
 func (t *trial) members() []object {
 	return slices.DeleteFunc(pods.all(t.namespace), func(pod object) bool { return pod.text("spec.subdomain") == "" })
+}
+
+func (t *trial) runningMembers() []object {
+	return slices.DeleteFunc(t.members(), func(pod object) bool { return pod.isTerminating() || len(processesOf(pod, "all")) == 0 })
 }
 
 // oneOrAll returns one of the objects, or sometimes all, as kubectl's --all does.
@@ -98,12 +75,9 @@ func (t *trial) freeze(random *rand.Rand) error {
 	err := errNoTarget
 	for _, pod := range oneOrAll(random, t.members()) {
 		if processes := processesOf(pod, part); len(processes) > 0 {
-			t.note("freeze %s of %s for %s", part, pod.name(), duration)
 			signal(processes, syscall.SIGSTOP)
-			t.faults.Go(func() {
-				time.Sleep(duration)
-				signal(processes, syscall.SIGCONT)
-			})
+			t.beginFault(&fault{name: "freeze of " + part, members: []string{pod.name()}, duration: duration,
+				undo: func() { signal(processes, syscall.SIGCONT) }})
 			err = nil
 		}
 	}
@@ -111,8 +85,8 @@ func (t *trial) freeze(random *rand.Rand) error {
 }
 
 func (t *trial) takeControllerAway(*rand.Rand) error {
-	if longWaits.Load() > 0 {
-		return errors.New("another trial waits for a deadline of the controller")
+	if controllerHolds.Load() > 0 {
+		return errors.New("another trial needs the controller")
 	}
 	stopController(15 * time.Second)
 	t.note("take the controller away for 15s")
@@ -140,63 +114,5 @@ func (t *trial) drain(random *rand.Rand) error {
 		})
 		return len(left) == 0
 	})
-	return nil
-}
-
-func (t *trial) runRandomCommand(random *rand.Rand) error {
-	line := pick(random, "restart NAME", "restart NAME", "lead NAME MEMBER", "compact NAME", "defragment NAME",
-		"replace-member NAME MEMBER", "replace-member NAME MEMBER --delete-volume", "rescue-volumes NAME",
-		"restore NAME", "restore NAME", "recover NAME", "revert NAME", "discard NAME",
-		"rotate-ca NAME --overlap 5s", "cancel NAME", "backup now NAME")
-	member := "main-0"
-	if members := t.members(); len(members) > 0 {
-		member = pick(random, members...).name()
-	}
-	line = strings.NewReplacer("NAME", etcdOf(member), "MEMBER", member).Replace(line)
-	if !strings.HasPrefix(line, "backup") {
-		line += " --no-wait"
-	} else if !t.isGreen() {
-		// It would wait for a member.
-		return errNoTarget
-	}
-	return t.runCommand(strings.Fields("etcd-warden " + line))
-}
-
-// runCommand runs a command in the namespace, confirms its question, and records the loss of which the manual warns.
-func (t *trial) runCommand(words []string) error {
-	t.note("%s", strings.Join(words, " "))
-	verb := words[1]
-	words = slices.Clone(words)
-	addFlag := func(flag string) {
-		if !slices.Contains(words, flag) {
-			words = append(words, flag)
-		}
-	}
-	if !slices.Contains(words, "-n") {
-		words = append(words, "-n", t.namespace)
-	}
-	switch verb {
-	case "restore", "recover", "revert", "discard", "replace-member":
-		addFlag("--yes")
-	case "delete":
-		addFlag("--wait=false")
-	}
-	surviving := 0
-	if verb == "recover" {
-		surviving = t.newestOnVolumes()
-	}
-	if err := execute(words...); err != nil {
-		return err
-	}
-	switch verb {
-	case "restore", "revert":
-		t.replacements++
-		t.ledger.warnAfter(max(t.backedUp, 1))
-	case "recover":
-		t.replacements++
-		if t.hasLostVolume.Load() {
-			t.ledger.warnAfter(max(t.backedUp, surviving))
-		}
-	}
 	return nil
 }

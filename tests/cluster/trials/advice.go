@@ -1,24 +1,22 @@
 package main
 
 import (
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 )
-
-// An obstacle that has lasted this long is no longer a pod that is just starting.
-const stableTime = 20 * time.Second
 
 var (
 	// Matches the start of a command that writes.
-	commandStart = regexp.MustCompile(`\b(etcd-warden (restart|lead|compact|defragment|replace-member|rescue-volumes|restore|recover|revert|discard|rotate-ca|cancel)|kubectl (delete|annotate|label|scale|patch)) `)
+	commandStart = regexp.MustCompile(`\b(etcd-warden (restart|lead|compact|defragment|replace-member|rescue-volumes|restore|recover|revert|discard|rotate-ca|cancel)|kubectl (delete|annotate|label|scale|patch|taint)) `)
 	// Matches a quoted argument, which is skipped, or the end of a command.
-	commandEnd          = regexp.MustCompile("'[^']*'|`|[.,;:)]( |$)| [(\\[]| (&&|and|or|then|if|to|first|which|once|so|for|when|with|instead|again) ")
+	commandEnd          = regexp.MustCompile("'[^']*'|`|\n|[.,;:)](\\s|$)| [(\\[]| (&&|and|or|then|if|to|first|which|once|so|for|when|with|instead|again) ")
 	proseAfterNamespace = regexp.MustCompile(` -n \S+( [a-z]+)( |$)`)
 	argument            = regexp.MustCompile(`('[^']*'|\S)+`)
 	placeholder         = regexp.MustCompile(`[ =][A-Z]{2,}\b|…`)
-	conjunction         = regexp.MustCompile("(?i)^[`.,; ]*(&&|and|then|and then)?( run)?[`: ]*$")
+	conjunction         = regexp.MustCompile("(?i)^[`.,; \n]*(&&|and|then|and then)?( run)?[`: \n]*$")
+	diagnosisSection    = regexp.MustCompile(`(?mi)^(why|next)\b.*(\n .*)*`)
 	digits              = regexp.MustCompile(`\d+`)
 )
 
@@ -54,74 +52,35 @@ func parseAdvice(message string) (alternatives [][][]string) {
 			alternatives = append(alternatives, nil)
 		}
 		last := len(alternatives) - 1
-		alternatives[last] = append(alternatives[last], words)
+		// A dry run and its command count as one.
+		alternatives[last] = slices.CompactFunc(append(alternatives[last], words), slices.Equal)
 	}
 }
 
-// An advisor does what the condition Stalled says, as an administrator would.
-type advisor struct {
-	obstacle string
-	since    time.Duration
-	attempts int
-	failures int
+// diagnosisIn returns the sections "why" and "next step" of what `etcd-warden status` prints.
+func diagnosisIn(shown string) string {
+	return strings.Join(diagnosisSection.FindAllString(shown, -1), "\n")
 }
 
-func obstacleOf(etcd object) string {
-	stalled := etcd.condition("Stalled")
-	if stalled["status"] == "False" {
-		return ""
+// attempts counts how often each remedy was tried.
+type attempts map[string]struct{ runs, failures int }
+
+func (a attempts) record(remedy string, hasFailed bool) {
+	count := a[remedy]
+	count.runs++
+	if hasFailed {
+		count.failures++
 	}
-	return stalled.text("message")
+	a[remedy] = count
 }
 
-// stableObstacle returns an Etcd whose obstacle hasn't changed for a while, or nil. It prefers one that names a command.
-func (a *advisor) stableObstacle(t *trial) (hindered object) {
-	for _, etcd := range etcds.all(t.namespace) {
-		if obstacleOf(etcd) != "" && len(parseAdvice(obstacleOf(hindered))) == 0 {
-			hindered = etcd
+// choose returns the first of the alternatives that have failed least, or nil if all have reached the limit.
+func (a attempts) choose(alternatives [][][]string, limit int) (chosen [][]string) {
+	for _, sequence := range alternatives {
+		count := a[fmt.Sprint(sequence)]
+		if count.runs < limit && (chosen == nil || count.failures < a[fmt.Sprint(chosen)].failures) {
+			chosen = sequence
 		}
 	}
-	obstacle := digits.ReplaceAllString(obstacleOf(hindered), "")
-	// The message may quote an error that keeps changing.
-	if hindered.is("Stalled") && a.obstacle != "" {
-		a.obstacle = obstacle
-	}
-	if obstacle != a.obstacle {
-		a.obstacle = obstacle
-		a.since = clock()
-	}
-	if clock()-a.since < stableTime {
-		return nil
-	}
-	return hindered
-}
-
-// follow runs the command that an Etcd names, and reports whether it has run one.
-// Before Stalled is True, a command may fail because the obstacle has just cleared, so that doesn't count.
-func (a *advisor) follow(t *trial, etcd object) bool {
-	alternatives := parseAdvice(obstacleOf(etcd))
-	if len(alternatives) == 0 || a.failures > 0 && !etcd.is("Stalled") {
-		return false
-	}
-	t.note("follow the advice of %s: %s", etcd.name(), obstacleOf(etcd))
-	// Each of four members may need a command of its own, after one for the cluster.
-	if a.attempts++; a.attempts > 6 {
-		t.fail(adviceWorks, "six commands haven't helped: %s", obstacleOf(etcd))
-		return true
-	}
-	for _, words := range alternatives[a.failures%len(alternatives)] {
-		if at := slices.Index(words[:len(words)-1], "-n"); at >= 0 && words[at+1] != t.namespace {
-			t.fail(bystanderUntouched, "the advice is to change another namespace: %s", obstacleOf(etcd))
-			break
-		}
-		if err := t.runCommand(words); err != nil {
-			t.note("  failed: %s", err)
-			if a.failures++; a.failures > len(alternatives) {
-				t.fail(adviceWorks, "%s: %s", strings.Join(words, " "), err)
-			}
-			break
-		}
-	}
-	a.since = clock()
-	return true
+	return chosen
 }

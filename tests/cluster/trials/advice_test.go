@@ -19,3 +19,24 @@ func TestAdviceIsSplitIntoAlternativesAndSequences(t *testing.T) {
 		}
 	}
 }
+
+func TestCommandsOnSuccessiveLinesAreOneSequence(t *testing.T) {
+	refusal := "run:\n  kubectl taint node n a.io/b=c:NoExecute\n  etcd-warden recover main --dry-run\n  etcd-warden recover main\n"
+	expect(t, parseAdvice(refusal), "[[[kubectl taint node n a.io/b=c:NoExecute] [etcd-warden recover main]]]")
+}
+
+func TestGeneralAdviceIsNoNextStep(t *testing.T) {
+	shown := "next step\n  go on:\n    etcd-warden recover main\n\nadvice\n  etcd-warden defragment main\n"
+	expect(t, parseAdvice(diagnosisIn(shown)), "[[[etcd-warden recover main]]]")
+}
+
+func TestAFailedCommandGivesWayToItsAlternative(t *testing.T) {
+	alternatives := parseAdvice("etcd-warden recover main, or etcd-warden restore main")
+	tried := attempts{}
+	for _, verb := range []string{"recover", "restore", "recover", "restore"} {
+		chosen := tried.choose(alternatives, 2)
+		expect(t, chosen[0][1], verb)
+		tried.record(fmt.Sprint(chosen), true)
+	}
+	expect(t, tried.choose(alternatives, 2), "[]")
+}

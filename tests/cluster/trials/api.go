@@ -19,6 +19,7 @@ type resource struct{ prefix, plural string }
 
 var (
 	etcds        = resource{"/apis/druid.gardener.cloud/v1alpha1", "etcds"}
+	tasks        = resource{"/apis/druid.gardener.cloud/v1alpha1", "etcdopstasks"}
 	statefulSets = resource{"/apis/apps/v1", "statefulsets"}
 	deployments  = resource{"/apis/apps/v1", "deployments"}
 	leases       = resource{"/apis/coordination.k8s.io/v1", "leases"}

@@ -74,6 +74,12 @@ func doOnce(etcd, pod object, operation clientv3.Op) (clientv3.OpResponse, error
 	return do(client, operation)
 }
 
+// serves reports whether a member answers a linearizable read.
+func (t *trial) serves(pod object) bool {
+	_, err := doOnce(etcds.named(t.namespace, etcdOf(pod.name())), pod, clientv3.OpGet(keyOf(0)))
+	return err == nil
+}
+
 // keepWriting writes five new keys a second until the trial ends. After an error, it turns to the next Etcd.
 func (t *trial) keepWriting() {
 	for turn := 0; !t.hasEnded.Load(); turn++ {
@@ -92,7 +98,7 @@ func (t *trial) keepWriting() {
 			if err != nil {
 				break
 			}
-			if t.ledger.acknowledge(number, answer.Put().Header.ClusterId) {
+			if t.ledger.acknowledge(write{number, answer.Put().Header.ClusterId, clock()}) {
 				t.note("cluster %x acknowledges writes, from number %d", answer.Put().Header.ClusterId, number)
 			}
 		}

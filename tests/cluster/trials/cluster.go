@@ -18,7 +18,7 @@ const (
 func newEtcd(name string, replicas int) object {
 	return parse(`{apiVersion: druid.gardener.cloud/v1alpha1, kind: Etcd, metadata: {name: %s}, spec: {
 		replicas: %d, runAsRoot: true, labels: {a: b},
-		etcd: {image: "docker.io/local/etcd:3.6", resources: {requests: {cpu: 35m, memory: 16Mi}}},
+		etcd: {image: "docker.io/local/etcd:3.6", resources: {requests: {cpu: 35m, memory: 16Mi}, limits: {memory: 1Gi}}},
 		backup: {resources: {requests: {cpu: 5m, memory: 16Mi}}}}}`, name, replicas)
 }
 
@@ -44,14 +44,14 @@ func (t *trial) await(what string, condition func() bool) {
 
 // A shape is the cluster with which a trial starts.
 type shape struct {
-	members, sourceMembers             int
-	isSecure, isBackedUp, isAutoscaled bool
+	members, sourceMembers, onSecondNode int
+	isSecure, isBackedUp, isAutoscaled   bool
 }
 
-// pickShape prefers small clusters: they take the least CPU time, and have the fewest copies to lose.
+// pickShape often picks a single member, which takes the least CPU time, and has the fewest copies to lose.
 func pickShape(random *rand.Rand) shape {
 	joined := pick(random, shape{members: 1, sourceMembers: 1}, shape{members: 2, sourceMembers: 1}, shape{members: 1, sourceMembers: 3})
-	s := pick(random, shape{members: 1}, shape{members: 1}, shape{members: 1}, shape{members: 3}, shape{members: 3}, joined)
+	s := pick(random, shape{members: 1}, shape{members: 1}, shape{members: 3}, shape{members: 3}, shape{members: 3}, joined)
 	s.isSecure = random.IntN(4) == 0
 	s.isBackedUp = random.IntN(3) == 0
 	s.isAutoscaled = random.IntN(6) == 0 && s.sourceMembers == 0
@@ -62,6 +62,9 @@ func pickShape(random *rand.Rand) shape {
 func (t *trial) createCluster(s shape) {
 	t.note("cluster: %+v", s)
 	t.createNamespace()
+	for index := range s.onSecondNode {
+		placements.Store(fmt.Sprint(t.namespace, "/main-main-", s.members-1-index), secondNode)
+	}
 	main := newEtcd("main", s.members)
 	if s.isSecure {
 		main.set("spec.security", parse(`{tls: {}, authentication: {}}`))
@@ -83,15 +86,29 @@ func (t *trial) createCluster(s shape) {
 	}
 	t.await("writes succeed", func() bool { return len(t.ledger.clone().writes) >= 10 && t.isGreen() })
 	if s.isBackedUp {
-		// The member that uploads may lag a little.
-		t.backedUp = t.ledger.latest(5)
-		t.await("the backup works", func() bool { return etcds.named(t.namespace, "main").is("BackupReady") })
-		check(execute("etcd-warden", "backup", "now", "main", "-n", t.namespace))
+		t.awaitBackup()
 	}
 	t.checkVolumes()
 	if !t.isCopyLeft() {
 		panic("can't find the writes on the volumes")
 	}
+}
+
+// awaitBackup waits until the backup has writes that no snapshot has, so that a restore must replay the WAL.
+func (t *trial) awaitBackup() {
+	t.await("the backup works", func() bool { return etcds.named(t.namespace, "main").is("BackupReady") })
+	inSnapshot := t.ledger.latest(0)
+	t.await("more writes succeed", func() bool { return t.ledger.latest(5) > inSnapshot })
+	written := clock()
+	// The member that uploads may lag a little.
+	time.Sleep(2 * time.Second)
+	check(send("POST", tasks.path(t.namespace), parse(`{apiVersion: druid.gardener.cloud/v1alpha1, kind: EtcdOpsTask,
+		metadata: {name: upload}, spec: {etcdName: main, config: {onDemandSnapshot: {type: delta}}}}`)))
+	t.await("the WAL is uploaded", func() bool {
+		task, _ := get(tasks.path(t.namespace, "upload"))
+		return task.text("status.state") == "Succeeded" && t.isGreen()
+	})
+	t.ledger.markBackedUp(written)
 }
 
 func (t *trial) createSource(main object, replicas int, isSecure bool) {
@@ -117,7 +134,7 @@ func (t *trial) addStore(main object) {
 	endpoint := "http://" + must(get(services.path("default", "s3"))).text("spec.clusterIP") + ":7070"
 	check(send("POST", secrets.path(t.namespace), parse(`{metadata: {name: %s}, stringData:
 		{endpoint: %q, region: eu-central-1, accessKeyID: me, secretAccessKey: made-up-key}}`, storeSecret, endpoint)))
-	main.set("spec.backup.deltaSnapshotPeriod", "5s")
+	main.set("spec.backup.deltaSnapshotPeriod", uploadPeriod)
 	main.set("spec.backup.store", parse(`{provider: aws, container: backups, prefix: %s/main, endpointOverride: %q,
 		secretRef: {name: %s}}`, t.namespace, endpoint, storeSecret))
 }

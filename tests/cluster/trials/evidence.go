@@ -15,25 +15,35 @@ func (t *trial) describe() string {
 	var parts []string
 	for _, etcd := range etcds.all(t.namespace) {
 		text := fmt.Sprintf("%s is %s, green %t", etcd.name(), etcd.text("status.phase"), isGreen(etcd))
-		for _, name := range strings.Fields("Stalled Reconciling Ready Writable AllMembersReady AllMembersUpdated DataVolumesReady TLSReady AuthenticationReady Left") {
-			healthy := "True"
-			if name == "Stalled" || name == "Reconciling" {
-				healthy = "False"
-			}
-			if condition := etcd.condition(name); condition != nil && condition["status"] != healthy && condition["reason"] != "NotQuorate" {
-				text += fmt.Sprintf("; %s=%s (%.250s)", name, condition["status"], condition.text("message"))
-			}
+		for _, condition := range complaintsOf(etcd) {
+			text += fmt.Sprintf("; %s=%s (%.400s)", condition["type"], condition["status"], condition.text("message"))
 		}
 		parts = append(parts, text)
 	}
 	return strings.Join(parts, " | ")
 }
 
+// complaintsOf returns the conditions that keep an Etcd from being green.
+func complaintsOf(etcd object) (conditions []object) {
+	for _, name := range strings.Fields("Stalled Reconciling Ready Writable AllMembersReady AllMembersUpdated DataVolumesReady TLSReady AuthenticationReady Left") {
+		healthy := "True"
+		if name == "Stalled" || name == "Reconciling" {
+			healthy = "False"
+		}
+		if condition := etcd.condition(name); condition != nil && condition["status"] != healthy && condition["reason"] != "NotQuorate" {
+			conditions = append(conditions, condition)
+		}
+	}
+	return conditions
+}
+
 // containerLogs reads the node's log files of a pod, also those of containers that have exited.
 func containerLogs(pod object) (logs []byte) {
-	for _, path := range must(filepath.Glob(inBed("/var/log/pods/*_" + pod.uid() + "/*/*.log"))) {
-		content, _ := os.ReadFile(path)
-		logs = fmt.Appendf(logs, "== %s/%s\n%s", filepath.Base(filepath.Dir(path)), filepath.Base(path), content)
+	for _, process := range nodeProcesses {
+		for _, path := range must(filepath.Glob(process + "/root/var/log/pods/*_" + pod.uid() + "/*/*.log")) {
+			content, _ := os.ReadFile(path)
+			logs = fmt.Appendf(logs, "== %s/%s\n%s", filepath.Base(filepath.Dir(path)), filepath.Base(path), content)
+		}
 	}
 	return logs
 }

@@ -18,9 +18,11 @@ const (
 	membersAgree       = "members-agree"
 	noCrash            = "no-crash"
 	greenWrites        = "green-writes"
+	greenLinks         = "green-links"
 	greenSurvives      = "green-survives"
 	greenOrStalled     = "green-or-stalled"
 	adviceWorks        = "advice-works"
+	stallEnds          = "stall-ends"
 	namespaceDeletes   = "namespace-deletes"
 	restoreClean       = "restore-clean"
 	bystanderUntouched = "bystander-untouched"
@@ -30,8 +32,8 @@ const (
 // The manual allows a status to lag by "over a minute" on overloaded nodes.
 const staleTime = 2 * time.Minute
 
-// A trial that hasn't settled by then probably waits for a deadline.
-const longWaitSeconds = 180
+// Without a fault, a green Etcd has no reason to pause for longer than a few elections.
+const pauseTime = 30 * time.Second
 
 func isGreen(etcd object) bool {
 	return etcd.get("status.ready") == true && !etcd.isTerminating() &&
@@ -44,9 +46,9 @@ func (t *trial) isGreen() bool {
 	return len(all) > 0 && !slices.ContainsFunc(all, func(etcd object) bool { return !isGreen(etcd) })
 }
 
-// judge ends the faults, and checks what has become of the cluster.
+// judge checks what has become of the cluster: first under the faults that last, and then without them.
 func (t *trial) judge() {
-	t.faults.Wait()
+	t.faults.timed.Wait()
 	if t.isOver() {
 		return
 	}
@@ -57,82 +59,19 @@ func (t *trial) judge() {
 		return
 	}
 	t.note("green")
-	mayBeginEmpty := t.isDestroyed.Load() && t.hasLostRecord
-	if mayBeginEmpty {
-		t.ledger.forgetAfter(0)
-	} else if t.isDestroyed.Load() {
-		t.ledger.warnAfter(t.backedUp)
-	}
-	if ids := t.ledger.clone().clusters; len(ids) > 1+t.replacements && !mayBeginEmpty {
-		t.fail(oneCluster, "the clusters %x have acknowledged writes, and %d new ones were requested", ids, t.replacements)
+	if len(t.faults.list()) > 0 {
+		t.checkRemainingData()
+		t.checkLinks()
+		t.endFaults()
+		if !t.settle() {
+			return
+		}
 	}
 	t.checkData(noLostWrite)
 	t.checkLogs()
 	if !t.isOver() {
 		t.checkRestart()
 	}
-}
-
-// readyPods names the members' pods that are ready, each with its revision.
-func (t *trial) readyPods() string {
-	var ready []string
-	for _, pod := range t.members() {
-		if pod.condition("Ready")["status"] == "True" {
-			ready = append(ready, fmt.Sprint(pod.name(), pod.get("metadata.labels.controller-revision-hash")))
-		}
-	}
-	slices.Sort(ready)
-	return fmt.Sprint(ready)
-}
-
-// settle reports whether the Etcds become green. It corrects the spec and follows advice where they ask for that.
-func (t *trial) settle() bool {
-	var advisor advisor
-	deadline := clock() + *patience
-	greenSince := clock()
-	seen := map[string]bool{}
-	for second := 1; !t.isOver(); second++ {
-		time.Sleep(time.Second)
-		t.applyManifests()
-		deadline = max(deadline, time.Duration(controllerStart.Load())+*patience)
-		// By the manual, a deadline begins again with each step forward. A state that returns is no such step.
-		if ready := t.readyPods(); !seen[ready] {
-			seen[ready] = true
-			deadline = clock() + *patience
-		}
-		if second == longWaitSeconds {
-			longWaits.Add(1)
-			defer longWaits.Add(-1)
-		}
-		if second%20 == 0 {
-			t.checkLogs()
-		}
-		if !t.isGreen() || len(etcds.all(t.namespace)) < len(t.manifests) {
-			greenSince = clock()
-		} else if t.ledger.clone().lastAt > greenSince+2*reactionTime {
-			return true
-		}
-		hindered := advisor.stableObstacle(t)
-		switch {
-		case hindered != nil && len(t.undos) > 0:
-			t.note("%s is hindered: %s", hindered.name(), obstacleOf(hindered))
-			t.correctSpec()
-			advisor.since = clock()
-			deadline = clock() + *patience
-		case hindered != nil && advisor.follow(t, hindered):
-			deadline = clock() + *patience
-		// Without any copy or backup, nothing can come of waiting until Stalled is True.
-		case hindered.is("Stalled"), hindered != nil && t.isDestroyed.Load() && t.backedUp == 0 && advisor.failures == 0:
-			t.stall(obstacleOf(hindered))
-			if !t.isDestroyed.Load() && !t.isCopyLeft() {
-				t.fail(lastCopyKept, "no volume has the data any more")
-			}
-			return false
-		case clock() > deadline+staleTime, clock() > deadline && !t.isGreen() && advisor.obstacle == "":
-			t.fail(greenOrStalled, "neither after %s: %s", *patience, t.describe())
-		}
-	}
-	return false
 }
 
 // read returns the written keys, or nil after a failure.
@@ -151,19 +90,12 @@ func (t *trial) read(name string, pod object, options ...clientv3.OpOption) *cli
 // checkData compares what each Etcd serves with the ledger, and with what each of its members has at the same revision.
 func (t *trial) checkData(checkName string) {
 	for _, etcd := range etcds.all(t.namespace) {
-		acknowledged := t.ledger.clone()
+		before := t.ledger.latest(0)
 		served := t.read(etcd.name(), nil)
 		if served == nil {
 			return
 		}
-		keys := map[string]bool{}
-		for _, pair := range served.Kvs {
-			keys[string(pair.Key)] = true
-		}
-		if lost := acknowledged.missing(served.Header.ClusterId, keys); len(lost) > 0 {
-			t.fail(checkName, "%s lacks %d of %d acknowledged writes, from number %d to %d",
-				etcd.name(), len(lost), len(acknowledged.writes), lost[0], lost[len(lost)-1])
-		}
+		t.checkServed(checkName, etcd.name(), served, before)
 		for _, pod := range t.members() {
 			if etcdOf(pod.name()) != etcd.name() || !pod.is("Ready") {
 				continue
@@ -177,6 +109,35 @@ func (t *trial) checkData(checkName string) {
 	}
 }
 
+// checkServed looks in an answer for the writes up to a number.
+func (t *trial) checkServed(checkName, server string, served *clientv3.GetResponse, upTo int) {
+	t.checkOneCluster()
+	keys := map[string]bool{}
+	for _, pair := range served.Kvs {
+		keys[string(pair.Key)] = true
+	}
+	lost := slices.DeleteFunc(t.ledger.missing(keys), func(number int) bool { return number > upTo })
+	if len(lost) > 0 {
+		t.fail(checkName, "%s lacks %d acknowledged writes, from number %d to %d", server, len(lost), lost[0], lost[len(lost)-1])
+	}
+}
+
+// checkRemainingData checks a cluster in any state: through a member that serves, or else on the volumes.
+func (t *trial) checkRemainingData() {
+	for _, pod := range t.runningMembers() {
+		acknowledged := t.ledger.clone()
+		answer, err := doOnce(etcds.named(t.namespace, etcdOf(pod.name())), pod, clientv3.OpGet(keyPrefix, clientv3.WithPrefix()))
+		// The ledger doesn't know what a cluster must have before it has acknowledged a write.
+		if err == nil && slices.Contains(acknowledged.clusters, answer.Get().Header.ClusterId) {
+			t.checkServed(noLostWrite, pod.name(), answer.Get(), acknowledged.latest(0))
+			return
+		}
+	}
+	if !within(reactionTime, func() bool { return t.isDestroyed.Load() || t.isCopyLeft() }) {
+		t.fail(lastCopyKept, "no member serves, and no data directory has the acknowledged writes")
+	}
+}
+
 // checkRestart deletes all pods of a green cluster. It must return without help, whatever the actions had destroyed.
 func (t *trial) checkRestart() {
 	before := t.ledger.latest(0)
@@ -186,6 +147,8 @@ func (t *trial) checkRestart() {
 	}
 	t.note("restart all pods")
 	t.copies.pause(true)
+	t.isActing.Store(true)
+	defer t.isActing.Store(false)
 	former := map[string]bool{}
 	for _, pod := range t.members() {
 		former[pod.uid()] = true
@@ -206,13 +169,13 @@ func (t *trial) checkRestart() {
 
 var panicLine = regexp.MustCompile(`F panic: .*|"level":"panic".*|panicked at .*`)
 
-// checkLogs looks for a panic of etcd or its agent, unless an action may have pulled a volume from under them.
+// checkLogs looks for a panic of etcd or its agent, unless an action has harmed that member's volume.
 func (t *trial) checkLogs() {
 	t.keepLogs()
-	if t.hasLostVolume.Load() {
-		return
-	}
 	for _, pod := range t.members() {
+		if _, isHarmed := t.harmed.Load(pod.name()); isHarmed {
+			continue
+		}
 		logs := containerLogs(pod)
 		for _, line := range panicLine.FindAll(logs, -1) {
 			// A member that was removed serves for another second, and panics if a client asks for its status.

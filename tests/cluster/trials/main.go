@@ -5,20 +5,21 @@ package main
 import (
 	"flag"
 	"fmt"
-	"maps"
 	"os"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 )
 
 var (
 	bedNumber  = flag.String("bed", "", "number of the bed")
+	bedScript  = flag.String("bed-script", "", "path of tests/cluster/bed")
 	command    = flag.String("command", "", "path of etcd-warden")
 	valuesFile = flag.String("values", "", "path of spec-values.yaml")
 	seedList   = flag.String("seeds", "1-20", "seeds, such as 1-150 or 7,7,31")
+	actionList = flag.String("actions", "", "the only actions to draw, such as restore,kill")
+	onlyPlans  = flag.Bool("plan", false, "print what the seeds draw, and run nothing")
 	lanes      = flag.Int("lanes", 6, "trials that run at the same time")
 	timeLimit  = flag.Duration("time", time.Hour, "time after which no further trial starts")
 	patience   = flag.Duration("patience", 11*time.Minute, "time within which an Etcd must be green or Stalled")
@@ -27,47 +28,44 @@ var (
 
 func main() {
 	flag.Parse()
-	seeds := parseSeeds(*seedList)
+	names := parseActions(*actionList)
+	var plans []plan
+	for _, seed := range parseSeeds(*seedList) {
+		plans = append(plans, newPlan(seed, names))
+	}
+	if *onlyPlans {
+		for _, p := range plans {
+			fmt.Println(p)
+		}
+		return
+	}
 	connectToBed()
 	loadEdits()
 	startBystander()
 
 	began := time.Now()
-	outcomes := map[string][]int{}
-	hasFailed := false
-	var lock sync.Mutex
-	var running sync.WaitGroup
-	busy := make(chan struct{}, *lanes)
-	for _, seed := range seeds {
-		busy <- struct{}{}
-		if time.Since(began) > *timeLimit {
-			fmt.Printf("the time is up: seed %d and the later ones don't run\n", seed)
-			break
-		}
-		running.Go(func() {
-			report := runTrial(seed)
-			lock.Lock()
-			defer lock.Unlock()
-			report.print()
-			for _, outcome := range report.outcomes() {
-				outcomes[outcome] = append(outcomes[outcome], seed)
-			}
-			hasFailed = hasFailed || len(report.failures) > 0
-			<-busy
-		})
-		// Starting a cluster takes the most CPU time.
-		time.Sleep(4 * time.Second)
-	}
-	running.Wait()
-
+	results := summary{seeds: map[string][]int{}, runs: map[string]int{}}
+	runAll(plans, results.record)
 	fmt.Printf("\nAfter %s:\n", time.Since(began).Round(time.Second))
-	for _, outcome := range slices.Sorted(maps.Keys(outcomes)) {
-		slices.Sort(outcomes[outcome])
-		fmt.Printf("%4d %-26s %v\n", len(outcomes[outcome]), outcome, outcomes[outcome])
-	}
-	if hasFailed {
+	results.print()
+	if results.hasFailed {
 		os.Exit(1)
 	}
+}
+
+func parseActions(list string) []string {
+	var known []string
+	for _, a := range actions {
+		known = append(known, a.name)
+	}
+	names := strings.Fields(strings.ReplaceAll(list, ",", " "))
+	for _, name := range names {
+		if !slices.Contains(known, name) {
+			fmt.Fprintf(os.Stderr, "there is no action %q: choose from %s\n", name, strings.Join(known, ", "))
+			os.Exit(2)
+		}
+	}
+	return names
 }
 
 func parseSeeds(list string) (seeds []int) {

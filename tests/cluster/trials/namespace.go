@@ -3,7 +3,6 @@ package main
 import (
 	"maps"
 	"math/rand/v2"
-	"os/exec"
 	"slices"
 	"strings"
 	"syscall"
@@ -17,13 +16,13 @@ var restoredFirst = []resource{pvcs, {"/api/v1", "serviceaccounts"}, secrets, co
 type namespaceBackup struct {
 	objects    map[resource][]object
 	snapshots  map[string]string // the name of each PVC's new PV and its folder
-	written    int               // the last write before the first snapshot
+	ledger     *ledger           // as it was before the first snapshot
 	isComplete bool              // no PVC was left out
 	relabelled map[string]bool
 }
 
 func (t *trial) backUpNamespace(random *rand.Rand) namespaceBackup {
-	backup := namespaceBackup{listAll(t.namespace), map[string]string{}, t.ledger.latest(0), true, t.relabelled}
+	backup := namespaceBackup{listAll(t.namespace), map[string]string{}, t.ledger.clone(), true, t.relabelled}
 	claims := slices.Clone(backup.objects[pvcs])
 	for _, index := range random.Perm(len(claims)) {
 		pvc := claims[index]
@@ -47,7 +46,7 @@ func (t *trial) backUpNamespace(random *rand.Rand) namespaceBackup {
 // takeSnapshot copies a volume while its pod is frozen, so the copy is what a crash would leave.
 func (t *trial) takeSnapshot(pvc object, name string) bool {
 	folder := folderOf(pvc)
-	if folder == "" {
+	if _, isDead := t.copies.dead.Load(folder); isDead || folder == "" || createDisk(diskFolder+name) != nil {
 		return false
 	}
 	processes := processesOf(pods.named(t.namespace, podOf(pvc.name())), "all")
@@ -55,7 +54,7 @@ func (t *trial) takeSnapshot(pvc object, name string) bool {
 	defer signal(processes, syscall.SIGCONT)
 	// A system call that has begun still completes.
 	time.Sleep(100 * time.Millisecond)
-	return exec.Command("cp", "-a", "--sparse=always", inBed(folder), inBed("/tmp/hostpath_pv/"+name)).Run() == nil
+	return copyDisk(folder, diskFolder+name) == nil
 }
 
 // canBeBackedUp reports whether a backup would have every Etcd.
@@ -91,8 +90,11 @@ func (t *trial) copyNamespace(random *rand.Rand) error {
 	duplicate.ledger = t.ledger.clone()
 	duplicate.awake = maps.Clone(t.awake)
 	duplicate.undos = slices.Clone(t.undos)
-	duplicate.replacements = t.replacements
-	duplicate.hasLostRecord = t.hasLostRecord
+	duplicate.excuses = t.excuses.clone()
+	duplicate.lane = t.lane
+	duplicate.formerSecrets = maps.Clone(t.formerSecrets)
+	duplicate.hasLostRecord.Store(t.hasLostRecord.Load())
+	duplicate.hasLostVolume.Store(t.hasLostVolume.Load())
 	t.duplicate = duplicate
 	duplicate.restore(backup, random)
 	return nil
@@ -100,14 +102,24 @@ func (t *trial) copyNamespace(random *rand.Rand) error {
 
 // deleteNamespace deletes the namespace. Only a cluster that was troubled before may need a command for that.
 func (t *trial) deleteNamespace() {
-	wasGreen := t.isGreen() && t.copies.areChangesSeen()
+	t.checkRemainingData()
+	if t.isOver() {
+		return
+	}
+	wasGreen := t.isGreen() && len(t.faults.list()) == 0 && t.copies.areChangesSeen()
+	// Kubernetes deletes no namespace with a pod on a lost node, and a restored member must reach the API server.
+	t.endFaults()
 	t.note("delete the namespace (green: %t)", wasGreen)
 	t.copies.pause(true)
 	check(send("DELETE", namespaces.path("", t.namespace), nil))
-	var advisor advisor
+	admin := newAdministrator(t)
+	began := clock()
 	isGone := within(*patience, func() bool {
-		if etcd := advisor.stableObstacle(t); etcd != nil && !wasGreen {
-			advisor.follow(t, etcd)
+		if etcd := admin.stableObstacle(); etcd != nil && !wasGreen && admin.followCommands(etcd) {
+			admin.since = clock()
+		}
+		if clock()-began > 2*idleTime {
+			t.lane.yield()
 		}
 		return namespaces.named("", t.namespace) == nil || t.isOver()
 	})
@@ -119,8 +131,8 @@ func (t *trial) deleteNamespace() {
 // restore creates the namespace from a backup. The volumes arrive after the objects, in any order.
 func (t *trial) restore(backup namespaceBackup, random *rand.Rand) {
 	t.note("restore into %s", t.namespace)
-	t.ledger.forgetAfter(backup.written)
-	t.replacements++
+	t.ledger.rewind(backup.ledger)
+	t.harmed.Clear()
 	t.createNamespace()
 	later := slices.DeleteFunc(slices.Clone(discovered), func(r resource) bool {
 		return slices.Contains(restoredFirst, r) || isEndpoints(r)
@@ -134,7 +146,7 @@ func (t *trial) restore(backup namespaceBackup, random *rand.Rand) {
 			manifest := t.restoredManifest(r, o)
 			if name, ok := backup.snapshots[o.name()]; ok && r == pvcs {
 				manifest.set("spec.volumeName", name)
-				volumes = append(volumes, t.volumeFor(manifest))
+				volumes = append(volumes, newPV(name, firstNode, t.namespace, manifest))
 			}
 			if err := send("POST", r.path(t.namespace), manifest); err != nil {
 				_, missing := get(r.path(t.namespace, o.name()))
@@ -182,13 +194,4 @@ func (t *trial) restoredManifest(r resource, o object) object {
 		subject["namespace"] = t.namespace
 	}
 	return manifest
-}
-
-func (t *trial) volumeFor(pvc object) object {
-	name := pvc.text("spec.volumeName")
-	return parse(`{metadata: {name: %s, annotations: {pv.kubernetes.io/provisioned-by: kubernetes.io/host-path}}, spec: {
-		hostPath: {path: /tmp/hostpath_pv/%s}, capacity: %s, storageClassName: %q, claimRef: {namespace: %s, name: %s},
-		persistentVolumeReclaimPolicy: Delete}}`,
-		name, name, pvc.part("spec.resources.requests"), pvc.text("spec.storageClassName"), t.namespace, pvc.name(),
-	).set("spec.accessModes", pvc.get("spec.accessModes"))
 }

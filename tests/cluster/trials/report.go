@@ -21,6 +21,7 @@ type report struct {
 
 	lock      sync.Mutex
 	steps     []string
+	actions   []string // the names of those that were accepted
 	failures  []string
 	isStalled bool
 }
@@ -43,8 +44,10 @@ func (r *report) trace(format string, arguments ...any) string {
 func (r *report) note(format string, arguments ...any) {
 	r.lock.Lock()
 	defer r.lock.Unlock()
-	r.steps = append(r.steps, r.trace(format, arguments...))
+	r.steps = append(r.steps, r.trace("%s", oneLine(fmt.Sprintf(format, arguments...))))
 }
+
+func oneLine(text string) string { return strings.ReplaceAll(strings.TrimRight(text, "\n"), "\n", " ") }
 
 // fail records the first failure of a check.
 func (r *report) fail(checkName, format string, arguments ...any) {
@@ -56,9 +59,9 @@ func (r *report) fail(checkName, format string, arguments ...any) {
 	}
 }
 
-// stall records that the trial has ended in Stalled without a command. That is no failure, but worth reading.
-func (r *report) stall(message string) {
-	r.note("STALLED without a command: %s", message)
+// stall records that the trial has ended in a stall that no administrator could end. That is no failure, but worth reading.
+func (r *report) stall(reason, message string) {
+	r.note("STALLED, and %s: %s", reason, message)
 	r.isStalled = true
 }
 
@@ -86,7 +89,7 @@ func (r *report) outcomes() (outcomes []string) {
 
 func (r *report) print() {
 	outcome := strings.Join(r.outcomes(), ", ")
-	fmt.Printf("seed %d: %s (%s)\n", r.seed, outcome, time.Since(r.began).Round(time.Second))
+	fmt.Printf("seed %d: %s (%s) %v\n", r.seed, outcome, time.Since(r.began).Round(time.Second), r.actions)
 	if outcome != "passed" {
 		fmt.Printf("    %s\n    replay with --seeds %d; the evidence is in %s\n", strings.Join(r.steps, "\n    "), r.seed, r.folder)
 	}

@@ -1,4 +1,4 @@
-# What all trials share: an object store, and the storage classes that spec-values.yaml names.
+# What all trials share: an object store, a default storage class, and those that spec-values.yaml names.
 apiVersion: v1
 kind: Pod
 metadata: {name: s3, labels: {app: s3}}
@@ -14,6 +14,11 @@ spec:
 ---
 {apiVersion: v1, kind: Service, metadata: {name: s3}, spec: {selector: {app: s3}, ports: [{port: 7070}]}}
 ---
-{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: fast}, provisioner: kubernetes.io/host-path}
+apiVersion: storage.k8s.io/v1
+kind: StorageClass
+metadata: {name: standard, annotations: {storageclass.kubernetes.io/is-default-class: "true"}}
+provisioner: etcd-warden.dev/trials
 ---
-{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: slow}, provisioner: kubernetes.io/host-path}
+{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: fast}, provisioner: etcd-warden.dev/trials}
+---
+{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: slow}, provisioner: etcd-warden.dev/trials}

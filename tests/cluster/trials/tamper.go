@@ -90,7 +90,10 @@ func (t *trial) tamperWith(r resource, o object, how string, random *rand.Rand) 
 	}
 	t.copies.touch(r, o.name())
 	if r == configMaps && strings.HasSuffix(o.name(), "-cluster") || r == etcds && method == "DELETE" {
-		t.hasLostRecord = true
+		t.hasLostRecord.Store(true)
+	}
+	if r == secrets && t.formerSecrets[o.name()] == nil {
+		t.formerSecrets[o.name()] = o.manifest()
 	}
 	if r == pods {
 		t.relabelled[o.uid()] = true

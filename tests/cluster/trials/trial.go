@@ -1,8 +1,6 @@
 package main
 
 import (
-	"fmt"
-	"math/rand/v2"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
@@ -16,19 +14,24 @@ type trial struct {
 	source    string // the name of the Etcd that `main` may join
 	ledger    *ledger
 	copies    copies
-	faults    sync.WaitGroup // freezes that haven't ended yet
+	excuses   *excuses
+	faults    faults
+	lane      *lane
+	isActing  atomic.Bool
 	hasEnded  atomic.Bool
 	logs      map[string][]byte // container logs, by file name
 
-	manifests  map[string]object // each Etcd as it was last seen, to create it again
-	awake      map[string]int    // each Etcd's replicas before a hibernation
-	undos      []undo
-	relabelled map[string]bool // the UIDs of pods whose labels an action may have changed
-	backedUp   int             // the backup has the writes up to this number
-	duplicate  *trial          // the copy in another namespace
+	manifests     map[string]object // each Etcd as it was last seen, to create it again
+	awake         map[string]int    // each Etcd's replicas before a hibernation
+	undos         []undo
+	relabelled    map[string]bool   // the UIDs of pods whose labels an action may have changed
+	formerSecrets map[string]object // as they were before an action changed them
+	memoryRaises  int
+	duplicate     *trial // the copy in another namespace
 
-	replacements  int         // how often a new cluster was requested
-	hasLostRecord bool        // an action has deleted an Etcd or changed a ConfigMap, which record the cluster
+	harmed        sync.Map // the members whose volumes an action has destroyed, filled or made read-only
+	isNodeOff     atomic.Bool
+	hasLostRecord atomic.Bool // an action has deleted an Etcd or changed a ConfigMap, which record the cluster
 	hasLostVolume atomic.Bool // the actions alone have destroyed a volume
 	isDestroyed   atomic.Bool // and with it the last copy of the data
 }
@@ -38,46 +41,40 @@ func newTrial(r *report, namespace string) *trial {
 	// Kubernetes deletes and Velero restores in the order of names.
 	t.source = pick(dice(r.seed, -1), "base", "source")
 	t.relabelled = map[string]bool{}
+	t.excuses = newExcuses()
+	t.formerSecrets = map[string]object{}
 	t.logs = map[string][]byte{}
 	t.copies.touched = map[string]moment{}
 	t.copies.deletedPVCs = map[string]bool{}
 	return t
 }
 
-// dice returns the random numbers of one step, so that a step that differs in a replay doesn't change the later ones.
-func dice(seed, step int) *rand.Rand {
-	var key [32]byte
-	copy(key[:], fmt.Sprint(seed, step))
-	return rand.New(rand.NewChaCha8(key))
+// reportPanic turns an error of the harness into a failure of this trial. Defer it.
+func (t *trial) reportPanic() {
+	if problem := recover(); problem != nil {
+		t.fail(harness, "%v\n%s", problem, debug.Stack())
+	}
 }
 
-func pick[T any](random *rand.Rand, choices ...T) T {
-	return choices[int(random.Float64()*float64(len(choices)))]
-}
-
-func runTrial(seed int) (r *report) {
-	r = newReport(seed)
+func runTrial(p plan, own *lane) (r *report) {
+	r = newReport(p.seed)
 	t := newTrial(r, r.name)
-	defer func() {
-		if problem := recover(); problem != nil {
-			t.fail(harness, "%v", problem)
-			t.note("%s", debug.Stack())
-		}
-		t.checkBystander()
-		t.end()
-	}()
+	t.lane = own
+	defer t.end()
+	defer t.checkBystander()
+	defer t.reportPanic()
 
-	random := dice(seed, 0)
-	t.createCluster(pickShape(random))
+	t.createCluster(p.shape)
 	go t.observe()
-	for step := range 4 + random.IntN(4) {
+	for index, s := range p.steps {
 		if t.isOver() {
 			return r
 		}
-		t.act(step, dice(seed, step+1))
+		t.act(s, dice(p.seed, index+1))
 		t.checkLogs()
 	}
-	if random.IntN(8) == 0 && !t.isOver() {
+	// A fault that lasts is for the administrator.
+	if p.deletesNamespace && len(t.faults.list()) == 0 && !t.isOver() {
 		t.deleteNamespace()
 		return r
 	}
@@ -92,7 +89,10 @@ func runTrial(seed int) (r *report) {
 func (t *trial) observe() {
 	logged := ""
 	greenSince := clock()
+	calmSince := clock()
+	backedUpSince := clock()
 	for ; !t.hasEnded.Load(); time.Sleep(time.Second / 2) {
+		t.checkOneCluster()
 		t.checkVolumes()
 		if state := t.describe(); state != logged {
 			t.trace("%s: %s", t.namespace, state)
@@ -101,22 +101,43 @@ func (t *trial) observe() {
 		if !t.isGreen() {
 			greenSince = clock()
 		}
-		if clock()-max(greenSince, t.ledger.clone().lastAt) > staleTime {
+		if !t.isGreen() || t.isActing.Load() || len(t.faults.list()) > 0 {
+			calmSince = clock()
+		}
+		writtenAt := t.ledger.clone().lastAt
+		if clock()-max(greenSince, writtenAt) > staleTime {
 			t.fail(greenWrites, "green for %s, and no write has succeeded", staleTime)
+		}
+		if clock()-max(calmSince, writtenAt) > pauseTime {
+			t.fail(greenWrites, "green without a fault for %s, and no write has succeeded", pauseTime)
+		}
+		if !t.isBackupWorking() {
+			backedUpSince = clock()
+		}
+		if clock()-backedUpSince > backupLag {
+			t.ledger.markBackedUp(clock() - backupLag)
 		}
 	}
 }
 
+// isBackupWorking asks for more than BackupReady, which stays True while a backup is up to 15 minutes behind.
+func (t *trial) isBackupWorking() bool {
+	main := etcds.named(t.namespace, "main")
+	return main.is("BackupReady") && main.is("AllMembersReady") && len(t.faults.list()) == 0 &&
+		main.text("spec.backup.deltaSnapshotPeriod") == uploadPeriod
+}
+
 // end saves the evidence, and frees the lane's share of the bed.
 func (t *trial) end() {
+	defer t.reportPanic()
 	t.hasEnded.Store(true)
-	t.faults.Wait()
 	if t.duplicate != nil {
 		t.duplicate.end()
 	}
 	if t.outcomes()[0] != "passed" {
 		t.saveEvidence()
 	}
+	t.endFaults()
 	for _, etcd := range etcds.all(t.namespace) {
 		path := etcds.path(t.namespace, etcd.name())
 		send("PATCH", path, parse(`metadata: {annotations: {etcd-warden.dev/allow-quorum-loss: "true"}}`))

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -17,7 +16,8 @@ const (
 	// What Kubernetes does this soon after an action is the action's work: no controller could have prevented it.
 	reactionTime = 5 * time.Second
 	// A volume that lacks more writes than this is no copy of the data, but a leftover, as after a scale-in.
-	allowedLag = 25
+	followerLag   = 25
+	dataDirectory = "new.etcd"
 )
 
 type volume struct{ pvc, folder string }
@@ -38,6 +38,7 @@ type copies struct {
 	// When an action last changed an object directly, by "RESOURCE/NAME" and under "any".
 	touched     map[string]moment
 	deletedPVCs map[string]bool // the UIDs that actions have deleted
+	dead        sync.Map        // the folders on a disk or node that is lost for ever
 	isPaused    bool            // the namespace is being deleted or restored
 }
 
@@ -73,7 +74,8 @@ func (t *trial) lastingVolumes() map[string]volume {
 	for _, pvc := range pvcs.all(t.namespace) {
 		pod := pods.named(t.namespace, podOf(pvc.name()))
 		isInUse := pod.text("spec.nodeName") != "" && !pod.isTerminating()
-		if folder := folderOf(pvc); folder != "" && (isInUse || !pvc.isTerminating()) {
+		folder := folderOf(pvc)
+		if _, isDead := t.copies.dead.Load(folder); folder != "" && !isDead && (isInUse || !pvc.isTerminating()) {
 			lasting[pvc.uid()] = volume{pvc.name(), folder}
 		}
 	}
@@ -83,6 +85,9 @@ func (t *trial) lastingVolumes() map[string]volume {
 // isEndedByAction reports whether Kubernetes has ended a volume without a step of etcd-warden. Deleting a PVC in use isn't
 // enough for that: whoever ends its pod afterwards destroys the copy.
 func (t *trial) isEndedByAction(uid string, v volume) bool {
+	if _, isDead := t.copies.dead.Load(v.folder); isDead {
+		return true
+	}
 	touched := t.copies.touched
 	pod := podOf(v.pvc)
 	if time.Since(touched[pvcs.plural+"/"+v.pvc].wall) < reactionTime || time.Since(touched["pods/"+pod].wall) < reactionTime {
@@ -110,7 +115,11 @@ func (t *trial) checkVolumes() {
 	for uid, v := range former {
 		if _, lasts := t.copies.volumes[uid]; !lasts {
 			ended = append(ended, v.pvc)
-			isByAction = isByAction || t.isEndedByAction(uid, v)
+			if t.isEndedByAction(uid, v) {
+				isByAction = true
+				t.hasLostVolume.Store(true)
+				t.harmed.Store(podOf(v.pvc), true)
+			}
 		}
 	}
 	if len(ended) == 0 {
@@ -118,9 +127,6 @@ func (t *trial) checkVolumes() {
 	}
 	isCopyLeft := t.isCopyLeft()
 	t.note("the volumes of %v end; by an action alone: %t; a copy is left: %t", ended, isByAction, isCopyLeft)
-	if isByAction {
-		t.hasLostVolume.Store(true)
-	}
 	switch {
 	case isCopyLeft || t.isDestroyed.Load():
 	case isByAction:
@@ -130,27 +136,45 @@ func (t *trial) checkVolumes() {
 	}
 }
 
-func (t *trial) isCopyLeft() bool {
-	needed := min(t.ledger.latest(allowedLag), t.ledger.clone().warnedAfter)
-	return t.newestOnVolumes() >= needed
+// allowedLag returns how many of the last writes a copy may lack: none, unless an action may have left only a follower's volume.
+func (t *trial) allowedLag() int {
+	if t.hasLostVolume.Load() {
+		return followerLag
+	}
+	return 0
 }
 
-// newestOnVolumes returns the highest number of a write in any file of a lasting volume.
-func (t *trial) newestOnVolumes() (newest int) {
+// isCopyLeft reports whether one data directory has the acknowledged writes. A former cluster's directory counts,
+// since `revert` returns to it. The manual has no way back to what a replaced member has set aside.
+func (t *trial) isCopyLeft() bool {
+	acknowledged := t.ledger.clone()
 	for _, v := range t.lastingVolumes() {
-		filepath.WalkDir(inBed(v.folder), func(path string, entry fs.DirEntry, err error) error {
-			if err == nil && entry.Type().IsRegular() {
-				for _, match := range writtenKey.FindAllSubmatch(readUsedPart(path), -1) {
-					newest = max(newest, must(strconv.Atoi(string(match[1]))))
+		for _, pattern := range []string{dataDirectory, "former-*"} {
+			for _, directory := range must(filepath.Glob(inBed(v.folder) + "/" + pattern)) {
+				if acknowledged.completeUpTo(keysIn(directory)) >= acknowledged.latest(t.allowedLag()) {
+					return true
 				}
 			}
-			return nil
-		})
+		}
 	}
-	return newest
+	return false
 }
 
-var writtenKey = regexp.MustCompile(keyPrefix + `(\d{6})`)
+// keysIn returns the written keys in the database and the WAL of a data directory.
+func keysIn(directory string) map[string]bool {
+	keys := map[string]bool{}
+	filepath.WalkDir(directory, func(path string, entry fs.DirEntry, err error) error {
+		if err == nil && entry.Type().IsRegular() {
+			for _, key := range writtenKey.FindAll(readUsedPart(path), -1) {
+				keys[string(key)] = true
+			}
+		}
+		return nil
+	})
+	return keys
+}
+
+var writtenKey = regexp.MustCompile(keyPrefix + `\d{6}`)
 
 // readUsedPart reads a file up to the first mebibyte of zeros, since etcd preallocates 64 MB for each WAL file.
 func readUsedPart(path string) (content []byte) {
