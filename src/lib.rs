@@ -47,35 +47,26 @@ pub mod audit;
 pub mod backup;
 pub mod cli;
 pub mod controller;
-mod credentials;
-mod crypto;
 pub mod data_dir;
 pub mod diagnostics;
 pub mod etcd;
 pub mod etcd_client;
 mod import;
-mod keys;
 pub mod kubernetes;
 pub mod lease;
 pub mod lint;
 pub mod manifest;
 pub mod member;
-mod memory;
-mod moment;
 pub mod overview;
 pub mod pb;
 pub mod pki;
 mod remote;
-mod renamed;
 pub mod rules;
 pub mod server;
-mod signals;
-mod table;
 pub mod telemetry;
 pub mod text;
-mod time;
-mod tree;
 mod ui;
+mod util;
 
 #[cfg(test)]
 #[path = "../tests/support/long.rs"]

@@ -5,7 +5,7 @@ use memchr::memmem::find_iter;
 use crate::etcd::raw::at;
 use crate::etcd::switches;
 use crate::rules::{self, Finding};
-use crate::tree::parse_value;
+use crate::util::tree::parse_value;
 
 pub(super) fn bare_keys(body: &str) -> Vec<Finding> {
     let before = |null| body.as_bytes().get(..null).unwrap_or_default();

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::etcd::annotations::LAST_APPLIED;
 use crate::text::sha256;
-use crate::tree::{Tree, Without};
+use crate::util::tree::{Tree, Without};
 
 /// Both objects of a body.
 #[derive(Default, Deserialize)]

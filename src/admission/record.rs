@@ -6,10 +6,10 @@ use super::about::About;
 use super::answer::{INVALID, Printed, Rejection};
 use super::manifest::{self, Manifests};
 use crate::audit::{self, Before, Decision, FullFinding, FullRecord, Manifest, Object, RecordedLevels, User};
-use crate::credentials::{Credentials, may_be_removed_at};
 use crate::rules::{Finding, Level, Levels, Warning};
 use crate::text::shortened;
-use crate::tree::Tree;
+use crate::util::credentials::{Credentials, may_be_removed_at};
+use crate::util::tree::Tree;
 
 /// Maximum number of violations in a record. People read records, and the size of files is limited.
 const RECORDED_MAX: usize = 1000;

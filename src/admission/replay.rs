@@ -11,10 +11,10 @@ use super::settings::ReviewSettings;
 use super::validate::check_review;
 use crate::audit::query::{Entry, Evidence};
 use crate::audit::{Decision, RecordedLevels, restored};
-use crate::credentials::is_removed_within;
 use crate::etcd::raw::at;
 use crate::rules::{BACKUP_STORE_SHARED, BARE_KEY, DRUID_PREFIX, Level, Settings};
-use crate::tree::Tree;
+use crate::util::credentials::is_removed_within;
+use crate::util::tree::Tree;
 
 /// A verdict on a recorded review.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -4,7 +4,7 @@ use jsonptr::{PointerBuf, Token};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::tree::{Tree, present};
+use crate::util::tree::{Tree, present};
 
 /// Maximum number of recorded differences. Beyond it, the whole stored object is recorded instead.
 const PLACES_MAX: usize = 256;

@@ -90,7 +90,7 @@ impl Manifest {
 
     /// Returns the manifest as a value.
     pub fn value(&self) -> Value {
-        crate::tree::parse_value(self.json())
+        crate::util::tree::parse_value(self.json())
     }
 }
 

@@ -13,7 +13,7 @@ use super::object::{Full, Part};
 use super::snapshot::Check;
 use super::timeline::{Period, Runs, Timeline};
 use crate::member::ClusterId;
-pub(crate) use crate::moment::TimelineId;
+pub(crate) use crate::util::moment::TimelineId;
 
 /// The objects of a timeline.
 #[derive(Clone, Debug)]

@@ -1,7 +1,7 @@
 //! Finds the backups that have a moment.
 
 use super::timeline::{Target, Timeline};
-pub use crate::moment::{Moment, NoMoment};
+pub use crate::util::moment::{Moment, NoMoment};
 
 impl Moment {
     /// Returns the backups of its cluster, given those of all clusters in the order of their newest backup.
@@ -36,7 +36,7 @@ mod tests {
     use crate::backup::object::{Full, Object};
     use crate::backup::timeline::timelines;
     use crate::member::ClusterId;
-    use crate::moment::TimelineId;
+    use crate::util::moment::TimelineId;
 
     #[test]
     fn moments_are_read_and_written() {

@@ -21,7 +21,7 @@ use crate::etcd_client::{Endpoint, Fault};
 use crate::member::{ClusterId, MemberId};
 use crate::pb::walpb::Entry;
 use crate::text::{hexadecimal, sha256};
-use crate::time::next_second;
+use crate::util::time::next_second;
 
 /// The version of a description.
 pub(super) const VERSION: u32 = 1;

@@ -14,8 +14,8 @@ use tokio::time::{Instant, sleep};
 use crate::backup::report::{self, OwnPod};
 use crate::backup::ship::State;
 use crate::kubernetes::Backoff;
-use crate::signals::Signals;
 use crate::telemetry;
+use crate::util::signals::Signals;
 
 /// Is set for a supervised backup process: to why the one before it has exited, or to nothing.
 const SUPERVISED: &str = "ETCD_WARDEN_SUPERVISED";
@@ -36,7 +36,7 @@ pub(crate) fn is_supervised() -> bool {
 pub(crate) fn confine() {
     exit_with_parent();
     // At the cgroup's limit, the kernel would kill the whole container. At this one, only an allocation fails.
-    if let Some(limit) = crate::memory::limit().and_then(|limit| limit.checked_sub(RESERVE)) {
+    if let Some(limit) = crate::backup::memory::limit().and_then(|limit| limit.checked_sub(RESERVE)) {
         let _ = setrlimit(Resource::Data, Rlimit { current: Some(limit), maximum: Some(limit) });
     }
 }

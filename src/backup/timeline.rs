@@ -6,7 +6,7 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::object::{Full, Note, Object, Part};
 use crate::member::ClusterId;
-pub use crate::moment::Target;
+pub use crate::util::moment::Target;
 
 /// The backups of one cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -12,8 +12,8 @@ use rustix::process::Signal;
 use tokio::net::TcpSocket;
 use tokio::process::{Child, Command};
 
+use crate::backup::memory;
 use crate::etcd::{Minor, Release};
-use crate::memory;
 use crate::text::tail;
 
 /// The first minor that can replay a log without a cluster.

@@ -18,7 +18,7 @@ use super::replay::{Recovered, Recovery, ReplayError, parse_part};
 use super::snapshot::Check;
 use super::store::Store;
 use crate::pb::backuppb::Mark;
-use crate::time::next_second;
+use crate::util::time::next_second;
 
 /// What was verified of a timeline.
 #[derive(Clone, Debug)]

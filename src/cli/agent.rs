@@ -25,7 +25,7 @@ use crate::member::{PasswordRef, Scheme};
 use crate::telemetry::{self, Format};
 
 use super::{Failure, failed, run_until_done};
-use crate::signals::Signals;
+use crate::util::signals::Signals;
 
 /// The flags of `agent`.
 #[derive(Debug, clap::Args)]

@@ -8,7 +8,7 @@ use super::cluster::{BackgroundTasks, ClusterArgs, ControllerArgs};
 use super::logs::LogArgs;
 use super::values::address;
 use super::{Failure, NAME, environment, failed, run_until_done, usage};
-use crate::signals::Signals;
+use crate::util::signals::Signals;
 
 /// The flags of `controller`.
 #[derive(Debug, clap::Args)]

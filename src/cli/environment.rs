@@ -8,8 +8,8 @@ use clap::builder::StyledStr;
 use clap::error::{ContextKind, ContextValue};
 use clap::{Command, Error};
 
-use crate::renamed::former_variable;
 use crate::text::escaped;
+use crate::util::renamed::former_variable;
 
 /// Prefix of every flag's variable.
 const PREFIX: &str = "ETCD_WARDEN_";

@@ -174,7 +174,7 @@ fn usage(why: impl Display) -> Failure {
 
 /// Runs the command that the arguments name, and returns the exit status. The first argument is the program's name.
 pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
-    crate::crypto::install();
+    crate::util::crypto::install();
     let arguments: Vec<OsString> = arguments.into_iter().collect();
     let done = match backup::intercept(&arguments) {
         Some(done) => done,
@@ -261,7 +261,7 @@ fn parse(arguments: Vec<OsString>) -> Result<Cli, clap::Error> {
 
 fn with_variables(command: clap::Command) -> clap::Command {
     command
-        .mut_args(crate::renamed::with_former_names)
+        .mut_args(crate::util::renamed::with_former_names)
         .mut_args(unset_if_empty)
         .mut_subcommands(with_variables)
 }

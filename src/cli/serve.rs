@@ -26,8 +26,8 @@ use super::logs::LogArgs;
 use super::rules::{NamesNothing, RULES, RulesArgs, given, names_nothing};
 use super::values::{address, at_least_one, bytes, duration, website};
 use super::{Failure, NAME, banner, environment, failed, run_until_done, stored, usage};
-use crate::signals::Signals;
 use crate::telemetry;
+use crate::util::signals::Signals;
 
 /// The flags of `serve`.
 #[derive(Debug, clap::Args)]

@@ -10,10 +10,10 @@ use super::backup::{StoreAccess, StoreName};
 use super::output::print_as_is;
 use super::which::ClusterAccess;
 use super::{Failure, failed, run_until_done, usage};
-use crate::signals::Signals;
 use crate::telemetry::warn;
 use crate::text::hexadecimal;
 use crate::ui::{Backups, Fleet, FollowError, Rejected, Sources, serve};
+use crate::util::signals::Signals;
 
 const SHOWN: &str = "What to show";
 

@@ -14,7 +14,6 @@ use tonic_prost::ProstCodec;
 
 use crate::member::{Alarm, ClusterId, MemberId};
 
-use crate::crypto::with_any_version;
 use crate::etcd::Release;
 use crate::etcd_client::login::{Login, TokenKey};
 use crate::etcd_client::method::Method;
@@ -27,6 +26,7 @@ use crate::pb::etcdserverpb::{
     MemberRemoveRequest, MemberUpdateRequest, MoveLeaderRequest, RangeRequest, ResponseHeader,
     SnapshotRequest, SnapshotResponse, StatusRequest, StatusResponse,
 };
+use crate::util::crypto::with_any_version;
 
 /// Timeout for a connection and its handshake.
 const CONNECT: Duration = Duration::from_secs(3);

@@ -9,7 +9,7 @@ use kube::{Client, Config};
 use super::causes;
 use super::kubeconfig::{self, ConnectError};
 use super::oidc;
-use crate::crypto::with_any_version;
+use crate::util::crypto::with_any_version;
 
 /// Where the kubelet mounts the service account token.
 const TOKEN: &str = "/var/run/secrets/kubernetes.io/serviceaccount/token";

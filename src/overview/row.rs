@@ -8,8 +8,8 @@ use super::summary::without_hint;
 use super::text::{Line, Mark};
 use crate::controller::Etcd;
 use crate::etcd::{LastError, OwnedCondition};
-use crate::table::aligned;
 use crate::text::{escaped, shortened};
+use crate::util::table::aligned;
 
 /// Maximum length of a problem, in characters.
 const PROBLEM_MAX: usize = 200;

@@ -9,8 +9,8 @@ use crate::etcd::MEMBERS_AGREE;
 use crate::etcd::operation::State;
 use crate::etcd::{FormerCluster, Operation, OwnedCondition};
 use crate::member::{Progress, Role};
-use crate::table::aligned;
 use crate::text::{counted, escaped, shortened, size};
+use crate::util::table::aligned;
 
 /// Maximum length of untrusted text in a line, in characters.
 const TEXT_MAX: usize = 600;

@@ -2,8 +2,8 @@
 
 use serde_json::{Map, Value};
 
-use crate::credentials::REMOVED;
 use crate::etcd::desired::{BACKUP_CONTAINER, CONTAINER, COPY_AGENT};
+use crate::util::credentials::REMOVED;
 
 /// The containers whose arguments and output are known: in the pods of an Etcd, and in those of the installation.
 pub(super) const OF_ETCD: &[&str] = &[CONTAINER, COPY_AGENT, BACKUP_CONTAINER, "verify"];

@@ -22,9 +22,9 @@ use super::redact::{self, OF_ETCD, OF_INSTALLATION};
 use super::{Named, RemoteError};
 use crate::controller::render::{DRUID, MANAGED_BY, MANAGER, PART_OF, selector, verification_name};
 use crate::controller::{Kind, TASKS, ops_tasks};
-use crate::credentials::without_credentials;
 use crate::kubernetes::Target;
 use crate::overview::Ages;
+use crate::util::credentials::without_credentials;
 
 /// Number of lines from the end of each container log.
 const LINES: i64 = 10_000;

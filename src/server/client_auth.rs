@@ -16,8 +16,8 @@ use rustls::{
 };
 
 use super::direct_trust::verify_directly;
-use crate::crypto::is_about_form;
 use crate::pki;
+use crate::util::crypto::is_about_form;
 
 /// Verifies the certificate chain with rustls, then the names. Both happen during the handshake, so a rejected client
 /// can't send a request.

@@ -333,5 +333,5 @@ pub(super) fn register_build(registry: &mut Registry) {
 pub(super) fn encode(registry: &Registry) -> Result<String, std::fmt::Error> {
     let mut rendered = String::new();
     text::encode(&mut rendered, registry)?;
-    Ok(crate::renamed::with_former_metrics(&rendered))
+    Ok(crate::util::renamed::with_former_metrics(&rendered))
 }

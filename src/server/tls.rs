@@ -14,8 +14,8 @@ use rustls::{ConfigBuilder, InconsistentKeys, RootCertStore, ServerConfig, Suppo
 
 use zeroize::Zeroizing;
 
-use crate::crypto;
 use crate::pki::{self, Validity};
+use crate::util::crypto;
 
 use super::certificate_handle::Pair;
 use super::client_auth::NamedClients;

@@ -5,7 +5,7 @@ use super::known::{Known, REVIEW};
 use crate::etcd::Path;
 use crate::rules::{Finding, REVIEW_TYPO, warning};
 use crate::text::phrase::plain;
-use crate::tree::Tree;
+use crate::util::tree::Tree;
 
 /// Most unknown fields that are examined in a review. Each takes a search in all known ones.
 const UNKNOWN_MAX: usize = 100;

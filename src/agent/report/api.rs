@@ -325,7 +325,9 @@ fn annotation<T: serde::de::DeserializeOwned>(
     metadata: &ObjectMeta,
     name: &str,
 ) -> Result<Option<T>, String> {
-    let Some(text) = crate::renamed::annotation(metadata.annotations.as_ref(), name) else { return Ok(None) };
+    let Some(text) = crate::util::renamed::annotation(metadata.annotations.as_ref(), name) else {
+        return Ok(None);
+    };
     if text.len() > Report::BYTES_MAX && name == MEMBER_REPORT {
         return Err(format!("annotation {name} is too long"));
     }

@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 
-use crate::credentials::{Credentials, SecretWords};
-use crate::tree::{Tree, parse_value};
+use crate::util::credentials::{Credentials, SecretWords};
+use crate::util::tree::{Tree, parse_value};
 
 /// Returns the line of a record without its credentials, or `None` if it has none.
 pub(super) fn without_credentials(line: &[u8]) -> Option<Vec<u8>> {

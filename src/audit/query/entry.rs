@@ -97,7 +97,7 @@ pub struct Evidence {
 }
 
 fn manifest<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Value>, D::Error> {
-    Ok(crate::tree::present(deserializer)?.filter(|manifest| !manifest.is_null()))
+    Ok(crate::util::tree::present(deserializer)?.filter(|manifest| !manifest.is_null()))
 }
 
 impl<'de> Deserialize<'de> for Time {

@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 
-use crate::time::{parse_ago, parse_date};
+use crate::util::time::{parse_ago, parse_date};
 
 /// Parses a time. It is relative to `now`, such as `2h`, `1h30m` or `7d` ago; or absolute, such as
 /// `2026-11-29T16:00:00Z` with any offset. Without an offset, as in `2026-11-29` or `2026-11-29T16:00`, it is

@@ -15,7 +15,7 @@ use super::history::History;
 use super::moment::Moment;
 use super::object::Full;
 use super::timeline::{Period, Target, Unrecoverable};
-use crate::time::shown;
+use crate::util::time::shown;
 
 /// The names of snapshots have whole seconds.
 const SECOND: SignedDuration = SignedDuration::from_secs(1);

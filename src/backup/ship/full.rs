@@ -9,7 +9,7 @@ use crate::backup::label::Label;
 use crate::backup::object::Full;
 use crate::backup::snapshot::{self, now_in_seconds};
 use crate::data_dir::follower::FollowError;
-use crate::time::next_second;
+use crate::util::time::next_second;
 
 impl Link {
     /// Takes a full snapshot. If `stop` is cancelled, it leaves no open upload.

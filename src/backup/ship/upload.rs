@@ -22,7 +22,7 @@ use crate::data_dir::database;
 use crate::data_dir::follower::{FollowError, Follower};
 use crate::pb::backuppb::{Header, Mark};
 use crate::pb::walpb::Entry;
-use crate::time::next_second;
+use crate::util::time::next_second;
 
 /// How long entries that the member has applied may be missing in its WAL. Then the WAL is unreadable.
 const MISSING: Duration = Duration::from_mins(1);

@@ -15,8 +15,8 @@ use crate::cli::format::{yaml, yaml_item};
 use crate::cli::output::{terminal_width, written};
 use crate::cli::rules::RulesArgs;
 use crate::cli::{Failure, usage};
-use crate::renamed::WithFormerKeys;
 use crate::text::counted;
+use crate::util::renamed::WithFormerKeys;
 
 use super::OUTPUT;
 use super::columns::{OBJECT, OPERATION, REVIEW, RULES, TIME, USER, short_uid};

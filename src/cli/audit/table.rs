@@ -2,8 +2,8 @@
 
 use std::io::{self, Write};
 
-use crate::table::aligned;
 use crate::text::{escaped, shortened};
+use crate::util::table::aligned;
 
 /// Number of rows from which the widths of the columns are computed.
 const MEASURED_MAX: usize = 500;

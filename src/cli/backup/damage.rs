@@ -6,13 +6,13 @@ use std::path::{Path, PathBuf};
 use serde_json::{Value, json};
 
 use super::{failed, warn};
+use crate::backup::keys::state::KeysError;
 use crate::cli::Failure;
 use crate::data_dir::doubt::Doubt;
 use crate::data_dir::salvage::{Loss, Suspects};
 use crate::data_dir::search::locate_wal;
 use crate::data_dir::snapshot::{Changes as _, FileError, SnapshotFile};
 use crate::data_dir::witness::Witnesses;
-use crate::keys::state::KeysError;
 use crate::text::{counted, escaped, in_shell, printable};
 
 /// Number of pages or gaps that a message lists. JSON has all.

@@ -38,10 +38,10 @@ use crate::controller::Etcd;
 use crate::data_dir::search::locate;
 use crate::data_dir::snapshot::is_recognized;
 use crate::etcd::is_rfc1123_label;
-use crate::moment::TimelineId;
 use crate::remote::Named;
 use crate::telemetry::warn;
-use crate::time::shown;
+use crate::util::moment::TimelineId;
+use crate::util::time::shown;
 
 /// Help heading of the flags about the store.
 const STORE: &str = "Store";
@@ -271,7 +271,7 @@ impl StoreAccess {
 }
 
 fn time(text: &str) -> Result<Timestamp, &'static str> {
-    crate::time::parse_any(text, Timestamp::now()).ok_or(
+    crate::util::time::parse_any(text, Timestamp::now()).ok_or(
         "write a time of day (14:05 or 14:05:30), a date and time (2026-11-29T16:00), or how long ago (90s, 2h, 7d); \
          times are UTC unless they have an offset, such as +01:00",
     )

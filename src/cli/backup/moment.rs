@@ -5,7 +5,7 @@ use jiff::Timestamp;
 use super::{STORE, time};
 use crate::cli::{Failure, usage};
 use crate::member::ClusterId;
-use crate::moment::{Moment, TIMELINES_MAX, Target, TimelineId};
+use crate::util::moment::{Moment, TIMELINES_MAX, Target, TimelineId};
 
 pub(super) const MOMENT: &str = "Moment";
 
@@ -98,7 +98,7 @@ fn one_cluster(moment: Option<Moment>, other: Option<ClusterId>) -> Result<Optio
 }
 
 fn moment(text: &str) -> Result<Moment, String> {
-    Moment::parse_with(text, |text| crate::time::parse_any(text, Timestamp::now())).ok_or_else(|| {
+    Moment::parse_with(text, |text| crate::util::time::parse_any(text, Timestamp::now())).ok_or_else(|| {
         format!("{}. Or write before:INDEX, revision:NUMBER or latest", time(text).err().unwrap_or_default())
     })
 }

@@ -13,7 +13,7 @@ use crate::backup::object::{Note, OWN, Object};
 use crate::backup::plan::Refusal;
 use crate::cli::Failure;
 use crate::cli::output::print_as_is;
-use crate::time::next_second;
+use crate::util::time::next_second;
 
 /// Time between two looks at the store.
 const LOOK: Duration = Duration::from_secs(2);

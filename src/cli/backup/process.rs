@@ -6,8 +6,8 @@ use super::{end_progress, failed};
 use crate::backup::supervisor::{confine, exec, is_supervised, supervise};
 use crate::backup::tools::EXEC;
 use crate::cli::{Failure, run_until_done};
-use crate::signals::Signals;
 use crate::telemetry;
+use crate::util::signals::Signals;
 
 /// Runs the commands that must not depend on their flags being valid. Returns `None` for all others.
 pub(in crate::cli) fn intercept(arguments: &[OsString]) -> Option<Result<(), Failure>> {

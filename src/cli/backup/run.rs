@@ -24,7 +24,7 @@ use crate::etcd::desired::DEFAULT_WAL_RETENTION;
 use crate::etcd_client::tls::Files;
 use crate::etcd_client::{Clients, Endpoint, Trust, User};
 use crate::member::security::without_line_end;
-use crate::signals::Signals;
+use crate::util::signals::Signals;
 
 /// Help heading of the flags about what is kept.
 const KEPT: &str = "When, and what to keep";

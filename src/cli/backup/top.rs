@@ -17,6 +17,8 @@ use super::source::{KeysSource, Source, describe_source, prepare};
 use super::until_signal;
 use super::{ClusterArgs, end_progress, failed, save, show_progress, shown, warn};
 use crate::backup::activity::visit_writes;
+use crate::backup::keys::state::KeysError;
+use crate::backup::keys::usage::{Group, Grouping, Tally, Usage};
 use crate::backup::moment::Moment;
 use crate::backup::prepared::Prepared;
 use crate::backup::scratch::Scratch;
@@ -28,8 +30,6 @@ use crate::cli::{Failure, run_until_done, usage};
 use crate::controller::render::backup_store;
 use crate::data_dir::database::Revisions;
 use crate::data_dir::snapshot::{Changes, SnapshotFile};
-use crate::keys::state::KeysError;
-use crate::keys::usage::{Group, Grouping, Tally, Usage};
 use crate::text::{escaped, printable, size};
 
 const ROWS: &str = "Rows";

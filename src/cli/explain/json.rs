@@ -6,8 +6,8 @@ use serde_json::{Value, json};
 use super::text::unwrapped;
 use crate::controller::status::Explanation;
 use crate::etcd::crd::Enforcement;
-use crate::renamed::WithFormerKeys;
 use crate::rules::{Entry, Kind, Page, Section};
+use crate::util::renamed::WithFormerKeys;
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]

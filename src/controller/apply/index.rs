@@ -34,7 +34,7 @@ pub(super) fn recorded_cluster(map: &DynamicObject) -> Vec<Key> {
 
 /// Returns the clusters of a pod's member, unless it has left.
 pub(super) fn reported_clusters(pod: &DynamicObject) -> Vec<Key> {
-    let text = crate::renamed::annotation(pod.metadata.annotations.as_ref(), MEMBER_REPORT);
+    let text = crate::util::renamed::annotation(pod.metadata.annotations.as_ref(), MEMBER_REPORT);
     let report = text.and_then(|text| Report::read(text).ok()).filter(|report| !report.left);
     report.iter().flat_map(clusters).map(|cluster| Key::Cluster(cluster.to_string())).collect()
 }

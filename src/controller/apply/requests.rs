@@ -24,7 +24,7 @@ use crate::member::format::encode;
 use crate::member::{
     BOOTSTRAP_PERMIT, Config, EVICTION_REQUEST, REMOVAL_REQUEST, SNAPSHOT_REQUEST, TASK_REQUEST,
 };
-use crate::renamed::former_annotation;
+use crate::util::renamed::former_annotation;
 
 /// How often, and how far apart, the controller checks whether a StatefulSet has let go of its pods. If that takes longer, a
 /// later reconciliation creates the new one.

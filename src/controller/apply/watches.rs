@@ -100,7 +100,8 @@ impl LastReports {
     fn note(&self, pod: &DynamicObject) -> Option<()> {
         let metadata = &pod.metadata;
         let report =
-            Report::read(crate::renamed::annotation(metadata.annotations.as_ref(), MEMBER_REPORT)?).ok()?;
+            Report::read(crate::util::renamed::annotation(metadata.annotations.as_ref(), MEMBER_REPORT)?)
+                .ok()?;
         self.all().entry(belongs_to(pod)?).or_default().insert(metadata.name.clone()?, report.seen()?);
         Some(())
     }

@@ -24,7 +24,7 @@ use crate::member::{
     SNAPSHOT_REQUEST, SecurityReport, SnapshotRequest, TASK_REQUEST, TaskResult, Usage, Volume, WaitReason,
     Waiting,
 };
-use crate::renamed;
+use crate::util::renamed;
 
 /// Label with the revision of a StatefulSet that a pod is of.
 pub(in crate::controller) const REVISION: &str = "controller-revision-hash";

@@ -17,7 +17,7 @@ use crate::etcd::raw::{at, items_of};
 use crate::etcd::{Operator, OwnedStore, RESTORE, RESTORE_PREFIX, StoreType};
 use crate::member::security::{TOKEN_DIRECTORY, TOKEN_KEY};
 use crate::member::{RestoreRequest, SNAPSHOT_REQUEST, TlsFiles};
-use crate::moment::Moment;
+use crate::util::moment::Moment;
 
 /// Where the credentials are mounted.
 pub(super) const CREDENTIALS: &str = "/var/etcd/backup-credentials";
@@ -143,7 +143,7 @@ impl BackupStore {
             // An agent of an earlier release reads only this spelling.
             moment: match moment.parse::<Moment>() {
                 Ok(Moment {
-                    target: crate::moment::Target::Before(_) | crate::moment::Target::Revision(_),
+                    target: crate::util::moment::Target::Before(_) | crate::util::moment::Target::Revision(_),
                     ..
                 }) => moment.replace([':', '='], " "),
                 _ => moment.to_owned(),

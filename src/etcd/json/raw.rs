@@ -7,7 +7,7 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 
 use super::field::{Decode, Field};
-use crate::tree::parse_value;
+use crate::util::tree::parse_value;
 
 /// A value that is kept as JSON text, and parsed only by the rules that read it.
 #[derive(Clone, Debug)]

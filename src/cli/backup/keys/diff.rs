@@ -8,6 +8,9 @@ use serde_json::json;
 use super::print::{keyed, kind, print_document, print_line, print_table, version_json};
 use super::read::{Read, Seen};
 use super::{Common, OUTPUT, Opened, RunningArgs};
+use crate::backup::keys::continuity;
+use crate::backup::keys::filter::Filter;
+use crate::backup::keys::state::{Reader, Version};
 use crate::backup::moment::Moment;
 use crate::backup::timeline::Target;
 use crate::cli::backup::damage::{SalvageArgs, WalArgs, conclude, describe_suspect, verify};
@@ -17,9 +20,6 @@ use crate::cli::backup::{failed, warn};
 use crate::cli::format::Output;
 use crate::cli::{Failure, usage};
 use crate::data_dir::snapshot::SnapshotFile;
-use crate::keys::continuity;
-use crate::keys::filter::Filter;
-use crate::keys::state::{Reader, Version};
 use crate::text::printable;
 
 /// The flags of `backup diff`.

@@ -9,14 +9,14 @@ use serde_json::json;
 use super::print::{count_keys, keyed, kind, print_document, print_line, print_table, version_json};
 use super::read::Read;
 use super::{Common, OUTPUT, Opened};
+use crate::backup::keys::filter::Filter;
+use crate::backup::keys::state::{Reader, Values, Version};
 use crate::cli::Failure;
 use crate::cli::backup::damage::{SalvageArgs, add_to_json, conclude, describe_suspect, verify};
 use crate::cli::backup::source::{Source, describe_source, prepare};
 use crate::cli::backup::{MomentArgs, failed, warn};
 use crate::cli::format::Output;
 use crate::cli::output::print_as_is;
-use crate::keys::filter::Filter;
-use crate::keys::state::{Reader, Values, Version};
 use crate::text::{printable, size};
 
 /// The flags of `backup get`.

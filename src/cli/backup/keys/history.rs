@@ -2,11 +2,11 @@
 
 use super::Opened;
 use super::print::count_keys;
+use crate::backup::keys::deletions::Deletions;
+use crate::backup::keys::filter::Filter;
+use crate::backup::keys::state::Reader;
 use crate::backup::timeline::Target;
 use crate::cli::Failure;
-use crate::keys::deletions::Deletions;
-use crate::keys::filter::Filter;
-use crate::keys::state::Reader;
 
 impl Opened {
     /// Says when selected keys were deleted, if the source is a file that is read at its end. `flag` precedes the revision.

@@ -14,15 +14,15 @@ use std::os::unix::ffi::OsStringExt as _;
 use super::damage::SalvageArgs;
 use super::failed;
 use super::source::{KeysSource, Source};
+use crate::backup::keys::filter::Filter;
+use crate::backup::keys::live::Running;
+use crate::backup::keys::state::Values;
 use crate::backup::scratch::Scratch;
 use crate::backup::timeline::Target;
 use crate::cli::etcd_access::EtcdAccess;
 use crate::cli::format::Output;
 use crate::cli::{Failure, etcdctl, usage};
 use crate::etcd_client::Fault;
-use crate::keys::filter::Filter;
-use crate::keys::live::Running;
-use crate::keys::state::Values;
 use crate::remote::tunnel::{Tunnel, as_root};
 use crate::text::escaped;
 

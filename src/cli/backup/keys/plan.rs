@@ -4,10 +4,10 @@ use serde_json::json;
 
 use super::print::{count_keys, keyed, kind, print_document, print_line, print_table};
 use super::read::{Read, Seen};
+use crate::backup::keys::plan::{Later, Plan, Step, Verdict};
 use crate::cli::Failure;
 use crate::cli::backup::damage::add_to_json;
 use crate::cli::format::Output;
-use crate::keys::plan::{Later, Plan, Step, Verdict};
 use crate::member::ClusterId;
 use crate::text::printable;
 

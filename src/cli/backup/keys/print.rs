@@ -6,13 +6,13 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use serde_json::{Value, json};
 
+use crate::backup::keys::state::{Values, Version};
 use crate::cli::Failure;
 use crate::cli::backup::failed;
 use crate::cli::format::{Output, yaml, yaml_item};
 use crate::cli::output::{ignore_closed_output, print_as_is, written};
-use crate::keys::state::{Values, Version};
-use crate::table::aligned;
 use crate::text::{counted, escaped, printable};
+use crate::util::table::aligned;
 
 pub(super) fn version_json(version: &Version, values: Option<&Values>) -> Result<Value, Failure> {
     let mut json = json!({

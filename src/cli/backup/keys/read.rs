@@ -11,6 +11,12 @@ use super::Common;
 use crate::backup::cursor::Harvest;
 use crate::backup::error::RecoveryError;
 use crate::backup::interval::{Visited, Visitor};
+use crate::backup::keys::filter::Filter;
+use crate::backup::keys::layout::Layout;
+use crate::backup::keys::live::Running;
+use crate::backup::keys::place::ControlPlane;
+use crate::backup::keys::state::{Keys, Reader, State};
+use crate::backup::keys::trail::Trail;
 use crate::backup::prepared::Prepared;
 use crate::backup::scratch::Scratch;
 use crate::backup::store::Store;
@@ -21,12 +27,6 @@ use crate::cli::backup::{failed, warn};
 use crate::cli::progress::{end_progress, show_items, show_progress};
 use crate::cli::{Failure, usage};
 use crate::data_dir::snapshot::SnapshotFile;
-use crate::keys::filter::Filter;
-use crate::keys::layout::Layout;
-use crate::keys::live::Running;
-use crate::keys::place::ControlPlane;
-use crate::keys::state::{Keys, Reader, State};
-use crate::keys::trail::Trail;
 use crate::text::{escaped, in_shell, quoted};
 
 /// The keys of a moment.

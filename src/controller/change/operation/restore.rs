@@ -9,7 +9,7 @@ use crate::controller::observe::Observed;
 use crate::controller::render::{backup_store, has_local_store};
 use crate::etcd::RESTORE_PREFIX;
 use crate::member::ClusterId;
-use crate::moment::Moment;
+use crate::util::moment::Moment;
 
 pub(super) const NAME: &str = "restore";
 

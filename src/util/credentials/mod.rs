@@ -14,7 +14,7 @@ use jsonptr::Pointer;
 use serde_json::Value;
 
 use crate::text::phrase::{bare, quote};
-use crate::tree::Tree;
+use crate::util::tree::Tree;
 use malformed::find_suspect_end;
 pub(crate) use older::SecretWords;
 use place::Place;

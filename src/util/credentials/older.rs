@@ -92,7 +92,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::tree::Tree;
+    use crate::util::tree::Tree;
 
     fn words_of(manifest: Value) -> SecretWords {
         let mut credentials = Credentials::default();

@@ -15,7 +15,7 @@ use crate::data_dir::salvage::Suspects;
 use crate::data_dir::snapshot::{Changes as _, SnapshotFile};
 
 /// `etcdctl snapshot save` of eleven objects that kube-apiserver has encoded. One is written twice, and one is deleted.
-const SNAPSHOT: &[u8] = include_bytes!("../../tests/backup/kubernetes.db.gz");
+const SNAPSHOT: &[u8] = include_bytes!("../../../tests/backup/kubernetes.db.gz");
 const PAGE: usize = 4096;
 
 /// Returns the keys, and whether the checksum is right.

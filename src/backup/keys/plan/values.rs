@@ -1,8 +1,8 @@
 //! Decides which version of a deleted key returns.
 
 use super::Options;
-use crate::keys::filter::Change;
-use crate::keys::state::{Keys, Version};
+use crate::backup::keys::filter::Change;
+use crate::backup::keys::state::{Keys, Version};
 
 /// What happened to a key between the version that returns and its deletion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,12 +3,12 @@
 use serde_json::{Value, json};
 
 use super::{pair, planned, shop};
-use crate::keys::encryption::Encryption;
-use crate::keys::filter::Filter;
-use crate::keys::layout::Layout;
-use crate::keys::object::Object;
-use crate::keys::plan::Options;
-use crate::keys::state::{Keys, Version};
+use crate::backup::keys::encryption::Encryption;
+use crate::backup::keys::filter::Filter;
+use crate::backup::keys::layout::Layout;
+use crate::backup::keys::object::Object;
+use crate::backup::keys::plan::Options;
+use crate::backup::keys::state::{Keys, Version};
 
 type Stored = (Vec<u8>, Version);
 

@@ -6,7 +6,7 @@
 use std::collections::{HashMap, HashSet};
 
 use super::{Role, Step, Steps};
-use crate::keys::names::{ADDRESSES, CLAIMS, NAMESPACES, VOLUMES};
+use crate::backup::keys::names::{ADDRESSES, CLAIMS, NAMESPACES, VOLUMES};
 
 /// Owners may form a cycle.
 const DEPTH_MAX: usize = 16;

@@ -1,11 +1,11 @@
 //! Decides which keys are left to expire, or to Kubernetes. Its controllers rely on being the only writer of what they derive.
 
 use super::needs::{Cluster, DERIVED};
-use crate::keys::details::Details;
-use crate::keys::filter::Change;
-use crate::keys::names::{ENDPOINTS, REPLICA_SETS, SERVICES};
-use crate::keys::object::Object;
-use crate::keys::state::Version;
+use crate::backup::keys::details::Details;
+use crate::backup::keys::filter::Change;
+use crate::backup::keys::names::{ENDPOINTS, REPLICA_SETS, SERVICES};
+use crate::backup::keys::object::Object;
+use crate::backup::keys::state::Version;
 
 /// Returns what an object of a resource is, if it is written all the time.
 pub(super) fn short_lived(resource: &str) -> Option<&'static str> {

@@ -4,14 +4,14 @@ use std::collections::{HashMap, HashSet};
 use std::ops::Range;
 
 use super::{Options, States, Steps, Verdict};
-use crate::keys::details::Details;
-use crate::keys::filter::Filter;
-use crate::keys::names::{
+use crate::backup::keys::details::Details;
+use crate::backup::keys::filter::Filter;
+use crate::backup::keys::names::{
     ADDRESSES, CLAIMS, ENDPOINTS, LOGICAL_CLUSTERS, NAMESPACES, NODES, REPLICA_SETS, SERVICES, VOLUMES,
 };
-use crate::keys::object::{Object, Owner};
-use crate::keys::place::ControlPlane;
-use crate::keys::state::{Keys, Version};
+use crate::backup::keys::object::{Object, Owner};
+use crate::backup::keys::place::ControlPlane;
+use crate::backup::keys::state::{Keys, Version};
 use crate::text::printable;
 
 pub(super) const DERIVED: &str = "its controller maintains it";
@@ -38,14 +38,14 @@ const ADOPTIONS: [(&str, &str); 4] = [
 
 /// A key that an object can't be without.
 #[derive(Clone, Debug)]
-pub(in crate::keys) struct Need {
-    pub(in crate::keys) key: Vec<u8>,
-    pub(in crate::keys) role: Role,
+pub(in crate::backup::keys) struct Need {
+    pub(in crate::backup::keys) key: Vec<u8>,
+    pub(in crate::backup::keys) role: Role,
 }
 
 /// What a needed key is to an object.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::keys) enum Role {
+pub(in crate::backup::keys) enum Role {
     /// Its namespace, CRD, node, Service, workspace or `APIBinding`, or a PVC of a StatefulSet. Any of that name will do.
     Place,
     /// An owner, with its UID.

@@ -2,14 +2,14 @@
 
 use super::needs::{Cluster, scoped, storage};
 use super::{Later, Step};
-use crate::keys::details::Details;
-use crate::keys::filter::Filter;
-use crate::keys::names::{
+use crate::backup::keys::details::Details;
+use crate::backup::keys::filter::Filter;
+use crate::backup::keys::names::{
     API_SERVICES, CLAIMS, DEFINITIONS, LOGICAL_CLUSTERS, NAMESPACES, NODES, SERVICES, VOLUMES,
 };
-use crate::keys::object::Object;
-use crate::keys::place::ControlPlane;
-use crate::keys::state::{Keys, Version};
+use crate::backup::keys::object::Object;
+use crate::backup::keys::place::ControlPlane;
+use crate::backup::keys::state::{Keys, Version};
 use crate::text::{escaped, in_shell, printable};
 
 /// Controllers write to the specs of these, and the API server forbids taking that back.

@@ -9,7 +9,7 @@ use std::str::FromStr;
 use jiff::Timestamp;
 
 use crate::member::ClusterId;
-use crate::time::parse_date_and_time;
+use crate::util::time::parse_date_and_time;
 
 /// The moment to recover.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -2,9 +2,9 @@
 
 use super::Step;
 use super::needs::Cluster;
-use crate::keys::details::Details;
-use crate::keys::names::{CLAIMS, NAMESPACES};
-use crate::keys::object::Object;
+use crate::backup::keys::details::Details;
+use crate::backup::keys::names::{CLAIMS, NAMESPACES};
+use crate::backup::keys::object::Object;
 use crate::text::{escaped, printable};
 
 impl Cluster<'_> {

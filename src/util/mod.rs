@@ -1,0 +1,10 @@
+//! Small helpers that several parts use.
+
+pub(crate) mod credentials;
+pub(crate) mod crypto;
+pub(crate) mod moment;
+pub(crate) mod renamed;
+pub(crate) mod signals;
+pub(crate) mod table;
+pub(crate) mod time;
+pub(crate) mod tree;
