@@ -3,7 +3,7 @@
 nextToDruid: false
 
 # etcd-warden's own image.
-image: etcd-warden:0.4.0
+image: etcd-warden:0.5.0
 # Members use the Secrets of these names in their own namespace.
 imagePullSecrets: []
 
