@@ -18,15 +18,19 @@
 //! | `request` | the requests in a WAL: which can be replayed, and how they are shown | yes |
 //! | `store` | S3, Azure, Google Cloud Storage and directories, and the credentials for them | |
 //! | `snapshot` | takes full snapshots | |
+//! | `on_demand` | requests a full snapshot through the store, and waits for it | |
 //! | `import` | puts a snapshot file into a store | |
 //! | `ship` | uploads the WAL while etcd writes it | |
 //! | `report` | reports the state of a backup in a pod | |
 //! | `supervisor` | starts the backup process of a pod again when it exits | |
+//! | `memory` | finds how much memory a process may use | |
 //! | `scratch` | the directory for the files of a recovery | |
 //! | `prepared` | carries a plan out | |
 //! | `replay`, `base`, `cursor` | its steps: download a snapshot, and replay the WAL | |
 //! | `replica`, `tools` | the etcd that applies the WAL, and etcdutl | |
 //! | `interval` | reads the databases of two moments | |
+//! | `keys` | the keys of a moment, the difference between two, how to undo it, and what fills a database | |
+//! | `search` | finds the requests around a time | |
 //! | `activity` | counts writes and deletions over time | |
 //! | `salvage` | recovers from a member's data directory instead of a store | |
 //! | `rescue` | does so if that directory is damaged: chooses its best database, and says what is missing | |
@@ -54,6 +58,7 @@ pub(crate) mod marks;
 mod memory;
 pub mod moment;
 pub mod object;
+pub(crate) mod on_demand;
 pub mod part;
 pub mod pending;
 pub(crate) mod plan;
@@ -68,6 +73,7 @@ pub(crate) mod restore;
 pub mod retention;
 pub(crate) mod salvage;
 pub(crate) mod scratch;
+pub(crate) mod search;
 pub mod ship;
 pub mod snapshot;
 pub mod store;

@@ -1,11 +1,10 @@
 //! `agent`: runs as the first process in a member's container.
 
+use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
-use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
-use std::{fs, io};
 
 use futures_util::FutureExt as _;
 use tokio::sync::oneshot;
@@ -13,6 +12,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::agent::etcd::local::Local;
 use crate::agent::etcd::tls::{Mode, Modes, Mounted};
+use crate::agent::install::copy_to;
 use crate::agent::process::child::Binary;
 use crate::agent::report::api::{ApiServer, Identity};
 use crate::agent::report::probes;
@@ -23,9 +23,9 @@ use crate::kubernetes::Cluster;
 use crate::member::security::{PASSWORD, ROOT};
 use crate::member::{PasswordRef, Scheme};
 use crate::telemetry::{self, Format};
+use crate::util::signals::Signals;
 
 use super::{Failure, failed, run_until_done};
-use crate::util::signals::Signals;
 
 /// The flags of `agent`.
 #[derive(Debug, clap::Args)]
@@ -210,32 +210,9 @@ fn all_addresses() -> IpAddr {
     if has_six { six } else { IpAddr::V4(Ipv4Addr::UNSPECIFIED) }
 }
 
-/// Copies this program to `path`. A reader of `path` sees either the old file or the complete new one.
-fn copy_to(path: &Path) -> io::Result<()> {
-    let new = path.with_extension("new");
-    fs::copy("/proc/self/exe", &new)?;
-    fs::set_permissions(&new, fs::Permissions::from_mode(0o555))?;
-    fs::File::open(&new)?.sync_all()?;
-    fs::rename(&new, path)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
-    fn copied_program_is_complete_and_executable() {
-        let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join("etcd-warden");
-        for _ in 0..2 {
-            copy_to(&path).unwrap();
-        }
-        let copied = fs::metadata(&path).unwrap();
-        assert_eq!(copied.len(), fs::metadata("/proc/self/exe").unwrap().len());
-        assert_eq!(copied.permissions().mode() & 0o777, 0o555);
-        assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 1);
-    }
 
     #[test]
     fn ipv6_addresses_have_brackets_in_urls() {

@@ -3,7 +3,7 @@
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use prometheus_client::registry::Registry;
 use tokio_util::sync::CancellationToken;
@@ -17,11 +17,12 @@ use crate::etcd::allowances::{Allowances, LocalStores, VOLUME_TYPES};
 use crate::etcd::checks::Quantity;
 use crate::etcd::is_rfc1123_label;
 use crate::etcd::namespaces::Namespaces;
-use crate::kubernetes::{Cluster, ConnectError, Etcds, StoredFindings, Watched};
+use crate::kubernetes::{Cluster, ConnectError};
 use crate::lease::{Elector, KubernetesLease, Timing};
 use crate::pki::managed;
 use crate::pki::managed::{Access, Keeper, Leaf, Leaves, Status};
 use crate::server::{Attached, CertificateHandle, Shutdown, Work};
+use crate::stored_etcds::{self, Etcds, StoredFindings, Watched};
 use crate::{controller, kubernetes, lease, telemetry};
 
 /// Help heading of the flags about the cluster.
@@ -288,12 +289,12 @@ impl BackgroundTasks {
 
     /// Keeps and checks the stored Etcds: those of the cluster, or without one those of a file.
     pub(super) fn keep_etcds(&mut self, settings: ReviewSettings, of_file: Option<Vec<Watched>>) {
-        let metrics = kubernetes::Metrics::default();
+        let metrics = stored_etcds::Metrics::default();
         let etcds = Arc::new(Etcds::scanning(metrics.clone(), settings));
         match (self.cluster.take(), of_file) {
             (Some(cluster), _) => {
                 let etcds = Arc::clone(&etcds);
-                self.start("etcds", move |stop| kubernetes::watch(cluster.client, etcds, stop));
+                self.start("etcds", move |stop| stored_etcds::watch(cluster.client, etcds, stop));
             }
             (None, Some(of_file)) => etcds.fill(of_file),
             (None, None) => return,
@@ -307,8 +308,10 @@ impl BackgroundTasks {
     }
 
     fn manage_certificates(&mut self, cluster: &Cluster, cluster_args: &ClusterArgs, args: &CertificateArgs) {
-        let (settings, identity) = (args.settings(cluster_args.namespace(cluster)), identity());
-        let (metrics, lease_metrics) = (managed::Metrics::default(), lease::Metrics::default());
+        let settings = args.settings(cluster_args.namespace(cluster));
+        let identity = lease::identity();
+        let metrics = managed::Metrics::default();
+        let lease_metrics = lease::Metrics::default();
         let status = Arc::new(Status::new(metrics.clone()));
         let lease = KubernetesLease::new(cluster.client.clone(), &settings.namespace, &args.lease);
         let elector = Elector::new(lease, identity.clone(), Timing::default(), lease_metrics.clone());
@@ -328,8 +331,9 @@ impl BackgroundTasks {
 
     fn control(&mut self, cluster: &Cluster, cluster_args: &ClusterArgs, args: &ControllerArgs) {
         let namespace = cluster_args.namespace(cluster);
-        let (identity, metrics, lease_metrics) =
-            (identity(), controller::Metrics::default(), lease::Metrics::default());
+        let identity = lease::identity();
+        let metrics = controller::Metrics::default();
+        let lease_metrics = lease::Metrics::default();
         let health = Arc::new(controller::Health::new(metrics.clone()));
         let allowances = args.allowed.allowances();
         // The controller has its own Lease: certificates may not be self-managed, and two replicas may lead the two.
@@ -392,18 +396,6 @@ async fn connect(args: &ClusterArgs) -> Result<Option<Cluster>, ConnectError> {
 
 fn hand_over(held: &CertificateHandle, leaf: &Leaf) {
     held.serve(leaf.certificate.clone().into_bytes(), Zeroizing::new(leaf.key.as_bytes().to_vec()));
-}
-
-/// Returns an identity for this process that differs from that of an earlier process in the same pod.
-fn identity() -> String {
-    let host = rustix::system::uname().nodename().to_string_lossy().into_owned();
-    let mut bytes = [0_u8; 8];
-    // Without random bytes, the time distinguishes two starts.
-    if aws_lc_rs::rand::fill(&mut bytes).is_err() {
-        let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-        bytes = since.as_micros().to_be_bytes()[8..].try_into().unwrap_or(bytes);
-    }
-    format!("{host}_{:016x}", u64::from_be_bytes(bytes))
 }
 
 fn resource(text: &str) -> Result<(String, String), String> {

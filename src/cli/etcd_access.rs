@@ -5,12 +5,9 @@ use std::time::Duration;
 
 use super::values::duration;
 use super::{Failure, usage};
-use crate::agent::etcd::contact::Dial;
-use crate::agent::etcd::peer::PeerPort;
-use crate::etcd::is_local_url;
-use crate::etcd_client::tls::{Files, Trusted};
-use crate::etcd_client::{Clients, Endpoint, Fault, Trust, User};
-use crate::import::discover;
+use crate::etcd_client::tls::Files;
+use crate::etcd_client::{Clients, User};
+use crate::import::{Dialler, discover};
 
 const CONNECTION: &str = "Connection, as for etcdctl";
 
@@ -47,48 +44,6 @@ pub(super) struct EtcdAccess {
     /// Time for each answer
     #[arg(long, alias = "dial-timeout", env = "ETCDCTL_COMMAND_TIMEOUT", hide_env = true, value_name = "DURATION", default_value = "5s", value_parser = duration, overrides_with = "command_timeout", help_heading = CONNECTION)]
     command_timeout: Duration,
-}
-
-/// Creates clients with the person's certificates and password.
-pub(super) struct Dialler {
-    clients: Clients,
-    files: Files,
-    skips_verification: bool,
-    patience: Duration,
-}
-
-impl Dialler {
-    pub(super) fn dial(&self, url: &str) -> Result<Endpoint, Fault> {
-        let trust = if self.skips_verification {
-            Trust::Unverified(&self.files)
-        } else {
-            Trust::Authorities(&self.files, None)
-        };
-        Ok(self.clients.connect(url, trust, false)?.with_patience(self.patience))
-    }
-}
-
-/// Dials the URLs that members advertise.
-impl Dial for Dialler {
-    fn client(&self, url: &str) -> Result<Endpoint, Fault> {
-        self.dial(of_other_machine(url)?)
-    }
-
-    fn peer(&self, url: &str) -> Result<PeerPort, Fault> {
-        // Many clusters have one CA for clients and peers. Automatic TLS needs no certificate.
-        let tls = match self.files.client_config() {
-            Ok(tls) if !self.skips_verification => tls,
-            _ => Trusted::Any.client_config().map_err(|error| Fault::of_setup(url, &error))?,
-        };
-        Ok(PeerPort::new(of_other_machine(url)?, Some(tls)))
-    }
-}
-
-fn of_other_machine(url: &str) -> Result<&str, Fault> {
-    if is_local_url(url) {
-        return Err(Fault::of_answer(url, "only the member's own machine reaches this URL"));
-    }
-    Ok(url)
 }
 
 impl EtcdAccess {

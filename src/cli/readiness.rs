@@ -6,9 +6,9 @@ use std::time::SystemTime;
 use tokio::sync::watch;
 
 use crate::controller;
-use crate::kubernetes::{Etcds, Health};
 use crate::pki::managed::{self, Status};
 use crate::server::{Condition, State};
+use crate::stored_etcds::{Etcds, Health};
 
 /// A condition with a name, whose state a function returns.
 struct Check<F>(&'static str, F);

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use clap::builder::BoolishValueParser;
-use serde::Serialize;
 
 use super::cluster::AllowanceArgs;
 use super::format::Output;
@@ -12,11 +11,12 @@ use super::output::print_as_is;
 use super::rules::{LevelArgs, NamesNothing, RULES, given, names_nothing};
 use super::which::{ClusterAccess, WHICH};
 use super::{Failure, run_until_done, usage};
-use crate::admission::{ReviewSettings, Scanned, VALUES_MAX};
-use crate::etcd::BackupPlaces;
-use crate::kubernetes::{CallError, Watched, has_own_crd, list};
+use crate::admission::{ReviewSettings, Scanned};
+use crate::kubernetes::CallError;
 use crate::remote::RemoteError;
 use crate::rules::{Level, Levels, Settings, list_enforcers};
+use crate::stored_etcds::scan::{Finding, Scan};
+use crate::stored_etcds::{Watched, has_own_crd, list};
 use crate::telemetry::warn;
 use crate::text::{counted, escaped, quoted};
 
@@ -53,29 +53,6 @@ pub(super) struct Args {
     output: Output,
 }
 
-/// The result. The field names are the format of `--output json`.
-#[derive(Default, Serialize)]
-#[serde(rename_all = "camelCase")]
-struct Scan {
-    /// Who runs the clusters: `etcd-warden` or `etcd-druid`.
-    operator: &'static str,
-    etcds: usize,
-    /// Number of Etcds with a finding that rejects, and of those that only get warnings.
-    rejected: usize,
-    warned: usize,
-    /// The Etcds that can't be read, as `namespace/name`.
-    unchecked: Vec<String>,
-    findings: Vec<Finding>,
-}
-
-#[derive(Serialize)]
-struct Finding {
-    namespace: String,
-    name: String,
-    #[serde(flatten)]
-    found: Scanned,
-}
-
 pub(super) fn run(args: Args) -> Result<(), Failure> {
     if names_nothing(&args.allowed_images) {
         return Err(usage(NamesNothing("--allowed-images")));
@@ -103,7 +80,7 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
         };
         let settings = ReviewSettings { rules, ..settings };
         let scan = Scan::of(&etcds, &settings);
-        let text = args.output.document(&scan)?.unwrap_or_else(|| scan.text(&settings));
+        let text = args.output.document(&scan)?.unwrap_or_else(|| describe(&scan, &settings));
         print_as_is(text.as_bytes())?;
         if args.cluster.namespace().is_none() {
             warn_of_unused_namespaces(&settings.levels, &etcds);
@@ -128,73 +105,41 @@ fn warn_of_unused_namespaces(levels: &Levels, etcds: &[Watched]) {
     }
 }
 
-impl Scan {
-    fn of(etcds: &[Watched], settings: &ReviewSettings) -> Self {
-        let operator = settings.rules.operator().name();
-        let mut scan = Self { operator, etcds: etcds.len(), ..Self::default() };
-        let with_place =
-            |etcd: &Watched| (etcd.backup_place(), etcd.key().map(|(space, name)| format!("{space}/{name}")));
-        let named: Vec<_> = etcds.iter().map(with_place).collect();
-        let mut places = BackupPlaces::default();
-        places.extend(named.iter().filter_map(|(place, key)| place.as_ref().zip(key.clone())));
-        places.compare();
-        for (etcd, (place, key)) in etcds.iter().zip(&named) {
-            let ((namespace, name), key) = (etcd.key().unwrap_or_default(), key.clone().unwrap_or_default());
-            let neighbours =
-                place.as_ref().map(|place| settings.neighbours(place, &key, &places)).unwrap_or_default();
-            let Some(found) = settings.scan(etcd.json(), namespace, neighbours, VALUES_MAX) else {
-                scan.unchecked.push(key);
-                continue;
+fn describe(scan: &Scan, settings: &ReviewSettings) -> String {
+    let mut text = String::new();
+    for findings in
+        scan.findings.chunk_by(|one, other| (&one.namespace, &one.name) == (&other.namespace, &other.name))
+    {
+        for Finding { namespace, name, .. } in findings.iter().take(1) {
+            let _ = writeln!(text, "{}/{}", escaped(namespace), escaped(name));
+        }
+        for Finding { found: Scanned { level, field, message, .. }, .. } in findings {
+            let field = if field.is_empty() || message.starts_with(field) {
+                String::new()
+            } else {
+                format!("{field}: ")
             };
-            match found.iter().map(|found| found.level).max() {
-                Some(Level::Reject) => scan.rejected += 1,
-                Some(Level::Warn) => scan.warned += 1,
-                Some(Level::Off) | None => {}
-            }
-            let finding = |found| Finding { namespace: namespace.to_owned(), name: name.to_owned(), found };
-            scan.findings.extend(found.into_iter().map(finding));
+            let _ = writeln!(text, "  {:7} {}{message}", level.word(), escaped(&field));
         }
-        scan
+        text.push('\n');
     }
-
-    fn text(&self, settings: &ReviewSettings) -> String {
-        let mut text = String::new();
-        for findings in self
-            .findings
-            .chunk_by(|one, other| (&one.namespace, &one.name) == (&other.namespace, &other.name))
-        {
-            for Finding { namespace, name, .. } in findings.iter().take(1) {
-                let _ = writeln!(text, "{}/{}", escaped(namespace), escaped(name));
-            }
-            for Finding { found: Scanned { level, field, message, .. }, .. } in findings {
-                let field = if field.is_empty() || message.starts_with(field) {
-                    String::new()
-                } else {
-                    format!("{field}: ")
-                };
-                let _ = writeln!(text, "  {:7} {}{message}", level.word(), escaped(&field));
-            }
-            text.push('\n');
-        }
-        for key in &self.unchecked {
-            let _ =
-                writeln!(text, "{} isn't checked: it is larger or deeper than a review may be", escaped(key));
-        }
-        let warned = self.findings.iter().map(|finding| &finding.found).filter(|it| it.level == Level::Warn);
-        for rule in warned.map(|found| found.rule).collect::<BTreeSet<_>>() {
-            if let Some(by) = list_enforcers(rule, &settings.rules).next() {
-                let _ = writeln!(text, "{rule} is lowered, but still enforced at least in part by {by}");
-            }
-        }
-        let Self { operator, etcds, rejected, warned, .. } = self;
-        let etcds = counted(*etcds, "Etcd");
-        let _ = writeln!(
-            text,
-            "{etcds} checked for {operator}: {rejected} would be rejected, {warned} more with warnings"
-        );
-        if *rejected > 0 {
-            text.push_str("A stored Etcd keeps running, and stays editable. It is rejected if it is created again, or if such a value changes.\n");
-        }
-        text
+    for key in &scan.unchecked {
+        let _ = writeln!(text, "{} isn't checked: it is larger or deeper than a review may be", escaped(key));
     }
+    let warned = scan.findings.iter().map(|finding| &finding.found).filter(|it| it.level == Level::Warn);
+    for rule in warned.map(|found| found.rule).collect::<BTreeSet<_>>() {
+        if let Some(by) = list_enforcers(rule, &settings.rules).next() {
+            let _ = writeln!(text, "{rule} is lowered, but still enforced at least in part by {by}");
+        }
+    }
+    let Scan { operator, etcds, rejected, warned, .. } = scan;
+    let etcds = counted(*etcds, "Etcd");
+    let _ = writeln!(
+        text,
+        "{etcds} checked for {operator}: {rejected} would be rejected, {warned} more with warnings"
+    );
+    if *rejected > 0 {
+        text.push_str("A stored Etcd keeps running, and stays editable. It is rejected if it is created again, or if such a value changes.\n");
+    }
+    text
 }

@@ -7,9 +7,9 @@ use serde_json::Value;
 use super::Failure;
 use crate::etcd::KIND;
 use crate::etcd::raw::{at, items_of};
-use crate::kubernetes::Watched;
 use crate::lint::discovery::files::Input;
 use crate::manifest;
+use crate::stored_etcds::Watched;
 
 /// Reads Etcds that are documents, the items of a `List`, or those of an array.
 pub(super) fn read(file: &Path) -> Result<Vec<Watched>, Failure> {

@@ -6,6 +6,7 @@ use std::fmt;
 use std::time::Duration;
 
 use kube::core::Status;
+use kube::runtime::watcher;
 use tokio::time::timeout;
 
 use crate::text::causes;
@@ -190,6 +191,25 @@ impl fmt::Display for CallError {
 }
 
 impl Error for CallError {}
+
+/// Returns the error of a failed watch, with the request that failed.
+pub(crate) fn watch_failed(
+    error: watcher::Error,
+    resource: &'static str,
+    namespace: Option<&str>,
+) -> CallError {
+    let target = |verb| Target { verb, ..Target::list(resource, namespace) };
+    match error {
+        watcher::Error::InitialListFailed(error) => target("list").failed(error),
+        watcher::Error::WatchStartFailed(error) | watcher::Error::WatchFailed(error) => {
+            target("watch").failed(error)
+        }
+        watcher::Error::WatchError(status) => target("watch").failed(kube::Error::Api(status)),
+        watcher::Error::NoResourceVersion => {
+            target("list").odd("the API server's answer has no resource version")
+        }
+    }
+}
 
 #[cfg(test)]
 mod tests {

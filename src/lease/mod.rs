@@ -3,6 +3,7 @@
 //! | file | what is in it |
 //! |---|---|
 //! | `candidate` | decides the next step from the stored Lease and the time, without I/O |
+//! | `identity` | the name under which a process holds a Lease |
 //! | `store` | reads a Lease, and replaces it by its resource version |
 //! | `elector` | acquires, renews and releases the Lease, and runs the leader's work |
 //!
@@ -16,10 +17,12 @@
 
 mod candidate;
 mod elector;
+mod identity;
 #[cfg(test)]
 mod simulation;
 mod store;
 
 pub use candidate::Timing;
 pub use elector::{Elector, LeaseError, Metrics};
+pub(crate) use identity::identity;
 pub use store::{KubernetesLease, Record, Store, StoreError, Stored};

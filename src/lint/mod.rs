@@ -1,6 +1,6 @@
 //! Validates manifests in a text by the rules, without a server.
 //!
-//! Pure: takes texts and stored objects, and returns findings. `cli` deals with files, Git and the terminal.
+//! Takes texts and stored objects, and returns findings. Only `discovery` and `batch` read files and Git.
 //!
 //! An `Etcd` is processed as in a cluster: its status is dropped, defaults are filled in, URLs are rewritten as the
 //! mutating webhook does, and then it is validated. An AdmissionReview is validated as the server validates it.
@@ -8,6 +8,7 @@
 mod advice;
 mod allow;
 mod base;
+pub(crate) mod batch;
 pub(crate) mod discovery;
 mod entries;
 mod fields;
@@ -28,7 +29,6 @@ mod tests;
 mod unknown;
 mod wrapped;
 
-pub(crate) use base::complete_base;
 pub use entries::{UnknownId, entries, find, search, without_brackets};
 pub use filter::Filter;
 pub(crate) use moves::{Moved, Moves};

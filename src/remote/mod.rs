@@ -5,10 +5,12 @@
 //! | `summary` | reads what `status` shows |
 //! | `absence` | notices that no controller runs |
 //! | `report`, `redact` | collects the files of a bug report, without what may be secret |
+//! | `operations` | stores, finds and withdraws the requests for operations |
 //! | `tunnel` | reaches a member by `kubectl port-forward` |
 //! | `takeover` | the checks of a takeover that the controller can't do |
 
 mod absence;
+pub(crate) mod operations;
 mod redact;
 pub(crate) mod report;
 mod summary;

@@ -22,6 +22,7 @@
 //! Only `series` and `log` touch files.
 
 mod collected;
+pub(crate) mod counter;
 mod credentials;
 mod embedded;
 mod entry;

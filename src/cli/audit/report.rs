@@ -8,6 +8,7 @@ use std::process;
 
 use jiff::Timestamp;
 
+use crate::audit::query::counter::Counted;
 use crate::audit::query::{Merged, Newest, Summary};
 use crate::audit::report::{Report, page};
 use crate::cli::output::{print_as_is, written};
@@ -54,7 +55,8 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
         return Err(Failure::Usage(format!("--html {html} is {why}: give another file")));
     }
     let mut newest = Newest::new(args.limit, BYTES_MAX);
-    let (summary, decisions) = summarize(&mut reader, &args.selection, |recorded| newest.add(recorded))?;
+    let Counted { summary, decisions } =
+        summarize(&mut reader, &args.selection, |recorded| newest.add(recorded))?;
     reader.check_is_log()?;
     reader.check_empty_result(summary.records)?;
     reader.warn_of_nothing();

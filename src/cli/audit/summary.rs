@@ -4,8 +4,8 @@ use std::fmt::Write as _;
 
 use clap::ValueEnum;
 
-use crate::audit::Decision;
-use crate::audit::query::{Pairs, Recorded, Span, Summary, Tally, Timeline, span_name};
+use crate::audit::query::counter::{Counted, Counter};
+use crate::audit::query::{Recorded, Span, Summary, Tally, Timeline, span_name};
 use crate::cli::Failure;
 use crate::cli::format::{pretty_json, printable_yaml};
 use crate::cli::output::{print_as_is, terminal_width};
@@ -14,9 +14,6 @@ use crate::text::{counted, escaped, shortened};
 use super::reader::{Logs, Reader};
 use super::select::Selection;
 use super::{OUTPUT, how_many};
-
-/// Decisions that are always counted by default: the final ones about requests.
-const COUNTED: [Decision; 2] = [Decision::Rejected, Decision::Warned];
 
 /// Maximum number of lines in the chart over time.
 const SPANS_MAX: usize = 24;
@@ -56,7 +53,7 @@ enum Output {
 /// Prints the summary.
 pub(super) fn run(args: &Args) -> Result<(), Failure> {
     let mut reader = args.logs.open(args.selection.filter()?, false)?;
-    let (summary, _) = summarize(&mut reader, &args.selection, drop)?;
+    let Counted { summary, .. } = summarize(&mut reader, &args.selection, drop)?;
     let object = summary.told(reader.finish());
     reader.check_is_log()?;
     reader.check_empty_result(summary.records)?;
@@ -69,37 +66,17 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     print_as_is(text.as_bytes())
 }
 
-/// Counts the records, and hands on each that is counted. Also returns their decisions. By default, what `/mutate` has
-/// found counts if it never reached `/validate`, so that each rejected request counts once.
+/// Counts the records, and hands on each that is counted.
 pub(super) fn summarize(
     reader: &mut Reader,
     selection: &Selection,
     mut keep: impl FnMut(Recorded),
-) -> Result<(Summary, Vec<Decision>), Failure> {
-    let mut decisions = selection.decisions(&COUNTED);
-    let (mut summary, mut pairs) = (Summary::of(&decisions), Pairs::default());
-    let is_default = selection.decisions(&[]).is_empty();
-    loop {
-        let next = reader.next_record()?;
-        let is_end = next.is_none();
-        if let Some(recorded) = next {
-            let is_counted = summary.add(&recorded.entry);
-            if is_counted {
-                summary.count_levels(&recorded);
-            }
-            let recorded = if is_default { pairs.add(recorded) } else { Some(recorded) };
-            recorded.filter(|_| is_counted).into_iter().for_each(&mut keep);
-        }
-        while let Some(alone) = pairs.next_alone(is_end) {
-            summary.count(&alone.entry);
-            summary.count_levels(&alone);
-            keep(alone);
-            decisions = [Decision::Rejected, Decision::Warned, Decision::Found].into();
-        }
-        if is_end {
-            return Ok((summary, decisions));
-        }
+) -> Result<Counted, Failure> {
+    let mut counter = Counter::new(selection.decisions(&[]));
+    while let Some(recorded) = reader.next_record()? {
+        counter.add(recorded, &mut keep);
     }
+    Ok(counter.finish(&mut keep))
 }
 
 fn text(summary: &Summary, top: usize, terminal: Option<usize>) -> String {
@@ -131,16 +108,19 @@ fn opening(summary: &Summary) -> String {
     let decisions = summary.decisions.iter();
     let all: Vec<String> =
         decisions.map(|(decision, count)| format!("{count} {}", decision.word())).collect();
-    if all.len() > 1 || summary.records == 0 && !all.is_empty() {
+    let has_only_uncounted = summary.records == 0 && !all.is_empty();
+    if all.len() > 1 || has_only_uncounted {
         let _ = writeln!(text, "in the log: {} (--decision says which are counted)", all.join(", "));
     }
     text
 }
 
+/// Returns the `top` most frequent names with their counts, and one line for all others.
 fn ranked(tally: &Tally, top: usize, name_max: usize) -> Vec<(String, u64)> {
     let rows = tally.rows();
     // Showing one more name takes no more room than a line that counts it.
-    let top = if tally.folded() == 0 && rows.len() == top + 1 { top + 1 } else { top };
+    let has_one_more = tally.folded() == 0 && rows.len() == top + 1;
+    let top = if has_one_more { top + 1 } else { top };
     let mut lines: Vec<(String, u64)> =
         rows.iter().take(top).map(|row| (named(&row.name, name_max), row.count)).collect();
     let more = rows.get(top..).unwrap_or_default();
@@ -173,8 +153,11 @@ fn lines(title: &str, rows: &[(String, u64)], terminal: Option<usize>) -> String
     let name_width = rows.iter().map(|(name, _)| name.chars().count()).max().unwrap_or_default();
     let most = rows.iter().map(|(_, count)| *count).max().unwrap_or_default();
     let count_width = most.to_string().len();
-    let room = |columns: usize| columns.saturating_sub(name_width + count_width + "      ".len());
-    let longest = terminal.map_or(BAR_MAX, |columns| room(columns).min(BAR_MAX));
+    let before_bar = name_width + count_width + 3 * "  ".len();
+    let longest = match terminal {
+        Some(columns) => columns.saturating_sub(before_bar).min(BAR_MAX),
+        None => BAR_MAX,
+    };
     let mut text = format!("\n{title}\n");
     for (name, count) in rows {
         let line = format!("  {name:name_width$}  {count:>count_width$}  {}", bar(*count, most, longest));

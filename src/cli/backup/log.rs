@@ -10,19 +10,14 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::{ClusterArgs, StoreArgs, failed, shown, shown_timeline, time, warn};
 use crate::backup::catalog::Catalog;
-use crate::backup::cursor::prefetch;
-use crate::backup::history::History;
-use crate::backup::marks::time_of;
 use crate::backup::object::Part;
 use crate::backup::plan::Refusal;
-use crate::backup::replay::{ReplayError, parse_part};
-use crate::backup::request::{Description, revokes_lease};
-use crate::backup::store::Store;
+use crate::backup::replay::ReplayError;
+use crate::backup::search::{Applied, find_requests, parts_of};
 use crate::backup::timeline::Period;
 use crate::cli::Failure;
 use crate::cli::output::print_as_is;
 use crate::cli::values::duration;
-use crate::pb::backuppb::record::Content;
 use crate::text::{printable, quoted};
 
 const REQUESTS: &str = "Which requests";
@@ -67,14 +62,15 @@ pub(super) async fn log(args: Args) -> Result<(), Failure> {
     let mut sections = Vec::new();
     for history in &histories {
         let parts = parts_of(history, window);
-        let found =
-            find_requests(&store, history, &parts, (window, args.key.as_bytes())).await.map_err(failed)?;
+        let found = find_requests(&store, history, &parts, window, args.key.as_bytes(), warn_of_unreadable)
+            .await
+            .map_err(failed)?;
         for (before, after) in
             parts.iter().zip(parts.iter().skip(1)).filter(|(before, after)| after.first > before.last + 1)
         {
             warn(&format!("entries {} to {} are missing in the store", before.last + 1, after.first - 1));
         }
-        if !found.is_empty() && !found.values().any(|(_, request)| request.concerns(args.key.as_bytes())) {
+        if !found.is_empty() && !found.values().any(|applied| applied.request.concerns(args.key.as_bytes())) {
             warn("no request of that time names such a key. These leases may have had any keys");
         }
         if !found.is_empty() {
@@ -113,68 +109,16 @@ pub(super) async fn log(args: Args) -> Result<(), Failure> {
     print_as_is(sections.join("\n").as_bytes())
 }
 
-/// Returns the parts that can have entries of a time.
-fn parts_of(history: &History, window: Period) -> Vec<Part> {
-    let parts = &history.timeline.parts;
-    // An entry's time is between the marks around it, which may be in the parts before and after its own.
-    let first = history.parts_around(window.from).first().map_or(0, |part| part.first);
-    let last = parts.iter().filter(|part| part.until > window.until).map(|part| part.last).min();
-    let is_near = |part: &&Part| part.first >= first && last.is_none_or(|last| part.last <= last);
-    parts.iter().filter(is_near).copied().collect()
-}
-
-/// Returns the requests of a time by their index, each with the period in which it was applied.
-async fn find_requests(
-    store: &Store,
-    history: &History,
-    parts: &[Part],
-    (window, key): (Period, &[u8]),
-) -> Result<BTreeMap<u64, (Period, Description)>, ReplayError> {
-    // Two members may have uploaded the same entries.
-    let (mut found, mut waiting) = (BTreeMap::new(), Vec::new());
-    let mut before = history.timeline.fulls.first().map(|full| full.taken);
-    let mut add = |waiting: &mut Vec<(u64, Description)>, from: Option<Timestamp>, until: Timestamp| {
-        let applied = Period { from: from.unwrap_or(until).min(until), until };
-        for (index, request) in
-            waiting.drain(..).filter(|_| applied.until >= window.from && applied.from <= window.until)
-        {
-            found.entry(index).or_insert((applied, request));
-        }
-    };
-    let mut fetched = prefetch(store, history, parts);
-    for part in parts {
-        let parsed = parse_part(history.directory(), part, &fetched.next().await?);
-        let parsed = parsed.inspect_err(|error| {
-            warn(&format!("{error}; entries {} to {} aren't shown", part.first, part.last));
-        });
-        for record in parsed.map(|content| content.records).unwrap_or_default() {
-            match record.content {
-                Some(Content::Entry(entry)) => {
-                    let is_wanted = |request: &Description| request.concerns(key) || revokes_lease(&entry);
-                    waiting.extend(
-                        Description::of(&entry).filter(is_wanted).map(|request| (entry.index, request)),
-                    );
-                }
-                Some(Content::Mark(mark)) => {
-                    add(&mut waiting, before.replace(time_of(&mark)), time_of(&mark));
-                }
-                None => {}
-            }
-        }
-    }
-    // The member has stopped before the next mark.
-    if let Some(last) = before {
-        add(&mut waiting, before, last);
-    }
-    Ok(found)
+fn warn_of_unreadable(part: &Part, error: &ReplayError) {
+    warn(&format!("{error}; entries {} to {} aren't shown", part.first, part.last));
 }
 
 /// Describes the requests of a timeline. Writing to a string can't fail.
-fn describe(id: &str, found: BTreeMap<u64, (Period, Description)>) -> String {
+fn describe(id: &str, found: BTreeMap<u64, Applied>) -> String {
     let mut text = format!("Cluster {id}\n\nINDEX      TIME (UTC)           REQUEST\n");
     let mut explained = None;
-    for (index, (applied, request)) in found {
-        let Period { from, until } = applied;
+    for (index, Applied { period, request }) in found {
+        let Period { from, until } = period;
         if until.duration_since(from).as_secs() > 2 && explained.replace(until) != Some(until) {
             let _ =
                 writeln!(text, "(Those with the next time were applied between {} and then.)", shown(from));

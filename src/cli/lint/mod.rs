@@ -1,6 +1,5 @@
 //! `lint`: validates manifests in files, as the server would.
 
-mod before;
 mod output;
 
 use super::cluster::AllowanceArgs;
@@ -8,19 +7,14 @@ use super::ids::IdParser;
 use super::output::ColorArgs;
 use super::rules::{LevelArgs, NamesNothing, given, names_nothing};
 use super::{Failure, usage};
-use crate::diagnostics::Source;
 use crate::etcd::is_rfc1123_label;
-use crate::lint::discovery::kustomize::Kustomizations;
-use crate::lint::discovery::{files, git, helm};
-use crate::lint::{Filter, Key, Lint, Linted, complete_base};
+use crate::lint::batch::{Before, Found, validate};
+use crate::lint::discovery::{files, git};
+use crate::lint::{Filter, Lint};
 use crate::rules::{Entry, Settings};
-use before::Before;
 use clap::ValueEnum;
 use files::Input;
-use std::collections::HashSet;
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
-use std::thread;
 
 /// The flags of `lint`.
 #[derive(Debug, clap::Args)]
@@ -123,7 +117,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
         return Err(usage("standard input can be read once: --old or PATH is a file"));
     }
     let lint = lint(args)?;
-    let before = Before::read(args, &lint, &inputs).or_else(|failure| {
+    let before = read_before(args, &lint, &inputs).or_else(|failure| {
         // A job uploads the document also after a failure, and must not find an empty file.
         if args.format == Format::Sarif {
             let name = inputs.first().map_or(".", |input| input.name.as_str());
@@ -140,23 +134,15 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     }
 }
 
-/// All findings.
-#[derive(Default)]
-struct Found {
-    /// Those in each file.
-    files: Vec<Linted>,
-    /// Those in what the files were compared with; `None` if they weren't.
-    before: Option<Vec<Linted>>,
-    /// How many files lack fields that a kustomize overlay sets.
-    bases: usize,
-    /// How many kustomizations have changed since the revision.
-    changed_kustomizations: usize,
-}
-
-impl Found {
-    /// Returns all findings in the order in which they are printed.
-    fn all(&self) -> impl Iterator<Item = &Linted> {
-        self.before.iter().flatten().chain(&self.files)
+/// Reads the stored objects or the revision that the flags name.
+fn read_before(args: &Args, lint: &Lint, inputs: &[Input]) -> Result<Before, Failure> {
+    match (&args.old, &args.against) {
+        (None, None) => Ok(Before::Nothing),
+        (Some(old), _) => Before::read_old(old, args.complete, lint)
+            .map_err(|why| Failure::Usage(format!("--old {}: {why}", old.display()))),
+        (None, Some(revision)) => {
+            git::Revision::look_at(revision, inputs).map(Before::At).map_err(Failure::Usage)
+        }
     }
 }
 
@@ -185,93 +171,6 @@ fn lint(args: &Args) -> Result<Lint, Failure> {
     lint.filter.settings = args.levels.review_settings(&args.allowed)?;
     lint.deny_warnings = args.deny.is_some();
     Ok(lint)
-}
-
-/// The result for one input.
-struct Checked {
-    linted: Linted,
-    /// The findings in its former text, if they matter.
-    former: Option<Linted>,
-    /// Its Etcds, as far as they are needed. `None` if they aren't known.
-    present: Option<Vec<Key>>,
-    /// Whether it lacks fields that a kustomize overlay sets.
-    is_base: bool,
-}
-
-impl From<Linted> for Checked {
-    fn from(linted: Linted) -> Self {
-        Self { present: (!linted.unreadable).then(Vec::new), linted, former: None, is_base: false }
-    }
-}
-
-/// Validates all inputs, several at a time, and keeps their order.
-fn validate(lint: &Lint, paths: &[PathBuf], inputs: &[Input], before: Before) -> Found {
-    let kustomizations = &Kustomizations::near(inputs);
-    let workers = thread::available_parallelism().map_or(1, usize::from);
-    let share = inputs.len().div_ceil(workers).max(1);
-    let checked: Vec<Checked> = thread::scope(|scope| {
-        let before = &before;
-        let work = move |inputs: &[Input]| {
-            inputs.iter().map(|input| one(lint, input, kustomizations, before)).collect::<Vec<_>>()
-        };
-        let started: Vec<_> =
-            inputs.chunks(share).map(|inputs| (inputs, scope.spawn(move || work(inputs)))).collect();
-        let ended = started.into_iter().map(|(inputs, thread)| {
-            // If a worker panicked, its inputs are validated again here, where the panic is visible.
-            thread.join().unwrap_or_else(|_| work(inputs))
-        });
-        ended.flatten().collect()
-    });
-    let bases = checked.iter().filter(|file| file.is_base).count();
-    let changed_kustomizations = before.changed_kustomizations(inputs);
-    let present: Option<Vec<&Vec<Key>>> = checked.iter().map(|file| file.present.as_ref()).collect();
-    let present: Option<HashSet<Key>> = present.map(|files| files.into_iter().flatten().cloned().collect());
-    let (files, former): (Vec<_>, Vec<_>) =
-        checked.into_iter().map(|file| (file.linted, file.former)).unzip();
-    let before = before.is_something().then(|| {
-        let said = before.into_said(paths, inputs, present.as_ref(), lint);
-        said.into_iter().chain(former.into_iter().flatten()).collect()
-    });
-    Found { files, before, bases, changed_kustomizations }
-}
-
-fn one(lint: &Lint, input: &Input, kustomizations: &Kustomizations, before: &Before) -> Checked {
-    static LARGE: Mutex<()> = Mutex::new(());
-    let _alone = input.is_large().then(|| LARGE.lock());
-    let mut checked: Checked = match input.read() {
-        // kustomize prints nothing once the last resource is gone.
-        Ok(text) if input.is_empty_pipe(&text) => {
-            Checked { present: Some(Vec::new()), ..lint.unreadable(&input.name, files::EMPTY_PIPE).into() }
-        }
-        Ok(text) if input.path().is_some_and(|path| kustomizations.is_patch(path)) => {
-            lint.patch(Source::new(&input.name, text)).into()
-        }
-        Ok(text) if input.path().is_some_and(|path| helm::is_template(path, &text)) => {
-            lint.template(Source::new(&input.name, text)).into()
-        }
-        Ok(text) => manifests(lint, input, text, kustomizations, before),
-        Err(why) => lint.unreadable(&input.name, &why).into(),
-    };
-    // Only findings need the text.
-    if checked.linted.report.findings.is_empty() {
-        checked.linted.report.source = Source::new(&input.name, "");
-    }
-    checked
-}
-
-/// Validates a file that is neither a patch nor a template.
-fn manifests(
-    lint: &Lint,
-    input: &Input,
-    text: String,
-    kustomizations: &Kustomizations,
-    before: &Before,
-) -> Checked {
-    let ((mut linted, present), former) = before.validate(lint, input, text);
-    let path = input.path().filter(|_| !linted.report.findings.is_empty());
-    let patches = path.and_then(|path| kustomizations.patches_of(path));
-    let is_base = patches.is_some_and(|patches| complete_base(&mut linted, &patches));
-    Checked { present: (!linted.unreadable).then_some(present), linted, former, is_base }
 }
 
 /// Returns the exit status: 2 if something can't be read, else 1 if there are errors, else 0.

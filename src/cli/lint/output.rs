@@ -1,11 +1,12 @@
 //! Prints the findings in the requested format.
 
-use super::{Args, Format, Found};
+use super::{Args, Format};
 use crate::cli::Failure;
 use crate::cli::format::{pretty_json, printable_yaml};
 use crate::cli::output::print_as_is;
 use crate::diagnostics::text::{self, Style};
 use crate::diagnostics::{Finding, Level, Report, Source, github, json, sarif};
+use crate::lint::batch::Found;
 use crate::lint::{Counts, Linted, entries};
 use crate::rules::{Entry, Kind};
 use crate::text::{counted, escaped};

@@ -1,18 +1,14 @@
 //! `cancel`: takes the request for an operation back, which is its `EtcdOpsTask` or its annotation.
 
-use kube::api::{DeleteParams, Preconditions};
-use serde_json::json;
-
-use super::watch::{watch, with_all_operations};
-use super::{WaitArgs, patch};
+use super::WaitArgs;
+use super::watch::watch;
 use crate::cli::Failure;
 use crate::cli::which::EtcdArgs;
-use crate::controller::operation::{annotation_of, check_cancellable};
-use crate::controller::{Etcd, TASKS};
+use crate::controller::Etcd;
+use crate::controller::operation::check_cancellable;
 use crate::etcd::Operation;
-use crate::etcd::operation::{Source, State};
-use crate::kubernetes::Target;
-use crate::remote::Named;
+use crate::etcd::operation::State;
+use crate::remote::operations::{with_all_operations, withdraw};
 use crate::text::escaped;
 
 pub(super) async fn cancel(etcd: &EtcdArgs, which: Option<&str>, wait: &WaitArgs) -> Result<(), Failure> {
@@ -64,27 +60,4 @@ fn choose<'a>(etcd: &'a Etcd, which: Option<&str>) -> Result<&'a Operation, Fail
             "name one of these operations, by its type or by what is in brackets: {titles}"
         ))),
     }
-}
-
-/// Removes the request. The inner error says why this operation has none that could be removed.
-async fn withdraw(named: &Named, operation: &Operation) -> Result<Result<(), String>, Failure> {
-    let annotation = annotation_of(&operation.kind).filter(|_| operation.is_from(Source::Annotation));
-    if let Some(task) = &operation.task {
-        let preconditions = Some(Preconditions { uid: Some(operation.id.clone()), resource_version: None });
-        let params = DeleteParams { preconditions, ..DeleteParams::default() };
-        let target = Target::in_namespace("delete", TASKS, &named.namespace, task);
-        match target.call(named.tasks().delete(task, &params)).await {
-            Err(error) if !error.is_not_found() => return Err(error.into()),
-            Ok(_) | Err(_) => {}
-        }
-    } else if let Some(annotation) = annotation {
-        patch(named, &json!({"metadata": {"annotations": {annotation: null}}}), false).await?;
-    } else if operation.is_from(Source::Schedule) {
-        return Ok(Err("it stops if you remove spec.etcd.defragmentationSchedule".to_owned()));
-    } else if operation.is_from(Source::Spec) {
-        return Ok(Err("the spec asks for it: change that".to_owned()));
-    } else {
-        return Ok(Err("the cluster rejects writes until its databases have room".to_owned()));
-    }
-    Ok(Ok(()))
 }

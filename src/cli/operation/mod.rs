@@ -11,8 +11,7 @@ mod watch;
 use std::num::NonZeroU64;
 use std::time::Duration;
 
-use kube::api::{Patch, PatchParams};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::format::Output;
 use super::values::duration;
@@ -286,13 +285,6 @@ pub(super) fn run(command: Command) -> Result<(), Failure> {
         let (named, etcd) = common.connect().await?;
         submit::submit(&named, &etcd, &common, &Request::new(kind, parameters)).await
     })
-}
-
-/// Sends a merge patch for the Etcd.
-async fn patch(named: &Named, change: &Value, dry_run: bool) -> Result<(), Failure> {
-    let params = PatchParams { dry_run, ..PatchParams::default() };
-    named.request("patch").call(named.api().patch(&named.name, &params, &Patch::Merge(change))).await?;
-    Ok(())
 }
 
 async fn replace_with_volume(flags: &Confirmed, member: &str) -> Result<(), Failure> {

@@ -1,22 +1,16 @@
 //! Requests an operation: by an `EtcdOpsTask`, or by an annotation where no such task can be created.
 
-use jiff::Timestamp;
-use kube::api::PostParams;
-use kube::core::DynamicObject;
-use serde_json::{Value, json};
-
 use super::print::DRY_RUN;
-use super::watch::{Submitted, watch, with_all_operations};
-use super::{Common, Confirmed, patch};
+use super::watch::watch;
+use super::{Common, Confirmed};
 use crate::cli::format::Output;
 use crate::cli::output::confirm;
 use crate::cli::{Failure, usage};
+use crate::controller::Etcd;
 use crate::controller::operation::{NO_MEMBER, Request, annotation_of};
-use crate::controller::{Etcd, OpsTask, TASKS, ops_tasks};
-use crate::etcd::Operation;
-use crate::etcd::operation::{Stage, State};
-use crate::kubernetes::{CallError, Target};
+use crate::etcd::operation::State;
 use crate::remote::Named;
+use crate::remote::operations::{Earlier, Submitted, annotate, create_task, earlier_request};
 use crate::text::escaped;
 
 /// Checks what the controller would reject at once. Returns what would happen.
@@ -38,7 +32,7 @@ async fn store(named: &Named, request: &Request, dry_run: bool) -> Result<Submit
         Ok(task) => Ok(Submitted::Task(Box::new(task))),
         // A user may have no permission for tasks, and etcd-druid's definition of them has only snapshots.
         Err(error) if error.is_final() => match annotation_of(&request.kind) {
-            Some(annotation) => annotate(named, request, annotation, dry_run).await,
+            Some(annotation) => Ok(annotate(named, request, annotation, dry_run).await?),
             None if error.is_not_found() => {
                 let remedy = "apply manifests/crd/etcdopstasks.yaml of this release";
                 Err(Failure::Failed(format!("{}: {remedy}", escaped(&error.to_person()))))
@@ -114,35 +108,6 @@ pub(super) async fn submit(
     end(&submitted.to_string(), submitted.task(), ended)
 }
 
-/// An equal request that hasn't ended.
-enum Earlier {
-    Operation(Box<Operation>),
-    /// No controller has recorded it yet.
-    Task(Box<OpsTask>),
-}
-
-/// Finds what a command has requested before it was interrupted, for the kinds that give data up each time.
-async fn earlier_request(named: &Named, request: &Request) -> Result<Option<Earlier>, Failure> {
-    if !["recover", "replaceMember", "restore", "revert"].contains(&request.kind.as_str()) {
-        return Ok(None);
-    }
-    let (etcd, new) = with_all_operations(named).await?;
-    // A new cluster that has lost its quorum again needs another one.
-    let is_lost = |operation: &Operation| {
-        operation.cluster_id.is_some() && operation.is_at(&[Stage::Join]) && !etcd.status.is_true("Ready")
-    };
-    let is_same = |operation: &&Operation| {
-        operation.kind == request.kind
-            && serde_json::from_str::<Value>(&operation.parameters).is_ok_and(|all| all == request.parameters)
-    };
-    let active = etcd.status.operations.iter().filter(|operation| operation.is_active());
-    if let Some(operation) = active.filter(|operation| !is_lost(operation)).find(is_same) {
-        return Ok(Some(Earlier::Operation(Box::new(operation.clone()))));
-    }
-    let task = new.into_iter().find(|task| task.requests(&request.kind, &request.parameters));
-    Ok(task.map(|task| Earlier::Task(Box::new(task))))
-}
-
 fn dry_run(etcd: &Etcd, request: &Request, effect: &str) -> String {
     let active = etcd.status.operations.iter().filter(|operation| operation.is_active());
     let ahead = active.map(|operation| format!("before it: {}: {}", operation.title(), operation.message));
@@ -154,28 +119,4 @@ fn dry_run(etcd: &Etcd, request: &Request, effect: &str) -> String {
     let unready = unready.map(|ready| format!("it may have to wait: {}", ready.message));
     let lines = [format!("dry run, nothing was changed: {effect}")].into_iter().chain(ahead).chain(unready);
     lines.map(|line| escaped(&line) + "\n").collect()
-}
-
-async fn create_task(named: &Named, request: &Request, dry_run: bool) -> Result<OpsTask, CallError> {
-    let spec = json!({"etcdName": named.name, "config": {&request.kind: request.parameters}});
-    let mut task = DynamicObject::new("", &ops_tasks()).data(json!({"spec": spec}));
-    task.metadata.name = None;
-    task.metadata.generate_name = Some(format!("{}-{}-", named.name, request.kind.to_lowercase()));
-    let target = Target { namespace: Some(named.namespace.clone()), ..Target::all("create", TASKS) };
-    let params = PostParams { dry_run, ..PostParams::default() };
-    Ok(OpsTask::read(&target.call(named.tasks().create(&params, &task)).await?))
-}
-
-async fn annotate(
-    named: &Named,
-    request: &Request,
-    annotation: &'static str,
-    dry_run: bool,
-) -> Result<Submitted, Failure> {
-    // The creation times of pods have whole seconds.
-    let time = format!("{:.0}", Timestamp::now());
-    let member = request.parameters.get("member").and_then(|member| member.as_str());
-    let value = member.map_or_else(|| time.clone(), |member| format!("{member} {time}"));
-    patch(named, &json!({"metadata": {"annotations": {annotation: value}}}), dry_run).await?;
-    Ok(Submitted::Annotation { name: annotation, time })
 }

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use super::print::{DRY_RUN, Steps};
-use super::{Common, WaitArgs, patch};
+use super::{Common, WaitArgs};
 use crate::cli::{Failure, failed};
 use crate::controller::render::backup_store;
 use crate::controller::takeover::{Check, State, TAKEN_OVER};
@@ -16,6 +16,7 @@ use crate::etcd::checks::Schedule;
 use crate::etcd::{Minor, Release, operation};
 use crate::import::{Survey, image_for};
 use crate::remote::Named;
+use crate::remote::operations::patch;
 use crate::remote::takeover::{checks_of_cluster, release_secrets, survey, webhook};
 use crate::text::escaped;
 

@@ -1,19 +1,16 @@
 //! Follows an operation in the status of its Etcd, and prints its progress.
 
-use std::fmt;
 use std::time::{Duration, Instant};
 
-use kube::api::ListParams;
 use tokio::time::sleep;
 
 use super::WaitArgs;
 use super::print::Steps;
 use crate::cli::Failure;
-use crate::controller::operation::annotation_of;
-use crate::controller::{Etcd, OpsTask, TASKS};
+use crate::controller::Etcd;
 use crate::etcd::Operation;
-use crate::etcd::operation::{Source, Stage, State};
-use crate::kubernetes::Target;
+use crate::etcd::operation::{Stage, State};
+use crate::remote::operations::{Submitted, end_of_task};
 use crate::remote::{Named, RemoteError};
 use crate::text::escaped;
 
@@ -21,59 +18,6 @@ use crate::text::escaped;
 const EVERY: Duration = Duration::from_secs(1);
 /// After this time without a record, no controller works on the request. Another replica takes over in less.
 const UNRECORDED: Duration = Duration::from_mins(2);
-
-/// A stored request.
-pub(super) enum Submitted {
-    Task(Box<OpsTask>),
-    Annotation { name: &'static str, time: String },
-}
-
-impl Submitted {
-    pub(super) fn task(&self) -> Option<&str> {
-        match self {
-            Self::Task(task) => Some(&task.name),
-            Self::Annotation { .. } => None,
-        }
-    }
-
-    /// Whether it has led to this operation.
-    pub(super) fn is(&self, operation: &Operation) -> bool {
-        match self {
-            Self::Task(task) => operation.id == task.uid,
-            Self::Annotation { name, time } => {
-                operation.is_from(Source::Annotation)
-                    && annotation_of(&operation.kind) == Some(name)
-                    && operation.requested_at == *time
-            }
-        }
-    }
-}
-
-impl fmt::Display for Submitted {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Task(task) => write!(formatter, "EtcdOpsTask {}", task.name),
-            Self::Annotation { name, .. } => write!(formatter, "annotation {name}"),
-        }
-    }
-}
-
-/// Reads the Etcd once its status has all requested operations, or after a few seconds. Also returns the tasks that it still lacks.
-pub(super) async fn with_all_operations(named: &Named) -> Result<(Etcd, Vec<OpsTask>), Failure> {
-    const PATIENCE: Duration = Duration::from_secs(10);
-    let began = Instant::now();
-    loop {
-        let etcd = named.etcd().await?;
-        // A user may have no permission to list tasks.
-        let tasks = Target::all("list", TASKS).call(named.tasks().list(&ListParams::default())).await;
-        let tasks = tasks.into_iter().flatten().map(|task| OpsTask::read(&task));
-        let new: Vec<OpsTask> = tasks.filter(|task| task.is_new_to(&etcd)).collect();
-        if new.is_empty() || began.elapsed() > PATIENCE {
-            return Ok((etcd, new));
-        }
-        sleep(EVERY / 2).await;
-    }
-}
 
 /// Prints the progress of an operation until it ends. Returns its state and its result.
 pub(super) async fn watch(
@@ -122,14 +66,6 @@ pub(super) async fn watch(
             )));
         }
     }
-}
-
-/// Returns the end of an operation that the Etcd's status has forgotten already.
-async fn end_of_task(named: &Named, submitted: Option<&Submitted>) -> Option<(State, String)> {
-    let Submitted::Task(task) = submitted? else { return None };
-    let target = Target::in_namespace("get", TASKS, &named.namespace, &task.name);
-    let task = OpsTask::read(&target.call(named.tasks().get(&task.name)).await.ok()?);
-    task.state().filter(|state| !state.is_active()).map(|state| (state, escaped(task.message())))
 }
 
 /// What was printed so far.

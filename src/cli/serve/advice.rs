@@ -10,8 +10,8 @@ use serde_json::{Value, json};
 use super::Args;
 use crate::admission::{ReviewSettings, Stored, check_review};
 use crate::cli::stored;
-use crate::kubernetes::{Etcds, Metrics};
 use crate::rules::{Finding, Findings, Level, Levels, Setting, WARNINGS, WITHOUT_LEVEL};
+use crate::stored_etcds::{Etcds, Metrics};
 use crate::text::phrase::{Action, Suggestion};
 
 /// Its retention is valid in no mode. The rules can say so only when the mode is valid.

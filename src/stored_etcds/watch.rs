@@ -10,10 +10,10 @@ use kube::runtime::watcher::{Config, Error, watcher};
 use kube::{Api, Client};
 use tokio_util::sync::CancellationToken;
 
-use super::call::{CallError, Target};
-use super::etcds::Etcds;
+use super::cache::Etcds;
 use super::watched::Watched;
 use crate::etcd::DEFINITION;
+use crate::kubernetes::watch_failed;
 
 /// Objects per page of a list. A page is in memory for a moment, with whole objects and their managed fields.
 pub(super) const PAGE: u32 = 100;
@@ -40,16 +40,5 @@ fn failed(etcds: &Etcds, error: Error) {
         tracing::warn!(%fault, "Etcds can't be watched: Scales are validated by what is known, or rejected");
     } else {
         tracing::debug!(%fault, "Etcds can't be watched");
-    }
-}
-
-/// Returns the error of a failed watch, with the request that failed.
-pub(crate) fn watch_failed(error: Error, resource: &'static str, namespace: Option<&str>) -> CallError {
-    let target = |verb| Target { verb, ..Target::list(resource, namespace) };
-    match error {
-        Error::InitialListFailed(error) => target("list").failed(error),
-        Error::WatchStartFailed(error) | Error::WatchFailed(error) => target("watch").failed(error),
-        Error::WatchError(status) => target("watch").failed(kube::Error::Api(status)),
-        Error::NoResourceVersion => target("list").odd("the API server's answer has no resource version"),
     }
 }

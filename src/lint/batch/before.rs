@@ -1,7 +1,5 @@
 //! Determines what the manifests replace: stored objects, or files at a Git revision.
 
-use super::Args;
-use crate::cli::Failure;
 use crate::diagnostics::{Level, Source};
 use crate::lint::discovery::files::{EMPTY_PIPE, Input};
 use crate::lint::discovery::git::Revision;
@@ -10,7 +8,7 @@ use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 
 /// What the manifests replace.
-pub(super) enum Before {
+pub(crate) enum Before {
     /// Nothing: all manifests are new.
     Nothing,
     /// The same stored objects for every file, and the findings in their text.
@@ -22,19 +20,8 @@ pub(super) enum Before {
 }
 
 impl Before {
-    /// Reads the stored objects or the revision that the flags name.
-    pub(super) fn read(args: &Args, lint: &Lint, inputs: &[Input]) -> Result<Self, Failure> {
-        match (&args.old, &args.against) {
-            (None, None) => Ok(Self::Nothing),
-            (Some(old), _) => Self::read_old(old, args.complete, lint)
-                .map_err(|why| Failure::Usage(format!("--old {}: {why}", old.display()))),
-            (None, Some(revision)) => {
-                Revision::look_at(revision, inputs).map(Self::At).map_err(Failure::Usage)
-            }
-        }
-    }
-
-    fn read_old(path: &Path, is_complete: bool, lint: &Lint) -> Result<Self, String> {
+    /// Reads the stored objects from a file. `is_complete` says that the manifests replace all of them.
+    pub(crate) fn read_old(path: &Path, is_complete: bool, lint: &Lint) -> Result<Self, String> {
         let input = Input::of(path);
         let text = input.read()?;
         if input.is_empty_pipe(&text) {
@@ -100,7 +87,7 @@ impl Before {
 
     /// Returns the findings in the stored objects that every file is compared with, and those about the Etcds that are gone
     /// from these paths. `present` has the Etcds of the inputs, unless one of those can't be read: its Etcds would look removed.
-    pub(super) fn into_said(
+    pub(super) fn into_findings(
         self,
         paths: &[PathBuf],
         inputs: &[Input],

@@ -3,10 +3,10 @@
 use kube::api::ListParams;
 use kube::{Api, Client};
 
-use super::call::{CallError, Target};
 use super::watch::PAGE;
 use super::watched::Watched;
 use crate::etcd::{DEFINITION, GROUP, RESOURCE, VERSION};
+use crate::kubernetes::{CallError, Target};
 
 /// Lists the Etcds of a namespace, or of all.
 pub(crate) async fn list(client: &Client, namespace: Option<&str>) -> Result<Vec<Watched>, CallError> {

@@ -8,7 +8,7 @@ use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric as _};
 use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::gauge::ConstGauge;
 
-use super::etcds::Etcds;
+use super::cache::Etcds;
 
 /// Exports the counts. There are no series before the Etcds are listed, since a zero would say that all is well.
 #[derive(Debug)]

@@ -1,0 +1,95 @@
+//! Finds the requests that a cluster applied around a time.
+
+use std::collections::BTreeMap;
+
+use jiff::Timestamp;
+
+use super::cursor::prefetch;
+use super::history::History;
+use super::marks::time_of;
+use super::object::Part;
+use super::replay::{ReplayError, parse_part};
+use super::request::{Description, revokes_lease};
+use super::store::Store;
+use super::timeline::Period;
+use crate::pb::backuppb::record::Content;
+
+/// A request, and the period in which it was applied.
+pub(crate) struct Applied {
+    pub(crate) period: Period,
+    pub(crate) request: Description,
+}
+
+/// Returns the parts that can have entries of a time.
+pub(crate) fn parts_of(history: &History, window: Period) -> Vec<Part> {
+    let parts = &history.timeline.parts;
+    // An entry's time is between the marks around it, which may be in the parts before and after its own.
+    let first = history.parts_around(window.from).first().map_or(0, |part| part.first);
+    let last = parts.iter().filter(|part| part.until > window.until).map(|part| part.last).min();
+    let is_near = |part: &&Part| part.first >= first && last.is_none_or(|last| part.last <= last);
+    parts.iter().filter(is_near).copied().collect()
+}
+
+/// Returns the requests of a time that may concern keys with a prefix, by their index. Reports and skips unreadable parts.
+pub(crate) async fn find_requests(
+    store: &Store,
+    history: &History,
+    parts: &[Part],
+    window: Period,
+    prefix: &[u8],
+    report_unreadable: fn(&Part, &ReplayError),
+) -> Result<BTreeMap<u64, Applied>, ReplayError> {
+    let last_mark = history.timeline.fulls.first().map(|full| full.taken);
+    let mut search = Search { window, last_mark, undated: Vec::new(), found: BTreeMap::new() };
+    let mut fetched = prefetch(store, history, parts);
+    for part in parts {
+        let records = match parse_part(history.directory(), part, &fetched.next().await?) {
+            Ok(content) => content.records,
+            Err(error) => {
+                report_unreadable(part, &error);
+                continue;
+            }
+        };
+        for record in records {
+            match record.content {
+                Some(Content::Entry(entry)) => {
+                    let Some(request) = Description::of(&entry) else { continue };
+                    if request.concerns(prefix) || revokes_lease(&entry) {
+                        search.undated.push((entry.index, request));
+                    }
+                }
+                Some(Content::Mark(mark)) => search.date_requests(time_of(&mark)),
+                None => {}
+            }
+        }
+    }
+    // The member has stopped before the next mark.
+    if let Some(last_mark) = search.last_mark {
+        search.date_requests(last_mark);
+    }
+    Ok(search.found)
+}
+
+struct Search {
+    window: Period,
+    last_mark: Option<Timestamp>,
+    /// The requests since that mark, with their indices.
+    undated: Vec<(u64, Description)>,
+    found: BTreeMap<u64, Applied>,
+}
+
+impl Search {
+    /// Dates the requests before a mark, and keeps them if they may be in the window.
+    fn date_requests(&mut self, mark: Timestamp) {
+        let period = Period { from: self.last_mark.unwrap_or(mark).min(mark), until: mark };
+        self.last_mark = Some(mark);
+        if period.until < self.window.from || period.from > self.window.until {
+            self.undated.clear();
+            return;
+        }
+        for (index, request) in self.undated.drain(..) {
+            // Two members may have uploaded the same entries.
+            self.found.entry(index).or_insert(Applied { period, request });
+        }
+    }
+}

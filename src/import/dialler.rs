@@ -1,0 +1,51 @@
+//! Reaches the members of a cluster from a person's machine.
+
+use std::time::Duration;
+
+use crate::agent::etcd::contact::Dial;
+use crate::agent::etcd::peer::PeerPort;
+use crate::etcd::is_local_url;
+use crate::etcd_client::tls::{Files, Trusted};
+use crate::etcd_client::{Clients, Endpoint, Fault, Trust};
+
+/// Creates clients with the person's certificates and password.
+pub(crate) struct Dialler {
+    pub(crate) clients: Clients,
+    pub(crate) files: Files,
+    pub(crate) skips_verification: bool,
+    pub(crate) patience: Duration,
+}
+
+impl Dialler {
+    pub(crate) fn dial(&self, url: &str) -> Result<Endpoint, Fault> {
+        let trust = if self.skips_verification {
+            Trust::Unverified(&self.files)
+        } else {
+            Trust::Authorities(&self.files, None)
+        };
+        Ok(self.clients.connect(url, trust, false)?.with_patience(self.patience))
+    }
+}
+
+/// Dials the URLs that members advertise.
+impl Dial for Dialler {
+    fn client(&self, url: &str) -> Result<Endpoint, Fault> {
+        self.dial(of_other_machine(url)?)
+    }
+
+    fn peer(&self, url: &str) -> Result<PeerPort, Fault> {
+        // Many clusters have one CA for clients and peers. Automatic TLS needs no certificate.
+        let tls = match self.files.client_config() {
+            Ok(tls) if !self.skips_verification => tls,
+            _ => Trusted::Any.client_config().map_err(|error| Fault::of_setup(url, &error))?,
+        };
+        Ok(PeerPort::new(of_other_machine(url)?, Some(tls)))
+    }
+}
+
+fn of_other_machine(url: &str) -> Result<&str, Fault> {
+    if is_local_url(url) {
+        return Err(Fault::of_answer(url, "only the member's own machine reaches this URL"));
+    }
+    Ok(url)
+}

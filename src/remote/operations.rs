@@ -1,0 +1,176 @@
+//! Stores, finds and withdraws the requests for operations: `EtcdOpsTasks`, and annotations of the Etcd.
+
+use std::fmt;
+use std::time::{Duration, Instant};
+
+use jiff::Timestamp;
+use kube::api::{DeleteParams, ListParams, Patch, PatchParams, PostParams, Preconditions};
+use kube::core::DynamicObject;
+use serde_json::{Value, json};
+use tokio::time::sleep;
+
+use super::{Named, RemoteError};
+use crate::controller::operation::{Request, annotation_of};
+use crate::controller::{Etcd, OpsTask, TASKS, ops_tasks};
+use crate::etcd::Operation;
+use crate::etcd::operation::{Source, Stage, State};
+use crate::kubernetes::{CallError, Target};
+use crate::text::escaped;
+
+/// A stored request.
+pub(crate) enum Submitted {
+    Task(Box<OpsTask>),
+    Annotation { name: &'static str, time: String },
+}
+
+impl Submitted {
+    pub(crate) fn task(&self) -> Option<&str> {
+        match self {
+            Self::Task(task) => Some(&task.name),
+            Self::Annotation { .. } => None,
+        }
+    }
+
+    /// Whether it has led to this operation.
+    pub(crate) fn is(&self, operation: &Operation) -> bool {
+        match self {
+            Self::Task(task) => operation.id == task.uid,
+            Self::Annotation { name, time } => {
+                operation.is_from(Source::Annotation)
+                    && annotation_of(&operation.kind) == Some(name)
+                    && operation.requested_at == *time
+            }
+        }
+    }
+}
+
+impl fmt::Display for Submitted {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Task(task) => write!(formatter, "EtcdOpsTask {}", task.name),
+            Self::Annotation { name, .. } => write!(formatter, "annotation {name}"),
+        }
+    }
+}
+
+/// Requests an operation by an `EtcdOpsTask`.
+pub(crate) async fn create_task(
+    named: &Named,
+    request: &Request,
+    dry_run: bool,
+) -> Result<OpsTask, CallError> {
+    let spec = json!({"etcdName": named.name, "config": {&request.kind: request.parameters}});
+    let mut task = DynamicObject::new("", &ops_tasks()).data(json!({"spec": spec}));
+    task.metadata.name = None;
+    task.metadata.generate_name = Some(format!("{}-{}-", named.name, request.kind.to_lowercase()));
+    let target = Target { namespace: Some(named.namespace.clone()), ..Target::all("create", TASKS) };
+    let params = PostParams { dry_run, ..PostParams::default() };
+    Ok(OpsTask::read(&target.call(named.tasks().create(&params, &task)).await?))
+}
+
+/// Requests an operation by an annotation of the Etcd.
+pub(crate) async fn annotate(
+    named: &Named,
+    request: &Request,
+    annotation: &'static str,
+    dry_run: bool,
+) -> Result<Submitted, RemoteError> {
+    // The creation times of pods have whole seconds.
+    let time = format!("{:.0}", Timestamp::now());
+    let member = request.parameters.get("member").and_then(|member| member.as_str());
+    let value = member.map_or_else(|| time.clone(), |member| format!("{member} {time}"));
+    patch(named, &json!({"metadata": {"annotations": {annotation: value}}}), dry_run).await?;
+    Ok(Submitted::Annotation { name: annotation, time })
+}
+
+/// Sends a merge patch for the Etcd.
+pub(crate) async fn patch(named: &Named, change: &Value, dry_run: bool) -> Result<(), RemoteError> {
+    let params = PatchParams { dry_run, ..PatchParams::default() };
+    named.request("patch").call(named.api().patch(&named.name, &params, &Patch::Merge(change))).await?;
+    Ok(())
+}
+
+/// An equal request that hasn't ended.
+pub(crate) enum Earlier {
+    Operation(Box<Operation>),
+    /// No controller has recorded it yet.
+    Task(Box<OpsTask>),
+}
+
+/// Finds what a command has requested before it was interrupted, for the kinds that give data up each time.
+pub(crate) async fn earlier_request(
+    named: &Named,
+    request: &Request,
+) -> Result<Option<Earlier>, RemoteError> {
+    if !["recover", "replaceMember", "restore", "revert"].contains(&request.kind.as_str()) {
+        return Ok(None);
+    }
+    let (etcd, new) = with_all_operations(named).await?;
+    // A new cluster that has lost its quorum again needs another one.
+    let is_lost = |operation: &Operation| {
+        operation.cluster_id.is_some() && operation.is_at(&[Stage::Join]) && !etcd.status.is_true("Ready")
+    };
+    let is_same = |operation: &&Operation| {
+        operation.kind == request.kind
+            && serde_json::from_str::<Value>(&operation.parameters).is_ok_and(|all| all == request.parameters)
+    };
+    let active = etcd.status.operations.iter().filter(|operation| operation.is_active());
+    if let Some(operation) = active.filter(|operation| !is_lost(operation)).find(is_same) {
+        return Ok(Some(Earlier::Operation(Box::new(operation.clone()))));
+    }
+    let task = new.into_iter().find(|task| task.requests(&request.kind, &request.parameters));
+    Ok(task.map(|task| Earlier::Task(Box::new(task))))
+}
+
+/// Reads the Etcd once its status has all requested operations, or after a few seconds. Also returns the tasks that it still lacks.
+pub(crate) async fn with_all_operations(named: &Named) -> Result<(Etcd, Vec<OpsTask>), RemoteError> {
+    const POLL: Duration = Duration::from_millis(500);
+    const PATIENCE: Duration = Duration::from_secs(10);
+    let began = Instant::now();
+    loop {
+        let etcd = named.etcd().await?;
+        // A user may have no permission to list tasks.
+        let tasks = Target::all("list", TASKS).call(named.tasks().list(&ListParams::default())).await;
+        let tasks = tasks.into_iter().flatten().map(|task| OpsTask::read(&task));
+        let new: Vec<OpsTask> = tasks.filter(|task| task.is_new_to(&etcd)).collect();
+        if new.is_empty() || began.elapsed() > PATIENCE {
+            return Ok((etcd, new));
+        }
+        sleep(POLL).await;
+    }
+}
+
+/// Returns the end of an operation that the Etcd's status has forgotten already.
+pub(crate) async fn end_of_task(named: &Named, submitted: Option<&Submitted>) -> Option<(State, String)> {
+    let Submitted::Task(task) = submitted? else { return None };
+    let target = Target::in_namespace("get", TASKS, &named.namespace, &task.name);
+    let task = OpsTask::read(&target.call(named.tasks().get(&task.name)).await.ok()?);
+    task.state().filter(|state| !state.is_active()).map(|state| (state, escaped(task.message())))
+}
+
+/// Removes the request. The inner error says why this operation has none that could be removed.
+pub(crate) async fn withdraw(
+    named: &Named,
+    operation: &Operation,
+) -> Result<Result<(), String>, RemoteError> {
+    if let Some(task) = &operation.task {
+        let preconditions = Some(Preconditions { uid: Some(operation.id.clone()), resource_version: None });
+        let params = DeleteParams { preconditions, ..DeleteParams::default() };
+        let target = Target::in_namespace("delete", TASKS, &named.namespace, task);
+        match target.call(named.tasks().delete(task, &params)).await {
+            Err(error) if !error.is_not_found() => return Err(error.into()),
+            Ok(_) | Err(_) => {}
+        }
+    } else if operation.is_from(Source::Annotation)
+        && let Some(annotation) = annotation_of(&operation.kind)
+    {
+        patch(named, &json!({"metadata": {"annotations": {annotation: null}}}), false).await?;
+    } else if operation.is_from(Source::Schedule) {
+        return Ok(Err("it stops if you remove spec.etcd.defragmentationSchedule".to_owned()));
+    } else if operation.is_from(Source::Spec) {
+        return Ok(Err("the spec asks for it: change that".to_owned()));
+    } else {
+        return Ok(Err("the cluster rejects writes until its databases have room".to_owned()));
+    }
+    Ok(Ok(()))
+}

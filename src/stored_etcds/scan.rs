@@ -1,0 +1,62 @@
+//! Checks listed Etcds against the rules.
+
+use serde::Serialize;
+
+use super::watched::Watched;
+use crate::admission::{ReviewSettings, Scanned, VALUES_MAX};
+use crate::etcd::BackupPlaces;
+use crate::rules::Level;
+
+/// The result. The field names are the format of `scan --output json`.
+#[derive(Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Scan {
+    /// Who runs the clusters: `etcd-warden` or `etcd-druid`.
+    pub(crate) operator: &'static str,
+    pub(crate) etcds: usize,
+    /// Number of Etcds with a finding that rejects, and of those that only get warnings.
+    pub(crate) rejected: usize,
+    pub(crate) warned: usize,
+    /// The Etcds that can't be read, as `namespace/name`.
+    pub(crate) unchecked: Vec<String>,
+    pub(crate) findings: Vec<Finding>,
+}
+
+#[derive(Serialize)]
+pub(crate) struct Finding {
+    pub(crate) namespace: String,
+    pub(crate) name: String,
+    #[serde(flatten)]
+    pub(crate) found: Scanned,
+}
+
+impl Scan {
+    pub(crate) fn of(etcds: &[Watched], settings: &ReviewSettings) -> Self {
+        let operator = settings.rules.operator().name();
+        let mut scan = Self { operator, etcds: etcds.len(), ..Self::default() };
+        let with_place =
+            |etcd: &Watched| (etcd.backup_place(), etcd.key().map(|(space, name)| format!("{space}/{name}")));
+        let named: Vec<_> = etcds.iter().map(with_place).collect();
+        let mut places = BackupPlaces::default();
+        places.extend(named.iter().filter_map(|(place, key)| place.as_ref().zip(key.clone())));
+        places.compare();
+        for (etcd, (place, key)) in etcds.iter().zip(&named) {
+            let (namespace, name) = etcd.key().unwrap_or_default();
+            let key = key.clone().unwrap_or_default();
+            let neighbours =
+                place.as_ref().map(|place| settings.neighbours(place, &key, &places)).unwrap_or_default();
+            let Some(found) = settings.scan(etcd.json(), namespace, neighbours, VALUES_MAX) else {
+                scan.unchecked.push(key);
+                continue;
+            };
+            match found.iter().map(|found| found.level).max() {
+                Some(Level::Reject) => scan.rejected += 1,
+                Some(Level::Warn) => scan.warned += 1,
+                Some(Level::Off) | None => {}
+            }
+            let finding = |found| Finding { namespace: namespace.to_owned(), name: name.to_owned(), found };
+            scan.findings.extend(found.into_iter().map(finding));
+        }
+        scan
+    }
+}
