@@ -1,4 +1,4 @@
-//! Tests that the modules depend on each other as the table in `src/lib.rs` says, and that no files import each other in a cycle.
+//! Tests that the parts and their modules depend on each other as `src/lib.rs` says, and that no files import each other in a cycle.
 
 #[cfg(test)]
 mod tests {
@@ -12,10 +12,23 @@ mod tests {
     /// Modules that only tests use.
     const FOR_TESTS: &[&str] = &["tests", "testing", "fuzz", "invariants", "sample", "simulation"];
 
-    /// The parts of a path, such as `["super", "plan", "Write"]`. That of a module begins below the crate.
-    type Parts = Vec<String>;
+    /// Each part of the program, with the other parts that it may use.
+    const MAY_USE: &[(&str, &[&str])] = &[
+        ("Base", &[]),
+        ("Webhook", &["Base"]),
+        ("Backups", &["Base"]),
+        ("Controller", &["Base"]),
+        ("Agent", &["Base", "Backups"]),
+        ("Commands", &["Base", "Webhook", "Backups", "Controller", "Agent"]),
+    ];
 
-    fn parts(path: &str) -> Parts {
+    /// The file that keeps released paths into another part. Its re-exports don't count as imports.
+    const RELEASED_PATHS: &str = "kubernetes::compat";
+
+    /// The segments of a path, such as `["super", "plan", "Write"]`. That of a module begins below the crate.
+    type Segments = Vec<String>;
+
+    fn segments(path: &str) -> Segments {
         path.split("::").map(str::to_owned).collect()
     }
 
@@ -23,9 +36,9 @@ mod tests {
     #[derive(Default)]
     struct File {
         /// The paths that it imports or re-exports, by the names that they get.
-        uses: BTreeMap<String, Parts>,
+        uses: BTreeMap<String, Segments>,
         /// All paths in it.
-        paths: Vec<Parts>,
+        paths: Vec<Segments>,
     }
 
     impl File {
@@ -44,7 +57,7 @@ mod tests {
                     file.add_uses(&tree);
                 } else {
                     let words = line.split(|c: char| !c.is_alphanumeric() && !"_:".contains(c));
-                    file.paths.extend(words.filter(|word| word.contains("::")).map(parts));
+                    file.paths.extend(words.filter(|word| word.contains("::")).map(segments));
                 }
             }
             file
@@ -59,7 +72,7 @@ mod tests {
                     groups.push(item);
                 } else if !item.is_empty() {
                     let (item, alias) = item.split_once(" as ").map_or((item, None), |(a, b)| (a, Some(b)));
-                    let path = parts((groups.concat() + item).trim_end_matches("::self"));
+                    let path = segments((groups.concat() + item).trim_end_matches("::self"));
                     self.uses.insert(alias.unwrap_or(&path[path.len() - 1]).to_owned(), path.clone());
                     self.paths.push(path);
                 }
@@ -71,7 +84,7 @@ mod tests {
     }
 
     /// The files of the library, by their modules.
-    struct Source(BTreeMap<Parts, File>);
+    struct Source(BTreeMap<Segments, File>);
 
     static SOURCE: LazyLock<Source> = LazyLock::new(Source::read);
 
@@ -82,17 +95,18 @@ mod tests {
             for file in WalkDir::new(&root).into_iter().map(Result::unwrap) {
                 let path = file.path().strip_prefix(&root).unwrap().to_str().unwrap();
                 let Some(path) = path.strip_suffix(".rs") else { continue };
-                let module = parts(&path.trim_end_matches("/mod").replace('/', "::"));
+                let module = segments(&path.trim_end_matches("/mod").replace('/', "::"));
                 if !["lib", "main"].contains(&path) && !module.iter().any(|part| FOR_TESTS.contains(&&**part))
                 {
                     files.insert(module, File::read(&fs::read_to_string(file.path()).unwrap()));
                 }
             }
+            files.insert(segments(RELEASED_PATHS), File::default());
             Self(files)
         }
 
         /// Returns the module that defines what a path names within `module`.
-        fn resolve(&self, module: &[String], path: &[String], follows_exports: bool) -> Parts {
+        fn resolve(&self, module: &[String], path: &[String], follows_exports: bool) -> Segments {
             let Some((first, rest)) = path.split_first() else { return module.to_vec() };
             let child = [module, &path[..1]].concat();
             let used = self.0.get(module).and_then(|file| file.uses.get(first));
@@ -110,7 +124,7 @@ mod tests {
         }
 
         /// Lists each file with each file that it imports from.
-        fn imports(&self, follows_exports: bool) -> BTreeSet<(&Parts, Parts)> {
+        fn imports(&self, follows_exports: bool) -> BTreeSet<(&Segments, Segments)> {
             let paths =
                 self.0.iter().flat_map(|(module, file)| file.paths.iter().map(move |path| (module, path)));
             paths.map(|(module, path)| (module, self.resolve(module, path, follows_exports))).collect()
@@ -122,14 +136,71 @@ mod tests {
         cell.split('`').skip(1).step_by(2)
     }
 
-    /// Returns the rows of the table: each module, with those that it depends on.
-    fn documented() -> Vec<(&'static str, BTreeSet<&'static str>)> {
-        let rows = include_str!("../../src/lib.rs").lines().filter_map(|line| line.strip_prefix("//! |"));
-        let row = |row: &'static str| {
+    /// A module in the tables of `src/lib.rs`.
+    struct Row {
+        /// The heading above its table.
+        part: &'static str,
+        module: &'static str,
+        /// The modules that it depends on.
+        named: BTreeSet<&'static str>,
+    }
+
+    fn documented() -> Vec<Row> {
+        let mut rows = Vec::new();
+        let mut part = "";
+        for line in include_str!("../../src/lib.rs").lines() {
+            if let Some(heading) = line.strip_prefix("//! # ") {
+                part = heading;
+            }
+            let Some(row) = line.strip_prefix("//! |") else { continue };
             let cells: Vec<&str> = row.split('|').collect();
-            Some((names(cells[0]).next()?, names(cells[2]).collect()))
-        };
-        rows.filter_map(row).collect()
+            let Some(module) = names(cells[0]).next() else { continue };
+            rows.push(Row { part, module, named: names(cells[2]).collect() });
+        }
+        rows
+    }
+
+    #[test]
+    fn parts_import_only_the_parts_that_they_may_use() {
+        let part_of: BTreeMap<_, _> = documented().iter().map(|row| (row.module, row.part)).collect();
+        let may_use: BTreeMap<_, _> = MAY_USE.iter().copied().collect();
+        for (from, to) in SOURCE.imports(false) {
+            let Some(imported) = to.first() else { continue };
+            let part = part_of[from[0].as_str()];
+            let used = part_of[imported.as_str()];
+            let is_allowed = part == used || may_use[part].contains(&used);
+            assert!(is_allowed, "{} ({part}) imports {} ({used})", from.join("::"), to.join("::"));
+        }
+    }
+
+    #[test]
+    fn architecture_lists_the_modules_of_each_part() {
+        let rows = documented();
+        for (part, _) in MAY_USE {
+            let start = format!("| {} |", part.to_lowercase());
+            let mut lines = include_str!("../../ARCHITECTURE.md").lines();
+            let cells = lines.find_map(|line| line.strip_prefix(&start)).expect(part);
+            let listed: BTreeSet<_> = names(cells.split('|').next().unwrap()).collect();
+            let modules = rows.iter().filter(|row| row.part == *part).map(|row| row.module);
+            assert_eq!(listed, modules.collect(), "{part}");
+        }
+    }
+
+    #[test]
+    fn released_paths_are_only_re_exports() {
+        let lines = include_str!("../../src/kubernetes/compat.rs").lines();
+        let code: String = lines.filter(|line| !line.starts_with("//")).collect();
+        for statement in code.split_terminator(';') {
+            assert!(statement.starts_with("pub use "), "{statement}");
+        }
+    }
+
+    #[test]
+    fn nothing_in_the_crate_uses_the_released_paths() {
+        let released = segments(RELEASED_PATHS);
+        let imports = SOURCE.imports(true).into_iter().filter(|(_, to)| *to == released);
+        let importers: Vec<String> = imports.map(|(from, _)| from.join("::")).collect();
+        assert_eq!(importers, ["kubernetes"], "only the module that exports them may name them");
     }
 
     #[test]
@@ -137,7 +208,7 @@ mod tests {
         let (rows, source) = (documented(), &*SOURCE);
         assert_eq!(rows.len(), source.0.keys().filter(|module| module.len() == 1).count());
         let imports = source.imports(false);
-        for (module, named) in rows.iter().filter(|(module, _)| *module != "cli") {
+        for Row { module, named, .. } in rows.iter().filter(|row| row.module != "cli") {
             let used = imports.iter().filter(|(from, _)| from[0] == *module).filter_map(|(_, to)| to.first());
             let found = used.map(String::as_str).filter(|other| other != module && *other != "text");
             assert_eq!(&found.collect::<BTreeSet<_>>(), named, "{module}");
@@ -147,7 +218,7 @@ mod tests {
     #[test]
     fn modules_depend_only_on_those_above_them() {
         let mut above = BTreeSet::new();
-        for (module, named) in documented() {
+        for Row { module, named, .. } in documented() {
             assert!(named.is_subset(&above), "{module} depends on {:?}", named.difference(&above));
             above.insert(module);
         }
@@ -228,7 +299,7 @@ mod tests {
             ("c", "// crate::a::f()\n#[cfg(test)]\nmod tests {\nuse crate::a::f;"),
             ("c::d", "use crate::{\n    a::{Renamed},\n    c::{self},\n};"),
         ];
-        let source = Source(files.map(|(module, text)| (parts(module), File::read(text))).into());
+        let source = Source(files.map(|(module, text)| (segments(module), File::read(text))).into());
         let imports = source.imports(true).into_iter().filter(|(from, to)| *from != to);
         let imports: Vec<String> = imports.map(|(from, to)| [from.concat(), to.concat()].join(" ")).collect();
         assert_eq!(imports, ["a ab", "ab cd", "cd ab", "cd c"]);
