@@ -58,30 +58,26 @@ fn adds_with_quorum(live: &Live) -> bool {
 /// healthy, and the member without data counts against that: each would wait for the other. For the same reason, a
 /// quorum is enough even if etcd needs all voters for the add: another voter may have lost its data, too.
 pub fn blocker_of_replacement(facts: &Facts, live: &Live, own: &Member) -> Option<Blocked> {
-    let collision = || {
-        let others = Live {
-            members: live.members.iter().filter(|member| member.id != own.id).cloned().collect(),
-            ..live.clone()
-        };
-        entry::collision(facts, &others).map(|other| {
-            Blocked::new(
-                WaitReason::Collision,
-                format!("its name or one of its URLs is also that of {}", other.title()),
-            )
-        })
-    };
-    let last = || {
-        let others = live.members.iter().any(|member| !member.learner && member.id != own.id);
+    let mut others = live.clone();
+    others.members.retain(|member| member.id != own.id);
+    if others.voters().next().is_none() {
         let message = "it is the cluster's only voter, and its data is lost: restore a backup; or delete the Etcd and create it again, to start empty";
-        (!others).then(|| Blocked::new(WaitReason::DataLost, message))
-    };
-    last().or_else(collision).or_else(|| alarm(live)).or_else(|| too_few(live, Some(own.id), SETTLED, true))
+        return Some(Blocked::new(WaitReason::DataLost, message));
+    }
+    if let Some(other) = entry::collision(facts, &others) {
+        let message = format!("its name or one of its URLs is also that of {}", other.title());
+        return Some(Blocked::new(WaitReason::Collision, message));
+    }
+    alarm(live).or_else(|| too_few(live, Some(own.id), SETTLED, true))
 }
 
 fn alarm(live: &Live) -> Option<Blocked> {
+    if live.alarms.is_empty() {
+        return None;
+    }
     let alarms = live.alarms.join(", ");
     let message = format!("the cluster has raised {alarms}: fix the cause, then run etcdctl alarm disarm");
-    (!live.alarms.is_empty()).then(|| Blocked::new(WaitReason::Unhealthy, message))
+    Some(Blocked::new(WaitReason::Unhealthy, message))
 }
 
 fn other_learner(learner: &Member) -> Blocked {
@@ -104,17 +100,18 @@ fn too_few(live: &Live, without: Option<MemberId>, healthy_for: Duration, lenien
         number if lenient => quorum(number + 1),
         number => number,
     };
-    let is_healthy = |voter: &&&Member| voter.healthy_for.is_some_and(|time| time >= healthy_for);
-    let healthy = voters.iter().filter(is_healthy).count();
+    let is_healthy = |voter: &Member| voter.healthy_for.is_some_and(|time| time >= healthy_for);
+    let healthy = voters.iter().filter(|voter| is_healthy(voter)).count();
+    if healthy >= needed {
+        return None;
+    }
     let unhealthy = voters.iter().filter(|voter| !is_healthy(voter)).map(|voter| voter.trouble());
-    let message = || {
-        format!(
-            "{healthy} of {} voters are well, and an add needs {needed}: waits for {}",
-            voters.len(),
-            unhealthy.collect::<Vec<_>>().join("; ")
-        )
-    };
-    (healthy < needed).then(|| Blocked::new(WaitReason::Unhealthy, message()))
+    let message = format!(
+        "{healthy} of {} voters are well, and an add needs {needed}: waits for {}",
+        voters.len(),
+        unhealthy.collect::<Vec<_>>().join("; ")
+    );
+    Some(Blocked::new(WaitReason::Unhealthy, message))
 }
 
 #[cfg(test)]

@@ -24,14 +24,18 @@ pub(in crate::agent) fn places(texts: &[String]) -> BTreeSet<MemberUrl> {
 /// Returns this member's own entry in the list: the one whose id the volume's record or the API server knows, or the
 /// one with its name and URL if it can't belong to another member.
 pub fn own<'a>(facts: &Facts, live: &'a Live) -> Option<&'a Member> {
-    let recorded = live.members.iter().find(|member| Some(member.id) == facts.recorded_id());
+    if let Some(recorded) = facts.recorded_id().and_then(|id| live.member(id)) {
+        return Some(recorded);
+    }
     let looks_own = |member: &&Member| is_of(&facts.config, facts.ordinal, member);
     // The name and URL must match as well: a pod that had another pod's volume for a while has reported that member's
     // id.
-    let seen = || live.members.iter().filter(looks_own).find(|member| facts.seen(member.id).is_some());
-    let is_own = |member: &&Member| is_proved(facts, live, member) || is_abandoned(facts, member);
-    let proved = || live.members.iter().find(looks_own).filter(is_own);
-    recorded.or_else(seen).or_else(proved)
+    if let Some(seen) = live.members.iter().filter(looks_own).find(|member| facts.seen(member.id).is_some()) {
+        return Some(seen);
+    }
+    let candidate = live.members.iter().find(looks_own)?;
+    let is_own = is_proved(facts, live, candidate) || is_abandoned(facts, candidate);
+    is_own.then_some(candidate)
 }
 
 /// Whether an entry has been in the list without a first start for longer than a join may make no progress. Either this
@@ -60,12 +64,13 @@ fn is_proved(facts: &Facts, live: &Live, member: &Member) -> bool {
     let by_permit = permit.is_some_and(|permit| {
         permit.cluster() == Some(live.cluster) && permit.member(&facts.name()) == Some(member.id)
     });
-    is_recorded || by_permit || asked && member.name.is_empty()
+    is_recorded || by_permit || (asked && member.name.is_empty())
 }
 
 /// Whether an entry belongs to the member with this ordinal, judging by its name and URLs.
 pub fn is_of(config: &Config, ordinal: u32, member: &Member) -> bool {
-    let (entry, own) = (places(&member.peer_urls), places(&config.peer_urls(ordinal)));
+    let entry = places(&member.peer_urls);
+    let own = places(&config.peer_urls(ordinal));
     if member.name.is_empty() {
         return entry == own;
     }
@@ -83,7 +88,8 @@ pub fn is_source(config: &Config, member: &Member) -> bool {
 /// Returns an entry that has this member's name or one of its URLs, but isn't its own.
 pub fn collision<'a>(facts: &Facts, live: &'a Live) -> Option<&'a Member> {
     let own = own(facts, live).map(|member| member.id);
-    let (name, own_urls) = (facts.name(), urls(&facts.config.peer_urls(facts.ordinal)));
+    let name = facts.name();
+    let own_urls = urls(&facts.config.peer_urls(facts.ordinal));
     live.members
         .iter()
         .filter(|member| Some(member.id) != own)
@@ -117,15 +123,16 @@ pub fn is_to_leave(config: &Config, member: &Member) -> bool {
 /// Returns the ordinal at the end of an entry's name. A member that has never started has no name: its ordinal is taken
 /// from its first host below a peer Service.
 fn ordinal_of(config: &Config, member: &Member) -> Option<u32> {
-    let host =
-        member.peer_urls.iter().map(|url| MemberUrl::read(url).host()).find(|host| host.contains("-peer."));
     let pod = if member.name.is_empty() {
-        host.as_deref().and_then(|host| host.split('.').next()).map(str::to_owned)
+        let mut hosts = member.peer_urls.iter().map(|url| MemberUrl::read(url).host());
+        let host = hosts.find(|host| host.contains("-peer."))?;
+        host.split('.').next()?.to_owned()
+    } else if let Some(prefix) = &config.owner.member_name_prefix {
+        member.name.strip_prefix(&format!("{prefix}-"))?.to_owned()
     } else {
-        let prefix = config.owner.member_name_prefix.as_ref().map(|prefix| format!("{prefix}-"));
-        member.name.strip_prefix(&prefix.unwrap_or_default()).map(str::to_owned)
+        member.name.clone()
     };
-    pod?.strip_prefix(&format!("{}-", config.owner.name))?.parse().ok()
+    pod.strip_prefix(&format!("{}-", config.owner.name))?.parse().ok()
 }
 
 #[cfg(test)]

@@ -129,6 +129,16 @@ impl Live {
         self.members.iter().filter(|member| !member.learner)
     }
 
+    /// Returns the entry with this id.
+    pub(in crate::agent) fn member(&self, id: MemberId) -> Option<&Member> {
+        self.members.iter().find(|member| member.id == id)
+    }
+
+    /// Whether the member list has this id.
+    pub(in crate::agent) fn lists(&self, id: MemberId) -> bool {
+        self.member(id).is_some()
+    }
+
     /// Whether the member with this id is a learner of the cluster.
     pub fn is_learner(&self, id: MemberId) -> bool {
         self.members.iter().any(|member| member.id == id && member.learner)
@@ -160,7 +170,8 @@ impl Facts {
     /// Whether its cluster may have members without an agent: it joins a source, or takes over a volume of etcd-druid.
     pub(in crate::agent) fn came_from_elsewhere(&self) -> bool {
         let is_recorded = self.controller_view().is_some_and(|view| view.formed.is_some());
-        self.config.source.is_some() || is_recorded && self.record().is_none()
+        let is_taken_over = is_recorded && self.record().is_none();
+        self.config.source.is_some() || is_taken_over
     }
 
     /// Returns this member's name.

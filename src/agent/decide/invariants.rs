@@ -8,12 +8,14 @@ use proptest::prelude::*;
 use proptest::sample::select;
 
 use crate::agent::decide::acceptance::SETTLED;
-use crate::agent::decide::facts::{ControllerView, Sibling, Unseen};
+use crate::agent::decide::common::{ids_in_log, own_cluster};
+use crate::agent::decide::facts::{ControllerView, Data, Live, Member, Sibling, Unseen};
+use crate::agent::decide::record::{MembershipState, RecordState};
 use crate::agent::decide::*;
 use crate::agent::etcd::peer::{Peer, PeerMember};
 use crate::agent::testing::{CLUSTER, config, record, voter};
 use crate::long::by_depth;
-use crate::member::{Config, RemovalRequest, SeenStarts};
+use crate::member::{ClusterId, Config, RemovalRequest, SeenStarts, Volume};
 
 const SOURCE: &[(&str, &str)] = &[("source-1", "http://source-1:2380")];
 
@@ -165,7 +167,7 @@ fn learners(live: &Live, without: MemberId) -> usize {
 /// Asserts that a bootstrap is safe: this member's etcd has acknowledged nothing, the permit wasn't used with another
 /// volume, and other members only have data of the cluster that this permit forms.
 fn assert_bootstrap_is_safe(facts: &Facts, permit: &BootstrapPermit) {
-    assert!(log(facts).is_none() && !matches!(facts.data, Data::Unreadable(_)));
+    assert!(ids_in_log(facts).is_none() && !matches!(facts.data, Data::Unreadable(_)));
     assert_eq!(facts.config.source, None);
     let view = facts.controller_view.as_ref().unwrap();
     assert_eq!(view.formed, None);
@@ -213,7 +215,7 @@ fn assert_removes_own_entry(facts: &Facts, id: MemberId) {
 /// added it, according to this volume's record; or since it has this member's URL, and no namesake runs it.
 fn assert_removes_stray_entry(facts: &Facts, id: MemberId) {
     let live = facts.live().unwrap();
-    let member = find(live, id).unwrap();
+    let member = live.member(id).unwrap();
     let is_beyond = member.learner && member.peer_urls[0].contains("main-9");
     let is_of_record = facts.record().is_some_and(|record| {
         let (MembershipState::Asked { cluster } | MembershipState::Prepared { cluster, .. }) =
@@ -229,7 +231,7 @@ fn assert_removes_stray_entry(facts: &Facts, id: MemberId) {
 }
 
 fn assert_starts_own_cluster(facts: &Facts) {
-    let (_, cluster) = log(facts).unwrap();
+    let (_, cluster) = ids_in_log(facts).unwrap();
     assert!(facts.live().is_none_or(|live| live.cluster == cluster));
     assert!(facts.controller_view().is_none_or(|view| view.formed.is_none_or(|formed| formed == cluster)));
 }
@@ -248,14 +250,14 @@ fn assert_leaves_as_planned(facts: &Facts, id: MemberId) {
         return;
     }
     assert!(!facts.config.wants(0) || facts.config.departed.get("main-0") == Some(&id));
-    assert_eq!((log(facts).unwrap().0, find(facts.live().unwrap(), id)), (id, None));
+    assert_eq!((ids_in_log(facts).unwrap().0, facts.live().unwrap().member(id)), (id, None));
 }
 
 /// Asserts that the volume's past may be forgotten: there was never a log; or the member left its cluster, and is wanted
 /// again, or the Etcd is another one that joins a source cluster, so that it bootstraps none; or the member leaves, and the
 /// list has it by another id than the volume.
 fn assert_forget_is_safe(facts: &Facts) {
-    if let Some((member, live)) = own_cluster(facts).filter(|(member, live)| find(live, *member).is_none()) {
+    if let Some((member, live)) = own_cluster(facts).filter(|(member, live)| live.member(*member).is_none()) {
         let is_listed = live.members.iter().any(|other| entry::is_of(&facts.config, 0, other));
         let asked = facts.controller_view().and_then(|view| view.removal_request.as_ref());
         let is_departed = facts.config.departed.get("main-0") == Some(&member);
@@ -271,9 +273,9 @@ fn assert_forget_is_safe(facts: &Facts) {
     } else if let MembershipState::Left { id, .. } = record.membership {
         let is_of_this_etcd = record.etcd == facts.config.owner.uid;
         assert!(if is_of_this_etcd { facts.config.wants(0) } else { facts.config.source.is_some() });
-        assert_eq!(find(facts.live().unwrap(), id), None);
+        assert_eq!(facts.live().unwrap().member(id), None);
     } else {
-        assert!(log(facts).is_none() && !matches!(facts.data, Data::Unreadable(_)));
+        assert!(ids_in_log(facts).is_none() && !matches!(facts.data, Data::Unreadable(_)));
     }
 }
 
@@ -297,7 +299,7 @@ proptest! {
             Step::Start => assert_starts_own_cluster(&facts),
             Step::StartExisting(id) => {
                 assert!(facts.data == Data::None && facts.is_prepared(*id));
-                assert!(find(facts.live().unwrap(), *id).unwrap().learner);
+                assert!(facts.live().unwrap().member(*id).unwrap().learner);
             }
             Step::Add => assert_add_is_safe(&facts),
             Step::SetAside => assert!(facts.data != Data::None && facts.cluster.is_ok()),

@@ -123,7 +123,9 @@ pub enum RecordState {
 impl RecordState {
     /// Returns the namespace in which the record was written, unless it is this one.
     pub(crate) fn copied_from(&self, namespace: &str) -> Option<&str> {
-        Some(self.readable()?.config.as_ref()?.owner.namespace.as_str()).filter(|origin| *origin != namespace)
+        let config = self.readable()?.config.as_ref()?;
+        let origin = config.owner.namespace.as_str();
+        (origin != namespace).then_some(origin)
     }
 
     /// Returns the record, or `None` if there is none or it can't be read.

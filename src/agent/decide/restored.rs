@@ -4,8 +4,10 @@
 //! entries at indices that the newest one has committed. So only the newest volumes start, and no more than a quorum needs.
 //! Their leader needs every vote, and so has the newest WAL.
 
+use super::Step;
+use super::common::{claim, own_cluster, wait};
 use super::facts::{Facts, Sibling};
-use super::{Step, claim, own_cluster, replace_data, wait};
+use super::rollback::replace_data;
 use crate::member::stamp::{RestoredVolume, Stamp};
 use crate::member::{Owner, Volume, WaitReason, quorum};
 
@@ -37,7 +39,7 @@ impl Voters {
 
     /// Returns how many of this Etcd's volumes start. The shares of two Etcds add up to exactly a quorum of their cluster.
     fn share(&self) -> usize {
-        let breaks_tie = self.others == 0 || self.others.is_multiple_of(2) && self.is_lowest_id_own;
+        let breaks_tie = self.others == 0 || (self.others.is_multiple_of(2) && self.is_lowest_id_own);
         if breaks_tie { quorum(self.own) } else { self.own.div_ceil(2).max(1) }
     }
 }

@@ -1,11 +1,12 @@
 //! Tests each row of the decision table in situations from practice.
 
 use crate::agent::decide::acceptance::SETTLED;
-use crate::agent::decide::facts::{ControllerView, Sibling, Unseen};
+use crate::agent::decide::facts::{ControllerView, Data, Live, Member, Sibling, Unseen};
+use crate::agent::decide::record::{MembershipState, RecordState};
 use crate::agent::decide::*;
 use crate::agent::etcd::peer::{Peer, PeerMember};
 use crate::agent::testing::{CLUSTER, config, facts, live, others, record, voter};
-use crate::member::{RemovalRequest, SeenStarts};
+use crate::member::{ClusterId, RemovalRequest, SeenStarts, Volume};
 
 const OWN_URL: &str = "http://main-0.main-peer.shop.svc:2380";
 const OWN: MemberId = MemberId(0xa0);

@@ -1,0 +1,121 @@
+//! Rows for the first start of a new cluster, which needs the controller's permit, and for a start that left no WAL.
+
+use super::common::wait;
+use super::facts::{Data, Facts, Live, Member};
+use super::record::{MembershipState, Record, RecordState};
+use super::{Step, entry};
+use crate::member::{BootstrapPermit, Owner, WaitReason};
+
+/// Repeats a bootstrap that left no log, whatever went wrong, while its permit is valid: etcd has acknowledged nothing.
+/// If another pod had the volume before, removes the entry that it added and forgets its record.
+pub(super) fn never_had_a_log(facts: &Facts) -> Option<Step> {
+    if !matches!(facts.data, Data::Half | Data::None) {
+        return None;
+    }
+    let record = facts.record()?;
+    if record.pod != facts.pod() {
+        if !record.membership.had_no_log() {
+            return None;
+        }
+        return Some(entry_of_another_pod(facts, record).unwrap_or(Step::Forget));
+    }
+    let MembershipState::Bootstrapping { token } = &record.membership else { return None };
+    let view = facts.controller_view()?;
+    if let Some(permit) = &view.permit
+        && permit.token == *token
+        && may_bootstrap(facts, permit)
+    {
+        return Some(Step::Bootstrap(permit.clone()));
+    }
+    Some(Step::Forget)
+}
+
+/// Returns the step that removes the entry which another pod of this Etcd added, and for which etcd never ran. Only
+/// this record shows which pod added it. If it stayed in the list, no other member could join.
+fn entry_of_another_pod(facts: &Facts, record: &Record) -> Option<Step> {
+    let (MembershipState::Asked { cluster } | MembershipState::Prepared { cluster, .. }) = record.membership
+    else {
+        return None;
+    };
+    if record.etcd != facts.config.owner.uid {
+        return None;
+    }
+    let live = match &facts.cluster {
+        Ok(live) if live.cluster == cluster => live,
+        Ok(_) => return None,
+        Err(unseen) => return Some(wait(unseen.why, unseen.message.clone())),
+    };
+    let added = |member: &&Member| match record.membership.id() {
+        Some(id) => member.id == id,
+        None => (0..facts.config.replicas).any(|ordinal| {
+            facts.config.pod(ordinal) == record.pod && entry::is_of(&facts.config, ordinal, member)
+        }),
+    };
+    let stray = live.members.iter().filter(|member| member.never_started()).find(added)?;
+    Some(Step::RemoveStray(stray.id))
+}
+
+pub(super) fn form(facts: &Facts) -> Option<Step> {
+    let view = facts.controller_view()?;
+    let permit = view.permit.as_ref()?;
+    let untouched = facts.data == Data::None && facts.record == RecordState::None;
+    let unused = view.used_permit.as_deref() != Some(&permit.token);
+    if untouched && unused && may_bootstrap(facts, permit) {
+        return Some(Step::Bootstrap(permit.clone()));
+    }
+    None
+}
+
+/// Whether this pod may bootstrap by this permit. A pod that sees the permit late finds others that have bootstrapped
+/// by it already, or even serve. Their cluster must then be the only one, and must list this member with the id that
+/// the permit gives it. Once a cluster is recorded, no permit is valid any more.
+fn may_bootstrap(facts: &Facts, permit: &BootstrapPermit) -> bool {
+    let never_formed =
+        facts.config.source.is_none() && facts.controller_view().is_some_and(|view| view.formed.is_none());
+    let is_for_this_etcd =
+        permit.token.strip_prefix(&facts.config.owner.uid).is_some_and(|rest| rest.starts_with('/'));
+    let has_another_cluster = facts.sibling_data().any(|(_, _, cluster)| permit.cluster() != Some(cluster));
+    if !never_formed || !is_for_this_etcd || has_another_cluster {
+        return false;
+    }
+    let Some(live) = facts.live() else { return true };
+    let Some(own) = entry::own(facts, live) else { return false };
+    let is_founding_member = !own.learner && permit.member(&facts.name()) == Some(own.id);
+    permit.cluster() == Some(live.cluster) && is_founding_member
+}
+
+/// Waits for a bootstrap permit. A pod with an empty volume needs one if there is no cluster to join and no cluster of
+/// this Etcd is recorded yet.
+pub(super) fn awaits_permit(facts: &Facts) -> Option<Step> {
+    let view = facts.controller_view()?;
+    let is_new = facts.data == Data::None && facts.recorded_id().is_none();
+    if !is_new || facts.config.source.is_some() || view.formed.is_some() {
+        return None;
+    }
+    let with_data: Vec<&str> = facts.sibling_data().map(|(sibling, ..)| sibling.pod.as_str()).collect();
+    if !with_data.is_empty() {
+        let message = format!(
+            "{} has data already, and this volume is empty: waits for the controller to start this member, or for a \
+             quorum of the others, which replaces it",
+            with_data.join(", ")
+        );
+        return Some(wait(WaitReason::AwaitingBootstrap, message));
+    }
+    let is_own = |live: &Live| match &view.permit {
+        Some(permit) => permit.cluster() == Some(live.cluster),
+        None => live.members.iter().any(|other| entry::is_sibling(&facts.config, other)),
+    };
+    if let Some(live) = facts.live()
+        && !is_own(live)
+    {
+        let Owner { name, namespace, .. } = &facts.config.owner;
+        let message = format!(
+            "cluster {} answers at the Service {name}-client, and this Etcd has none yet: something of that name leads to \
+             another cluster, which is not joined. Rename or delete it: kubectl get service,endpointslices -n {namespace}",
+            live.cluster
+        );
+        return Some(wait(WaitReason::SourceMismatch, message));
+    }
+    let message = "waits for the controller to start the cluster, which it does once every pod has reported";
+    Some(wait(WaitReason::AwaitingBootstrap, message))
+}

@@ -1,0 +1,182 @@
+//! Rows for a volume with data. etcd starts only on data that is known to be this member's.
+
+use super::common::{claim, ids_in_log, own_cluster, wait};
+use super::facts::{Data, Facts};
+use super::record::{MembershipState, Record, RecordState};
+use super::{Step, entry};
+use crate::member::{ClusterId, MemberId, Owner, WaitReason, quorum};
+
+/// Prevents a copy of a volume from running. etcd takes its peers from its data, so it would act as the original's member.
+pub(super) fn another_namespaces_data(facts: &Facts) -> Option<Step> {
+    let Owner { name, namespace, .. } = &facts.config.owner;
+    let origin = facts.record.copied_from(namespace)?;
+    let message = format!(
+        "{} is a copy from the namespace {origin}, and must not contact the cluster there. To make it a cluster of its own: \
+         etcd-warden recover {name} -n {namespace}",
+        claim(facts)
+    );
+    Some(wait(WaitReason::ForeignData, message))
+}
+
+pub(super) fn another_members_data(facts: &Facts) -> Option<Step> {
+    let (member, _) = ids_in_log(facts)?;
+    let other = other_owner(facts, member)?;
+    let claim = claim(facts);
+    let is_removed = own_cluster(facts).is_some_and(|(_, live)| !live.lists(member));
+    let message = if is_removed {
+        format!(
+            "{claim} holds the data of {other}, whose member {member} was removed from the cluster: delete the PVC and \
+             the pod, and a new member joins"
+        )
+    } else {
+        format!(
+            "{claim} holds the data of {other} (member {member}): give each pod its own PVC again; nothing was changed"
+        )
+    };
+    Some(wait(WaitReason::ForeignData, message))
+}
+
+/// Names the other pod or member that the data belongs to: by the record, the member list, or the other pods' reports.
+fn other_owner(facts: &Facts, member: MemberId) -> Option<String> {
+    if let Some(record) = facts.record() {
+        if record.pod == facts.pod() {
+            return None;
+        }
+        return Some(record.pod.clone());
+    }
+    if let Some((_, live)) = own_cluster(facts)
+        && let Some(listed) = live.member(member)
+    {
+        let is_own = entry::own(facts, live).is_some_and(|own| own.id == member);
+        let has_another_name = !listed.name.is_empty() && listed.name != facts.name();
+        if !is_own && has_another_name {
+            return Some(listed.name.clone());
+        }
+    }
+    let (sibling, ..) = facts.sibling_data().find(|(_, id, _)| *id == member)?;
+    Some(sibling.pod.clone())
+}
+
+pub(super) fn own_data(facts: &Facts) -> Option<Step> {
+    let (member, cluster) = ids_in_log(facts)?;
+    if facts.controller_view().and_then(|view| view.formed).is_some_and(|formed| formed != cluster) {
+        return None;
+    }
+    let is_own = match facts.live() {
+        Some(live) => live.cluster == cluster && live.lists(member),
+        None if facts.record().is_some() => is_own_by_record(facts, member, cluster),
+        None => is_own_by_api_server(facts, member, cluster),
+    };
+    is_own.then_some(Step::Start)
+}
+
+fn is_own_by_record(facts: &Facts, member: MemberId, cluster: ClusterId) -> bool {
+    let Some(Record { etcd, membership, .. }) = facts.own_record() else { return false };
+    let is_bootstrapping = matches!(membership, MembershipState::Bootstrapping { .. });
+    let has_same_ids = membership.id() == Some(member) && membership.cluster() == Some(cluster);
+    *etcd == facts.config.owner.uid && (is_bootstrapping || has_same_ids)
+}
+
+fn is_own_by_api_server(facts: &Facts, member: MemberId, cluster: ClusterId) -> bool {
+    let is_formed = facts.controller_view().is_some_and(|view| view.formed == Some(cluster));
+    is_formed && facts.seen(member).is_some()
+}
+
+pub(super) fn another_clusters_data(facts: &Facts) -> Option<Step> {
+    let (member, cluster) = ids_in_log(facts)?;
+    let formed = facts.controller_view().and_then(|view| view.formed);
+    let live = facts.live().map(|live| live.cluster);
+    let sibling = facts.sibling_data().map(|(_, _, cluster)| cluster);
+    let other = formed.into_iter().chain(live).chain(sibling).find(|other| *other != cluster)?;
+    // A restored Etcd begins with one replica, so only the first pod can have restored data.
+    let may_be_restored = facts.config.source.is_none() && facts.ordinal == 0;
+    let restored =
+        "; if it was restored, delete the Etcd, keep the PVC, and create it again with one replica";
+    let message = format!(
+        "{} holds data of member {member} of cluster {cluster}, and this is cluster {other}: if nobody needs that data, \
+         delete the PVC and the pod{}; nothing was changed",
+        claim(facts),
+        if may_be_restored { restored } else { "" }
+    );
+    Some(wait(WaitReason::ForeignData, message))
+}
+
+pub(super) fn former_cluster(facts: &Facts) -> Option<Step> {
+    let (member, cluster) = ids_in_log(facts)?;
+    let unseen = facts.cluster.as_ref().err()?;
+    let view = facts.controller_view()?;
+    // The cluster may have no quorum without this very member, so one peer that lists it is proof enough.
+    if facts.came_from_elsewhere()
+        && facts.peers.iter().any(|peer| peer.cluster == cluster && peer.lists(member))
+    {
+        return Some(Step::Start);
+    }
+    if facts.config.source.is_some() {
+        let message = format!(
+            "{}; {} holds member {member} of cluster {cluster} already: it is started once another member of that cluster \
+             answers at its peer URL",
+            unseen.message,
+            claim(facts)
+        );
+        return Some(wait(unseen.why, message));
+    }
+    let needed = quorum(usize::try_from(facts.config.replicas).unwrap_or(usize::MAX));
+    let volumes = 1 + facts.sibling_data().filter(|(_, _, of)| *of == cluster).count();
+    if volumes >= needed {
+        return Some(Step::Start);
+    }
+    let unknown: Vec<&str> =
+        view.siblings.iter().filter(|pod| pod.volume.is_none()).map(|pod| pod.pod.as_str()).collect();
+    let next = if unknown.is_empty() {
+        ": if that cluster had another number of members, create the Etcd again with that, over its PVCs; if their volumes \
+         are lost, restore a backup"
+            .to_owned()
+    } else {
+        format!(", {} not heard of yet", unknown.join(", "))
+    };
+    let message = format!(
+        "{} holds member {member} of a former cluster {cluster}; {volumes} of {needed} volumes that a quorum needs are \
+         there{next}",
+        claim(facts)
+    );
+    Some(wait(WaitReason::DataLost, message))
+}
+
+/// Sets aside data that the cluster can do without, while the cluster answers: without a log, etcd has acknowledged
+/// nothing, and a learner's data is a copy.
+pub(super) fn useless_data(facts: &Facts) -> Option<Step> {
+    let without_log = facts.data == Data::Half;
+    let is_unreadable = matches!(facts.data, Data::Unreadable(_));
+    let is_learner = |live| entry::own(facts, live).is_some_and(|own| own.learner);
+    match &facts.cluster {
+        Ok(_) if without_log => Some(Step::SetAside),
+        Ok(live) if is_unreadable && is_learner(live) => Some(Step::SetAside),
+        Err(unseen) if without_log && facts.own_record().is_some() => {
+            Some(wait(unseen.why, unseen.message.clone()))
+        }
+        _ => None,
+    }
+}
+
+pub(super) fn unreadable(facts: &Facts) -> Option<Step> {
+    let fault = match (&facts.data, &facts.record) {
+        (Data::Unreadable(fault), _) => fault.clone(),
+        // If the cluster answers, an empty volume has lost its data, whatever its record contained.
+        (Data::None, RecordState::Unreadable(fault)) if facts.live().is_none() => {
+            let message = format!(
+                "{} has no data, and its record can't be read ({fault}), so it may have been a member's: to begin with an \
+                 empty volume, delete the PVC and the pod",
+                claim(facts)
+            );
+            return Some(wait(WaitReason::DataLost, message));
+        }
+        (Data::Half, _) => "half a data directory, without a log".to_owned(),
+        (Data::None | Data::Log { .. }, _) => return None,
+    };
+    let message = format!(
+        "{} holds what can't be read ({fault}), and nothing was changed. While the other members have a quorum, delete the \
+         PVC and the pod: the member joins again",
+        claim(facts)
+    );
+    Some(wait(WaitReason::DataLost, message))
+}

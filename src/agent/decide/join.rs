@@ -1,0 +1,190 @@
+//! Rows for a member without data: it joins its cluster, or joins it again. Each row relies on those before it.
+
+use super::acceptance::{blocker_of_add, blocker_of_replacement};
+use super::common::{claim, wait};
+use super::facts::{Data, Facts, Live, Member, Sibling};
+use super::{Step, entry};
+use crate::member::{Owner, Volume, WaitReason};
+
+/// Whether this member has no data and belongs to a cluster: to the one that it is to join, or to one that is known to
+/// be this Etcd's. A cluster that merely answers proves nothing.
+fn has_to_join(facts: &Facts) -> bool {
+    facts.data == Data::None && (facts.config.source.is_some() || facts.was_formed())
+}
+
+/// Returns the cluster that answers, if this member has yet to join.
+fn cluster_to_join(facts: &Facts) -> Option<&Live> {
+    if has_to_join(facts) { facts.live() } else { None }
+}
+
+/// Prevents joins of members that aren't wanted any more. The controller relies on this: a member that reports this reason
+/// has no entry in the member list and won't add itself later.
+pub(super) fn ending(facts: &Facts) -> Option<Step> {
+    if facts.config.wants(facts.ordinal) || !has_to_join(facts) {
+        return None;
+    }
+    if let Some(live) = facts.live() {
+        let has_own_entry = entry::own(facts, live).is_some_and(|own| !answers_elsewhere(own));
+        if has_own_entry || entry::added(facts, live).is_some() {
+            return None;
+        }
+    }
+    let message = if facts.config.ending {
+        "the Etcd is being deleted: no member joins any more".to_owned()
+    } else {
+        format!("the Etcd is reduced to {} members: this one doesn't join any more", facts.config.remaining())
+    };
+    Some(wait(WaitReason::Terminating, message))
+}
+
+pub(super) fn unreachable(facts: &Facts) -> Option<Step> {
+    if !has_to_join(facts) {
+        return None;
+    }
+    let unseen = facts.cluster.as_ref().err()?;
+    let view = facts.controller_view()?;
+    let empty = |sibling: &Sibling| sibling.volume == Some(Volume::Empty);
+    let all = view.siblings.len() + 1 == usize::try_from(facts.config.replicas).unwrap_or(usize::MAX);
+    if facts.config.source.is_none() && all && view.siblings.iter().all(empty) {
+        let message = "every member of this Etcd has lost its data. Unless an Etcd that joined its cluster still has it, \
+                       restore a backup; or delete the Etcd and create it again, to start empty";
+        return Some(wait(WaitReason::DataLost, message));
+    }
+    let lost = match view.starts_seen.iter().max_by_key(|seen| seen.starts) {
+        Some(lost) if facts.recorded_id().is_none() => lost,
+        _ => return Some(wait(unseen.why, unseen.message.clone())),
+    };
+    let Owner { name, namespace, .. } = &facts.config.owner;
+    let remedy = if facts.sibling_data().next().is_some() {
+        format!("restore a backup, or run etcd-warden recover {name} -n {namespace}")
+    } else {
+        "restore a backup".to_owned()
+    };
+    let message = format!(
+        "{}; {} is empty, where member {} was: it joins again once the others have a quorum; if most volumes are lost, {remedy}",
+        unseen.message,
+        claim(facts),
+        lost.member
+    );
+    Some(wait(WaitReason::DataLost, message))
+}
+
+pub(super) fn another_cluster_answers(facts: &Facts) -> Option<Step> {
+    let live = cluster_to_join(facts)?;
+    let formed = facts.controller_view()?.formed.or_else(|| facts.own_record()?.membership.cluster())?;
+    if live.cluster == formed {
+        return None;
+    }
+    let message = format!(
+        "cluster {} answers at the endpoints, and the recorded one is {formed}: look where they lead to",
+        live.cluster
+    );
+    Some(wait(WaitReason::SourceMismatch, message))
+}
+
+/// Returns the cluster and this member's own entry in it, if the volume has no data.
+fn entry_without_data(facts: &Facts) -> Option<(&Live, &Member)> {
+    let live = cluster_to_join(facts)?;
+    Some((live, entry::own(facts, live)?))
+}
+
+/// Protects a member that answers, although this volume has no data: it belongs to a namesake, whose name and URL look like this
+/// member's.
+pub(super) fn runs_elsewhere(facts: &Facts) -> Option<Step> {
+    let (_, own) = entry_without_data(facts)?;
+    if !answers_elsewhere(own) {
+        return None;
+    }
+    let message = format!(
+        "{} answers, and the volume of this pod is empty, so it runs elsewhere: in an Etcd of that name in another Kubernetes \
+         cluster, mostly. If so, delete this one and create it under another name; nothing was changed",
+        own.title()
+    );
+    Some(wait(WaitReason::Collision, message))
+}
+
+/// Whether a member runs that this pod, without data, can't be running.
+const fn answers_elsewhere(own: &Member) -> bool {
+    own.healthy_for.is_some() && !own.never_started()
+}
+
+/// Starts a member that was added and has never run. If its entry votes, or a start was observed, the member had data,
+/// and the volume was rolled back to the moment before.
+pub(super) fn own_entry_prepared(facts: &Facts) -> Option<Step> {
+    let (_, own) = entry_without_data(facts)?;
+    let was_started = !own.learner || facts.seen(own.id).is_some_and(|seen| seen.starts > 0);
+    (facts.is_prepared(own.id) && !was_started).then_some(Step::StartExisting(own.id))
+}
+
+pub(super) fn own_entry_learner(facts: &Facts) -> Option<Step> {
+    let (_, own) = entry_without_data(facts)?;
+    if !own.learner {
+        return None;
+    }
+    let is_known = facts.recorded_id() == Some(own.id) || facts.seen(own.id).is_some();
+    // A namesake in another Kubernetes cluster may have added it, and may still start it. So it doesn't become this member's id.
+    Some(if is_known { Step::RemoveOwn(own.id) } else { Step::RemoveStray(own.id) })
+}
+
+pub(super) fn own_entry_voter(facts: &Facts) -> Option<Step> {
+    let (live, own) = entry_without_data(facts)?;
+    match blocker_of_replacement(facts, live, own) {
+        Some(blocker) => Some(wait(blocker.why, format!("its disk was lost; {}", blocker.message))),
+        None => Some(Step::RemoveOwn(own.id)),
+    }
+}
+
+pub(super) fn collision(facts: &Facts) -> Option<Step> {
+    let live = cluster_to_join(facts)?;
+    let other = entry::collision(facts, live)?;
+    Some(wait(WaitReason::Collision, format!("{}; nothing was changed", explain_collision(facts, other))))
+}
+
+/// Explains a collision and how to resolve it. An Etcd's name can't be changed, and neither can the URLs that follow
+/// from it.
+fn explain_collision(facts: &Facts, other: &Member) -> String {
+    let name = facts.name();
+    let title = other.title();
+    if other.never_started() && entry::is_of(&facts.config, facts.ordinal, other) {
+        return format!(
+            "{title} has this member's URL, and nothing shows who added it: an earlier pod whose volume is lost, or an Etcd \
+             of that name in another Kubernetes cluster. It is removed if it hasn't started after {} s, and this member \
+             joins then",
+            facts.patience.as_secs()
+        );
+    }
+    if entry::is_of(&facts.config, facts.ordinal, other) {
+        return format!(
+            "{title} has this member's name and URL, and nothing shows that it was this Etcd's: an Etcd of that name in \
+             another Kubernetes cluster may have joined. If so, delete this one and create it under another name, since \
+             memberNamePrefix leaves the URL as it is. If that member is gone for good, remove it: etcdctl member remove {}",
+            other.id
+        );
+    }
+    if other.name == name {
+        return format!(
+            "its name {name} is that of {title}, a member of another Etcd of that name, mostly: create one of the two \
+             again, under another name or with memberNamePrefix"
+        );
+    }
+    format!(
+        "its peer URL {} is that of {title}: take it off that member (etcdctl member update {} --peer-urls=…), or give \
+         this Etcd another name",
+        facts.config.peer_urls(facts.ordinal).join(" or "),
+        other.id
+    )
+}
+
+pub(super) fn stray_learner(facts: &Facts) -> Option<Step> {
+    let live = cluster_to_join(facts)?;
+    entry::stray(facts, live).map(|stray| Step::RemoveStray(stray.id))
+}
+
+pub(super) fn add_not_accepted(facts: &Facts) -> Option<Step> {
+    let live = cluster_to_join(facts)?;
+    blocker_of_add(facts, live).map(Step::Wait)
+}
+
+pub(super) fn add(facts: &Facts) -> Option<Step> {
+    cluster_to_join(facts).is_some().then_some(Step::Add)
+}

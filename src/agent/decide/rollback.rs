@@ -1,0 +1,82 @@
+//! The row for a volume that was put back to an older state.
+
+use super::Step;
+use super::acceptance::blocker_of_replacement;
+use super::common::{claim, ids_in_log, own_cluster, wait};
+use super::facts::{Facts, Live, Sibling};
+use super::record::Record;
+use crate::member::{MemberId, Owner, Volume, WaitReason};
+
+/// Prevents a member from running on an older copy of its volume: it has forgotten what it acknowledged, and could help
+/// to lose an acknowledged write. A record that is missing or can't be read proves nothing, but the log itself does.
+pub(super) fn rolled_back(facts: &Facts) -> Option<Step> {
+    let (member, _) = ids_in_log(facts)?;
+    let proof = match proof_of_rollback(facts, member) {
+        Some(proof) => proof,
+        None if is_rollback_recorded(facts, member) => "that was found before".to_owned(),
+        None => return None,
+    };
+    let age = format!("{} was put back to an older state: {proof}", claim(facts));
+    let Some((_, live)) = own_cluster(facts) else {
+        return Some(wait(WaitReason::RolledBack, format!("{age}; {}", rollback_remedy(facts))));
+    };
+    replace_data(facts, live, member, &age)
+}
+
+fn is_rollback_recorded(facts: &Facts, member: MemberId) -> bool {
+    let Some(record) = facts.own_record() else { return false };
+    record.etcd == facts.config.owner.uid && record.rolled_back == Some(member)
+}
+
+/// Sets a listed member's data aside, as soon as the cluster would accept its replacement.
+pub(super) fn replace_data(facts: &Facts, live: &Live, member: MemberId, why: &str) -> Option<Step> {
+    let own = live.member(member)?;
+    match blocker_of_replacement(facts, live, own) {
+        Some(blocker) => Some(wait(blocker.why, format!("{why}; {}", blocker.message))),
+        None => Some(Step::SetAside),
+    }
+}
+
+/// Returns what proves that a volume holds less than its member had: fewer starts of etcd, or a shorter log. Returns
+/// `None` if nothing does.
+fn proof_of_rollback(facts: &Facts, member: MemberId) -> Option<String> {
+    let seen = facts.seen(member)?;
+    if let Some(Record { starts, .. }) = facts.record()
+        && *starts < seen.starts
+    {
+        return Some(format!("etcd was started {starts} times on it, and {} times in all", seen.starts));
+    }
+    let last = facts.last_entry.filter(|last| *last < seen.committed)?;
+    Some(format!("its log ends at entry {last}, and this member had committed entry {}", seen.committed))
+}
+
+/// Returns the volume's record with a note that the volume was rolled back. Nothing else shows it if the API server
+/// doesn't answer later. Returns `None` if the volume wasn't rolled back, or has no record or already this note.
+pub fn note_of_rollback(facts: &Facts) -> Option<Record> {
+    let (member, _) = ids_in_log(facts)?;
+    let record = facts.own_record().filter(|record| record.rolled_back != Some(member))?;
+    proof_of_rollback(facts, member)?;
+    Some(Record { rolled_back: Some(member), ..record.clone() })
+}
+
+/// Returns what a person can do about a rolled-back volume while its cluster doesn't answer.
+fn rollback_remedy(facts: &Facts) -> String {
+    let Some(view) = facts.controller_view() else { return String::new() };
+    let is_older_or_empty = |sibling: &Sibling| match &sibling.volume {
+        Some(Volume::Data { .. }) => sibling.why == Some(WaitReason::RolledBack),
+        Some(Volume::Empty) => true,
+        Some(Volume::Unreadable(_)) | None => false,
+    };
+    let Owner { name, namespace, .. } = &facts.config.owner;
+    if view.siblings.iter().all(is_older_or_empty) {
+        return format!(
+            "so are all volumes of this Etcd, as after a restore. To go on with what they hold, delete the Etcd and create \
+             it again from its manifest: kubectl delete etcd {name} -n {namespace} keeps the PVCs. What was written later \
+             is lost then. If other Etcds share the cluster, do that only if all their volumes were restored too"
+        );
+    }
+    format!(
+        "it waits until the others have a quorum, and then joins again: with what it has forgotten, it must not vote. If \
+         half of the volumes are older or lost: etcd-warden recover {name} -n {namespace}"
+    )
+}
