@@ -178,7 +178,10 @@ impl Child {
                            events, and raise spec.etcd.resources.limits.memory";
             return Ended { why: WaitReason::EtcdCrashLooping, message: message.to_owned() };
         }
-        let how = status.map_or_else(|error| error.to_string(), |status| status.to_string());
+        let how = match status {
+            Ok(status) => status.to_string(),
+            Err(error) => error.to_string(),
+        };
         let lines = self.lines.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((why, message)) = lines.crash().or_else(|| lines.reason()) {
             return Ended { why, message: format!("etcd ended ({how}): {message}") };
@@ -218,7 +221,8 @@ fn forward_output(
 ) -> JoinHandle<()> {
     tokio::spawn(async move {
         let Some(mut from) = from else { return };
-        let (mut buffer, mut hides) = (vec![0; 8192], None);
+        let mut buffer = vec![0; 8192];
+        let mut hides = None;
         while let Ok(length @ 1..) = from.read(&mut buffer).await {
             let bytes = buffer.get(..length).unwrap_or_default();
             lines.lock().unwrap_or_else(PoisonError::into_inner).feed(bytes);
@@ -235,12 +239,15 @@ fn shown(bytes: &[u8], hidden: &[&str], hides: &mut Option<bool>) -> Vec<u8> {
         let level = line.strip_prefix(br#"{"level":""#).unwrap_or_default();
         hidden.iter().any(|hidden| level.starts_with(hidden.as_bytes()))
     };
-    let parts = bytes.split_inclusive(|byte| *byte == b'\n').filter(|part| {
+    let mut shown = Vec::new();
+    for part in bytes.split_inclusive(|byte| *byte == b'\n') {
         let is_hidden = hides.unwrap_or_else(|| is_hidden(part));
         *hides = (!part.ends_with(b"\n")).then_some(is_hidden);
-        !is_hidden
-    });
-    parts.flatten().copied().collect()
+        if !is_hidden {
+            shown.extend_from_slice(part);
+        }
+    }
+    shown
 }
 
 #[cfg(test)]

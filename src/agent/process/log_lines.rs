@@ -112,9 +112,12 @@ impl Lines {
 
     /// Returns why etcd ended, if its output shows it: the reason, and etcd's message with the remedy.
     pub fn reason(&self) -> Option<(WaitReason, String)> {
-        let newest = |needle: &str| self.whole.iter().rev().find(|line| line.contains(needle));
-        let known = MEANINGS.iter().find_map(|(needle, why, remedy)| Some((newest(needle)?, *why, *remedy)));
-        known.map(|(line, why, remedy)| (why, format!("{} ({remedy})", short(line))))
+        for (needle, why, remedy) in MEANINGS {
+            if let Some(line) = self.whole.iter().rev().find(|line| line.contains(needle)) {
+                return Some((*why, format!("{} ({remedy})", short(line))));
+            }
+        }
+        None
     }
 
     /// Returns the last line about a peer connection that was rejected.
@@ -125,20 +128,20 @@ impl Lines {
 
     /// Returns the last host name that etcd couldn't resolve.
     pub(crate) fn unresolved(&self) -> Option<String> {
-        let host = |line: &String| {
-            Some(line.split_once("dial tcp: lookup ")?.1.split([' ', ':']).next()?.to_owned())
-        };
-        self.whole.iter().rev().find_map(host)
+        let (_, rest) = self.whole.iter().rev().find_map(|line| line.split_once("dial tcp: lookup "))?;
+        rest.split([' ', ':']).next().map(str::to_owned)
     }
 
     /// Returns the cause of a crash or of a removed member's exit, with the remedy if one is known.
     pub(crate) fn crash(&self) -> Option<(WaitReason, String)> {
         let line = self.crash.as_ref()?;
-        Some(match (MEANINGS.iter().find(|(needle, ..)| line.contains(needle)), self.reason()) {
-            (Some((_, why, remedy)), _) => (*why, format!("{} ({remedy})", short(line))),
-            (None, Some((why, before))) => (why, format!("{}, after {before}", short(line))),
-            (None, None) => (WaitReason::EtcdCrashLooping, short(line)),
-        })
+        if let Some((_, why, remedy)) = MEANINGS.iter().find(|(needle, ..)| line.contains(needle)) {
+            return Some((*why, format!("{} ({remedy})", short(line))));
+        }
+        match self.reason() {
+            Some((why, before)) => Some((why, format!("{}, after {before}", short(line)))),
+            None => Some((WaitReason::EtcdCrashLooping, short(line))),
+        }
     }
 
     /// Returns the last line that isn't empty.

@@ -9,11 +9,11 @@ use tokio::time::interval;
 
 /// Time between two checks. A zombie that is still there at the second check is an orphan: the agent collects etcd's
 /// own exit status at once.
-const BETWEEN_LOOKS: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Reaps orphaned processes as long as the agent runs. There are none unless the agent is the first process.
 pub async fn run() {
-    let mut ticks = interval(BETWEEN_LOOKS);
+    let mut ticks = interval(POLL_INTERVAL);
     let mut seen = BTreeSet::new();
     loop {
         ticks.tick().await;

@@ -115,7 +115,9 @@ impl Settings<'_> {
         closed_to: Option<&str>,
     ) -> Result<Value, Unknown> {
         let Value::Object(mut file) = self.file()? else { return self.file() };
-        let (modes, automatic) = (mounted.modes, json!({"auto-tls": true}));
+        let modes = mounted.modes;
+        let automatic = json!({"auto-tls": true});
+        let (_, peer_paths) = self.tls;
         if let Some(address) = closed_to {
             let Endpoints { client_scheme, client_port, .. } = self.config.endpoints;
             let url = format!("{}://{address}:{client_port}", client_scheme.name());
@@ -133,7 +135,7 @@ impl Settings<'_> {
         // A member that listens without TLS needs it, too, for the peers that have switched.
         if mounted.has_peer_tls() {
             let peers =
-                if modes.peers.is_automatic { automatic } else { transport(self.tls.1, self.peer_extras()?) };
+                if modes.peers.is_automatic { automatic } else { transport(peer_paths, self.peer_extras()?) };
             file.insert("peer-transport-security".to_owned(), peers);
         }
         // A member on its way back to plain needs a quorum for that, which peers that reject each other's addresses don't have.
@@ -143,7 +145,7 @@ impl Settings<'_> {
         {
             if self.release.minor.can_skip_client_san_verification() {
                 let skip = Map::from_iter([("skip-client-san-verification".to_owned(), json!(true))]);
-                file.insert("peer-transport-security".to_owned(), transport(self.tls.1, skip));
+                file.insert("peer-transport-security".to_owned(), transport(peer_paths, skip));
             } else {
                 // 3.5 has no key for it, and reads the file into its own structure.
                 file.insert("PeerTLSInfo".to_owned(), json!({"SkipClientSANVerify": true}));
@@ -187,7 +189,9 @@ pub(in crate::agent) fn with_further(
 ) -> Result<Value, String> {
     let mut entries = settings::entries(further, minor)?;
     entries.retain(|name, _| name != LOG_LEVEL || hidden_levels(further).is_empty());
-    file.as_object_mut().into_iter().for_each(|file| file.append(&mut entries));
+    if let Some(file) = file.as_object_mut() {
+        file.append(&mut entries);
+    }
     Ok(file)
 }
 

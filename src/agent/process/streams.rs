@@ -31,7 +31,8 @@ impl Streams {
     fn event(&mut self, line: &str) -> Option<()> {
         let parsed: Value = serde_json::from_str(line).ok()?;
         let field = |name| parsed.get(name).and_then(Value::as_str);
-        let (message, kind) = (field("msg")?, field(INBOUND)?.to_owned());
+        let message = field("msg")?;
+        let kind = field(INBOUND)?.to_owned();
         let member = field("remote-peer-id")?.parse().ok()?;
         let kinds = self.open.entry(member).or_default();
         match message.split(' ').next()? {

@@ -142,12 +142,14 @@ impl ApiServer {
 
     /// Reads the drain time, if the controller has set one and the API server answers.
     pub(crate) async fn drain_seconds(&self) -> Option<u64> {
-        self.config_map().await.ok()?.1.data?.get(DRAIN_KEY)?.parse().ok()
+        let (_, map) = self.config_map().await.ok()?;
+        map.data?.get(DRAIN_KEY)?.parse().ok()
     }
 
     /// Reads the UID of this pod's PVC. Returns `None` if that is gone, or the controller hasn't given access to it.
     pub(crate) async fn claim_uid(&self) -> Result<Option<String>, ApiFault> {
-        let data = self.config_map().await?.1.data.unwrap_or_default();
+        let (_, map) = self.config_map().await?;
+        let data = map.data.unwrap_or_default();
         let Some(template) = data.get(CLAIM_TEMPLATE_KEY) else { return Ok(None) };
         let name = format!("{template}-{}", self.identity.pod);
         match self.target("get", "persistentvolumeclaims", &name).call(self.claims.get_metadata(&name)).await
@@ -176,15 +178,19 @@ impl ApiServer {
     /// Reads when a pod was created. Returns `None` if it is being deleted, or can't be read.
     pub(crate) async fn created(&self, pod: &str) -> Option<jiff::Timestamp> {
         let metadata = self.target("get", "pods", pod).call(self.pods.get_metadata(pod)).await.ok()?.metadata;
-        metadata.creation_timestamp.filter(|_| metadata.deletion_timestamp.is_none()).map(|time| time.0)
+        if metadata.deletion_timestamp.is_some() {
+            return None;
+        }
+        metadata.creation_timestamp.map(|time| time.0)
     }
 
     /// Reads a password.
     pub(crate) async fn password(&self, place: &PasswordRef) -> Result<Zeroizing<String>, String> {
         let found = self.target("get", "secrets", &place.secret).call(self.secrets.get(&place.secret)).await;
-        let value =
-            found.map_err(|error| error.to_string())?.data.and_then(|mut data| data.remove(&place.key));
-        place.read(value.map(|value| Zeroizing::new(value.0)).as_ref().map(|value| value.as_slice()))
+        let secret = found.map_err(|error| error.to_string())?;
+        let value = secret.data.and_then(|mut data| data.remove(&place.key));
+        let value = value.map(|value| Zeroizing::new(value.0));
+        place.read(value.as_ref().map(|value| value.as_slice()))
     }
 
     /// Reads this agent's own pod.
@@ -249,17 +255,17 @@ impl ApiServer {
         let metadata = self.target("get", "pods", pod).call(self.pods.get_metadata(pod)).await;
         let metadata = match metadata {
             Ok(found) => found.metadata,
-            Err(error) if error.is_not_found() => {
-                return Ok((Sibling { pod: pod.to_owned(), volume: None, why: None }, Stamp::default()));
-            }
+            Err(error) if error.is_not_found() => ObjectMeta::default(),
             Err(error) => return Err(error.into()),
         };
         let report: Option<Report> = annotation(&metadata, MEMBER_REPORT).unwrap_or_default();
-        let report = report.filter(|report| report.etcd == etcd);
-        let why = report.as_ref().and_then(|report| report.waiting.as_ref()).map(|waiting| waiting.why);
-        let text = report.as_ref().and_then(|_| metadata.annotations.as_ref()?.get(MEMBER_REPORT));
+        let Some(report) = report.filter(|report| report.etcd == etcd) else {
+            return Ok((Sibling { pod: pod.to_owned(), volume: None, why: None }, Stamp::default()));
+        };
+        let why = report.waiting.map(|waiting| waiting.why);
+        let text = metadata.annotations.as_ref().and_then(|annotations| annotations.get(MEMBER_REPORT));
         let stamp = text.map(|text| Stamp::read(text)).unwrap_or_default();
-        Ok((Sibling { pod: pod.to_owned(), volume: report.map(|report| report.volume), why }, stamp))
+        Ok((Sibling { pod: pod.to_owned(), volume: Some(report.volume), why }, stamp))
     }
 
     /// Writes the report. With `unchanged`, the write fails if the pod has changed since it was read.
@@ -272,7 +278,8 @@ impl ApiServer {
             }
             None => json!({ "uid": self.identity.uid, "annotations": { MEMBER_REPORT: annotation } }),
         };
-        let (patch, params) = (Patch::Merge(json!({ "metadata": metadata })), PatchParams::default());
+        let patch = Patch::Merge(json!({ "metadata": metadata }));
+        let params = PatchParams::default();
         let request = self.pods.patch_metadata(name, &params, &patch);
         self.target("patch", "pods", name).call(request).await?;
         Ok(())

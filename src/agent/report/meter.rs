@@ -25,8 +25,14 @@ struct Sample {
     time: Instant,
     cpu: Duration,
     memory: u64,
-    /// The upper bounds of the histogram, each with the number of writes within it.
-    fsyncs: Vec<(Duration, u64)>,
+    fsyncs: Vec<Bucket>,
+}
+
+/// A bucket of a histogram: the number of writes that took at most `bound`.
+#[derive(Debug)]
+struct Bucket {
+    bound: Duration,
+    count: u64,
 }
 
 impl Sample {
@@ -37,7 +43,8 @@ impl Sample {
         let bucket = |line: &str| {
             let (bound, count) =
                 line.strip_prefix("etcd_disk_wal_fsync_duration_seconds_bucket{le=\"")?.split_once("\"}")?;
-            Some((number(bound).unwrap_or(Duration::from_mins(1)), number(count)?.as_secs()))
+            let bound = number(bound).unwrap_or(Duration::from_mins(1));
+            Some(Bucket { bound, count: number(count)?.as_secs() })
         };
         Some(Self {
             time,
@@ -45,6 +52,12 @@ impl Sample {
             memory: value("process_resident_memory_bytes ")?.as_secs(),
             fsyncs: metrics.lines().filter_map(bucket).collect(),
         })
+    }
+
+    fn millicores_since(&self, before: &Self) -> Option<u128> {
+        let used = self.cpu.saturating_sub(before.cpu);
+        let elapsed = self.time - before.time;
+        used.as_micros().checked_div(elapsed.as_millis())
     }
 }
 
@@ -57,29 +70,28 @@ impl Meter {
     pub(in crate::agent) fn note(&mut self, metrics: &str, now: Instant, usage: &mut Usage) {
         self.0.retain(|sample| now.duration_since(sample.time) < KEPT);
         self.0.extend(Sample::read(metrics, now));
-        let rate = |(before, after): (&Sample, &Sample)| {
-            after
-                .cpu
-                .saturating_sub(before.cpu)
-                .as_micros()
-                .checked_div((after.time - before.time).as_millis())
-        };
-        let Some(cpu) = self.0.iter().zip(self.0.iter().skip(1)).filter_map(rate).max() else { return };
+        let pairs = self.0.iter().zip(self.0.iter().skip(1));
+        let rates = pairs.filter_map(|(before, after)| after.millicores_since(before));
+        let Some(cpu) = rates.max() else { return };
         usage.cpu_millicores = u64::try_from(cpu).unwrap_or(u64::MAX).max(1);
         usage.memory_bytes = self.0.iter().map(|sample| sample.memory + AGENT).max().unwrap_or_default();
         usage.slow_fsync_milliseconds = self.fsync().filter(|time| *time >= SLOW).unwrap_or_default();
     }
 
+    /// Returns the 99th percentile of the writes between the first and the last sample, in milliseconds.
     fn fsync(&self) -> Option<u64> {
-        let (first, last) = self.0.front().zip(self.0.back())?;
-        let within = || {
-            last.fsyncs
-                .iter()
-                .zip(&first.fsyncs)
-                .map(|(last, first)| (last.0, last.1.saturating_sub(first.1)))
-        };
-        let (_, all) = within().next_back().filter(|(_, all)| *all >= ENOUGH)?;
-        u64::try_from(within().find(|(_, count)| count * 100 >= all * 99)?.0.as_millis()).ok()
+        let first = self.0.front()?;
+        let last = self.0.back()?;
+        let mut buckets = Vec::new();
+        for (before, after) in first.fsyncs.iter().zip(&last.fsyncs) {
+            buckets.push(Bucket { bound: after.bound, count: after.count.saturating_sub(before.count) });
+        }
+        let all = buckets.last()?.count;
+        if all < ENOUGH {
+            return None;
+        }
+        let percentile = buckets.iter().find(|bucket| bucket.count * 100 >= all * 99)?;
+        u64::try_from(percentile.bound.as_millis()).ok()
     }
 }
 

@@ -51,15 +51,14 @@ const COMMITTED_WITH_FEWER: Duration = Duration::from_secs(5);
 impl Reporter {
     /// Creates the reporter of a member that has just started. `etcd` is the Etcd's UID.
     pub fn new(api: ApiServer, etcd: String, name: String) -> Self {
-        let (security, written_security, usage, written_usage) = Default::default();
         Self {
             api,
             report: Report::new(etcd, now(), name),
             written: None,
-            security,
-            written_security,
-            usage,
-            written_usage,
+            security: SecurityReport::default(),
+            written_security: SecurityReport::default(),
+            usage: Usage::default(),
+            written_usage: Usage::default(),
             stamp: Stamp::default(),
             written_stamp: Stamp::default(),
             renewed: Instant::now(),
@@ -142,14 +141,22 @@ impl Reporter {
         if role.is_none() {
             self.stamp.unreached_since.clear();
         }
-        self.stamp.term = self.stamp.term.filter(|_| role == Some(Role::Leader));
-        self.report.progress = self.report.progress.filter(|_| role == Some(Role::Learner));
+        if role != Some(Role::Leader) {
+            self.stamp.term = None;
+        }
+        if role != Some(Role::Learner) {
+            self.report.progress = None;
+        }
     }
 
     /// Sets how far a learner has caught up with the leader. Voters have no progress, nor have learners without a known
     /// leader.
     pub fn progress(&mut self, learner: &StatusResponse, leader: Option<&StatusResponse>) {
-        self.report.progress = leader.filter(|_| learner.is_learner).map(|leader| Progress {
+        if !learner.is_learner {
+            self.report.progress = None;
+            return;
+        }
+        self.report.progress = leader.map(|leader| Progress {
             revision: revision(learner),
             leader_revision: revision(leader),
             bytes: learner.db_size.unsigned_abs(),
@@ -161,11 +168,12 @@ impl Reporter {
     /// often has a number that changes.
     pub fn waits(&mut self, blocked: Option<&Blocked>) {
         let before = self.report.waiting.take();
-        self.report.waiting = blocked.map(|blocked| Waiting {
-            why: blocked.why,
-            message: blocked.message.clone(),
-            since: before.filter(|before| before.why == blocked.why).map_or_else(now, |before| before.since),
-        });
+        let Some(blocked) = blocked else { return };
+        let since = match before {
+            Some(before) if before.why == blocked.why => before.since,
+            _ => now(),
+        };
+        self.report.waiting = Some(Waiting { why: blocked.why, message: blocked.message.clone(), since });
     }
 
     /// Writes the report if it has changed, and renews it if that is due.
@@ -173,11 +181,10 @@ impl Reporter {
         let has_same_parts = self.security == self.written_security
             && self.stamp == self.written_stamp
             && !self.usage.is_news(&self.written_usage);
-        let unchanged =
-            self.written.as_ref().filter(|(written, at)| !is_news(written, &self.report, at.elapsed()));
-        let Some((written, _)) = unchanged.filter(|_| has_same_parts) else {
+        let Some((written, at)) = &self.written else { return self.write_over(None).await };
+        if !has_same_parts || is_news(written, &self.report, at.elapsed()) {
             return self.write_over(None).await;
-        };
+        }
         if self.renewed.elapsed() >= RENEWED.unsigned_abs() {
             // With newer numbers, the controller would write, too.
             self.send(written, &self.written_usage, None).await?;
@@ -225,20 +232,24 @@ impl Reporter {
 /// Whether a report has changed enough to be written, `since` after the last one.
 fn is_news(written: &Report, report: &Report, since: Duration) -> bool {
     let mut reworded = report.clone();
-    if let (Some(new), Some(old)) = (&mut reworded.waiting, &written.waiting)
+    if let Some(new) = &mut reworded.waiting
+        && let Some(old) = &written.waiting
         && new.why == old.why
         && since < REWORDED
     {
         new.message.clone_from(&old.message);
     }
-    if let (Some(new), Some(old)) = (&mut reworded.progress, written.progress)
+    if let Some(new) = &mut reworded.progress
+        && let Some(old) = written.progress
         && since < MOVED
     {
         *new = old;
     }
-    let (new, old) = (reworded.committed.unwrap_or_default(), written.committed.unwrap_or_default());
+    let new = reworded.committed.unwrap_or_default();
+    let old = written.committed.unwrap_or_default();
     let lacks_voter = report.members.iter().any(|member| member.unhealthy);
-    let (time, more) = if lacks_voter { (COMMITTED_WITH_FEWER, 1) } else { (COMMITTED, COMMITTED_MORE) };
+    let time = if lacks_voter { COMMITTED_WITH_FEWER } else { COMMITTED };
+    let more = if lacks_voter { 1 } else { COMMITTED_MORE };
     if since < time || new < old.saturating_add(more) {
         reworded.committed = written.committed;
     }
@@ -267,14 +278,15 @@ pub fn describe_volume(report: &mut Report, pod: &str, data: &Data, noted: &Reco
     // If the volume belonged to another pod before, that pod's record says nothing about this member.
     let own = noted.readable().filter(|record| record.pod == pod).map(|record| &record.membership);
     report.left = matches!(own, Some(MembershipState::Left { .. }));
-    let ids = match data {
-        Data::Log { member, cluster } => Some((*member, *cluster)),
-        Data::None | Data::Half | Data::Unreadable(_) => own.and_then(|own| own.id().zip(own.cluster())),
-    };
-    (report.id, report.cluster) = ids.unzip();
-    // The log of another pod's member isn't this member's.
-    let is_another = matches!((data, noted), (Data::Log { .. }, RecordState::Record(_))) && own.is_none();
-    report.id = report.id.filter(|_| !is_another);
+    if let Data::Log { member, cluster } = *data {
+        // The log of another pod's member isn't this member's.
+        let is_of_another_pod = noted.readable().is_some() && own.is_none();
+        report.id = if is_of_another_pod { None } else { Some(member) };
+        report.cluster = Some(cluster);
+    } else {
+        report.id = own.and_then(MembershipState::id);
+        report.cluster = own.and_then(MembershipState::cluster);
+    }
 }
 
 fn volume_of(data: &Data, noted: &RecordState, begins: bool) -> member::Volume {

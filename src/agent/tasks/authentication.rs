@@ -38,7 +38,9 @@ async fn apply(own: &Endpoint, api: &ApiServer, wanted: &Users, removes: bool) -
             Step::AddRole(role) => own.add_role(&role).await?,
             Step::Permit { role, prefix, kind } => own.permit(&role, prefix, kind).await?,
             Step::PutUser(user, password) => {
-                if own.put_user(user, &api.password(password).await?).await? && user == ROOT {
+                let password = api.password(password).await?;
+                let has_changed = own.put_user(user, &password).await?;
+                if has_changed && user == ROOT {
                     result = "has changed the password of root";
                 }
             }
@@ -51,10 +53,15 @@ async fn apply(own: &Endpoint, api: &ApiServer, wanted: &Users, removes: bool) -
         own.set_authentication(true).await?;
         result = "has enabled authentication";
     }
-    match wanted.declared.iter().map(|user| &user.name).find(|name| present.is_foreign(name)) {
-        Some(name) => Err(format!("etcd has a user {name} without a role of etcd-warden, which stays as it is: declare another name, or run etcdctl user delete {name}").into()),
-        None => Ok(result.to_owned()),
+    let mut names = wanted.declared.iter().map(|user| &user.name);
+    if let Some(name) = names.find(|name| present.is_foreign(name)) {
+        let message = format!(
+            "etcd has a user {name} without a role of etcd-warden, which stays as it is: declare another name, or run \
+             etcdctl user delete {name}"
+        );
+        return Err(message.into());
     }
+    Ok(result.to_owned())
 }
 
 pub(super) async fn disable(own: Endpoint) -> Done {

@@ -7,7 +7,7 @@ use super::Done;
 use crate::etcd_client::Endpoint;
 use crate::etcd_client::kv::COMPACTED;
 
-const TIME: Duration = Duration::from_mins(15);
+const TIMEOUT: Duration = Duration::from_mins(15);
 const LEASE_SECONDS: i64 = 2;
 
 pub(super) async fn compact(own: Endpoint, revision: Option<NonZeroU64>) -> Done {
@@ -19,7 +19,7 @@ pub(super) async fn compact(own: Endpoint, revision: Option<NonZeroU64>) -> Done
     if revision > current {
         return Err(format!("the cluster is only at revision {current}: nothing was changed").into());
     }
-    let compacted = own.compact(revision, TIME).await;
+    let compacted = own.compact(revision, TIMEOUT).await;
     // The other members count the freed pages as used until their next write, so in an idle cluster they wouldn't defragment.
     // A lease writes now and when it expires, and changes no key. A full database rejects it, and is always defragmented.
     let _ = own.grant_lease(LEASE_SECONDS).await;

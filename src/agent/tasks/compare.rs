@@ -17,7 +17,8 @@ impl Agent {
     }
 
     pub(super) async fn clear_corruption(&mut self) -> Result<Work, Failure> {
-        let (voters, own) = (self.voters(None).await?, self.own_etcd()?);
+        let voters = self.voters(None).await?;
+        let own = self.own_etcd()?;
         let work = async move {
             let agreed = agree(&voters, "the alarm stays. Restore a backup").await?;
             let alarms = own.alarms().await?;
@@ -45,7 +46,7 @@ async fn agree(voters: &[(String, Endpoint)], advice: &str) -> Done {
         let hash = hash(endpoint).await.map_err(|fault| format!("can't hash {name}: {fault}"))?;
         hashes.push((name.as_str(), hash));
     }
-    if hashes.iter().all(|(_, hash)| hashes.first().is_some_and(|(_, first)| first == hash)) {
+    if hashes.array_windows().all(|[(_, one), (_, other)]| one == other) {
         let names: Vec<&str> = hashes.iter().map(|(name, _)| *name).collect();
         return Ok(format!("the keys of {} are the same", names.join(", ")));
     }

@@ -38,7 +38,8 @@ impl Agent {
         seconds: u64,
     ) -> Result<Work, Failure> {
         let is_full = status.errors.iter().any(|error| error.contains("NOSPACE"));
-        let (total, used) = (size(status.db_size.unsigned_abs()), size(status.db_size_in_use.unsigned_abs()));
+        let total = size(status.db_size.unsigned_abs());
+        let used = size(status.db_size_in_use.unsigned_abs());
         if !is_worthwhile(status.db_size, status.db_size_in_use, is_full) {
             return Ok(done(format!("its database stays as it is: {used} of {total} are in use")));
         }
@@ -98,7 +99,8 @@ fn can_pause(live: &Live, own: MemberId) -> bool {
 /// doesn't notice what a compaction has freed, so that only a defragmentation can show it.
 const fn is_worthwhile(size: i64, used: i64, is_full: bool) -> bool {
     let gain = size.saturating_sub(used);
-    is_full || gain >= WORTHWHILE || gain >= NEGLIGIBLE && gain.saturating_mul(5) >= size
+    let gains_a_fifth = gain >= NEGLIGIBLE && gain.saturating_mul(5) >= size;
+    is_full || gain >= WORTHWHILE || gains_a_fifth
 }
 
 /// Whether every voter that runs has a database well below the quota. One whose size isn't seen may be full. One that is down may

@@ -17,20 +17,31 @@ use crate::pb::etcdserverpb::DowngradeAction;
 const CONVERTED: Duration = Duration::from_mins(3);
 /// How long all must have the earlier version. A cluster whose last member has just got the later one is about to raise it.
 const STABLE: Duration = Duration::from_secs(10);
-const BETWEEN: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// A member, and the peer URL at which it tells the version of its data.
+struct Peer {
+    title: String,
+    url: String,
+}
 
 impl Agent {
     pub(super) async fn enable_downgrade(&mut self, minor: &str) -> Result<Work, Failure> {
         let minor = Minor::of_version(minor).ok_or_else(|| format!("{minor:?} is no minor of etcd"))?;
         let members = self.observe_cluster().await?.live.members;
-        let peers =
-            members.iter().filter_map(|member| Some((member.title(), member.peer_urls.first()?.clone())));
-        Ok(enable(self.own_etcd()?, self.context.mounted.clone(), peers.collect(), minor).boxed())
+        let mut peers = Vec::new();
+        for member in members {
+            if let Some(url) = member.peer_urls.first() {
+                peers.push(Peer { title: member.title(), url: url.clone() });
+            }
+        }
+        Ok(enable(self.own_etcd()?, self.context.mounted.clone(), peers, minor).boxed())
     }
 }
 
-async fn enable(own: Endpoint, mounted: Mounted, peers: Vec<(String, String)>, minor: Minor) -> Done {
-    let (began, mut since) = (Instant::now(), Instant::now());
+async fn enable(own: Endpoint, mounted: Mounted, peers: Vec<Peer>, minor: Minor) -> Done {
+    let began = Instant::now();
+    let mut since = Instant::now();
     loop {
         // etcd rejects a second request. What counts is what the members have.
         let answer = own.downgrade(DowngradeAction::Enable, &minor.to_string()).await;
@@ -45,13 +56,13 @@ async fn enable(own: Endpoint, mounted: Mounted, peers: Vec<(String, String)>, m
             }
             Some(_) => since = Instant::now(),
         }
-        sleep(BETWEEN).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
 /// Names a member whose data isn't known to be of this minor.
-async fn lagging(mounted: &Mounted, peers: &[(String, String)], minor: Minor) -> Option<String> {
-    for (member, url) in peers {
+async fn lagging(mounted: &Mounted, peers: &[Peer], minor: Minor) -> Option<String> {
+    for Peer { title: member, url } in peers {
         match storage_minor(mounted, url).await {
             Ok(found) if found == minor => {}
             Ok(found) => return Some(format!("the data of {member} is still that of etcd {found}")),

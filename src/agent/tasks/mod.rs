@@ -46,7 +46,9 @@ impl Agent {
             Action::Compare { without } => self.compare(without).await,
             Action::ClearCorruption => self.clear_corruption().await,
             Action::EnableAuthentication { ref root, ref application } => {
-                let (api, root, application) = (self.context.api.clone(), root.clone(), application.clone());
+                let api = self.context.api.clone();
+                let root = root.clone();
+                let application = application.clone();
                 self.own_etcd().map(|own| authentication::enable(own, api, root, application).boxed())
             }
             Action::SyncUsers { ref revision } => self
@@ -75,7 +77,8 @@ impl Agent {
         let message = done.unwrap_or_else(|fault| fault.to_string());
         tracing::info!(occasion = request.occasion, failed, "{message}");
         if let Some(reporter) = &mut self.reporter {
-            let (kind, message) = (request.task.kind().to_owned(), shortened(&message, RESULT_MAX));
+            let kind = request.task.kind().to_owned();
+            let message = shortened(&message, RESULT_MAX);
             let tasks = &mut reporter.report().tasks;
             // The controller of an earlier release finds its results here alone, and knows two kinds.
             tasks.retain(|done| {

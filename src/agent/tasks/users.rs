@@ -10,11 +10,11 @@ use serde_json::json;
 
 use crate::member::PasswordRef;
 use crate::member::security::{APPLICATION, ROOT};
-use crate::member::users::Users;
+use crate::member::users::{DeclaredUser, Users};
 use crate::pb::etcdserverpb::PermissionType;
 use crate::text::sha256;
 
-const OWN: &str = "etcd-warden:";
+const ROLE_PREFIX: &str = "etcd-warden:";
 
 /// The names that a cluster has.
 pub(super) struct Present {
@@ -41,10 +41,66 @@ struct Account<'a> {
     prefixes: BTreeMap<&'a str, PermissionType>,
 }
 
-/// Returns the user and the Etcd that a role was created for.
-fn owner(role: &str) -> Option<(&str, &str)> {
-    let mut parts = role.strip_prefix(OWN)?.split(':');
-    parts.next().zip(parts.next())
+impl<'a> Account<'a> {
+    fn application(password: &'a PasswordRef) -> Self {
+        let prefixes = BTreeMap::from([("", PermissionType::Readwrite)]);
+        Self { name: APPLICATION, password, role: APPLICATION.to_owned(), prefixes }
+    }
+
+    fn declared(etcd: &str, user: &'a DeclaredUser) -> Self {
+        let mut prefixes = BTreeMap::new();
+        for prefix in &user.read {
+            prefixes.insert(prefix.as_str(), PermissionType::Read);
+        }
+        for prefix in &user.read_write {
+            prefixes.insert(prefix.as_str(), PermissionType::Readwrite);
+        }
+        let listed: Vec<_> = prefixes.iter().map(|(prefix, kind)| (prefix, kind.as_str_name())).collect();
+        let hash = sha256(json!(listed).to_string().as_bytes());
+        let role = format!("{ROLE_PREFIX}{}:{etcd}:{hash:.12}", user.name);
+        Self { name: &user.name, password: &user.password, role, prefixes }
+    }
+
+    /// Returns the name of the empty role that marks this stage as unfinished.
+    fn marker(&self, etcd: &str, stage: Stage) -> String {
+        let suffix = match stage {
+            Stage::Filling => "filling",
+            Stage::Granting => "granting",
+        };
+        if self.name == APPLICATION {
+            format!("{ROLE_PREFIX}{APPLICATION}:{etcd}:{suffix}")
+        } else {
+            format!("{}:{suffix}", self.role)
+        }
+    }
+}
+
+/// What remains to be done for the role of an account.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Stage {
+    /// Create it, give it its permissions, and grant it.
+    Filling,
+    /// Only grant it.
+    Granting,
+}
+
+/// The user and the Etcd that a role was created for.
+struct Owner<'a> {
+    user: &'a str,
+    etcd: &'a str,
+}
+
+fn owner(role: &str) -> Option<Owner<'_>> {
+    let mut parts = role.strip_prefix(ROLE_PREFIX)?.split(':');
+    let user = parts.next()?;
+    let etcd = parts.next()?;
+    Some(Owner { user, etcd })
+}
+
+/// Whether this Etcd has created a role for a user that it declares no longer.
+fn is_dropped(role: &str, etcd: &str, wanted: &Users) -> bool {
+    let Some(owner) = owner(role) else { return false };
+    owner.etcd == etcd && wanted.passwords().all(|(name, _)| name != owner.user)
 }
 
 impl Present {
@@ -53,7 +109,7 @@ impl Present {
     }
 
     fn roles_for(&self, user: &str) -> impl Iterator<Item = &String> {
-        self.roles.iter().filter(move |role| owner(role).is_some_and(|(owner, _)| owner == user))
+        self.roles.iter().filter(move |role| owner(role).is_some_and(|owner| owner.user == user))
     }
 
     /// Whether a person has created this user. It stays as it is, even if the spec declares its name.
@@ -63,70 +119,80 @@ impl Present {
 
     /// Plans the deletion of the users that this Etcd has declared, and declares no longer.
     pub(super) fn removals<'a>(&'a self, etcd: &str, wanted: &Users) -> Vec<Step<'a>> {
-        let is_dropped = |role: &&String| {
-            owner(role)
-                .is_some_and(|(user, of)| of == etcd && wanted.passwords().all(|(name, _)| name != user))
-        };
-        let users = self.users.iter().filter(|user| self.roles_for(user).any(|role| is_dropped(&role)));
-        let roles = self.roles.iter().filter(is_dropped).cloned();
-        users.map(|user| Step::DeleteUser(user)).chain(roles.map(Step::DeleteRole)).collect()
+        let mut steps = Vec::new();
+        for user in &self.users {
+            if self.roles_for(user).any(|role| is_dropped(role, etcd, wanted)) {
+                steps.push(Step::DeleteUser(user));
+            }
+        }
+        for role in &self.roles {
+            if is_dropped(role, etcd, wanted) {
+                steps.push(Step::DeleteRole(role.clone()));
+            }
+        }
+        steps
     }
 
     /// Plans the wanted users.
     pub(super) fn additions<'a>(&self, etcd: &str, wanted: &'a Users) -> Vec<Step<'a>> {
-        let root = [
+        let mut steps = vec![
             Step::AddRole(ROOT.to_owned()),
             Step::PutUser(ROOT, &wanted.root),
             Step::Grant { user: ROOT, role: ROOT.to_owned() },
         ];
-        let application = Account {
-            name: APPLICATION,
-            password: &wanted.application,
-            role: APPLICATION.to_owned(),
-            prefixes: [("", PermissionType::Readwrite)].into(),
-        };
-        let declared = wanted.declared.iter().filter(|user| !self.is_foreign(&user.name)).map(|user| {
-            let read = user.read.iter().map(|prefix| (prefix.as_str(), PermissionType::Read));
-            let written = user.read_write.iter().map(|prefix| (prefix.as_str(), PermissionType::Readwrite));
-            let prefixes: BTreeMap<_, _> = read.chain(written).collect();
-            let listed: Vec<_> = prefixes.iter().map(|(prefix, kind)| (prefix, kind.as_str_name())).collect();
-            let role =
-                format!("{OWN}{}:{etcd}:{:.12}", user.name, sha256(json!(listed).to_string().as_bytes()));
-            Account { name: &user.name, password: &user.password, role, prefixes }
-        });
-        root.into_iter()
-            .chain([application].into_iter().chain(declared).flat_map(|account| self.steps(etcd, account)))
-            .collect()
+        steps.extend(self.plan_account(etcd, &Account::application(&wanted.application)));
+        for user in &wanted.declared {
+            if !self.is_foreign(&user.name) {
+                steps.extend(self.plan_account(etcd, &Account::declared(etcd, user)));
+            }
+        }
+        steps
     }
 
-    fn steps<'a>(
-        &self,
-        etcd: &str,
-        Account { name, password, role, prefixes }: Account<'a>,
-    ) -> Vec<Step<'a>> {
-        let stem = if name == APPLICATION { format!("{OWN}{name}:{etcd}") } else { role.clone() };
-        let [filling, granting] = ["filling", "granting"].map(|stage| format!("{stem}:{stage}"));
-        // A person may have given that user another role, and deleted this one.
-        let is_withdrawn = name == APPLICATION && self.has_user(name);
-        let marker = if self.roles.contains(&filling) || !self.roles.contains(&role) && !is_withdrawn {
-            Some(&filling)
-        } else {
-            (self.roles.contains(&role) && (self.roles.contains(&granting) || !self.has_user(name)))
-                .then_some(&granting)
-        };
-        let mut steps = Vec::from_iter(marker.cloned().map(Step::AddRole));
-        if marker == Some(&filling) {
-            steps.push(Step::AddRole(role.clone()));
-            steps.extend(prefixes.into_iter().map(|(prefix, kind)| Step::Permit {
-                role: role.clone(),
-                prefix,
-                kind,
-            }));
+    /// Returns what the role of an account still needs, or `None` if it stays as it is.
+    fn pending_stage(&self, etcd: &str, account: &Account<'_>) -> Option<Stage> {
+        let was_interrupted = |stage| self.roles.contains(&account.marker(etcd, stage));
+        if was_interrupted(Stage::Filling) {
+            return Some(Stage::Filling);
         }
-        steps.push(Step::PutUser(name, password));
-        steps.extend(marker.map(|_| Step::Grant { user: name, role: role.clone() }));
-        let former = self.roles_for(name).filter(|other| **other != role && Some(*other) != marker);
-        steps.extend(former.chain(marker).cloned().map(Step::DeleteRole));
+        if !self.roles.contains(&account.role) {
+            // A person may have given that user another role, and deleted this one.
+            let is_withdrawn = account.name == APPLICATION && self.has_user(account.name);
+            return if is_withdrawn { None } else { Some(Stage::Filling) };
+        }
+        if was_interrupted(Stage::Granting) || !self.has_user(account.name) {
+            return Some(Stage::Granting);
+        }
+        None
+    }
+
+    /// Plans one user and its role. The marker is created first, and deleted last.
+    fn plan_account<'a>(&self, etcd: &str, account: &Account<'a>) -> Vec<Step<'a>> {
+        let role = &account.role;
+        let stage = self.pending_stage(etcd, account);
+        let marker = stage.map(|stage| account.marker(etcd, stage));
+        let mut steps = Vec::new();
+        if let Some(marker) = &marker {
+            steps.push(Step::AddRole(marker.clone()));
+        }
+        if stage == Some(Stage::Filling) {
+            steps.push(Step::AddRole(role.clone()));
+            for (&prefix, &kind) in &account.prefixes {
+                steps.push(Step::Permit { role: role.clone(), prefix, kind });
+            }
+        }
+        steps.push(Step::PutUser(account.name, account.password));
+        if stage.is_some() {
+            steps.push(Step::Grant { user: account.name, role: role.clone() });
+        }
+        for other in self.roles_for(account.name) {
+            if other != role && Some(other) != marker.as_ref() {
+                steps.push(Step::DeleteRole(other.clone()));
+            }
+        }
+        if let Some(marker) = marker {
+            steps.push(Step::DeleteRole(marker));
+        }
         steps
     }
 }
@@ -136,7 +202,6 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::member::users::DeclaredUser;
 
     /// etcd's users with their roles, and its roles with their prefixes.
     #[derive(Clone, Debug, Default, PartialEq)]

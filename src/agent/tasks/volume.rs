@@ -48,7 +48,8 @@ impl Agent {
             .reporter
             .as_mut()
             .is_none_or(|reporter| reporter.report().result_of(&request.occasion).is_some());
-        if !(is_done || self.volume_task.is_running() || stops_etcd && etcd_runs) {
+        let awaits_stop = stops_etcd && etcd_runs;
+        if !is_done && !awaits_stop && !self.volume_task.is_running() {
             let work = self.volume_work(facts, &request.task);
             self.volume_task.running = Some(Running::begin(request, work));
         }
@@ -81,9 +82,8 @@ impl Agent {
             Action::Prepare(new) => {
                 let mut facts = facts.clone();
                 // The member may be in the middle of a switch to another scheme.
-                facts
-                    .config
-                    .set_peer_scheme(Scheme::with_tls(new.permit.initial_cluster.contains("=https:")));
+                let has_tls = new.permit.initial_cluster.contains("=https:");
+                facts.config.set_peer_scheme(Scheme::with_tls(has_tls));
                 async move { prepare(&volume, &facts, &new).await }.boxed()
             }
             other => blocking(move || Err(format!("the task {} needs etcd", other.kind()).into())),
@@ -120,8 +120,9 @@ fn discard(volume: &Volume, cluster: ClusterId) -> Done {
 
 async fn prepare(volume: &Volume, facts: &Facts, new: &Preparation) -> Done {
     let permit = &new.permit;
-    let (id, cluster) =
-        permit.member(&facts.name()).zip(permit.cluster()).ok_or("the request is for another member")?;
+    let misdirected = "the request is for another member";
+    let id = permit.member(&facts.name()).ok_or(misdirected)?;
+    let cluster = permit.cluster().ok_or(misdirected)?;
     let prepared = volume.prepared(cluster);
     // The controller may count on them already.
     if prepared.data().exists() {

@@ -39,10 +39,8 @@ impl fmt::Display for Denied {
 }
 
 fn owner(path: &Path) -> String {
-    fs::symlink_metadata(path).map_or_else(
-        |_| String::new(),
-        |found| format!(" (of {}:{}, mode {:04o})", found.uid(), found.gid(), found.mode() & 0o7777),
-    )
+    let Ok(found) = fs::symlink_metadata(path) else { return String::new() };
+    format!(" (of {}:{}, mode {:04o})", found.uid(), found.gid(), found.mode() & 0o7777)
 }
 
 /// Returns the first path that can't be read and written: the volume itself, etcd's data directory, or anything in it.
@@ -54,15 +52,14 @@ pub fn denied(root: &Path, data: &Path) -> Option<Denied> {
 
 fn check_directory(directory: &Path, root: &Path) -> Option<Denied> {
     let wanted = Access::READ_OK | Access::WRITE_OK;
-    let itself = check_path(directory, wanted | Access::EXEC_OK);
-    let files = || {
-        let entries = fs::read_dir(directory).into_iter().flatten().flatten();
-        let files = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_file()));
-        // Next to etcd's data there are files of others, such as those of the file system itself.
-        let mut ours = files.filter(|entry| directory != root || is_ours(&entry.file_name()));
-        ours.find_map(|entry| check_path(&entry.path(), wanted))
-    };
-    itself.or_else(files)
+    if let Some(denied) = check_path(directory, wanted | Access::EXEC_OK) {
+        return Some(denied);
+    }
+    let entries = fs::read_dir(directory).into_iter().flatten().flatten();
+    let files = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_file()));
+    // Next to etcd's data there are files of others, such as those of the file system itself.
+    let mut ours = files.filter(|entry| directory != root || is_ours(&entry.file_name()));
+    ours.find_map(|entry| check_path(&entry.path(), wanted))
 }
 
 fn is_ours(name: &std::ffi::OsStr) -> bool {
@@ -72,11 +69,10 @@ fn is_ours(name: &std::ffi::OsStr) -> bool {
 fn check_path(path: &Path, wanted: Access) -> Option<Denied> {
     let error = io::Error::from(accessat(CWD, path, wanted, AtFlags::EACCESS).err()?);
     let cause = error.kind();
-    (cause != io::ErrorKind::NotFound).then(|| Denied {
-        path: path.to_owned(),
-        cause,
-        message: error.to_string(),
-    })
+    if cause == io::ErrorKind::NotFound {
+        return None;
+    }
+    Some(Denied { path: path.to_owned(), cause, message: error.to_string() })
 }
 
 #[cfg(test)]

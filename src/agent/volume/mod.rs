@@ -130,7 +130,8 @@ impl Volume {
 
     /// Renames the data directory. It replaces an older copy, so that copies never fill up the volume.
     pub fn set_aside(&self) -> io::Result<()> {
-        let (data, aside) = (self.data(), self.aside());
+        let data = self.data();
+        let aside = self.aside();
         match fs::remove_dir_all(&aside) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
             Ok(()) | Err(_) => fs::rename(&data, &aside)?,

@@ -59,8 +59,9 @@ impl RecordFile {
         if !self.path.is_dir() {
             return Ok(());
         }
-        let free = (0..).map(|number| self.path.with_extension(format!("json.directory-{number}")));
-        free.into_iter().find(|path| !path.exists()).map_or(Ok(()), |path| fs::rename(&self.path, path))
+        let mut names = (0..).map(|number| self.path.with_extension(format!("json.directory-{number}")));
+        let Some(free) = names.find(|path| !path.exists()) else { return Ok(()) };
+        fs::rename(&self.path, free)
     }
 
     /// Deletes the record, if there is one.

@@ -94,16 +94,17 @@ impl Volume {
     /// Lists the directories of a former cluster, those of recoveries that were never used, and that of a replaced member.
     pub(in crate::agent) fn discardable(&self, cluster: ClusterId) -> io::Result<Vec<PathBuf>> {
         let former = [cluster, UNKNOWN].map(|cluster| self.former(cluster).root);
-        let is_of_recovery =
-            |path: &Path| path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(RECOVERY));
-        let all =
-            fs::read_dir(&self.root)?.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<PathBuf>>>()?;
-        Ok(all
-            .into_iter()
-            .filter(|path| {
-                former.contains(&path.with_extension("")) || is_of_recovery(path) || *path == self.aside()
-            })
-            .collect())
+        let mut discardable = Vec::new();
+        for entry in fs::read_dir(&self.root)? {
+            let path = entry?.path();
+            let is_former = former.contains(&path.with_extension(""));
+            let is_of_recovery =
+                path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(RECOVERY));
+            if is_former || is_of_recovery || path == self.aside() {
+                discardable.push(path);
+            }
+        }
+        Ok(discardable)
     }
 }
 
@@ -111,7 +112,11 @@ impl Volume {
 fn rename(from: &Path, to: &Path) -> io::Result<()> {
     match fs::rename(from, to) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        renamed => renamed.and_then(|()| sync_parent(to)).and_then(|()| sync_parent(from)),
+        Err(error) => Err(error),
+        Ok(()) => {
+            sync_parent(to)?;
+            sync_parent(from)
+        }
     }
 }
 

@@ -23,16 +23,20 @@ const SELDOM: Duration = Duration::from_hours(1);
 /// Whether the log in a data directory has a request of the v2 API after its newest snapshot.
 pub fn holds_v2(data: &Path) -> Result<bool, WalError> {
     // The highest indices of a snapshot and of a v2 request.
-    let (mut last_snapshot, mut last_request) = (0, 0);
+    let mut last_snapshot = 0;
+    let mut last_request = 0;
     for file in wal::files(data)?.unwrap_or_default() {
         let mut reader = BufReader::new(wal::open(&file)?);
         // A file ends in zeros, or in a record that is being written.
         while let Ok(record) = wal::record(&mut reader, ENTRY_MAX) {
-            let (kind, data) = (record.r#type, record.data.as_slice());
-            if let (SNAPSHOT, Ok(snapshot)) = (kind, Snapshot::decode(data)) {
+            let data = record.data.as_slice();
+            if record.r#type == SNAPSHOT
+                && let Ok(snapshot) = Snapshot::decode(data)
+            {
                 last_snapshot = snapshot.index.max(last_snapshot);
             }
-            if let (ENTRY, Ok(entry)) = (kind, Entry::decode(data))
+            if record.r#type == ENTRY
+                && let Ok(entry) = Entry::decode(data)
                 && is_v2(&entry)
             {
                 last_request = entry.index.max(last_request);
@@ -75,7 +79,9 @@ impl Watched {
         if etcd.minor.next() != Minor::WITHOUT_V2 {
             return;
         }
-        let (now, data, snapshot) = (Instant::now(), volume.data(), volume.newest_snapshot());
+        let now = Instant::now();
+        let data = volume.data();
+        let snapshot = volume.newest_snapshot();
         if !self.is_due(now, snapshot.as_deref()) {
             return;
         }
