@@ -14,35 +14,54 @@ use crate::agent::state::Agent;
 use crate::member::{Config, MemberId};
 
 /// Time limit for the whole transfer.
-const HANDOVER: Duration = Duration::from_secs(8);
+const TIMEOUT: Duration = Duration::from_secs(8);
 /// Time limit for the API server, which only improves the choice.
-const ADVICE: Duration = Duration::from_secs(1);
+const API_SERVER_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Agent {
     /// Transfers leadership to a healthy voter, if there is one. The newest pod is the least likely to be replaced next.
     pub(super) async fn hand_over(&mut self, own: MemberId, config: &Config) {
-        let moved = timeout(HANDOVER, async {
-            let (seen, pods) =
-                tokio::join!(self.observer.observe(), timeout(ADVICE, read_pods(&self.context.api)));
-            let (config, created) = pods.ok().flatten().unwrap_or_else(|| (config.clone(), BTreeMap::new()));
-            let mut live = seen.ok()?.live;
-            live.members.sort_by_key(|member| Reverse(created.get(&member.name)));
-            let transferee = leave::transferee(&live, own, &config)?;
-            let moved = self.context.local.endpoint()?.ok()?.move_leader(transferee).await;
-            moved.map(|()| transferee).map_err(|fault| tracing::warn!(%fault, "keeps leading")).ok()
-        });
-        if let Ok(Some(transferee)) = moved.await {
+        if let Ok(Some(transferee)) = timeout(TIMEOUT, self.transfer_leadership(own, config)).await {
             tracing::info!(to = %transferee, "handed leadership over");
         }
     }
+
+    /// Returns the new leader, or `None` if this member keeps leading.
+    async fn transfer_leadership(&mut self, own: MemberId, config: &Config) -> Option<MemberId> {
+        let (seen, pods) =
+            tokio::join!(self.observer.observe(), timeout(API_SERVER_TIMEOUT, read_pods(&self.context.api)));
+        let pods = match pods {
+            Ok(Some(pods)) => pods,
+            Ok(None) | Err(_) => Pods { config: config.clone(), created: BTreeMap::new() },
+        };
+        let mut live = seen.ok()?.live;
+        live.members.sort_by_key(|member| Reverse(pods.created.get(&member.name)));
+        let transferee = leave::transferee(&live, own, &pods.config)?;
+        let endpoint = self.context.local.endpoint()?.ok()?;
+        if let Err(fault) = endpoint.move_leader(transferee).await {
+            tracing::warn!(%fault, "keeps leading");
+            return None;
+        }
+        Some(transferee)
+    }
 }
 
-/// Reads the present configuration, and when each member's pod was created.
-async fn read_pods(api: &ApiServer) -> Option<(Config, BTreeMap<String, Timestamp>)> {
+/// What the API server says about the pods now.
+struct Pods {
+    config: Config,
+    /// When each pod was created, by the name of its member.
+    created: BTreeMap<String, Timestamp>,
+}
+
+async fn read_pods(api: &ApiServer) -> Option<Pods> {
     let (config, _) = api.config().await.ok()?;
     let pods: Vec<String> = (0..config.replicas).map(|ordinal| config.pod(ordinal)).collect();
     let times = join_all(pods.iter().map(|pod| api.created(pod))).await;
-    let created =
-        (0..).zip(times).filter_map(|(ordinal, time)| Some((config.member(ordinal), time?))).collect();
-    Some((config, created))
+    let mut created = BTreeMap::new();
+    for (ordinal, time) in (0..).zip(times) {
+        if let Some(time) = time {
+            created.insert(config.member(ordinal), time);
+        }
+    }
+    Some(Pods { config, created })
 }

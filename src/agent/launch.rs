@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
 
 use crate::agent::logins::LoginCheck;
-use crate::member::{MemberId, TlsFiles, WaitReason};
+use crate::member::{TlsFiles, WaitReason};
 
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::Facts;
@@ -19,7 +19,7 @@ use crate::agent::process::child::Child;
 use crate::agent::process::settings::{Settings, StartMode, hidden_levels, with_further};
 use crate::agent::report::meter::Meter;
 use crate::agent::state::{Agent, Next};
-use crate::agent::supervise::{Applied, Run};
+use crate::agent::supervise::{Applied, Join, Run};
 use crate::agent::volume::record::Record;
 use crate::agent::volume::v2_store::Watched;
 use crate::data_dir::database::cluster_version;
@@ -31,7 +31,7 @@ const PRIVATE_URL: Duration = Duration::from_secs(10);
 
 impl Agent {
     /// Runs etcd until it exits or must be stopped.
-    pub(super) async fn etcd(
+    pub(super) async fn run_etcd(
         &mut self,
         facts: &Facts,
         mut record: Record,
@@ -67,7 +67,7 @@ impl Agent {
         self.context.local.runs(Some((&facts.config, facts.ordinal)));
         let run = Run {
             child,
-            joins: self.joins(facts, &record),
+            join: self.pending_join(facts, &record),
             record,
             authorities,
             started: Instant::now(),
@@ -97,13 +97,16 @@ impl Agent {
         begin: &StartMode,
         own: Release,
     ) -> Option<Blocked> {
-        let joined = facts.live().filter(|_| matches!(begin, StartMode::Existing { .. }));
-        if let Some(blocked) = joined.and_then(|live| preflight::versions(live, own)) {
+        if matches!(begin, StartMode::Existing { .. })
+            && let Some(live) = facts.live()
+            && let Some(blocked) = preflight::versions(live, own)
+        {
             return Some(blocked);
         }
         let before = record.release.as_ref().and_then(|text| text.parse().ok());
-        let before = before
-            .filter(|before: &Release| !(before.minor.can_go_back_to(own.minor) && self.has_data_of(own)));
+        let is_downgraded =
+            |before: &Release| before.minor.can_go_back_to(own.minor) && self.has_data_of(own);
+        let before = before.filter(|before| !is_downgraded(before));
         let cluster = match record.membership.cluster() {
             Some(cluster) => reach::version_of(&self.context.mounted, facts, cluster).await,
             None => None,
@@ -117,25 +120,29 @@ impl Agent {
         version.ok().flatten().and_then(|version| Minor::of_version(&version)) == Some(release.minor)
     }
 
-    fn joins(&self, facts: &Facts, record: &Record) -> Option<(MemberId, Stall)> {
-        let (id, live) = record.membership.id().zip(facts.live())?;
+    fn pending_join(&self, facts: &Facts, record: &Record) -> Option<Join> {
+        let id = record.membership.id()?;
+        let live = facts.live()?;
+        if !live.is_learner(id) {
+            return None;
+        }
         let urls: usize = live.members.iter().map(|member| member.peer_urls.len()).sum();
         let private = PRIVATE_URL.saturating_mul(u32::try_from(urls).unwrap_or(u32::MAX));
-        let joins = live.is_learner(id);
-        joins.then(|| (id, Stall::new(self.context.patience + private)))
+        Some(Join { id, stall: Stall::new(self.context.patience + private) })
     }
 
     fn render_settings(&self, facts: &Facts, begin: &StartMode, release: Release) -> Result<String, Blocked> {
         let unusable = |fault: String| Blocked::new(WaitReason::Configuration, fault);
         let mounted = &self.context.mounted;
-        let paths = (mounted.paths(&TlsFiles::CLIENT), mounted.paths(&TlsFiles::PEER));
+        let client_paths = mounted.paths(&TlsFiles::CLIENT);
+        let peer_paths = mounted.paths(&TlsFiles::PEER);
         let settings = Settings {
             config: &facts.config,
             ordinal: facts.ordinal,
             release,
             data: &self.context.volume.data(),
             listen: &self.context.listen,
-            tls: (&paths.0, &paths.1),
+            tls: (&client_paths, &peer_paths),
             begin,
         };
         let closed_to = self.is_closed().then(|| self.context.local.address());

@@ -51,7 +51,9 @@ impl LoginCheck {
         }
         let mut rejected = None;
         for (user, password) in users.passwords() {
-            if !own.accepts(user, &api.password(password).await?).await.map_err(|fault| fault.to_string())? {
+            let password = api.password(password).await?;
+            let is_accepted = own.accepts(user, &password).await.map_err(|fault| fault.to_string())?;
+            if !is_accepted {
                 rejected = Some(user.to_owned());
                 break;
             }

@@ -8,7 +8,7 @@
 //! | `restored` | compares a restored volume with those of the other members |
 //! | `launch`, `supervise` | starts etcd, and looks after it while it runs |
 //! | `handover`, `withdrawal` | gives leadership and clients to other members |
-//! | `security` | checks certificates, and whether the cluster demands a user |
+//! | `security`, `logins` | checks certificates, whether the cluster demands a user, and the passwords |
 //! | `tasks` | what the controller asks a member to do once |
 //! | `membership` | how a member is added, promoted and removed |
 //! | `state`, `background` | what all these steps share, and the work that outlasts one |
@@ -16,11 +16,13 @@
 //! | `process` | etcd as a process: its configuration, its log, its end |
 //! | `volume` | what is in the volume, and the record beside the data |
 //! | `report` | what the API server says, and what is reported there |
+//! | `install` | copies this program to where the container of etcd can run it |
 
 mod background;
 pub mod decide;
 pub mod etcd;
 mod handover;
+pub(crate) mod install;
 mod launch;
 mod logins;
 pub mod membership;

@@ -17,14 +17,21 @@ impl Agent {
         step: &Step,
     ) -> Result<Option<Step>, Blocked> {
         let last = self.context.volume.last_claim();
-        let new_claim =
-            self.claim.get().cloned().flatten().filter(|claim| last.is_some_and(|last| last != *claim));
+        let claim = self.claim.get().cloned().flatten();
         let known = self.reporter()?.stamp().restored.take();
-        let (Step::Start, Some(claim)) = (step, new_claim) else { return Ok(None) };
+        let Some(claim) = claim else { return Ok(None) };
+        let has_new_claim = last.is_some_and(|last| last != claim);
+        if *step != Step::Start || !has_new_claim {
+            return Ok(None);
+        }
         let members = self.read_members();
         let is_learner = members.iter().any(|member| member.learner && member.name == facts.name());
+        let volume = match known {
+            Some(known) => known,
+            None => self.read_restored(claim, is_learner)?,
+        };
         let restored = Restored {
-            volume: known.map_or_else(|| self.read_restored(claim, is_learner), Ok)?,
+            volume,
             voters: count_voters(&members, &facts.config),
             siblings: self.context.api.siblings(&facts.config, facts.ordinal).await?,
         };

@@ -50,10 +50,14 @@ impl Agent {
             report.rejected = rejected;
             report.peer_cas = running.map(|running| mounted.peer_cas(running)).unwrap_or_default();
         }
-        match running.is_some_and(Authorities::have_changed) {
-            true if [&peer, &client].contains(&&Some(Checked::Repaired)) => Need::Restart,
-            false if client != Some(Checked::OfAnotherCa) => Need::Nothing,
-            _ => Need::Rollout,
+        let have_cas_changed = running.is_some_and(Authorities::have_changed);
+        let is_repaired = peer == Some(Checked::Repaired) || client == Some(Checked::Repaired);
+        if have_cas_changed && is_repaired {
+            Need::Restart
+        } else if have_cas_changed || client == Some(Checked::OfAnotherCa) {
+            Need::Rollout
+        } else {
+            Need::Nothing
         }
     }
 
@@ -62,12 +66,16 @@ impl Agent {
         // Each question about the status is an entry in the WAL, and a read is none.
         let found = if self.context.mounted.token_key().is_some() {
             let revision = endpoint.auth_revision().await;
-            if let (Ok(revision), Some(reporter)) = (&revision, &mut self.reporter) {
+            if let Ok(revision) = &revision
+                && let Some(reporter) = &mut self.reporter
+            {
                 reporter.security().logins = Some(logins.run(&self.context.api, endpoint, *revision).await);
             }
-            revision.map(|revision| {
-                Some(if revision.is_some() { Authentication::Enabled } else { Authentication::Disabled })
-            })
+            match revision {
+                Ok(Some(_)) => Ok(Some(Authentication::Enabled)),
+                Ok(None) => Ok(Some(Authentication::Disabled)),
+                Err(fault) => Err(fault),
+            }
         } else {
             endpoint.read().await.map(|()| None)
         };

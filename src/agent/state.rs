@@ -59,8 +59,8 @@ pub struct Agent {
     pub(super) backoff: Backoff,
     pub(super) first_start: Option<FirstStart>,
     /// How many times in a row etcd has exited soon after its start.
-    pub(super) ends: u32,
-    pub(super) last_decision: Option<(&'static str, Step)>,
+    pub(super) early_exits: u32,
+    pub(super) last_decision: Option<Decision>,
     pub(super) waiting: Option<(Blocked, Instant)>,
     /// When the API server stopped answering.
     pub(super) unanswered_since: Option<Instant>,
@@ -82,6 +82,13 @@ pub struct Agent {
 pub(super) struct Observation {
     pub(super) facts: Facts,
     pub(super) seen: Option<Seen>,
+}
+
+/// A step, and the row of the table that has chosen it.
+#[derive(Clone, PartialEq, Eq)]
+pub(super) struct Decision {
+    pub(super) row: &'static str,
+    pub(super) step: Step,
 }
 
 /// What the agent does after a step.
@@ -146,7 +153,7 @@ impl Agent {
             reporter: None,
             backoff,
             first_start: None,
-            ends: 0,
+            early_exits: 0,
             last_decision: None,
             waiting: None,
             unanswered_since: None,

@@ -26,27 +26,15 @@ impl Agent {
         status: &StatusResponse,
     ) -> Option<Outcome> {
         let own = MemberId(status.header.as_ref()?.member_id);
-        let leaving = [pod.removal_request().map(|it| it.member), pod.eviction_request().map(|it| it.member)];
-        let (leaves, defragments) = (leaving.contains(&Some(own)), self.is_to_defragment(pod));
-        let is_needed = leaves || defragments && self.would_pause_clients(status);
-        let next = match self.withdrawal {
-            Some(Withdrawal::Closed) if leaves || defragments => return None,
-            Some(Withdrawal::Closed) => None,
-            _ if !is_needed => None,
-            None if self.drain_time().await.is_zero() => None,
-            None => self.has_substitutes(facts, own).await.then(|| Withdrawal::Unready(Instant::now())),
-            Some(Withdrawal::Unready(since))
-                if since.elapsed() > NOTICED_WITHIN
-                    || self.context.api.is_ready().await.is_ok_and(|is| !is) =>
-            {
-                Some(Withdrawal::Draining(Instant::now() + self.drain_time().await))
-            }
-            Some(Withdrawal::Draining(until)) if Instant::now() >= until => {
-                self.has_substitutes(facts, own).await.then_some(Withdrawal::Closed)
-            }
-            waiting => waiting,
-        };
-        let restarts = [self.withdrawal, next].contains(&Some(Withdrawal::Closed));
+        let leaves = pod.removal_request().is_some_and(|request| request.member == own)
+            || pod.eviction_request().is_some_and(|request| request.member == own);
+        let defragments = self.is_to_defragment(pod);
+        let is_needed = leaves || (defragments && self.would_pause_clients(status));
+        if self.is_closed() && (leaves || defragments) {
+            return None;
+        }
+        let next = if is_needed { self.next_withdrawal(facts, own).await } else { None };
+        let restarts = self.is_closed() || next == Some(Withdrawal::Closed);
         if restarts {
             if status.leader == own.0 {
                 self.hand_over(own, &facts.config).await;
@@ -56,7 +44,34 @@ impl Agent {
             tracing::info!("restarts etcd {} clients", if next.is_some() { "without" } else { "for" });
         }
         self.set_withdrawal(next);
-        if restarts { Some(Outcome::Stop) } else { next.map(|_| Outcome::Again(BUSY)) }
+        if restarts {
+            return Some(Outcome::Stop);
+        }
+        next.is_some().then_some(Outcome::Again(BUSY))
+    }
+
+    /// Returns the next stage of a withdrawal, or `None` if the member has to keep its clients.
+    async fn next_withdrawal(&mut self, facts: &Facts, own: MemberId) -> Option<Withdrawal> {
+        match self.withdrawal {
+            None => {
+                if self.drain_time().await.is_zero() || !self.has_substitutes(facts, own).await {
+                    return None;
+                }
+                Some(Withdrawal::Unready(Instant::now()))
+            }
+            Some(Withdrawal::Unready(since)) => {
+                let is_noticed = since.elapsed() > NOTICED_WITHIN
+                    || matches!(self.context.api.is_ready().await, Ok(false));
+                if !is_noticed {
+                    return self.withdrawal;
+                }
+                Some(Withdrawal::Draining(Instant::now() + self.drain_time().await))
+            }
+            Some(Withdrawal::Draining(until)) if Instant::now() >= until => {
+                self.has_substitutes(facts, own).await.then_some(Withdrawal::Closed)
+            }
+            Some(Withdrawal::Draining(_) | Withdrawal::Closed) => self.withdrawal,
+        }
     }
 
     /// Keeps serving until all nodes have taken a deleted pod out of the Service.

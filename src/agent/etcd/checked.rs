@@ -27,9 +27,13 @@ pub struct Paths {
 impl Paths {
     /// Returns the paths of copies in one directory.
     pub(super) fn within(directory: &Path) -> Self {
-        let [ca, certificate, key, client_certificate, client_key] =
-            ["ca.crt", "tls.crt", "tls.key", "client.crt", "client.key"].map(|name| directory.join(name));
-        Self { ca, certificate, key, client_certificate, client_key }
+        Self {
+            ca: directory.join("ca.crt"),
+            certificate: directory.join("tls.crt"),
+            key: directory.join("tls.key"),
+            client_certificate: directory.join("client.crt"),
+            client_key: directory.join("client.key"),
+        }
     }
 
     pub(super) fn all(&self) -> [&Path; 5] {
@@ -72,8 +76,8 @@ impl Content {
 
     /// Writes a directory, and lets `link` lead to it in one step.
     fn write(&self, link: &Path) -> io::Result<()> {
-        let (directory, draft) =
-            (link.with_extension(fastrand::u64(..).to_string()), link.with_extension("new"));
+        let directory = link.with_extension(fastrand::u64(..).to_string());
+        let draft = link.with_extension("new");
         fs::create_dir(&directory)?;
         for (path, content) in Paths::within(&directory).all().into_iter().zip(&self.0) {
             fs::write(path, content)?;
@@ -95,23 +99,28 @@ pub(super) fn adopt(
     hosts: &[String],
     now: Timestamp,
 ) -> io::Result<Checked> {
-    let (new, old) = (Content::read(mounted), Content::read(&Paths::within(link)));
-    let (new, old) = match (new, old) {
-        (Ok(new), Ok(old)) if new == old => return Ok(Checked::Adopted),
-        (Ok(new), Ok(old)) => (new, old),
-        (Ok(new), Err(_)) => return new.write(link).map(|()| Checked::Adopted),
-        (Err(_), Ok(_)) => return Ok(Checked::Rejected(Flaw::NoCertificate)),
-        (Err(error), Err(_)) => return Err(error),
+    let new = Content::read(mounted);
+    let Ok(old) = Content::read(&Paths::within(link)) else {
+        new?.write(link)?;
+        return Ok(Checked::Adopted);
     };
-    let checked = match new.check(new.authorities(), hosts, now) {
-        _ if old.check(old.authorities(), hosts, now).is_err() => Checked::Repaired,
-        Err(flaw) => return Ok(Checked::Rejected(flaw)),
-        Ok(()) if new.check(trusted.unwrap_or_else(|| old.authorities()), hosts, now).is_err() => {
-            return Ok(Checked::OfAnotherCa);
-        }
-        Ok(()) => Checked::Adopted,
-    };
-    new.write(link).map(|()| checked)
+    let Ok(new) = new else { return Ok(Checked::Rejected(Flaw::NoCertificate)) };
+    if new == old {
+        return Ok(Checked::Adopted);
+    }
+    if old.check(old.authorities(), hosts, now).is_err() {
+        new.write(link)?;
+        return Ok(Checked::Repaired);
+    }
+    if let Err(flaw) = new.check(new.authorities(), hosts, now) {
+        return Ok(Checked::Rejected(flaw));
+    }
+    let trusted = trusted.unwrap_or_else(|| old.authorities());
+    if new.check(trusted, hosts, now).is_err() {
+        return Ok(Checked::OfAnotherCa);
+    }
+    new.write(link)?;
+    Ok(Checked::Adopted)
 }
 
 #[cfg(test)]

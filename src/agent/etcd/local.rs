@@ -41,8 +41,15 @@ struct Running {
 impl Local {
     /// Creates it for an etcd that doesn't run yet. `address` is the one that etcd will listen on, as written in a URL.
     pub fn new(mounted: Mounted, address: String) -> Self {
-        let (running, is_switching, is_withdrawn, patience, checks_writes) = Default::default();
-        Self { mounted, address, running, is_switching, is_withdrawn, patience, checks_writes }
+        Self {
+            mounted,
+            address,
+            running: Mutex::new(None),
+            is_switching: AtomicBool::new(false),
+            is_withdrawn: AtomicBool::new(false),
+            patience: Duration::ZERO,
+            checks_writes: false,
+        }
     }
 
     /// Sets how long etcd may take to answer, and whether a health check includes a write.
@@ -122,7 +129,10 @@ impl Local {
             return Err("it sends its clients to the other members, to defragment or to leave".to_owned());
         }
         self.serves().await?;
-        let Some(Ok(endpoint)) = self.checks_writes.then(|| self.endpoint()).flatten() else { return Ok(()) };
+        if !self.checks_writes {
+            return Ok(());
+        }
+        let Some(Ok(endpoint)) = self.endpoint() else { return Ok(()) };
         match endpoint.write_nothing().await {
             // An agent without a user can't check writes.
             Err(fault) if fault.kind == Kind::Authentication => Ok(()),
@@ -169,11 +179,12 @@ fn role(metrics: &str) -> Result<Role, &'static str> {
         let value = metrics.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
         value.map(|value| value.trim() == "1")
     };
-    match ["etcd_server_is_learner", "etcd_server_is_leader"].map(gauge) {
-        [Some(true), _] => Ok(Role::Learner),
-        [Some(false), Some(leads)] => Ok(if leads { Role::Leader } else { Role::Voter }),
-        _ => Err("its metrics don't say what it is"),
+    let missing = "its metrics don't say what it is";
+    if gauge("etcd_server_is_learner").ok_or(missing)? {
+        return Ok(Role::Learner);
     }
+    let is_leader = gauge("etcd_server_is_leader").ok_or(missing)?;
+    Ok(if is_leader { Role::Leader } else { Role::Voter })
 }
 
 #[cfg(test)]

@@ -82,9 +82,9 @@ impl Seen {
         let oldest = self.live.members.iter().filter_map(|member| member.release).min();
         let list = self.ask_in_turn(async |endpoint| endpoint.list(oldest).await).await?;
         let now = list.members.iter().find(|member| member.id == id.0);
-        let before = self.live.members.iter().find(|member| member.id == id);
-        Ok(now.map(|now| (now.name.as_str(), now.is_learner))
-            != before.map(|before| (before.name.as_str(), before.learner)))
+        let Some(before) = self.live.member(id) else { return Ok(now.is_some()) };
+        let Some(now) = now else { return Ok(true) };
+        Ok(now.name != before.name || now.is_learner != before.learner)
     }
 
     /// Promotes a learner to a voter.
@@ -313,9 +313,10 @@ impl Observer {
             seen.endpoints.first().ok_or_else(|| Fault::odd("the service endpoints", "none of them"))?;
         let mut voters = Vec::new();
         let members = endpoint.list(None).await?.members;
-        for member in
-            members.into_iter().filter(|member| !member.is_learner && without != Some(MemberId(member.id)))
-        {
+        for member in members {
+            if member.is_learner || without == Some(MemberId(member.id)) {
+                continue;
+            }
             let mut found = Err(Fault::odd(&member.name, "no client URL"));
             for url in &member.client_urls {
                 found = self.status_at(url, member.id).await.and_then(|_| self.dial(url));
@@ -350,19 +351,21 @@ impl Observer {
     }
 
     async fn probe(&self, member: &etcdserverpb::Member, cluster: ClusterId) -> Probe {
-        let answers = join_all(member.client_urls.iter().map(|url| self.status_at(url, member.id))).await;
-        let (found, faults): (Vec<_>, Vec<_>) = answers.into_iter().partition(Result::is_ok);
-        if let Some(status) = found.into_iter().flatten().next() {
-            return Probe::Answers(Box::new(status));
+        let mut faults = Vec::new();
+        for answer in join_all(member.client_urls.iter().map(|url| self.status_at(url, member.id))).await {
+            match answer {
+                Ok(status) => return Probe::Answers(Box::new(status)),
+                Err(fault) => faults.push(fault.to_string()),
+            }
         }
-        let answers = join_all(member.peer_urls.iter().map(|url| peer::ask(&self.mounted, url))).await;
-        let (found, others): (Vec<_>, Vec<_>) = answers.into_iter().partition(Result::is_ok);
-        if let Some(peer) = found.into_iter().flatten().find(|peer| peer.cluster == cluster) {
-            return Probe::PeerOnly(peer);
+        for answer in join_all(member.peer_urls.iter().map(|url| peer::ask(&self.mounted, url))).await {
+            match answer {
+                Ok(peer) if peer.cluster == cluster => return Probe::PeerOnly(peer),
+                Ok(_) => {}
+                Err(fault) => faults.push(fault.to_string()),
+            }
         }
-        let faults = faults.into_iter().filter_map(Result::err);
-        let faults = faults.chain(others.into_iter().filter_map(Result::err));
-        Probe::Silent(faults.map(|fault| fault.to_string()).collect::<Vec<_>>().join("; "))
+        Probe::Silent(faults.join("; "))
     }
 
     /// Returns the status at a client URL, if it is the given member's. A load balancer or a copied configuration may
@@ -423,7 +426,9 @@ fn explain(mut faults: Vec<Fault>, has_past: bool) -> Unseen {
     if faults.len() > 1 {
         let own = faults.remove(0);
         let is_silent = matches!(own.kind, Kind::Unreachable | Kind::Unknown);
-        faults.extend((has_past || !is_silent).then_some(own));
+        if has_past || !is_silent {
+            faults.push(own);
+        }
     }
     unseen(&faults)
 }

@@ -8,7 +8,7 @@ use crate::agent::decide::entry::{is_sibling, urls};
 use crate::agent::decide::facts::{Live, Member, Unseen};
 
 /// How to correct the spec before the join is complete: the admission rules freeze its part about the source cluster.
-pub(in crate::agent) const AGAIN: &str = ", in an Etcd that is created again: delete this one, whose members and endpoints are frozen while it joins";
+pub(in crate::agent) const RECREATE_ETCD: &str = ", in an Etcd that is created again: delete this one, whose members and endpoints are frozen while it joins";
 
 /// Returns why the observed cluster is not the one to join, or `None`. It must have a member of the spec, recognised by
 /// its URL: names alone prove nothing.
@@ -26,7 +26,7 @@ pub(in crate::agent) fn another_cluster(config: &Config, live: &Live) -> Option<
         source.members.iter().map(|(name, urls)| format!("{name} ({})", urls.join(" "))).collect();
     let message = format!(
         "the client endpoints lead to another cluster, {}, which has none of the spec's members: it has {}, and the spec \
-         {}: correct clientEndpoints, or, if that is the cluster to be joined, the members{AGAIN}",
+         {}: correct clientEndpoints, or, if that is the cluster to be joined, the members{RECREATE_ETCD}",
         live.cluster,
         has.join(", "),
         spec.join(", ")
@@ -36,8 +36,11 @@ pub(in crate::agent) fn another_cluster(config: &Config, live: &Live) -> Option<
 
 /// Adds the likeliest mistake to the reason why no endpoint answers: the spec has a peer port instead of a client port.
 pub(in crate::agent) fn explained(config: &Config, unseen: Unseen) -> Unseen {
-    let nobody_answers = unseen.why != WaitReason::SourceMismatch;
-    match peer_port(config).filter(|_| nobody_answers) {
+    let has_answered = unseen.why == WaitReason::SourceMismatch;
+    if has_answered {
+        return unseen;
+    }
+    match peer_port(config) {
         Some(mistake) => Unseen { message: format!("{} ({mistake})", unseen.message), ..unseen },
         None => unseen,
     }
@@ -47,26 +50,32 @@ pub(in crate::agent) fn explained(config: &Config, unseen: Unseen) -> Unseen {
 /// endpoint of a Service has another host than the members.
 fn peer_port(config: &Config) -> Option<String> {
     let source = config.source.as_ref()?;
-    let listed = || {
-        let members = source.members.iter();
-        members.flat_map(|(name, urls)| urls.iter().map(move |url| (name, url, MemberUrl::read(url))))
-    };
+    let mut peer_urls = Vec::new();
+    for (name, urls) in &source.members {
+        peer_urls.extend(urls.iter().map(|url| (name, url)));
+    }
     let otherwise = "and clients are answered at another port, mostly 2379";
-    let same_place = source.client_endpoints.iter().find_map(|endpoint| {
+    for endpoint in &source.client_endpoints {
         let client = MemberUrl::read(endpoint);
-        let (name, ..) = listed().find(|(.., peer)| peer.same_place(&client))?;
-        Some(format!("{endpoint} is the peer URL of {name} in the spec, {otherwise}: write that one{AGAIN}"))
-    });
-    same_place.or_else(|| {
-        source.client_endpoints.iter().find_map(|endpoint| {
-            let port = MemberUrl::read(endpoint).place()?.port?;
-            let has_port = |peer: &MemberUrl| peer.place().is_some_and(|place| place.port == Some(port));
-            let (name, url, _) = listed().find(|(.., peer)| has_port(peer))?;
-            Some(format!(
-                "{endpoint} has the port of peer URLs, such as {url} of {name}, {otherwise}: if it is a mistake, write that one{AGAIN}"
-            ))
-        })
-    })
+        if let Some((name, _)) = peer_urls.iter().find(|(_, url)| MemberUrl::read(url).same_place(&client)) {
+            return Some(format!(
+                "{endpoint} is the peer URL of {name} in the spec, {otherwise}: write that one{RECREATE_ETCD}"
+            ));
+        }
+    }
+    for endpoint in &source.client_endpoints {
+        let Some(port) = port_of(endpoint) else { continue };
+        if let Some((name, url)) = peer_urls.iter().find(|(_, url)| port_of(url) == Some(port)) {
+            return Some(format!(
+                "{endpoint} has the port of peer URLs, such as {url} of {name}, {otherwise}: if it is a mistake, write that one{RECREATE_ETCD}"
+            ));
+        }
+    }
+    None
+}
+
+fn port_of(url: &str) -> Option<u16> {
+    MemberUrl::read(url).place()?.port
 }
 
 #[cfg(test)]

@@ -43,8 +43,9 @@ impl Authorities {
 pub struct Mounted {
     root: PathBuf,
     pub(crate) modes: Modes,
-    /// The Etcd's name and namespace.
-    etcd: (String, String),
+    /// The name of the Etcd.
+    etcd: String,
+    namespace: String,
     clients: Clients,
 }
 
@@ -72,7 +73,8 @@ impl Mounted {
         Self {
             root: root.to_owned(),
             modes: Modes::default(),
-            etcd: Default::default(),
+            etcd: String::new(),
+            namespace: String::new(),
             clients: Clients::default(),
         }
     }
@@ -81,7 +83,8 @@ impl Mounted {
     pub(crate) fn of_pod(self, etcd: &str, namespace: &str, modes: Modes, user: Option<User>) -> Self {
         Self {
             modes,
-            etcd: (etcd.to_owned(), namespace.to_owned()),
+            etcd: etcd.to_owned(),
+            namespace: namespace.to_owned(),
             clients: Clients::new(self.token_key(), user),
             ..self
         }
@@ -98,7 +101,8 @@ impl Mounted {
 
     /// Creates a client of a member. `own_host` is the name in the certificate if it is this pod's member.
     pub(super) fn connect(&self, url: &str, own_host: Option<&str>) -> Result<Endpoint, Fault> {
-        let ((name, namespace), host) = (&self.etcd, MemberUrl::read(url).host());
+        let Self { etcd: name, namespace, .. } = self;
+        let host = MemberUrl::read(url).host();
         let is_of_etcd = own_host.is_some()
             || host == format!("{name}-client")
             || host.ends_with(&format!(".{name}-peer.{namespace}.svc"));
@@ -143,7 +147,8 @@ impl Mounted {
     }
 
     fn mounted(&self, files: &TlsFiles) -> Paths {
-        let (server, client) = (self.within(files.server), self.within(files.client));
+        let server = self.within(files.server);
+        let client = self.within(files.client);
         let client = if client.join("tls.crt").exists() { client } else { server.clone() };
         Paths {
             ca: self.within(files.ca).join("ca.crt"),
@@ -200,9 +205,14 @@ impl Mounted {
     /// Lists the endpoints that have certificates with this configuration.
     fn used(&self, config: &Config) -> impl Iterator<Item = TlsFiles> {
         let endpoints = &config.endpoints;
-        let has_peers = endpoints.peer_scheme == Scheme::Https || self.has_peer_tls();
-        let all = [(endpoints.client_scheme == Scheme::Https, TlsFiles::CLIENT), (has_peers, TlsFiles::PEER)];
-        all.into_iter().filter(|(is_used, _)| *is_used).map(|(_, files)| files)
+        let mut used = Vec::new();
+        if endpoints.client_scheme == Scheme::Https {
+            used.push(TlsFiles::CLIENT);
+        }
+        if endpoints.peer_scheme == Scheme::Https || self.has_peer_tls() {
+            used.push(TlsFiles::PEER);
+        }
+        used.into_iter()
     }
 }
 

@@ -34,7 +34,7 @@ impl FirstStart {
 impl Agent {
     /// Bootstraps the cluster with a permit. A step that fails or gets no answer is repeated. The volume's record shows
     /// that this member is using the permit. The pod's report shows the controller that it is used up.
-    pub(in crate::agent) async fn form(
+    pub(in crate::agent) async fn bootstrap(
         &mut self,
         facts: &Facts,
         permit: BootstrapPermit,
@@ -61,10 +61,11 @@ impl Agent {
         }
         if let Some(recovered) = recovered {
             // From now on, the volume has a member's data, and etcd starts with it.
-            return self.context.volume.adopt(&recovered).map(|()| Next::Now);
+            self.context.volume.adopt(&recovered)?;
+            return Ok(Next::Now);
         }
         let BootstrapPermit { token, initial_cluster, restore: _ } = permit;
-        self.etcd(facts, record, &StartMode::New { token, initial_cluster }, shutdown).await
+        self.run_etcd(facts, record, &StartMode::New { token, initial_cluster }, shutdown).await
     }
 
     /// Marks the permit as used, unless it is already. It only counts as used once the API server has confirmed that.
@@ -82,7 +83,8 @@ impl Agent {
         Ok(self.reporter()?.take(&pod, &permit.token).await?)
     }
 
-    pub(in crate::agent) async fn join(
+    /// Starts etcd for a learner that was just added.
+    pub(in crate::agent) async fn start_learner(
         &mut self,
         facts: &Facts,
         first: FirstStart,
@@ -102,7 +104,7 @@ impl Agent {
             return Ok(blocked.into());
         }
         self.first_start = Some(FirstStart { id, tries: tries + 1 });
-        self.etcd(facts, record, &begin, shutdown).await
+        self.run_etcd(facts, record, &begin, shutdown).await
     }
 
     /// Starts etcd once more if it ended before it had a log. As long as this agent runs, that is still the first
@@ -114,7 +116,7 @@ impl Agent {
     ) -> io::Result<Option<Next>> {
         let Some(first) = self.first_start.take() else { return Ok(None) };
         match first.is_repeated(&observation.facts) {
-            Ok(true) => self.join(&observation.facts, first, shutdown).await.map(Some),
+            Ok(true) => self.start_learner(&observation.facts, first, shutdown).await.map(Some),
             Ok(false) => Ok(None),
             Err(blocked) => {
                 self.first_start = Some(first);

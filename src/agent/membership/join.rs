@@ -14,39 +14,20 @@ use crate::agent::membership::preflight::{Candidate, Room};
 use crate::agent::membership::{preflight, reach};
 use crate::agent::state::{Agent, Next};
 use crate::agent::volume::record::{MembershipState, Record};
+use crate::etcd::Release;
 use crate::etcd_client::{Kind, V2Keys};
 
 /// Time that each pod before this one gets to add its member. Most adds take less.
 const TURN: Duration = Duration::from_millis(300);
 /// Number of times in a row that a learner's etcd may end before its data is copied again.
-const ENDS_MAX: u32 = 3;
+const EARLY_EXITS_MAX: u32 = 3;
 
 impl Agent {
     /// Adds this member as a learner, after the checks that etcd itself would do too late.
     pub(in crate::agent) async fn add(&mut self, facts: &Facts, seen: Option<Seen>) -> io::Result<Next> {
-        let (Some(seen), Ok(binary)) = (seen, &self.context.binary) else { return Ok(self.no_binary()) };
-        let room = Room { database: seen.database_bytes(), free: self.context.volume.free()? };
-        if let Some(blocked) = preflight::mistake_in_spec(&facts.config, &seen.live, binary.release) {
-            return Ok(blocked.into());
-        }
-        let mut candidate = Candidate::of(&facts.config, &seen.live, binary.release, room);
-        candidate.finds_v2_keys =
-            candidate.begins_join && V2Keys::find(&seen.endpoints).await == V2Keys::Present;
-        if let Some(mut blocked) = preflight::obstacles(&seen.live, &candidate).into_iter().next() {
-            if blocked.why == WaitReason::Space
-                && !room.suffices()
-                && self.room_without_aside(&seen)?.suffices()
-            {
-                let Owner { name, namespace, .. } = &facts.config.owner;
-                blocked.message = format!(
-                    "{}. Or delete the data that it has set aside: etcd-warden discard {name} -n {namespace}",
-                    blocked.message
-                );
-            }
-            return Ok(blocked.into());
-        }
-        if let Some(blocked) = reach::blocker(&self.context.mounted, facts, &seen.live, binary.release).await
-        {
+        let Some(seen) = seen else { return Ok(self.no_binary()) };
+        let Ok(binary) = &self.context.binary else { return Ok(self.no_binary()) };
+        if let Some(blocked) = self.run_preflight(facts, &seen, binary.release).await? {
             return Ok(blocked.into());
         }
         let private = seen.private();
@@ -76,6 +57,30 @@ impl Agent {
                 Ok(Blocked::new(fault.why(), fault.to_string()).into())
             }
         }
+    }
+
+    /// Returns why this member must not be added yet: a mistake in the spec, an obstacle in the cluster, or the network.
+    async fn run_preflight(&self, facts: &Facts, seen: &Seen, own: Release) -> io::Result<Option<Blocked>> {
+        let room = Room { database: seen.database_bytes(), free: self.context.volume.free()? };
+        if let Some(blocked) = preflight::mistake_in_spec(&facts.config, &seen.live, own) {
+            return Ok(Some(blocked));
+        }
+        let mut candidate = Candidate::of(&facts.config, &seen.live, own, room);
+        if candidate.begins_join {
+            candidate.finds_v2_keys = V2Keys::find(&seen.endpoints).await == V2Keys::Present;
+        }
+        if let Some(mut blocked) = preflight::obstacles(&seen.live, &candidate).into_iter().next() {
+            let lacks_room = blocked.why == WaitReason::Space && !room.suffices();
+            if lacks_room && self.room_without_aside(seen)?.suffices() {
+                let Owner { name, namespace, .. } = &facts.config.owner;
+                blocked.message = format!(
+                    "{}. Or delete the data that it has set aside: etcd-warden discard {name} -n {namespace}",
+                    blocked.message
+                );
+            }
+            return Ok(Some(blocked));
+        }
+        Ok(reach::blocker(&self.context.mounted, facts, &seen.live, own).await)
     }
 
     /// Sets the data aside, unless it is that of a voter which couldn't join again.
@@ -129,10 +134,11 @@ impl Agent {
     /// Whether etcd repeatedly ends on the data of a member that was never promoted. That data is only a copy, and can
     /// be copied again.
     pub(in crate::agent) fn is_useless_copy(&mut self, facts: &Facts, id: MemberId) -> bool {
-        let useless = self.ends >= ENDS_MAX && facts.live().is_some_and(|live| live.is_learner(id));
+        let useless =
+            self.early_exits >= EARLY_EXITS_MAX && facts.live().is_some_and(|live| live.is_learner(id));
         if useless {
-            tracing::warn!(member = %id, ends = self.ends, "its join has failed: it joins again");
-            self.ends = 0;
+            tracing::warn!(member = %id, ends = self.early_exits, "its join has failed: it joins again");
+            self.early_exits = 0;
         }
         useless
     }
@@ -157,7 +163,8 @@ impl Agent {
             Err(fault) => {
                 tracing::warn!(member = %id, %fault, "can't be taken out");
                 record.membership = MembershipState::Running { id, cluster: seen.live.cluster };
-                file.write(record).map(|()| false)
+                file.write(record)?;
+                Ok(false)
             }
         }
     }

@@ -13,7 +13,7 @@ pub async fn out(seen: &Seen, id: MemberId) -> Result<(), Blocked> {
     if let Some(blocked) = blocker_of_leave(&seen.live, id) {
         return Err(blocked);
     }
-    if !seen.live.members.iter().any(|member| member.id == id) {
+    if !seen.live.lists(id) {
         return Ok(());
     }
     match seen.remove(id).await {
@@ -29,7 +29,7 @@ pub async fn out(seen: &Seen, id: MemberId) -> Result<(), Blocked> {
 /// Returns the entry of a member that another one is asked to remove, or `None` if the list no longer has it. Fails if the
 /// entry isn't the one that the controller means: a member of an Etcd that joined later may have the same name.
 pub fn evicted<'a>(live: &'a Live, request: &EvictionRequest) -> Result<Option<&'a Member>, String> {
-    let Some(member) = live.members.iter().find(|member| member.id == request.member) else {
+    let Some(member) = live.member(request.member) else {
         return Ok(None);
     };
     let is_at_its_place = !entry::places(&member.peer_urls).is_disjoint(&entry::places(&request.peer_urls));
@@ -52,24 +52,25 @@ fn blocked_by(fault: &Fault) -> Blocked {
 /// Returns why a member can't leave now, or `None`. A learner may leave at once, a voter only while the others keep
 /// quorum.
 pub fn blocker_of_leave(live: &Live, id: MemberId) -> Option<Blocked> {
-    let own = live.members.iter().find(|member| member.id == id).filter(|own| !own.learner)?;
+    let own = live.member(id).filter(|own| !own.learner)?;
     let rest: Vec<&Member> = live.voters().filter(|voter| voter.id != own.id).collect();
     let healthy = rest.iter().filter(|voter| voter.healthy_for.is_some()).count();
     if rest.is_empty() {
         let message = "is to leave, and is the only voter: the cluster would end with it";
         return Some(Blocked::new(WaitReason::Unhealthy, message));
     }
+    let needed = quorum(rest.len());
+    if healthy >= needed {
+        return None;
+    }
     let down: Vec<String> =
         rest.iter().filter(|voter| voter.healthy_for.is_none()).map(|voter| voter.trouble()).collect();
-    let needed = quorum(rest.len());
-    let message = || {
-        format!(
-            "is to leave; {healthy} of the {} other voters are well, and {needed} must be: waits for {}",
-            rest.len(),
-            down.join("; ")
-        )
-    };
-    (healthy < needed).then(|| Blocked::new(WaitReason::Unhealthy, message()))
+    let message = format!(
+        "is to leave; {healthy} of the {} other voters are well, and {needed} must be: waits for {}",
+        rest.len(),
+        down.join("; ")
+    );
+    Some(Blocked::new(WaitReason::Unhealthy, message))
 }
 
 /// Returns the voter that leadership is transferred to: a healthy one other than `from`. Prefers members of this Etcd that

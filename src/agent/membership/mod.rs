@@ -6,7 +6,7 @@
 //! | `restore` | recovers a backup for the first start |
 //! | `join` | adds this member, and removes it again if its join fails |
 //! | `preflight`, `reach` | check before a member is added what etcd itself would check too late |
-//! | `promotion` | whether a learner may be promoted |
+//! | `promotion` | whether a learner may be promoted; `supervise::learner` then promotes it |
 //! | `comparison` | whether members have the same keys |
 //! | `stall` | whether a join makes progress |
 //! | `peer_scheme` | switches this member between `http` and `https` |

@@ -28,11 +28,16 @@ fn listed(facts: &Facts, live: &Live) -> Option<Scheme> {
 
 /// Returns the scheme that the member is known by: in the member list, or else when etcd last ran on its data.
 fn known(facts: &Facts) -> Option<Scheme> {
-    let before = facts
-        .own_record()
-        .filter(|_| matches!(facts.data, Data::Log { .. }))
-        .and_then(|record| record.config.as_ref());
-    facts.live().and_then(|live| listed(facts, live)).or_else(|| Some(before?.endpoints.peer_scheme))
+    if let Some(live) = facts.live()
+        && let Some(scheme) = listed(facts, live)
+    {
+        return Some(scheme);
+    }
+    if !matches!(facts.data, Data::Log { .. }) {
+        return None;
+    }
+    let last_config = facts.own_record()?.config.as_ref()?;
+    Some(last_config.endpoints.peer_scheme)
 }
 
 impl Agent {
@@ -63,24 +68,31 @@ impl Agent {
     ) -> Result<bool, Fault> {
         let wanted = self.peer_scheme;
         let entry = list.members.iter().find(|member| member.id == own.0);
-        if let Some(entry) =
-            entry.filter(|entry| registered(facts, &entry.peer_urls).is_some_and(|scheme| scheme != wanted))
+        if let Some(entry) = entry
+            && registered(facts, &entry.peer_urls).is_some_and(|scheme| scheme != wanted)
         {
-            // An evicted member gets the new template without the controller. It must not follow one that rejects it.
-            let switched = list
-                .members
-                .iter()
-                .filter(|other| other.peer_urls.iter().all(|url| Scheme::of(url) == Scheme::Https));
-            for other in switched.filter(|_| wanted == Scheme::Https) {
-                match dial(&self.context.mounted, &other.peer_urls).await {
-                    Err(fault) if fault.kind == Kind::Certificate => return Err(fault),
-                    _ => {}
-                }
+            if wanted == Scheme::Https {
+                self.check_switched_peers(list).await?;
             }
             endpoint.update(own, entry.peer_urls.iter().map(|url| wanted.applied_to(url)).collect()).await?;
             tracing::info!(scheme = wanted.name(), "registered the peer URL with another scheme");
         }
         Ok(facts.config.endpoints.peer_scheme != wanted)
+    }
+
+    /// Fails if the TLS handshake fails with a member that has switched to `https`. An evicted member gets the new template
+    /// without the controller, and must not follow one that rejects it.
+    async fn check_switched_peers(&self, list: &List) -> Result<(), Fault> {
+        for other in &list.members {
+            let has_switched = other.peer_urls.iter().all(|url| Scheme::of(url) == Scheme::Https);
+            if has_switched
+                && let Err(fault) = dial(&self.context.mounted, &other.peer_urls).await
+                && fault.kind == Kind::Certificate
+            {
+                return Err(fault);
+            }
+        }
+        Ok(())
     }
 
     /// Whether the other members have the wanted scheme for this one. The leader uses a new URL at once, so a member that can't
@@ -115,9 +127,12 @@ impl Agent {
         }
         let needs_tls =
             voters.flat_map(|voter| &voter.peer_urls).any(|url| !self.can_listen(Scheme::of(url)));
-        needs_tls.then(|| {
-            "its data lists peers with https: give the spec the TLS settings that the cluster had".to_owned()
-        })
+        if !needs_tls {
+            return None;
+        }
+        Some(
+            "its data lists peers with https: give the spec the TLS settings that the cluster had".to_owned(),
+        )
     }
 
     /// Returns the scheme that an etcd without a quorum has in its member list, if its listener has yet to get it.
@@ -125,8 +140,8 @@ impl Agent {
         let scheme = members.iter().find_map(|member| registered(facts, &member.peer_urls))?;
         // The list of a running cluster is newer than this member's own.
         let is_current = scheme == self.peer_scheme || facts.live().is_none();
-        (scheme != facts.config.endpoints.peer_scheme && is_current && self.can_listen(scheme))
-            .then_some(scheme)
+        let is_missed = scheme != facts.config.endpoints.peer_scheme;
+        (is_missed && is_current && self.can_listen(scheme)).then_some(scheme)
     }
 }
 

@@ -7,7 +7,7 @@ use crate::member::{Config, Source, WaitReason};
 use crate::agent::decide::entry::{is_sibling, urls};
 use crate::agent::decide::facts::{Data, Facts, Live, Member};
 use crate::agent::decide::{Blocked, obstacles_to_add};
-use crate::agent::etcd::source::{AGAIN, another_cluster};
+use crate::agent::etcd::source::{RECREATE_ETCD, another_cluster};
 use crate::etcd::source_names::needs_alias;
 use crate::etcd::{Minor, Release};
 
@@ -77,7 +77,10 @@ fn misfits(live: &Live, candidate: &Candidate) -> Vec<Blocked> {
         all.extend(live.voters().filter_map(unusable_source_member));
     }
     if all.is_empty() {
-        all.extend(candidate.release.map_or_else(|| losing_members(live), |own| versions(live, own)));
+        match candidate.release {
+            Some(own) => all.extend(versions(live, own)),
+            None => all.extend(losing_members(live)),
+        }
     }
     if candidate.finds_v2_keys {
         let message = "the source has keys of the v2 API, which new members don't serve: move their clients to v3 (Patroni: the \
@@ -141,29 +144,45 @@ pub fn versions(live: &Live, own: Release) -> Option<Blocked> {
 }
 
 fn losing_members(live: &Live) -> Option<Blocked> {
-    let known = live.members.iter().filter_map(|member| Some((member, member.release?)));
-    let losing: Vec<String> = known
-        .filter(|(_, release)| release.loses_promotions())
-        .map(|(member, release)| format!("{} runs etcd {release}", member.title()))
-        .collect();
-    (!losing.is_empty()).then(|| losing_promotions(&losing.join(", ")))
+    let mut losing = Vec::new();
+    for member in &live.members {
+        if let Some(release) = member.release
+            && release.loses_promotions()
+        {
+            losing.push(format!("{} runs etcd {release}", member.title()));
+        }
+    }
+    if losing.is_empty() {
+        return None;
+    }
+    Some(losing_promotions(&losing.join(", ")))
 }
 
 /// Returns why etcd of this release can't be in a cluster of that version, or `None`.
 pub fn fits_cluster(cluster: Release, own: Release) -> Option<Blocked> {
-    let is = format!("the cluster has version {}", cluster.minor);
-    (!own.fits(cluster)).then(|| mismatch(own, &is, cluster))
+    if own.fits(cluster) {
+        return None;
+    }
+    Some(mismatch(own, &format!("the cluster has version {}", cluster.minor), cluster))
 }
 
 /// Returns why etcd of this release must not be started, or `None`. What counts is the release that ran on the volume
 /// before, and the cluster's version if it is known. The other members' releases don't count, since this member may be
 /// the last one that is updated.
 pub fn blocker_of_start(own: Release, before: Option<Release>, cluster: Option<Release>) -> Option<Blocked> {
-    let jump = || {
-        let before = before.filter(|before| !own.fits(*before))?;
-        Some(mismatch(own, &format!("{before} ran on this volume"), before))
-    };
-    own_release(own).or_else(|| fits_cluster(cluster?, own)).or_else(jump)
+    if let Some(blocked) = own_release(own) {
+        return Some(blocked);
+    }
+    if let Some(cluster) = cluster
+        && let Some(blocked) = fits_cluster(cluster, own)
+    {
+        return Some(blocked);
+    }
+    let before = before?;
+    if own.fits(before) {
+        return None;
+    }
+    Some(mismatch(own, &format!("{before} ran on this volume"), before))
 }
 
 /// Returns why this release must not be used at all, or `None`.
@@ -194,7 +213,7 @@ fn listed(config: &Config, live: &Live) -> Option<Blocked> {
     let source = config.source.as_ref()?;
     let mut others = live.members.iter().filter(|member| !is_sibling(config, member));
     let fault = others.find_map(|member| mistake_about(source, member))?;
-    Some(Blocked::new(WaitReason::SourceMismatch, format!("{fault}{AGAIN}")))
+    Some(Blocked::new(WaitReason::SourceMismatch, format!("{fault}{RECREATE_ETCD}")))
 }
 
 /// Describes what the spec has wrong about a live member.
@@ -246,12 +265,13 @@ fn space(candidate: &Candidate) -> Option<Blocked> {
         return Some(Blocked::new(WaitReason::Space, message));
     }
     let needed = room_to_join(database);
-    let message = || {
-        format!(
-            "the volume has {free} free bytes, and a join needs {needed}: enlarge it with spec.storageCapacity"
-        )
-    };
-    (free < needed).then(|| Blocked::new(WaitReason::Space, message()))
+    if free >= needed {
+        return None;
+    }
+    let message = format!(
+        "the volume has {free} free bytes, and a join needs {needed}: enlarge it with spec.storageCapacity"
+    );
+    Some(Blocked::new(WaitReason::Space, message))
 }
 
 #[cfg(test)]

@@ -1,5 +1,7 @@
 //! Decides whether a learner may be promoted. etcd's own check is too weak: it promotes a learner that has stopped for
 //! good, and a cluster of one voter then loses its quorum.
+//!
+//! `supervise::learner` asks for this decision, and sends the request.
 
 use std::time::{Duration, Instant};
 
@@ -52,13 +54,11 @@ impl PromotionCheck {
             return Some(blocked);
         }
         let since = *self.since.get_or_insert(now);
-        let settled = now.duration_since(since) >= HELD;
-        (!settled).then(|| {
-            Blocked::new(
-                WaitReason::CatchingUp,
-                "has caught up, and is looked at once more before its promotion",
-            )
-        })
+        if now.duration_since(since) >= HELD {
+            return None;
+        }
+        let message = "has caught up, and is looked at once more before its promotion";
+        Some(Blocked::new(WaitReason::CatchingUp, message))
     }
 }
 
@@ -85,11 +85,11 @@ fn blocker(view: &View<'_>) -> Option<Blocked> {
 }
 
 fn listed(view: &View<'_>) -> Option<Blocked> {
-    let own = view.live.members.iter().find(|member| member.id == view.own);
-    let started = own.is_some_and(|member| member.learner && !member.name.is_empty());
-    (!started).then(|| {
-        Blocked::new(WaitReason::CatchingUp, "the cluster's list doesn't show it as a started learner yet")
-    })
+    let has_started = view.live.member(view.own).is_some_and(|own| own.learner && !own.name.is_empty());
+    if has_started {
+        return None;
+    }
+    Some(Blocked::new(WaitReason::CatchingUp, "the cluster's list doesn't show it as a started learner yet"))
 }
 
 fn same_leader(view: &View<'_>) -> Option<Blocked> {
@@ -99,21 +99,27 @@ fn same_leader(view: &View<'_>) -> Option<Blocked> {
             "no voter answers at its client URLs, and only there it says how far the cluster is",
         ));
     };
-    let same = view.learner.leader != 0
-        && (view.learner.leader, view.learner.raft_term) == (leader.leader, leader.raft_term);
-    let errors = view.learner.errors.join(", ");
-    if !same {
+    let has_same_leader = view.learner.leader != 0 && view.learner.leader == leader.leader;
+    let has_same_term = view.learner.raft_term == leader.raft_term;
+    if !has_same_leader || !has_same_term {
         return Some(Blocked::new(WaitReason::CatchingUp, "it does not know the cluster's leader yet"));
     }
-    (!errors.is_empty()).then(|| Blocked::new(WaitReason::Unhealthy, format!("it says {errors}")))
+    let errors = view.learner.errors.join(", ");
+    if errors.is_empty() {
+        return None;
+    }
+    Some(Blocked::new(WaitReason::Unhealthy, format!("it says {errors}")))
 }
 
 fn caught_up(view: &View<'_>) -> Option<Blocked> {
-    let leads = view.leader.map_or(u64::MAX, |leader| leader.raft_applied_index);
-    let behind = leads.saturating_sub(view.learner.raft_applied_index);
+    let leader_index = view.leader.map_or(u64::MAX, |leader| leader.raft_applied_index);
+    let behind = leader_index.saturating_sub(view.learner.raft_applied_index);
+    if behind <= BEHIND_MAX {
+        return None;
+    }
     let message =
-        || format!("it is {behind} entries behind the leader, and at most {BEHIND_MAX} are let through");
-    (behind > BEHIND_MAX).then(|| Blocked::new(WaitReason::CatchingUp, message()))
+        format!("it is {behind} entries behind the leader, and at most {BEHIND_MAX} are let through");
+    Some(Blocked::new(WaitReason::CatchingUp, message))
 }
 
 /// Checks that the promotion doesn't cost availability: the healthy voters must be a quorum of the cluster with one
@@ -123,16 +129,17 @@ fn enough_voters(view: &View<'_>) -> Option<Blocked> {
     let healthy = voters.iter().filter(|voter| voter.healthy_for.is_some()).count();
     let joiner = usize::from(voters.len() == 1);
     let needed = quorum(voters.len() + 1);
-    let message = || {
-        let rest: Vec<String> =
-            voters.iter().filter(|voter| voter.healthy_for.is_none()).map(|voter| voter.trouble()).collect();
-        format!(
-            "{healthy} of {} voters are well, and its promotion needs {needed}: waits for {}",
-            voters.len(),
-            rest.join("; ")
-        )
-    };
-    (healthy + joiner < needed).then(|| Blocked::new(WaitReason::Unhealthy, message()))
+    if healthy + joiner >= needed {
+        return None;
+    }
+    let rest: Vec<String> =
+        voters.iter().filter(|voter| voter.healthy_for.is_none()).map(|voter| voter.trouble()).collect();
+    let message = format!(
+        "{healthy} of {} voters are well, and its promotion needs {needed}: waits for {}",
+        voters.len(),
+        rest.join("; ")
+    );
+    Some(Blocked::new(WaitReason::Unhealthy, message))
 }
 
 fn reached(view: &View<'_>) -> Option<Blocked> {

@@ -28,9 +28,13 @@ pub async fn blocker(mounted: &Mounted, facts: &Facts, live: &Live, own: Release
     let asked =
         voters.iter().map(|voter| join_all(voter.peer_urls.iter().map(|url| peer::ask(mounted, url))));
     let answers: Vec<Answers> = join_all(asked).await;
-    let rejected =
-        voters.iter().zip(&answers).find_map(|(voter, answers)| validate(voter, live.cluster, answers));
-    rejected.or_else(|| fits_cluster(cluster_version(answers.iter().flatten().flatten(), live.cluster)?, own))
+    for (voter, answers) in voters.iter().zip(&answers) {
+        if let Some(blocked) = validate(voter, live.cluster, answers) {
+            return Some(blocked);
+        }
+    }
+    let peers = answers.iter().flatten().flatten();
+    fits_cluster(cluster_version(peers, live.cluster)?, own)
 }
 
 /// Returns the version of a cluster from its members' peer ports, or `None` until the members have agreed on one. Until
@@ -43,9 +47,10 @@ pub fn cluster_version<'a>(peers: impl Iterator<Item = &'a Peer>, cluster: Clust
 /// Returns the version of this member's cluster, or `None` if no member reports it. Asks the members of the list or,
 /// without one, those that the configuration names.
 pub async fn version_of(mounted: &Mounted, facts: &Facts, cluster: ClusterId) -> Option<Release> {
-    let listed =
-        facts.live().map(|live| live.members.iter().flat_map(|member| member.peer_urls.clone()).collect());
-    let urls: Vec<String> = listed.unwrap_or_else(|| configured(&facts.config, facts.ordinal));
+    let urls = match facts.live() {
+        Some(live) => live.members.iter().flat_map(|member| member.peer_urls.clone()).collect(),
+        None => configured(&facts.config, facts.ordinal),
+    };
     cluster_version(peers(mounted, &urls).await.iter(), cluster)
 }
 

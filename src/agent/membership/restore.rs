@@ -23,9 +23,9 @@ use crate::backup::tools::{Member, Tools};
 use crate::member::{BootstrapPermit, RestoreRequest, WaitReason};
 
 /// How often the progress is reported.
-const REPORTS: Duration = Duration::from_secs(5);
+const REPORT_INTERVAL: Duration = Duration::from_secs(5);
 /// Time before another attempt. Each one reads the whole backup.
-const AGAIN: Duration = Duration::from_secs(10);
+const RETRY_AFTER: Duration = Duration::from_secs(10);
 
 impl Agent {
     /// Recovers a backup in the volume, next to the data directory. Returns the recovered data directory, or what to do
@@ -48,20 +48,26 @@ impl Agent {
         let done = loop {
             tokio::select! {
                 done = &mut work => break done,
-                () = sleep(REPORTS) => {}
+                () = sleep(REPORT_INTERVAL) => {}
                 () = shutdown.cancelled() => return Ok(Err(Next::End)),
             }
-            let step = now.borrow().map_or_else(|| "reads the store".to_owned(), |now| now.to_string());
+            let step = match *now.borrow() {
+                Some(progress) => progress.to_string(),
+                None => "reads the store".to_owned(),
+            };
             let message = format!("recovers {} from {}: {step}", request.moment, request.store);
             self.report_wait(Some(&Blocked::new(WaitReason::Restoring, message))).await;
         };
         match done {
             // It has this name only when it is complete. Much may have changed meanwhile, so the agent observes and decides
             // again before it uses the permit.
-            Ok(directory) => std::fs::rename(directory, &recovered).map(|()| Err(Next::Now)),
+            Ok(directory) => {
+                std::fs::rename(directory, &recovered)?;
+                Ok(Err(Next::Now))
+            }
             Err(fault) => {
                 let message = format!("can't recover {} from {}: {fault}", request.moment, request.store);
-                Ok(Err(Next::Pause(Blocked::new(WaitReason::RestoreFailed, message), AGAIN)))
+                Ok(Err(Next::Pause(Blocked::new(WaitReason::RestoreFailed, message), RETRY_AFTER)))
             }
         }
     }
@@ -106,7 +112,8 @@ pub(in crate::agent) async fn recover_backup(
     for damage in &outcome.skipped {
         tracing::warn!(%damage, "an older snapshot was used instead");
     }
-    let (cluster, time) = (prepared.history().map(|history| history.id.to_string()), outcome.time.from);
+    let cluster = prepared.history().map(|history| history.id.to_string());
+    let time = outcome.time.from;
     let Recovered { index, revision, .. } = outcome.recovered;
     tracing::info!(cluster, %time, index, revision, "the backup is recovered");
     let cluster = cluster.map(|cluster| format!(" of cluster {cluster}")).unwrap_or_default();

@@ -54,7 +54,8 @@ pub(super) fn decide(samples: &[Sample]) -> Comparison {
     let result = |verdict, message| Comparison { occasion: None, verdict, groups: groups.clone(), message };
 
     let has_lost_writes = samples.iter().any(|sample| sample.stuck_at.is_some());
-    if has_lost_writes || are_comparable(samples) && groups.len() > 1 {
+    let have_different_hashes = are_comparable(samples) && groups.len() > 1;
+    if has_lost_writes || have_different_hashes {
         return result(Verdict::Different, format!("the members have different data: {each}"));
     }
     if let Some(fault) = samples.iter().find_map(|sample| sample.hash.as_ref().err()) {

@@ -1,0 +1,254 @@
+//! Runs the agent: it observes, decides, takes one step, and begins again.
+//!
+//! `observe` collects the facts for each decision.
+
+mod observe;
+
+use std::io;
+use std::time::{Duration, Instant};
+
+use rustix::io::Errno;
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
+
+use crate::agent::decide::facts::{Data, Facts};
+use crate::agent::decide::{Blocked, Step, decide, note_of_rollback};
+use crate::agent::etcd::observe::Seen;
+use crate::agent::membership::{join, leave};
+use crate::agent::process::settings::StartMode;
+use crate::agent::report::api::OwnPod;
+pub use crate::agent::state::{Agent, Context};
+use crate::agent::state::{Decision, FirstStart, Next, Observation, SOONEST, pace};
+use crate::agent::volume::record::MembershipState;
+use crate::agent::volume::succession::{held, next_move};
+use crate::member::{MemberId, WaitReason};
+
+/// Longest time between two observations while a member waits. Each one sends requests to the API server and the
+/// cluster.
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
+/// The same while a member waits for its bootstrap permit. The pods that have seen their permit elect a leader in
+/// little more than this time. If the cluster is recorded before a pod sees its permit, a new member replaces that
+/// pod's.
+const PERMIT_POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// The permit normally comes within this time. Until then, a member looks for it as often as it may.
+const PERMIT_EXPECTED: Duration = Duration::from_secs(15);
+/// The report about etcd's exit delays the next start by at most this time.
+const REPORT_OF_EXIT: Duration = Duration::from_secs(2);
+
+impl Agent {
+    /// Runs until `shutdown` is cancelled. etcd has exited when this returns.
+    pub async fn run(mut self, shutdown: CancellationToken) -> io::Result<()> {
+        while !shutdown.is_cancelled() {
+            let next = Box::pin(self.reconcile(&shutdown))
+                .await
+                .unwrap_or_else(|error| self.note_volume_error(&error));
+            let wait = match next {
+                Next::Now => Duration::ZERO,
+                Next::End => break,
+                Next::Wait(blocked) => {
+                    self.set_withdrawal(None);
+                    let waited = self.log_wait(&blocked);
+                    let longest = match blocked.why {
+                        WaitReason::AwaitingBootstrap if waited < PERMIT_EXPECTED => SOONEST,
+                        WaitReason::AwaitingBootstrap => PERMIT_POLL_INTERVAL,
+                        _ => POLL_INTERVAL,
+                    };
+                    self.report_wait(Some(&blocked)).await;
+                    pace(waited, longest)
+                }
+                Next::Restart(blocked, wait) => {
+                    self.set_withdrawal(None);
+                    self.log_wait(&blocked);
+                    let began = Instant::now();
+                    if timeout(wait.max(REPORT_OF_EXIT), self.report_wait(Some(&blocked))).await.is_err() {
+                        tracing::warn!("the report can't be written: no answer");
+                    }
+                    wait.saturating_sub(began.elapsed())
+                }
+                Next::Pause(blocked, wait) => {
+                    self.set_withdrawal(None);
+                    self.log_wait(&blocked);
+                    self.report_wait(Some(&blocked)).await;
+                    wait
+                }
+            };
+            shutdown.run_until_cancelled(sleep(wait)).await;
+        }
+        Ok(())
+    }
+
+    fn note_volume_error(&mut self, error: &io::Error) -> Next {
+        if let Some(reporter) = &mut self.reporter {
+            reporter.stamp().disk_fails =
+                matches!(Errno::from_io_error(error), Some(Errno::IO | Errno::ROFS));
+        }
+        unusable_volume(error)
+    }
+
+    /// Logs what the agent waits for, if that has changed. Returns how long it has waited for a reason of this kind.
+    fn log_wait(&mut self, blocked: &Blocked) -> Duration {
+        let before = self.waiting.take();
+        if before.as_ref().is_none_or(|(before, _)| before != blocked) {
+            tracing::info!(why = ?blocked.why, "{}", blocked.message);
+        }
+        let since = match before {
+            Some((before, since)) if before.why == blocked.why => since,
+            _ => Instant::now(),
+        };
+        self.waiting = Some((blocked.clone(), since));
+        since.elapsed()
+    }
+
+    /// Observes, decides, and takes one step. An error is always one of the volume: the agent reports it and tries
+    /// again.
+    async fn reconcile(&mut self, shutdown: &CancellationToken) -> io::Result<Next> {
+        let observation = match self.observe().await {
+            Ok(observation) => observation,
+            Err(blocked) => return Ok(blocked.into()),
+        };
+        let facts = &observation.facts;
+        let recorded = facts.controller_view().and_then(|view| view.formed);
+        let pod = if recorded.is_some() { self.context.api.own_pod().await.ok() } else { None };
+        // A member that was asked to remove itself does so also if its etcd has failed since.
+        let request = pod.as_ref().and_then(OwnPod::eviction_request);
+        if !self.is_closed() && request.is_some_and(|request| request.name == facts.name()) {
+            self.evict_on_request(facts, pod.as_ref()).await;
+        }
+        if let Some(next) = self.follow_succession(facts, pod.as_ref()).await? {
+            return Ok(next);
+        }
+        if let Some(next) = self.start_once_more(&observation, shutdown).await? {
+            return Ok(next);
+        }
+        if let Some(record) = note_of_rollback(&observation.facts) {
+            self.context.volume.record().write(&record)?;
+        }
+        let (row, step) = decide(&observation.facts);
+        let decided = match self.check_restored(facts, &step).await {
+            Ok(None) => Decision { row, step },
+            Ok(Some(step)) => Decision { row: "restored", step },
+            Err(blocked) => return Ok(blocked.into()),
+        };
+        // `log_wait` logs what the agent waits for.
+        if self.last_decision.as_ref() != Some(&decided) && !matches!(decided.step, Step::Wait(_)) {
+            tracing::info!(row = decided.row, step = ?decided.step, "decided");
+        }
+        self.last_decision = Some(decided.clone());
+        self.act(decided.step, observation, shutdown).await
+    }
+
+    /// Moves data if a new cluster has succeeded the member's, or helps to prepare one. Returns `None` if nothing is in the way
+    /// of the member's own next step.
+    async fn follow_succession(&mut self, facts: &Facts, pod: Option<&OwnPod>) -> io::Result<Option<Next>> {
+        let recorded = facts.controller_view().and_then(|view| view.formed);
+        if let Some(recorded) = recorded {
+            let holds_another = held(facts).is_some_and(|held| held != recorded);
+            let former =
+                if holds_another { self.context.api.former_clusters().await } else { Ok(Vec::new()) };
+            let former = match former {
+                Ok(former) => former,
+                Err(fault) => return Ok(Some(Blocked::from(fault).into())),
+            };
+            let is_prepared = self.context.volume.prepared(recorded).data().exists();
+            if let Some(next) = next_move(facts, &former, is_prepared) {
+                tracing::info!(?next, cluster = %recorded, "a new cluster has succeeded the former one");
+                self.log_end = None;
+                self.context.volume.make(next)?;
+                return Ok(Some(Next::Now));
+            }
+        }
+        let stays_down = self.work_on_volume(facts, pod, false).await;
+        if !stays_down {
+            return Ok(None);
+        }
+        let message = "etcd is stopped, since a new cluster begins with its data";
+        Ok(Some(Next::Pause(Blocked::new(WaitReason::Restoring, message), 2 * SOONEST)))
+    }
+
+    async fn act(
+        &mut self,
+        step: Step,
+        observation: Observation,
+        shutdown: &CancellationToken,
+    ) -> io::Result<Next> {
+        let Observation { facts, seen } = observation;
+        let is_listed = |id| facts.live().is_some_and(|live| live.lists(id));
+        let has_log = matches!(facts.data, Data::Log { .. });
+        match step {
+            // It votes until it is removed, since the cluster may reject that.
+            Step::Leave(id) if self.is_closed() && is_listed(id) && has_log => {
+                self.start(&facts, seen, shutdown).await
+            }
+            Step::Wait(blocked) => Ok(blocked.into()),
+            Step::SetAside => self.set_aside(&facts, seen.as_ref()),
+            Step::Forget => self.forget(&facts),
+            Step::Start => self.start(&facts, seen, shutdown).await,
+            Step::Bootstrap(permit) => self.bootstrap(&facts, permit, shutdown).await,
+            Step::StartExisting(id) => {
+                self.start_learner(&facts, FirstStart { id, tries: 0 }, shutdown).await
+            }
+            // These steps are decided only if there is a member list. `Leave` is the exception, and checks for it.
+            Step::RemoveOwn(id) => self.remove_own(&facts, seen, id).await,
+            Step::RemoveStray(id) => Ok(join::remove(seen, id).await),
+            Step::Leave(id) => self.leave_while_stopped(&facts, seen, id).await,
+            Step::Add => self.add(&facts, seen).await,
+        }
+    }
+
+    fn forget(&self, facts: &Facts) -> io::Result<Next> {
+        if facts.data != Data::None {
+            self.context.volume.set_aside()?;
+        }
+        self.context.volume.record().forget()?;
+        Ok(Next::Now)
+    }
+
+    async fn start(
+        &mut self,
+        facts: &Facts,
+        seen: Option<Seen>,
+        shutdown: &CancellationToken,
+    ) -> io::Result<Next> {
+        let Data::Log { member, cluster } = facts.data else { return Ok(Next::Now) };
+        if self.is_useless_copy(facts, member) {
+            return self.remove_own(facts, seen, member).await;
+        }
+        let record = facts.next_record(MembershipState::Running { id: member, cluster });
+        self.run_etcd(facts, record, &StartMode::Again, shutdown).await
+    }
+
+    /// Removes this member from the cluster while its own etcd doesn't run.
+    async fn leave_while_stopped(
+        &mut self,
+        facts: &Facts,
+        seen: Option<Seen>,
+        id: MemberId,
+    ) -> io::Result<Next> {
+        let Some(seen) = seen else {
+            let blocked = match &facts.cluster {
+                Err(unseen) => Blocked::new(unseen.why, format!("is to leave; {}", unseen.message)),
+                Ok(_) => Blocked::new(WaitReason::Unreachable, "is to leave; "),
+            };
+            return Ok(blocked.into());
+        };
+        let cluster = seen.live.cluster;
+        if let Err(blocked) = leave::out(&seen, id).await {
+            return Ok(blocked.into());
+        }
+        let record = facts.next_record(MembershipState::Left { id, cluster });
+        self.context.volume.record().write(&record)?;
+        Ok(Next::Now)
+    }
+}
+
+/// Explains a failed file operation on the volume. etcd isn't running at this point, so the agent loses nothing by
+/// waiting.
+fn unusable_volume(error: &io::Error) -> Next {
+    let (why, remedy) = match error.kind() {
+        io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => {
+            (WaitReason::Space, "enlarge the volume with spec.storageCapacity")
+        }
+        _ => (WaitReason::Configuration, "look at the node's log and at the storage"),
+    };
+    Blocked::new(why, format!("the volume can't be used: {error}; {remedy}")).into()
+}

@@ -1,0 +1,205 @@
+//! Collects the facts for a decision while etcd doesn't run, and prepares the report from them.
+
+use std::fs::TryLockError;
+use std::time::{Duration, Instant};
+
+use crate::agent::decide::Blocked;
+use crate::agent::decide::facts::{ControllerView, Data, Facts};
+use crate::agent::etcd::observe::Seen;
+use crate::agent::etcd::source::explained;
+use crate::agent::membership::reach;
+use crate::agent::report::api::ApiFault;
+use crate::agent::report::reporter::Reporter;
+use crate::agent::state::{Agent, Observation};
+use crate::agent::volume::access::Denied;
+use crate::agent::volume::record::RecordState;
+use crate::member::{Config, Scheme, Starts, WaitReason};
+
+impl Agent {
+    /// Reads the volume, the API server and the cluster. Fails if no decision may be based on them.
+    pub(super) async fn observe(&mut self) -> Result<Observation, Blocked> {
+        let blocked_by_lock = self.lock_volume();
+        let stored = self.context.volume.record().read();
+        self.observer.has_past(stored != RecordState::None);
+        if let RecordState::Record(record) = &stored {
+            self.observer.belongs_to(record.membership.cluster());
+        }
+        let origin = stored.copied_from(self.context.api.namespace());
+        let is_copy = origin.is_some();
+        self.observer.set_copied_from(origin);
+        let ((config, config_time), seen) =
+            tokio::join!(timed(self.context.api.config()), self.observer.observe());
+        let last_config = stored.readable().and_then(|record| record.config.clone());
+        let (config, starts) = match (config, last_config) {
+            (Ok((config, starts)), _) => (config, Ok(starts)),
+            (Err(fault), Some(config)) => (config, Err(fault.to_string())),
+            (Err(fault), None) => return Err(fault.into()),
+        };
+        let ordinal = self.own_ordinal(&config)?;
+        let read_view = async {
+            self.read_controller_view(&config, &starts?, ordinal).await.map_err(|fault| fault.to_string())
+        };
+        let (controller_view, view_time) = timed(read_view).await;
+        if controller_view.is_ok() {
+            self.unanswered_since = None;
+        } else if self.unanswered_since.is_none() {
+            // A request whose packets are dropped has waited already when it fails.
+            self.unanswered_since = Instant::now().checked_sub(config_time + view_time);
+        }
+        let formed = controller_view.as_ref().ok().and_then(|controller_view| controller_view.formed);
+        // If the volume is empty, the first observation doesn't know yet which endpoints still lead to its cluster.
+        let seen = if self.observer.belongs_to(formed) && seen.is_err() {
+            self.observer.observe().await
+        } else {
+            seen
+        };
+        let denied = self.context.volume.denied();
+        let disk_fails = denied.as_ref().is_some_and(Denied::is_fault_of_disk);
+        let denied = match denied {
+            Some(denied) => Some(denied.to_string()),
+            None => self.context.volume.record().check_format().err().map(|why| why.to_string()),
+        };
+        let data = match &denied {
+            Some(why) => Data::Unreadable(why.clone()),
+            None => self.context.volume.observe(),
+        };
+        let cluster = match &seen {
+            Ok(seen) => Ok(seen.live.clone()),
+            Err(unseen) => Err(explained(&config, unseen.clone())),
+        };
+        let has_log = matches!(data, Data::Log { .. });
+        if !has_log {
+            self.log_end = None;
+        } else if self.log_end.is_none() {
+            self.log_end = self.context.volume.log_end();
+        }
+        let mut facts = Facts {
+            config,
+            ordinal,
+            data,
+            last_entry: self.log_end.map(|end| end.last),
+            record: stored,
+            cluster,
+            peers: Vec::new(),
+            controller_view,
+            unanswered_for: self.unanswered_since.map_or(Duration::ZERO, |since| since.elapsed()),
+            patience: self.context.patience,
+        };
+        self.choose_peer_scheme(&mut facts);
+        if self.context.mounted.modes.clients.is_plain {
+            facts.config.endpoints.client_scheme = Scheme::Https;
+        }
+        if has_log && facts.came_from_elsewhere() && facts.cluster.is_err() && !is_copy {
+            let urls = reach::configured(&facts.config, ordinal);
+            facts.peers = reach::peers(&self.context.mounted, &urls).await;
+        }
+        self.prepare_report(&facts);
+        self.report_volume_health(disk_fails, seen.as_ref().ok());
+        self.check_certificates(&facts.config, ordinal, None);
+        if let Some(denied) = denied {
+            return Err(Blocked::new(WaitReason::Configuration, denied));
+        }
+        if let Some(blocked_by_lock) = blocked_by_lock {
+            return Err(blocked_by_lock);
+        }
+        Ok(Observation { facts, seen: seen.ok() })
+    }
+
+    /// Locks the volume. Returns why the agent must wait if another process uses the volume: Kubernetes replaces a pod
+    /// that is deleted by force before its processes have exited. If the storage supports no locks, the agent works
+    /// without one.
+    fn lock_volume(&mut self) -> Option<Blocked> {
+        if self.lock.is_some() {
+            return None;
+        }
+        match self.context.volume.lock() {
+            Err(TryLockError::WouldBlock) => {
+                let message = "another process is at work on the volume, mostly that of a pod which was deleted by force: \
+                               waits for its end";
+                return Some(Blocked::new(WaitReason::Configuration, message));
+            }
+            Err(TryLockError::Error(error)) => tracing::debug!(%error, "the volume can't be locked"),
+            Ok(lock) => self.lock = Some(lock),
+        }
+        None
+    }
+
+    /// Returns this pod's ordinal. Fails if the configuration isn't meant for this pod.
+    fn own_ordinal(&self, config: &Config) -> Result<u32, Blocked> {
+        if config.owner.namespace != self.context.api.namespace() {
+            let message = format!(
+                "its configuration is that of the namespace {}: waits for the controller",
+                config.owner.namespace
+            );
+            return Err(Blocked::new(WaitReason::Configuration, message));
+        }
+        let Some(ordinal) = ordinal(config, &self.context.pod) else {
+            let message = format!("pod {} is none of {}'s", self.context.pod, config.owner.name);
+            return Err(Blocked::new(WaitReason::Configuration, message));
+        };
+        Ok(ordinal)
+    }
+
+    async fn read_controller_view(
+        &mut self,
+        config: &Config,
+        starts: &Starts,
+        ordinal: u32,
+    ) -> Result<ControllerView, ApiFault> {
+        let view = self.context.api.controller_view(config, starts, ordinal).await?;
+        if self.claim.get().is_none() {
+            self.claim = self.context.api.claim_uid().await?.into();
+        }
+        Ok(view)
+    }
+
+    fn report_volume_health(&mut self, disk_fails: bool, seen: Option<&Seen>) {
+        let room = seen.and_then(|seen| self.room_without_aside(seen).ok());
+        let Some(reporter) = &mut self.reporter else { return };
+        reporter.stamp().disk_fails = disk_fails;
+        if let Some(room) = room {
+            reporter.usage().lacks_room = !room.suffices();
+        }
+    }
+
+    fn prepare_report(&mut self, facts: &Facts) {
+        if let Some(sender) = self.context.tell_port.take() {
+            // If the probes' server is gone, the process exits anyway.
+            let _ = sender.send(facts.config.endpoints.readiness_port);
+        }
+        let uid = facts.config.owner.uid.clone();
+        let name = facts.name();
+        let api = self.context.api.clone();
+        let reporter = self.reporter.get_or_insert_with(|| Reporter::new(api, uid, name));
+        reporter.volume(&self.context.pod, &facts.data, &facts.record, self.first_start.is_some());
+        reporter.role(None);
+        reporter.members(facts.live().map_or(&[], |live| &live.members));
+        let origin = facts.record.copied_from(&facts.config.owner.namespace);
+        reporter.stamp().copied_from = origin.map(str::to_owned);
+        let report = reporter.report();
+        // A copy has the id of the original's member.
+        if origin.is_some() {
+            report.id = None;
+        }
+        report.etcd.clone_from(&facts.config.owner.uid);
+        report.committed = self.log_end.map(|end| end.committed);
+        report.alarms.clear();
+        report.holds_v2 = None;
+        report.etcd_version = self.context.binary.as_ref().ok().map(|binary| binary.release.to_string());
+        if let Some(token) = facts.controller_view().and_then(|view| view.used_permit.clone()) {
+            report.used_permit = Some(token);
+        }
+    }
+}
+
+/// Returns a result, and how long it has taken.
+async fn timed<T>(work: impl Future<Output = T>) -> (T, Duration) {
+    let began = Instant::now();
+    let result = work.await;
+    (result, began.elapsed())
+}
+
+/// Returns the ordinal of a pod, or `None` if the pod doesn't belong to this Etcd.
+fn ordinal(config: &Config, pod: &str) -> Option<u32> {
+    pod.strip_prefix(&format!("{}-", config.owner.name))?.parse().ok()
+}

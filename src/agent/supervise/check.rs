@@ -1,0 +1,192 @@
+//! Checks a running etcd once, and passes it on to the check of its role.
+
+use std::io;
+use std::time::Instant;
+
+use super::usage::quota_used;
+use super::{NO_QUORUM, REACHED_WITHIN, Run};
+use crate::agent::background::Running;
+use crate::agent::decide::Blocked;
+use crate::agent::decide::facts::{Data, Facts};
+use crate::agent::etcd::peer;
+use crate::agent::state::{Agent, BUSY, Outcome};
+use crate::agent::volume::record::{MembershipState, Record, RecordState};
+use crate::etcd_client::Kind;
+use crate::member::{Authentication, Role, Scheme, WaitReason};
+
+impl Agent {
+    /// Checks a running etcd once.
+    pub(super) async fn supervise_once(&mut self, facts: &Facts, run: &mut Run) -> io::Result<Outcome> {
+        if let Some(task) = run.task.as_ref().map(Running::kind)
+            && self.context.local.serves().await.is_err()
+        {
+            let message = format!("etcd doesn't answer while it is at work on the task {task}");
+            self.report_wait(Some(&Blocked::new(WaitReason::Unhealthy, message))).await;
+            return Ok(Outcome::Again(BUSY));
+        }
+        // If the API server doesn't answer, there is no request to carry out.
+        let (pod, status) = tokio::join!(self.context.api.own_pod(), self.context.local.status());
+        let pod = pod.ok();
+        let must_stop = self.work_on_volume(facts, pod.as_ref(), true).await;
+        if must_stop {
+            return Ok(Outcome::Stop);
+        }
+        if pod.is_some() && self.is_succeeded(run).await {
+            return Ok(Outcome::Stop);
+        }
+        // This must follow the request: an etcd that answers has written its log.
+        self.record_ids(&mut run.record)?;
+        if self.report_certificates(facts, &run.authorities) {
+            return Ok(Outcome::Stop);
+        }
+        let has_leader = match &status {
+            Some(Ok(status)) => status.leader != 0,
+            Some(Err(fault)) if fault.kind == Kind::Authentication => {
+                self.context.local.serves().await.is_ok()
+            }
+            _ => false,
+        };
+        if has_leader {
+            run.is_without_quorum = false;
+        } else if let Some(outcome) = self.check_own_list(facts, run).await? {
+            return Ok(outcome);
+        }
+        let status = match status {
+            Some(Ok(status)) => status,
+            Some(Err(fault)) if fault.kind == Kind::Authentication => {
+                return Ok(self.supervise_without_user().await);
+            }
+            Some(Err(fault)) => return self.supervise_starting(facts, run, &fault.to_string()).await,
+            None => return Ok(Outcome::Again(BUSY)),
+        };
+        let committed = run.applied.note(status.raft_applied_index, Instant::now());
+        if let Some(reporter) = &mut self.reporter {
+            let report = reporter.report();
+            report.committed = committed;
+            report.quota_used = quota_used(status.db_size.unsigned_abs(), facts.config.etcd.quota_bytes);
+        }
+        if run.task.is_none()
+            && !status.is_learner
+            && let Some(pod) = &pod
+            && let Some(outcome) = self.withdraw(facts, pod, &status).await
+        {
+            return Ok(outcome);
+        }
+        if self.leave_on_request(facts, &mut run.record, &status, pod.as_ref()).await? {
+            self.set_withdrawal(None);
+            return Ok(Outcome::Stop);
+        }
+        if status.is_learner {
+            return self.supervise_learner(facts, run, &status).await;
+        }
+        self.supervise_voter(facts, run, &status, pod.as_ref()).await
+    }
+
+    /// Compares the member list of an etcd that has no leader with its listener, and with the spec.
+    async fn check_own_list(&mut self, facts: &Facts, run: &mut Run) -> io::Result<Option<Outcome>> {
+        let is_switching = facts.config.endpoints.peer_scheme != self.peer_scheme;
+        if is_switching
+            && run.started.elapsed() > REACHED_WITHIN
+            && self.has_registered_peer_scheme(facts, run.record.membership.cluster()).await
+        {
+            return self.restart_with_peer_scheme(&mut run.record, self.peer_scheme).map(Some);
+        }
+        // Otherwise the list has fitted when etcd started, and a question would only delay the requests that recover the cluster.
+        let is_unproved =
+            facts.live().is_none() && !run.has_fitting_list && run.started.elapsed() > REACHED_WITHIN;
+        if !is_switching && !is_unproved {
+            return Ok(None);
+        }
+        let url = facts.config.peer_urls(facts.ordinal).swap_remove(0);
+        let Ok(own) = peer::ask(&self.context.mounted, &url).await else { return Ok(None) };
+        if let Some(scheme) = self.missed_scheme(facts, &own.members) {
+            return self.restart_with_peer_scheme(&mut run.record, scheme).map(Some);
+        }
+        let config = match self.context.api.config().await {
+            Ok((config, _)) => config,
+            Err(_) => facts.config.clone(),
+        };
+        let Some(why) = self.missing_in_spec(&config, &own.members) else {
+            run.has_fitting_list = true;
+            return Ok(None);
+        };
+        self.report_wait(Some(&Blocked::new(WaitReason::Unhealthy, format!("{NO_QUORUM}: {why}")))).await;
+        Ok(Some(Outcome::Again(BUSY)))
+    }
+
+    /// Whether etcd was started without the API server, as a member of a cluster that another one has succeeded.
+    async fn is_succeeded(&mut self, run: &mut Run) -> bool {
+        if !run.is_unconfirmed {
+            return false;
+        }
+        let Some(cluster) = run.record.membership.cluster() else { return false };
+        let former = self.context.api.former_clusters().await;
+        let config = self.context.api.config().await;
+        run.is_unconfirmed = former.is_err() || config.is_err();
+        if let Ok((config, _)) = config {
+            self.want_peer_scheme(&config);
+        }
+        former.is_ok_and(|former| former.contains(&cluster))
+    }
+
+    /// Records the ids of a newly formed cluster and its member, as soon as there is a log that holds them.
+    fn record_ids(&mut self, record: &mut Record) -> io::Result<()> {
+        let data = self.context.volume.observe();
+        if matches!(record.membership, MembershipState::Bootstrapping { .. })
+            && let Data::Log { member, cluster } = data
+        {
+            record.membership = MembershipState::Running { id: member, cluster };
+            self.context.volume.record().write(record)?;
+        }
+        // Once there was a log, a missing log means lost data.
+        if matches!(data, Data::Log { .. }) {
+            self.first_start = None;
+        }
+        if let Some(reporter) = &mut self.reporter {
+            let noted = RecordState::Record(Box::new(record.clone()));
+            reporter.volume(&self.context.pod, &data, &noted, self.first_start.is_some());
+        }
+        Ok(())
+    }
+
+    /// Records the scheme that the member is registered with now, for a start without a member list.
+    pub(super) fn restart_with_peer_scheme(
+        &self,
+        record: &mut Record,
+        scheme: Scheme,
+    ) -> io::Result<Outcome> {
+        if let Some(config) = &mut record.config {
+            config.set_peer_scheme(scheme);
+        }
+        self.context.volume.record().write(record)?;
+        Ok(Outcome::Stop)
+    }
+
+    /// Checks an etcd that requires a user, which the agent doesn't have. What etcd answers without one is enough to
+    /// serve and to report.
+    async fn supervise_without_user(&mut self) -> Outcome {
+        self.report_authentication(Some(Authentication::Denied));
+        match self.context.local.role_without_user().await {
+            Ok(Role::Learner) => {
+                let blocked = Blocked::new(
+                    WaitReason::Authentication,
+                    "it can't be promoted while the cluster demands a user: name root's password in spec.etcd.authSecretRef",
+                );
+                if let Some(reporter) = &mut self.reporter {
+                    reporter.role(Some(Role::Learner));
+                }
+                self.report_wait(Some(&blocked)).await;
+                Outcome::Again(BUSY)
+            }
+            Ok(role) => {
+                let list = self.context.local.list_without_user().await;
+                self.report_voter(role, list).await
+            }
+            Err(fault) => {
+                let message = format!("etcd demands a user, and doesn't tell how it is without one: {fault}");
+                self.report_wait(Some(&Blocked::new(WaitReason::Authentication, message))).await;
+                Outcome::Again(BUSY)
+            }
+        }
+    }
+}

@@ -1,0 +1,74 @@
+//! Handles etcd's exit, and stops it when the agent shuts down.
+
+use std::io;
+use std::time::Duration;
+
+use tokio::time::timeout;
+
+use super::{GRACE, Run};
+use crate::agent::decide::Blocked;
+use crate::agent::decide::facts::{Data, Facts};
+use crate::agent::process::child::Ended;
+use crate::agent::state::{Agent, Next};
+use crate::member::{MemberId, WaitReason};
+
+/// An etcd that has run for this long has started successfully.
+const STARTED_WELL: Duration = Duration::from_mins(1);
+/// Number of exits in a row after which the agent explains how to replace data that etcd reports as damaged.
+const EARLY_EXITS_MAX: u32 = 2;
+/// Time limit for reporting, after etcd's exit, where its log ends.
+const LAST_REPORT: Duration = Duration::from_secs(3);
+
+impl Agent {
+    /// Decides when an etcd that has exited by itself starts again.
+    pub(super) fn handle_exit(&mut self, facts: &Facts, run: &Run, Ended { why, message }: Ended) -> Next {
+        if run.started.elapsed() >= STARTED_WELL {
+            self.backoff.succeeded();
+            self.early_exits = 0;
+        }
+        let wait = self.backoff.failed();
+        self.early_exits += 1;
+        // Advise replacing the data only if etcd itself reports it as damaged. A joiner copies it again by itself.
+        let is_damaged =
+            why == WaitReason::DataLost && self.early_exits >= EARLY_EXITS_MAX && run.join.is_none();
+        let remedy = if is_damaged && matches!(facts.data, Data::Log { .. }) {
+            format!(
+                ". While the other members have a quorum, delete the PVC of pod {} and the pod: the member joins again",
+                facts.pod()
+            )
+        } else {
+            String::new()
+        };
+        let message = format!("{message}; it is started again in {} s{remedy}", wait.as_secs());
+        Next::Restart(Blocked::new(why, message), wait)
+    }
+
+    /// Stops etcd at the agent's shutdown, once other members have its leadership and its clients.
+    pub(super) async fn stop(&mut self, facts: &Facts, mut run: Run) -> io::Result<()> {
+        let status = self.context.local.status().await;
+        if let Some(Ok(status)) = status {
+            let own = status.header.as_ref().map_or(0, |header| header.member_id);
+            if own != 0 && status.leader == own {
+                self.hand_over(MemberId(own), &facts.config).await;
+            }
+            self.drain(&status).await;
+        }
+        tracing::info!(member = %facts.name(), "stops etcd");
+        run.child.stop(GRACE).await?;
+        self.report_end().await;
+        Ok(())
+    }
+
+    /// Reports where the log ends before the pod is gone. A volume that holds less at the next start was rolled back.
+    async fn report_end(&mut self) {
+        let Some(end) = self.context.volume.log_end() else { return };
+        let Some(reporter) = &mut self.reporter else { return };
+        reporter.report().committed = Some(end.committed);
+        reporter.role(None);
+        match timeout(LAST_REPORT, reporter.write_at_once()).await {
+            Ok(Ok(())) => {}
+            Ok(Err(fault)) => tracing::warn!(%fault, "can't report how far the log goes"),
+            Err(_) => tracing::warn!("can't report how far the log goes: no answer"),
+        }
+    }
+}

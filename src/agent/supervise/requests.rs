@@ -1,0 +1,110 @@
+//! Carries out the controller's requests to remove this member or another one, and to compare the voters.
+
+use std::io;
+
+use crate::agent::decide::Blocked;
+use crate::agent::decide::facts::Facts;
+use crate::agent::etcd::observe::Seen;
+use crate::agent::membership::comparison::{Comparer, Subject};
+use crate::agent::membership::leave;
+use crate::agent::report::api::OwnPod;
+use crate::agent::state::Agent;
+use crate::agent::volume::record::{MembershipState, Record};
+use crate::member::{Action, Config, Eviction, EvictionRequest, MemberId};
+use crate::pb::etcdserverpb::StatusResponse;
+
+impl Agent {
+    /// Removes the member if the controller has requested it. Returns whether the member has left the cluster.
+    pub(super) async fn leave_on_request(
+        &mut self,
+        facts: &Facts,
+        record: &mut Record,
+        status: &StatusResponse,
+        pod: Option<&OwnPod>,
+    ) -> io::Result<bool> {
+        let Some(own) = status.header.as_ref().map(|header| MemberId(header.member_id)) else {
+            return Ok(false);
+        };
+        if pod.and_then(OwnPod::removal_request).is_none_or(|request| request.member != own) {
+            return Ok(false);
+        }
+        let seen = match self.observer.observe().await {
+            Ok(seen) => seen,
+            Err(unseen) => {
+                self.report_wait(Some(&Blocked::new(unseen.why, format!("is to leave; {}", unseen.message))))
+                    .await;
+                return Ok(false);
+            }
+        };
+        if status.leader == own.0 {
+            self.hand_over(own, &facts.config).await;
+        }
+        match leave::out(&seen, own).await {
+            Ok(()) => {
+                record.membership = MembershipState::Left { id: own, cluster: seen.live.cluster };
+                self.context.volume.record().write(record)?;
+                tracing::info!(member = %own, etcd = %facts.config.owner.name, "left the cluster");
+                Ok(true)
+            }
+            Err(blocked) => {
+                self.report_wait(Some(&blocked)).await;
+                Ok(false)
+            }
+        }
+    }
+
+    /// Removes another member if the controller has requested it, and reports how far that is. Returns whether it is still
+    /// to be removed.
+    pub(in crate::agent) async fn evict_on_request(&mut self, facts: &Facts, pod: Option<&OwnPod>) -> bool {
+        let Some(pod) = pod else { return false };
+        let eviction = match pod.eviction_request() {
+            None => None,
+            Some(request) => {
+                let waiting = self.evict(&facts.config, request).await.err();
+                Some(Eviction { member: request.member, waiting })
+            }
+        };
+        let waits = eviction.as_ref().is_some_and(|eviction| eviction.waiting.is_some());
+        if let Some(reporter) = &mut self.reporter {
+            reporter.report().eviction = eviction;
+        }
+        waits
+    }
+
+    /// Removes another member while the others keep quorum. Returns `Ok` once the member list no longer has it.
+    async fn evict(&mut self, config: &Config, request: &EvictionRequest) -> Result<(), String> {
+        let seen = self.observer.observe().await.map_err(|unseen| unseen.message)?;
+        let Some(member) = leave::evicted(&seen.live, request)? else { return Ok(()) };
+        if seen.leader() == Some(member.id)
+            && let Some(transferee) = leave::transferee(&seen.live, member.id, config)
+            && let Err(fault) = self.observer.move_leader(&seen, member.id, transferee).await
+        {
+            tracing::warn!(%fault, leader = member.title(), "is removed while it leads: writes wait for an election");
+        }
+        leave::out(&seen, member.id).await.map_err(|blocked| format!("{} {}", member.name, blocked.message))
+    }
+
+    /// Compares all voters for as long as the controller requests it. The result is reported only for that long.
+    pub(super) async fn compare_on_request(&mut self, comparer: &mut Comparer, pod: &OwnPod) {
+        let request = pod.action_request().filter(|request| request.task == Action::CompareMembers);
+        let comparison = comparer.result(request.map(|request| request.occasion.as_str()));
+        let Some(reporter) = &mut self.reporter else { return };
+        if request.is_none() {
+            reporter.stamp().comparison.take_if(|reported| reported.occasion.is_some());
+            return;
+        }
+        reporter.stamp().comparison = comparison;
+        comparer.note_members(&reporter.report().members);
+        if comparer.is_due()
+            && let Ok(seen) = self.observer.observe().await
+        {
+            comparer.begin(self.subject(&seen, seen.live.voters().map(|voter| voter.id).collect()));
+        }
+    }
+
+    pub(super) fn subject(&self, seen: &Seen, members: Vec<MemberId>) -> Subject {
+        let mut endpoints = seen.endpoints.clone();
+        endpoints.extend(self.context.local.endpoint().and_then(Result::ok));
+        Subject { members, endpoints, mounted: self.context.mounted.clone() }
+    }
+}

@@ -1,0 +1,92 @@
+//! Measures what the report says about the WAL, the database and the resources of a running etcd.
+
+use std::time::{Duration, Instant};
+
+use crate::agent::membership::preflight::room_to_join;
+use crate::agent::report::meter::Meter;
+use crate::agent::report::reporter::Reporter;
+use crate::agent::state::Agent;
+use crate::agent::volume::v2_store::Watched;
+use crate::pb::etcdserverpb::StatusResponse;
+
+/// Time after which an applied entry is on the disk, too.
+const WRITTEN: Duration = Duration::from_secs(10);
+
+/// How far a running etcd has applied the log. etcd may apply an entry a moment before it is on its own disk, so only
+/// an index that was observed some time ago counts.
+#[derive(Debug, Default)]
+pub(in crate::agent) struct Applied {
+    written: Option<u64>,
+    seen: Option<(u64, Instant)>,
+}
+
+impl Applied {
+    pub(super) fn note(&mut self, index: u64, now: Instant) -> Option<u64> {
+        if let Some((before, since)) = self.seen
+            && now.duration_since(since) >= WRITTEN
+        {
+            self.written = Some(before);
+            self.seen = None;
+        }
+        self.seen.get_or_insert((index, now));
+        self.written
+    }
+}
+
+impl Agent {
+    /// Reports whether the log holds requests of the v2 API. Only for voters, since a voter has received the whole log.
+    pub(super) async fn report_v2(&mut self, watched: &mut Watched) {
+        let Ok(binary) = &self.context.binary else { return };
+        watched.observe(binary.release, &self.context.volume).await;
+        if let Some(reporter) = &mut self.reporter {
+            reporter.report().holds_v2 = watched.holds();
+        }
+    }
+
+    pub(super) async fn report_usage(&mut self, meter: &mut Meter, status: &StatusResponse) {
+        let Some(usage) = self.reporter.as_mut().map(Reporter::usage) else { return };
+        usage.database_bytes = status.db_size.unsigned_abs();
+        usage.in_use_bytes = status.db_size_in_use.unsigned_abs();
+        let needed = room_to_join(usage.database_bytes);
+        usage.lacks_room = self.context.volume.free().is_ok_and(|free| free < needed);
+        if status.leader != 0
+            && meter.is_due(Instant::now())
+            && let Ok(metrics) = self.context.local.metrics().await
+        {
+            meter.note(&metrics, Instant::now(), usage);
+        }
+    }
+}
+
+/// Returns how much of the quota a database uses, as it is reported: so that the report rarely changes.
+pub(super) fn quota_used(database: u64, quota: u64) -> Option<u8> {
+    const FROM: u64 = 80;
+    const STEP: u64 = 5;
+    let percent = database.saturating_mul(100).checked_div(quota)?.min(100);
+    if percent < FROM {
+        return None;
+    }
+    u8::try_from(percent / STEP * STEP).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn quota_is_reported_from_80_percent_in_steps() {
+        let of = |database| quota_used(database, 1000);
+        assert_eq!([799, 800, 849, 850, 2000].map(of), [None, Some(80), Some(80), Some(85), Some(100)]);
+        assert_eq!(quota_used(1, 0), None);
+    }
+
+    #[test]
+    fn applied_index_counts_once_it_is_written() {
+        let (mut applied, start) = (Applied::default(), Instant::now());
+        assert_eq!(applied.note(5, start), None);
+        assert_eq!(applied.note(900, start + WRITTEN / 2), None);
+        assert_eq!(applied.note(950, start + WRITTEN), Some(5));
+        assert_eq!(applied.note(999, start + WRITTEN * 3 / 2), Some(5));
+        assert_eq!(applied.note(999, start + WRITTEN * 2), Some(950));
+    }
+}

@@ -1,0 +1,143 @@
+//! Checks a voter, and reports it with the members of its cluster.
+
+use std::io;
+use std::time::Duration;
+
+use super::{NO_QUORUM, RESOLVED_WITHIN, Run, SETTLED};
+use crate::agent::decide::Blocked;
+use crate::agent::decide::facts::Facts;
+use crate::agent::membership::handshake::find_unreached;
+use crate::agent::report::api::OwnPod;
+use crate::agent::state::{Agent, BUSY, Outcome};
+use crate::etcd_client::{Fault, Kind, List};
+use crate::member::{MemberId, Role, Scheme, WaitReason};
+use crate::pb::etcdserverpb::StatusResponse;
+
+/// A new cluster is open to all clients until its authentication is enabled, which normally happens this soon after its start.
+const ENABLED_WITHIN: Duration = Duration::from_secs(15);
+
+impl Agent {
+    /// Carries out the controller's requests to a voter, and checks it.
+    pub(super) async fn supervise_voter(
+        &mut self,
+        facts: &Facts,
+        run: &mut Run,
+        status: &StatusResponse,
+        pod: Option<&OwnPod>,
+    ) -> io::Result<Outcome> {
+        self.report_v2(&mut run.v2).await;
+        self.report_usage(&mut run.meter, status).await;
+        let evicts = self.evict_on_request(facts, pod).await;
+        if let Some(pod) = pod {
+            self.compare_on_request(&mut run.comparer, pod).await;
+        }
+        if run.task.is_none()
+            && let Some(request) = pod.and_then(OwnPod::action_request)
+        {
+            run.task = self.begin_task(facts, request, status).await;
+            if run.task.is_some() {
+                return Ok(Outcome::Again(BUSY));
+            }
+        }
+        let outcome = self.check_voter(facts, run, status).await?;
+        let is_busy = evicts
+            || run.comparer.is_running()
+            || self.withdrawal.is_some()
+            || run.task.is_some()
+            || self.volume_task.is_running();
+        let is_still_open = self.awaits_authentication() && run.started.elapsed() < ENABLED_WITHIN;
+        if is_still_open && matches!(outcome, Outcome::Again(_)) {
+            return Ok(Outcome::Again(BUSY / 4));
+        }
+        if is_busy {
+            return Ok(Outcome::Again(BUSY));
+        }
+        Ok(outcome)
+    }
+
+    /// Checks a voter's quorum, authentication, peer URL and alarms, and reports them.
+    async fn check_voter(
+        &mut self,
+        facts: &Facts,
+        run: &mut Run,
+        status: &StatusResponse,
+    ) -> io::Result<Outcome> {
+        let own = MemberId(status.header.as_ref().map_or(0, |header| header.member_id));
+        let role = if status.leader == own.0 { Role::Leader } else { Role::Voter };
+        if let Some(reporter) = &mut self.reporter {
+            reporter.stamp().term = (role == Role::Leader).then_some(status.raft_term);
+        }
+        // The first check waits for an election. Later ones would only delay the requests that recover the cluster.
+        if status.leader == 0 && run.is_without_quorum {
+            let blocked = Blocked::new(WaitReason::Unhealthy, format!("{NO_QUORUM}: it knows no leader"));
+            self.report_wait(Some(&blocked)).await;
+            return Ok(Outcome::Again(BUSY / 2));
+        }
+        let endpoint = match self.context.local.endpoint() {
+            Some(Ok(endpoint)) => endpoint,
+            Some(Err(fault)) => return Ok(self.report_voter(role, Err(fault)).await),
+            None => return Ok(Outcome::Again(BUSY)),
+        };
+        let list = match endpoint.list(status.version.parse().ok()).await {
+            Ok(list) => Ok(list),
+            // The member list may require a user even if the status doesn't.
+            Err(fault) if fault.kind == Kind::Authentication => self.context.local.list_without_user().await,
+            Err(fault) => Err(fault),
+        };
+        run.is_without_quorum = list.is_err();
+        let mut awaits_handshake = false;
+        if let Ok(list) = &list {
+            self.check_authentication(&endpoint, &mut run.logins).await;
+            match self.register_peer_scheme(facts, own, &endpoint, list).await {
+                Ok(false) => {}
+                Ok(true) => {
+                    if role == Role::Leader {
+                        self.hand_over(own, &facts.config).await;
+                    }
+                    return self.restart_with_peer_scheme(&mut run.record, self.peer_scheme);
+                }
+                Err(fault) => {
+                    let message =
+                        format!("its peer URL can't get the scheme {}: {fault}", self.peer_scheme.name());
+                    self.report_wait(Some(&Blocked::new(fault.why(), message))).await;
+                    return Ok(Outcome::Again(BUSY));
+                }
+            }
+            if let Ok(alarms) = endpoint.alarms().await
+                && let Some(reporter) = &mut self.reporter
+            {
+                reporter.report().alarms = alarms;
+            }
+            if self.peer_scheme == Scheme::Https
+                && let Some(reporter) = &mut self.reporter
+            {
+                reporter.security().handshake =
+                    run.handshakes.check(&self.context.mounted, &run.child, own, list).await;
+                awaits_handshake =
+                    reporter.security().handshake.is_some() && run.started.elapsed() < RESOLVED_WITHIN;
+            }
+        }
+        let outcome = self.report_voter(role, list).await;
+        Ok(if awaits_handshake { Outcome::Again(BUSY) } else { outcome })
+    }
+
+    /// Reports a voter with the members of its cluster, or with the reason why there is no member list.
+    pub(super) async fn report_voter(&mut self, role: Role, list: Result<List, Fault>) -> Outcome {
+        let Some(reporter) = &mut self.reporter else { return Outcome::Again(BUSY) };
+        reporter.role(Some(role));
+        let blocked = match list {
+            Ok(list) => {
+                let (unhealthy, unreached) = tokio::join!(
+                    self.observer.unhealthy(&self.context.local, &list),
+                    find_unreached(&self.context.mounted, &list, reporter.report().id),
+                );
+                reporter.listed(&list.members, &unhealthy);
+                reporter.set_unreached(unreached.difference(&unhealthy).copied());
+                None
+            }
+            Err(fault) => Some(Blocked::new(WaitReason::Unhealthy, format!("{NO_QUORUM}: {fault}"))),
+        };
+        self.report_wait(blocked.as_ref()).await;
+        Outcome::Again(if blocked.is_some() { BUSY } else { SETTLED })
+    }
+}
