@@ -2,7 +2,7 @@
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::highest;
+use super::{all_report, highest};
 use crate::controller::observe::Observed;
 use crate::controller::observe::quota::{Demand, quantity};
 use crate::controller::plan::Limit;
@@ -30,8 +30,22 @@ struct Resource {
     step: u64,
     used: fn(&Usage) -> u64,
     bound: fn(&OwnedCompute) -> Option<&IntOrText<'static>>,
-    /// Its request in the status, and when it was last busy.
-    status: fn(&mut Autoscaled) -> [&mut Option<String>; 2],
+    status: fn(&mut Autoscaled) -> StatusFields<'_>,
+}
+
+/// What the status stores about a resource.
+struct StatusFields<'a> {
+    /// The request that is in force.
+    scaled: &'a mut Option<String>,
+    /// When it was last busy.
+    busy_at: &'a mut Option<String>,
+}
+
+/// The spec's request, and the lowest and the highest one.
+struct Bounds {
+    written: u64,
+    least: u64,
+    most: u64,
 }
 
 const RESOURCES: [Resource; 2] = [
@@ -42,7 +56,7 @@ const RESOURCES: [Resource; 2] = [
         step: 10,
         used: |usage| usage.cpu_millicores,
         bound: |bounds| bounds.cpu.as_ref(),
-        status: |status| [&mut status.cpu, &mut status.cpu_busy_at],
+        status: |status| StatusFields { scaled: &mut status.cpu, busy_at: &mut status.cpu_busy_at },
     },
     Resource {
         name: "memory",
@@ -51,7 +65,7 @@ const RESOURCES: [Resource; 2] = [
         step: 16 << 20,
         used: |usage| usage.memory_bytes,
         bound: |bounds| bounds.memory.as_ref(),
-        status: |status| [&mut status.memory, &mut status.memory_busy_at],
+        status: |status| StatusFields { scaled: &mut status.memory, busy_at: &mut status.memory_busy_at },
     },
 ];
 
@@ -60,8 +74,8 @@ impl Resource {
         (self.read)(Quantity::read(text)?)
     }
 
-    /// Returns the spec's request, and the lowest and the highest one. `None` if it isn't scaled.
-    fn bounds(&self, observed: &Observed) -> Option<[u64; 3]> {
+    /// Returns `None` if it isn't scaled.
+    fn bounds(&self, observed: &Observed) -> Option<Bounds> {
         let bounds = observed.etcd.spec.autoscaling.compute.as_ref()?;
         let bound = |bounds| self.amount(&(self.bound)(bounds)?.as_text());
         let resources = observed.etcd.spec.etcd.resources.clone().unwrap_or_else(default_resources);
@@ -69,7 +83,7 @@ impl Resource {
             [resources.requests, resources.limits].map(|all| self.amount(&all?.get(self.name)?.0));
         let most = bound(&bounds.max_allowed)?.min(limit.unwrap_or(u64::MAX));
         let least = bound(&bounds.min_allowed).or(request).unwrap_or(self.step).min(most);
-        Some([request.or(limit).unwrap_or(least), least, most])
+        Some(Bounds { written: request.or(limit).unwrap_or(least), least, most })
     }
 
     /// Returns the lowest request or limit that etcd has in the present pods.
@@ -83,7 +97,8 @@ impl Resource {
 
     /// Returns the highest request that the namespace allows for all members, and what sets that bound.
     fn ceiling(&self, observed: &Observed) -> Option<(u64, String)> {
-        let (pods, name) = (observed.whole_pods(), format!("requests.{}", self.name));
+        let pods = observed.whole_pods();
+        let name = format!("requests.{}", self.name);
         let present = self.in_pods(observed, "requests")?;
         let of_pod = pods.iter().map(|pod| Demand::of(pod).get(&name)).min()?;
         let rooms = observed.expected_rooms(observed.template()?, &pods);
@@ -99,13 +114,20 @@ impl Resource {
 
 /// Says why no pod can be created with the requests that are in force. They then go back to those of the running pods.
 fn refusal(observed: &Observed) -> Option<String> {
+    if let Some(why) = &observed.refusal {
+        return Some(why.clone());
+    }
     // A quota still counts a pod for a moment after it is gone.
-    let missing = observed.missing_pod().filter(|_| observed.etcd.status.is_true("Stalled"));
-    observed.refusal.clone().or_else(|| observed.check_successor(&observed.etcd.pod_name(missing?)).err())
+    if !observed.etcd.status.is_true("Stalled") {
+        return None;
+    }
+    let missing = observed.etcd.pod_name(observed.missing_pod()?);
+    observed.check_successor(&missing).err()
 }
 
 pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Vec<Limit> {
-    let (now, time) = (observed.now, format!("{:.0}", observed.now));
+    let now = observed.now;
+    let time = format!("{:.0}", observed.now);
     let is_within = |time: Option<&String>, span: SignedDuration| {
         time.and_then(|time| time.parse::<Timestamp>().ok())
             .is_some_and(|time| now.duration_since(time) <= span)
@@ -115,21 +137,28 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Vec<Limit> 
     let refusal = refusal(observed);
     let may_rise = recent < CHANGES_MAX && !is_within(status.lowered_at.as_ref(), HOUR);
     let may_fall = recent == 0 && observed.is_maintenance_time() && observed.etcd.status.ready == Some(true);
-    let (mut limits, mut reasons, mut has_fallen) = (Vec::new(), Vec::new(), false);
+    let mut limits = Vec::new();
+    let mut reasons = Vec::new();
+    let mut has_fallen = false;
     for resource in &RESOURCES {
-        let ([scaled, busy_at], name) = ((resource.status)(status), resource.name);
-        let Some([written, least, most]) = resource.bounds(observed).filter(|_| !has_rival) else {
-            (*scaled, *busy_at) = (None, None);
+        let name = resource.name;
+        let StatusFields { scaled, busy_at } = (resource.status)(status);
+        let bounds = if has_rival { None } else { resource.bounds(observed) };
+        let Some(Bounds { written, least, most }) = bounds else {
+            *scaled = None;
+            *busy_at = None;
             continue;
         };
         let request =
             scaled.as_ref().and_then(|scaled| resource.amount(scaled)).unwrap_or(written).clamp(least, most);
-        let (used, is_known) = highest(observed, resource.used);
+        let used = highest(observed, resource.used);
+        let is_known = all_report(observed, resource.used);
         let exceeds = |percent: u64| used.saturating_mul(100) > request.saturating_mul(percent);
+        let may_be_busy = exceeds(LOW) || !is_known;
         // Only time in which a lower request was possible, and known to be enough, counts as quiet.
         if request == least {
             *busy_at = None;
-        } else if busy_at.is_none() || (exceeds(LOW) || !is_known) && !is_within(busy_at.as_ref(), HOUR) {
+        } else if busy_at.is_none() || (may_be_busy && !is_within(busy_at.as_ref(), HOUR)) {
             *busy_at = Some(time.clone());
         }
         let rounded =
@@ -146,8 +175,9 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Vec<Limit> 
         };
         *scaled = Some((resource.write)(next));
         if next != request {
-            let [used, request, next] =
-                [used.div_ceil(resource.step) * resource.step, request, next].map(resource.write);
+            let used = (resource.write)(used.div_ceil(resource.step) * resource.step);
+            let request = (resource.write)(request);
+            let next = (resource.write)(next);
             let cause = refusal.clone().unwrap_or_else(|| format!("a member used {used}"));
             reasons.push(format!("{name} {request} became {next}, since {cause}"));
         } else if exceeds(HIGH) && request == most {
@@ -161,8 +191,10 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Vec<Limit> 
                 "a member uses over {HIGH} % of its {name}, and {bound} allows no more than {request}"
             )));
         } else if exceeds(HIGH) && !may_rise {
-            limits.push(Limit::Rate(format!("a member uses over {HIGH} % of its {name}, and the request changes at most {CHANGES_MAX} times a day, and not \
-                 within an hour after it was lowered")));
+            limits.push(Limit::Rate(format!(
+                "a member uses over {HIGH} % of its {name}, and the request changes at most {CHANGES_MAX} times a day, \
+                 and not within an hour after it was lowered"
+            )));
         }
         has_fallen |= next < request;
     }
@@ -172,7 +204,9 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Vec<Limit> 
         status.compute_changes.push(time);
         status.compute_changes.drain(..status.compute_changes.len().saturating_sub(CHANGES_MAX));
     } else if status.cpu.is_none() && status.memory.is_none() {
-        (status.compute_reason, status.lowered_at, status.compute_changes) = Default::default();
+        status.compute_reason = None;
+        status.lowered_at = None;
+        status.compute_changes.clear();
     }
     if has_rival && observed.etcd.spec.autoscaling.compute.is_some() {
         let message = "a VerticalPodAutoscaler decides the requests: remove it, or spec.autoscaling.compute";

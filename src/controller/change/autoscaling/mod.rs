@@ -20,17 +20,13 @@ pub(super) fn shape(observed: &mut Derived) {
     let scales_compute = observed.etcd.spec.autoscaling.compute.is_some();
     let Some(scaled) = observed.etcd.status.autoscaling.clone() else { return };
     let target = &mut observed.target;
-    for (written, scaled) in
-        [(&mut target.quota, &scaled.quota), (&mut target.storage_capacity, &scaled.storage_capacity)]
-    {
-        if let Some(scaled) =
-            scaled.as_ref().filter(|scaled| Quantity::read(scaled) > Quantity::read(&written.as_text()))
-        {
-            *written = IntOrText::Text(Text(scaled.clone().into()));
-        }
+    raise(&mut target.quota, scaled.quota.as_deref());
+    raise(&mut target.storage_capacity, scaled.storage_capacity.as_deref());
+    if !scales_compute {
+        return;
     }
     for (name, scaled) in [("cpu", &scaled.cpu), ("memory", &scaled.memory)] {
-        let Some(scaled) = scaled.as_ref().filter(|_| scales_compute) else { continue };
+        let Some(scaled) = scaled else { continue };
         let resources = target.resources.get_or_insert_with(default_resources);
         // The limit may just have been lowered, and a pod with a higher request is rejected.
         let limit = resources.limits.as_ref().and_then(|limits| limits.get(name));
@@ -40,23 +36,41 @@ pub(super) fn shape(observed: &mut Derived) {
     }
 }
 
+/// Replaces a size of the spec by the scaled one, if that is larger.
+fn raise(written: &mut IntOrText<'static>, scaled: Option<&str>) {
+    if let Some(scaled) = scaled
+        && Quantity::read(scaled) > Quantity::read(&written.as_text())
+    {
+        *written = IntOrText::Text(Text(scaled.to_owned().into()));
+    }
+}
+
 pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     let before = plan.status.autoscaling.take().unwrap_or_default();
     let mut status = before.clone();
     plan.limits.extend(storage::scale(observed, &mut status));
     plan.limits.extend(compute::scale(observed, &mut status));
-    let reasons =
-        [(&status.storage_reason, &before.storage_reason), (&status.compute_reason, &before.compute_reason)];
-    let news = reasons.into_iter().find_map(|(now, before)| now.clone().filter(|_| now != before));
+    let news = if status.storage_reason.is_some() && status.storage_reason != before.storage_reason {
+        status.storage_reason.clone()
+    } else if status.compute_reason != before.compute_reason {
+        status.compute_reason.clone()
+    } else {
+        None
+    };
     plan.status.autoscaling = Some(status).filter(|status| *status != Autoscaled::default());
     news.map_or(Progress::Done, Progress::Working)
 }
 
-/// Returns the highest value that a member reports, and whether all of them report one.
-fn highest(observed: &Observed, of: impl Fn(&Usage) -> u64) -> (u64, bool) {
-    let reported = |ordinal| observed.pod(ordinal).map_or(0, |pod| of(&pod.usage));
-    let all = || (0..observed.target.members).map(reported);
-    (all().max().unwrap_or_default(), observed.target.members > 0 && all().all(|value| value > 0))
+/// Returns the highest value that a member reports.
+fn highest(observed: &Observed, of: fn(&Usage) -> u64) -> u64 {
+    let pods = (0..observed.target.members).filter_map(|ordinal| observed.pod(ordinal));
+    pods.map(|pod| of(&pod.usage)).max().unwrap_or_default()
+}
+
+/// Whether there are members, and all of them report a value.
+fn all_report(observed: &Observed, of: fn(&Usage) -> u64) -> bool {
+    let reports = |ordinal| observed.pod(ordinal).is_some_and(|pod| of(&pod.usage) > 0);
+    observed.target.members > 0 && (0..observed.target.members).all(reports)
 }
 
 fn bytes(size: &IntOrText<'_>) -> Option<u64> {

@@ -1,6 +1,6 @@
 //! Doubles the quota before the database is full. The volumes grow first: a full disk is worse than a full database.
 
-use super::{bytes, highest};
+use super::{all_report, bytes, highest};
 use crate::controller::observe::Observed;
 use crate::controller::observe::quota::quantity;
 use crate::controller::plan::Limit;
@@ -24,28 +24,39 @@ fn reaches(database: u64, percent: u64, quota: u64) -> bool {
 
 /// Whether the database needs room, and a defragmentation would free half of it.
 pub(in crate::controller::change) fn wants_defragmentation(observed: &Observed) -> bool {
-    let ((database, _), (in_use, _)) =
-        (highest(observed, |it| it.database_bytes), highest(observed, |it| it.in_use_bytes));
+    let database = highest(observed, |usage| usage.database_bytes);
+    let in_use = highest(observed, |usage| usage.in_use_bytes);
     let needs_room = bytes(&observed.target.quota).is_some_and(|quota| reaches(database, ACTS, quota));
     observed.etcd.spec.autoscaling.storage.is_some() && needs_room && in_use < database / 2
 }
 
 pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Option<Limit> {
-    let (written, in_force) = (&observed.etcd.spec, &observed.target);
-    let (least, quota) = (bytes(&written.etcd.quota)?, bytes(&in_force.quota)?);
-    let (smallest, capacity) = (bytes(&written.storage_capacity)?, bytes(&in_force.storage_capacity)?);
-    let (database, is_known) = highest(observed, |usage| usage.database_bytes);
+    let written = &observed.etcd.spec;
+    let in_force = &observed.target;
+    let least = bytes(&written.etcd.quota)?;
+    let quota = bytes(&in_force.quota)?;
+    let smallest = bytes(&written.storage_capacity)?;
+    let capacity = bytes(&in_force.storage_capacity)?;
+    let database = highest(observed, |usage| usage.database_bytes);
+    let is_known = all_report(observed, |usage| usage.database_bytes);
     let most = written.autoscaling.storage.as_ref().and_then(|bounds| bytes(bounds.max_quota.as_ref()?));
     // Without autoscaling, the spec counts again once the database fits into its quota.
     let is_over = most.is_none() && is_known && !reaches(database, URGENT, least);
-    status.quota.take_if(|_| is_over || quota == least);
-    status.storage_capacity.take_if(|_| is_over || capacity == smallest);
-    status.storage_reason.take_if(|_| status.quota.is_none() && status.storage_capacity.is_none());
+    if is_over || quota == least {
+        status.quota = None;
+    }
+    if is_over || capacity == smallest {
+        status.storage_capacity = None;
+    }
+    if status.quota.is_none() && status.storage_capacity.is_none() {
+        status.storage_reason = None;
+    }
+
     let most = most?;
-    let is_mostly_unused = highest(observed, |usage| usage.in_use_bytes).0 < database / 2;
-    let [prepares, acts] = if is_mostly_unused { [URGENT; 2] } else { [PREPARES, ACTS] }
-        .map(|share| reaches(database, share, quota));
-    if !prepares || quota >= most && !acts {
+    let is_mostly_unused = highest(observed, |usage| usage.in_use_bytes) < database / 2;
+    let prepares = reaches(database, if is_mostly_unused { URGENT } else { PREPARES }, quota);
+    let acts = reaches(database, if is_mostly_unused { URGENT } else { ACTS }, quota);
+    if !prepares || (quota >= most && !acts) {
         return None;
     }
     if quota >= most {
@@ -60,7 +71,8 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Option<Limi
     let needed = without_copy.saturating_add(next);
     let reason = format!("the database had {} of a quota of {}", size(database), quantity(quota));
     if capacity < needed {
-        (status.storage_capacity, status.storage_reason) = (Some(quantity(needed)), Some(reason));
+        status.storage_capacity = Some(quantity(needed));
+        status.storage_reason = Some(reason);
         return None;
     }
     let is_below =
@@ -83,7 +95,8 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Option<Limi
     // Volumes grow one after the other, which takes minutes. Until then, only the room for a defragmentation may be missing.
     let has_begun = claims.iter().any(|(_, claim)| !is_below(claim.requested(), needed));
     if acts && has_begun && small().all(|(_, claim)| !is_below(claim.capacity(), without_copy)) {
-        (status.quota, status.storage_reason) = (Some(quantity(next)), Some(reason));
+        status.quota = Some(quantity(next));
+        status.storage_reason = Some(reason);
     }
     None
 }
