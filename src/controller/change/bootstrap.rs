@@ -35,36 +35,12 @@ enum BootstrapPlan<'a> {
 
 /// Grants permits, and records the cluster. It is done once a quorum, or the complete join, is proved.
 pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
-    // The first start of a member changes the ConfigMap. That must not delay the permits of the others.
-    let needs = Need::ALL.into_iter().filter(|need| *need != Need::Configuration || !has_begun(observed));
-    let config = observed.next_config().filter(|_| plan.unmet(&needs.collect::<Vec<_>>()).is_none());
-    let mut message = "no cluster is formed yet".to_owned();
-    match config.map_or(BootstrapPlan::Waits(Vec::new()), |config| decide(observed, &config)) {
-        BootstrapPlan::NotNeeded => "no member has an id yet".clone_into(&mut message),
-        BootstrapPlan::Waits(waits) => {
-            message = [message].into_iter().chain(waits).collect::<Vec<_>>().join("; ");
-        }
-        BootstrapPlan::RecordAttempt(attempt, volumes) => {
-            (plan.status.bootstrap_attempt, plan.status.bootstrap_volumes) = (Some(attempt), volumes);
-        }
-        BootstrapPlan::Revoke(pods) => {
-            let writes = pods.into_iter().map(|pod| Write::RevokeBootstrap(pod.into()));
-            plan.provide(observed, Need::Requests, writes);
-        }
-        BootstrapPlan::Grant(permit, pods) => {
-            let writes = pods.into_iter().map(|pod| Write::GrantBootstrap(pod.into(), permit.clone()));
-            plan.provide(observed, Need::Requests, writes);
-        }
-        BootstrapPlan::Granted => {
-            let restores = |pod: &&Pod| {
-                matches!(pod.wait_reason(), Some(WaitReason::Restoring | WaitReason::RestoreFailed))
-            };
-            let restoring = observed.pods.iter().find(restores).and_then(Pod::waits_for);
-            message = restoring
-                .unwrap_or_else(|| "the bootstrap has started, and the members are starting".to_owned());
-        }
+    let message = advance_permits(observed, plan);
+    if let Some(write) = record_write(observed)
+        && !awaits_founder(observed)
+    {
+        plan.provide(observed, Need::Configuration, [write]);
     }
-    plan.provide(observed, Need::Configuration, record_write(observed).filter(|_| !awaits_founder(observed)));
     let is_formed = observed.has_members && (observed.record.is_some() || observed.is_joined());
     if observed.target.pods == 0 || is_formed {
         Progress::Done
@@ -79,6 +55,45 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     }
 }
 
+/// Records an attempt, or grants or revokes its permits. Returns how far the bootstrap is.
+fn advance_permits(observed: &Observed, plan: &mut Plan) -> String {
+    const NOT_FORMED: &str = "no cluster is formed yet";
+    let Some(config) = observed.next_config() else { return NOT_FORMED.to_owned() };
+    // The first start of a member changes the ConfigMap. That must not delay the permits of the others.
+    let needs = Need::ALL.into_iter().filter(|need| *need != Need::Configuration || !has_begun(observed));
+    if plan.unmet(&needs.collect::<Vec<_>>()).is_some() {
+        return NOT_FORMED.to_owned();
+    }
+    match decide(observed, &config) {
+        BootstrapPlan::NotNeeded => return "no member has an id yet".to_owned(),
+        BootstrapPlan::Granted => return describe_start(observed),
+        BootstrapPlan::Waits(mut waits) => {
+            waits.insert(0, NOT_FORMED.to_owned());
+            return waits.join("; ");
+        }
+        BootstrapPlan::RecordAttempt(attempt, volumes) => {
+            plan.status.bootstrap_attempt = Some(attempt);
+            plan.status.bootstrap_volumes = volumes;
+        }
+        BootstrapPlan::Revoke(pods) => {
+            let writes = pods.into_iter().map(|pod| Write::RevokeBootstrap(pod.into()));
+            plan.provide(observed, Need::Requests, writes);
+        }
+        BootstrapPlan::Grant(permit, pods) => {
+            let writes = pods.into_iter().map(|pod| Write::GrantBootstrap(pod.into(), permit.clone()));
+            plan.provide(observed, Need::Requests, writes);
+        }
+    }
+    NOT_FORMED.to_owned()
+}
+
+fn describe_start(observed: &Observed) -> String {
+    let restores =
+        |pod: &&Pod| matches!(pod.wait_reason(), Some(WaitReason::Restoring | WaitReason::RestoreFailed));
+    let restoring = observed.pods.iter().find(restores).and_then(Pod::waits_for);
+    restoring.unwrap_or_else(|| "the bootstrap has started, and the members are starting".to_owned())
+}
+
 /// Whether a member is about to start by its permit. Once the cluster is recorded, it would have to be replaced instead.
 fn awaits_founder(observed: &Observed) -> bool {
     let is_late =
@@ -90,13 +105,13 @@ fn awaits_founder(observed: &Observed) -> bool {
         && !members.any(|member| observed.is_older(&member.last_transition_time, FOLLOWS_WITHIN))
 }
 
-/// Plans it. Nothing here depends on the order of anything but the attempts, which only rise.
+/// Decides the next step. Nothing here depends on the order of anything but the attempts, which only rise.
 fn decide<'a>(observed: &'a Observed, config: &Config) -> BootstrapPlan<'a> {
     if !may_bootstrap(observed) {
         return BootstrapPlan::NotNeeded;
     }
     if has_begun(observed) {
-        return late(observed, config);
+        return grant_to_late_members(observed, config);
     }
     let restore = match restore_request(&observed.etcd) {
         Ok(Some(_)) if let Some(why) = &observed.target.refused_store => {
@@ -109,10 +124,11 @@ fn decide<'a>(observed: &'a Observed, config: &Config) -> BootstrapPlan<'a> {
         Ok(pods) => pods,
         Err(waits) => return BootstrapPlan::Waits(waits),
     };
-    let members = bootstrapping(config, restore.as_ref());
+    let members = initial_members(config, restore.as_ref());
     pods.truncate(usize::try_from(members).unwrap_or(usize::MAX));
     let volumes: Vec<String> = pods.iter().filter_map(|pod| pod.claim_uid().cloned()).collect();
-    let (uid, recorded) = (&observed.etcd.uid, observed.etcd.status.bootstrap_attempt.unwrap_or_default());
+    let uid = &observed.etcd.uid;
+    let recorded = observed.etcd.status.bootstrap_attempt.unwrap_or_default();
     let permit = BootstrapPermit {
         token: BootstrapPermit::token(uid, recorded),
         initial_cluster: config.initial_cluster_of(members),
@@ -132,15 +148,17 @@ fn decide<'a>(observed: &'a Observed, config: &Config) -> BootstrapPlan<'a> {
     let holds_another = |pod: &&Pod| pod.permit.as_ref().is_some_and(|held| *held != present);
     let others: Vec<&'a Pod> = pods.iter().copied().filter(holds_another).collect();
     let without: Vec<&'a Pod> = pods.iter().copied().filter(|pod| pod.permit.is_none()).collect();
-    match (others.is_empty(), without.is_empty()) {
-        (false, _) => BootstrapPlan::Revoke(others),
-        (true, false) => BootstrapPlan::Grant(permit, without),
-        (true, true) => BootstrapPlan::Granted,
+    if !others.is_empty() {
+        BootstrapPlan::Revoke(others)
+    } else if !without.is_empty() {
+        BootstrapPlan::Grant(permit, without)
+    } else {
+        BootstrapPlan::Granted
     }
 }
 
 /// Returns how many members begin the cluster. A backup is recovered by the first one, and the others join it.
-const fn bootstrapping(config: &Config, restore: Option<&RestoreRequest>) -> u32 {
+const fn initial_members(config: &Config, restore: Option<&RestoreRequest>) -> u32 {
     if restore.is_some() { 1 } else { config.replicas }
 }
 
@@ -158,24 +176,24 @@ fn has_begun(observed: &Observed) -> bool {
 }
 
 /// Grants the permit of the attempt that has begun to members that missed it.
-fn late<'a>(observed: &'a Observed, config: &Config) -> BootstrapPlan<'a> {
+fn grant_to_late_members<'a>(observed: &'a Observed, config: &Config) -> BootstrapPlan<'a> {
     let missed: Vec<&'a Pod> = observed.pods.iter().filter(|pod| has_missed(observed, pod)).collect();
-    match begun(observed, config).filter(|_| !missed.is_empty()) {
-        Some(permit) => BootstrapPlan::Grant(permit, missed),
-        None => BootstrapPlan::NotNeeded,
+    match permit_in_use(observed, config) {
+        Some(permit) if !missed.is_empty() => BootstrapPlan::Grant(permit, missed),
+        _ => BootstrapPlan::NotNeeded,
     }
 }
 
 /// Returns the permit by which members have begun: the one that a pod still holds, or the one that makes the very cluster
 /// that they report. If all that began are lost, the others start by it without them.
-fn begun(observed: &Observed, config: &Config) -> Option<BootstrapPermit> {
+fn permit_in_use(observed: &Observed, config: &Config) -> Option<BootstrapPermit> {
     let token = BootstrapPermit::token(&observed.etcd.uid, observed.etcd.status.bootstrap_attempt?);
     let held = observed.pods.iter().filter_map(valid_permit).find(|permit| permit.token == token);
     let permit = if let Some(permit) = held {
         permit.clone()
     } else {
         let restore = restore_request(&observed.etcd).ok()?;
-        let initial_cluster = config.initial_cluster_of(bootstrapping(config, restore.as_ref()));
+        let initial_cluster = config.initial_cluster_of(initial_members(config, restore.as_ref()));
         BootstrapPermit { token, initial_cluster, restore }
     };
     let mut reported = observed.reports().flat_map(clusters);
@@ -209,10 +227,14 @@ fn is_idle(report: &Report) -> bool {
 /// Returns every pod if each has an empty volume and waits for the permit: such an agent runs no etcd. Otherwise says who
 /// isn't ready.
 fn ready_to_bootstrap(observed: &Observed) -> Result<Vec<&Pod>, Vec<String>> {
-    let waits = observed.waits(|pod| match &pod.claim {
-        _ if !awaits_permit(pod) => Some(not_ready(pod)),
-        None => Some(format!("the PVC of {} is not seen yet", pod.name)),
-        Some(_) => None,
+    let waits = observed.waits(|pod| {
+        if !awaits_permit(pod) {
+            Some(why_not_ready(pod))
+        } else if pod.claim.is_none() {
+            Some(format!("the PVC of {} is not seen yet", pod.name))
+        } else {
+            None
+        }
     });
     let wanted = |pod: &&Pod| pod.ordinal < observed.target.pods;
     if waits.is_empty() { Ok(observed.pods.iter().filter(wanted).collect()) } else { Err(waits) }
@@ -228,21 +250,24 @@ pub(in crate::controller) fn incomplete_bootstrap(observed: &Observed) -> Option
         if volumes == 0 { usize::try_from(observed.target.pods).unwrap_or(usize::MAX) } else { volumes };
     let is_new = |pod: &&Pod| {
         let is_another = pod.claim.is_some() && pod.claim_uid() != volume_of(observed, pod);
-        let has_begun = usize::try_from(pod.ordinal).is_ok_and(|ordinal| ordinal < wanted);
-        has_begun && is_another && pod.report().is_some_and(is_idle)
+        let is_initial = usize::try_from(pod.ordinal).is_ok_and(|ordinal| ordinal < wanted);
+        is_initial && is_another && pod.report().is_some_and(is_idle)
     };
     let missing: Vec<&str> = observed.pods.iter().filter(is_new).map(|pod| pod.name.as_str()).collect();
     let lacks_quorum = wanted.saturating_sub(missing.len()) < quorum(wanted);
-    let (name, namespace) = (&etcd.name, &etcd.namespace);
-    (may_bootstrap(observed) && has_begun(observed) && lacks_quorum && !has_earlier_data(observed)).then(|| {
-        format!(
-            "the PVCs of {} were replaced while the cluster started, and it has no quorum without them. If nothing was \
-             stored in it yet, start again: kubectl delete etcd {name} -n {namespace}, then kubectl delete pvc -n \
-             {namespace} -l {}, and create the Etcd again",
-            missing.join(", "),
-            selector(name)
-        )
-    })
+    let is_under_way = may_bootstrap(observed) && has_begun(observed);
+    if !is_under_way || !lacks_quorum || has_earlier_data(observed) {
+        return None;
+    }
+    let name = &etcd.name;
+    let namespace = &etcd.namespace;
+    Some(format!(
+        "the PVCs of {} were replaced while the cluster started, and it has no quorum without them. If nothing was \
+         stored in it yet, start again: kubectl delete etcd {name} -n {namespace}, then kubectl delete pvc -n \
+         {namespace} -l {}, and create the Etcd again",
+        missing.join(", "),
+        selector(name)
+    ))
 }
 
 /// Whether a volume may have data that no attempt of this Etcd has created. Such a cluster may have served for years.
@@ -254,7 +279,10 @@ fn has_earlier_data(observed: &Observed) -> bool {
 }
 
 fn awaits_permit(pod: &Pod) -> bool {
-    let Some(report) = pod.report().filter(|_| !pod.is_terminating) else { return false };
+    if pod.is_terminating {
+        return false;
+    }
+    let Some(report) = pod.report() else { return false };
     let runs_nothing = report.role.is_none() && report.id.is_none() && report.cluster.is_none();
     let waits = matches!(
         pod.wait_reason(),
@@ -265,7 +293,7 @@ fn awaits_permit(pod: &Pod) -> bool {
     report.volume == Volume::Empty && runs_nothing && waits && !report.left
 }
 
-fn not_ready(pod: &Pod) -> String {
+fn why_not_ready(pod: &Pod) -> String {
     let has = match pod.report().map(|report| &report.volume) {
         Some(Volume::Data { .. }) => "has data already",
         Some(Volume::Unreadable(_)) => "has a volume that can't be read",

@@ -23,13 +23,17 @@ const OVERLAP_SECONDS: u64 = 3600;
 /// Moves the client port one step towards valid Secrets. Returns `None` if it can have them at once.
 pub(super) fn advance(
     observed: &Derived,
-    (secrets, config): (Secrets<'_>, &Config),
+    secrets: Secrets<'_>,
+    config: &Config,
     side: &mut Side,
     wanted: &SecretNames,
     was_rolled_out: bool,
 ) -> Option<Changeover> {
     let etcd = &observed.etcd;
-    let present = side.secrets().filter(|_| observed.record.is_some() && !observed.is_hibernated())?.clone();
+    if observed.record.is_none() || observed.is_hibernated() {
+        return None;
+    }
+    let present = side.secrets()?.clone();
     let works = |pairs: &SecretNames, cas: &SecretNames| {
         secrets.check(Port::Clients, &trusting(pairs, cas), config).is_ok()
     };
@@ -37,15 +41,15 @@ pub(super) fn advance(
         Some((Issuer::CertManager(issuer), _)) => Some(issuer),
         _ => None,
     };
-    let has_former_issuer = issuer
-        .zip(observed.certificates.get(&present.server))
-        .is_some_and(|(issuer, live)| !is_of(live, issuer));
-    let differs =
-        has_former_issuer || present != *wanted && !(works(&present, wanted) && works(wanted, &present));
+    let live = observed.certificates.get(&present.server);
+    let has_former_issuer = issuer.is_some_and(|issuer| live.is_some_and(|live| !is_of(live, issuer)));
+    let trust_each_other = || works(&present, wanted) && works(wanted, &present);
+    let differs = has_former_issuer || (present != *wanted && !trust_each_other());
     let place = overlapping_cas(etcd);
     // The record stays during the last rollout, which drops the former CA.
-    let overlap = side.overlap.clone().filter(|_| present.ca == place.secret);
-    if overlap.is_none() && !(differs && works(&present, &present)) {
+    let overlap = if present.ca == place.secret { side.overlap.clone() } else { None };
+    let needs_overlap = overlap.is_some() || (differs && works(&present, &present));
+    if !needs_overlap {
         return None;
     }
 
@@ -61,33 +65,35 @@ pub(super) fn advance(
             return Some(Changeover { stage: ChangeoverStage::Trust, keeps_certificates: true, trusted });
         }
     }
-    let (former, new) = (cas(&present), cas(&target));
+    let former = cas(&present);
+    let new = cas(&target);
     let trusted = if former.contains(new) { format!("{former}\n") } else { format!("{former}\n{new}\n") };
     let both = SecretNames { ca: place.secret, ca_key: place.key, ..present.clone() };
     if cas(&both) != trusted.trim() {
         return Some(Changeover { stage: ChangeoverStage::Trust, keeps_certificates: true, trusted });
     }
 
-    let [origin, hash] = [former, new].map(|cas| format!("{:.16}", sha256(cas.as_bytes())));
-    let origin = overlap.as_ref().map_or(origin, |overlap| overlap.origin.clone());
+    let hash = short_hash(new);
+    let origin = match &overlap {
+        Some(overlap) => overlap.origin.clone(),
+        None => short_hash(former),
+    };
     let is_settled =
         was_rolled_out && secrets.revision_of_authorities(&both).as_ref() == Some(&side.revision);
     let recorded = overlap.filter(|overlap| overlap.target == hash);
-    let since =
-        recorded.and_then(|overlap| overlap.since.or_else(|| is_settled.then(|| observed.now.as_second())));
-    let stage = match since.map(|since| end(etcd, since)) {
+    let since = match recorded {
+        Some(Overlap { since: Some(since), .. }) => Some(since),
+        Some(_) if is_settled => Some(observed.now.as_second()),
+        _ => None,
+    };
+    let has_new_certificates =
+        || present == trusting(wanted, &both) && !has_former_issuer && works(wanted, &target);
+    let stage = match since.map(|since| end_of_overlap(etcd, since)) {
         // The former certificates have expired, or were deleted.
         _ if !works(&both, &both) => ChangeoverStage::Members,
         None => ChangeoverStage::Trust,
         Some(end) if observed.now < end => ChangeoverStage::Clients(end),
-        Some(_)
-            if is_settled
-                && present == trusting(wanted, &both)
-                && !has_former_issuer
-                && works(wanted, &target) =>
-        {
-            return None;
-        }
+        Some(_) if is_settled && has_new_certificates() => return None,
         Some(_) => ChangeoverStage::Members,
     };
     // If the change is taken back, all clients still trust the wanted certificates, and some may trust no others.
@@ -104,7 +110,11 @@ fn trusting(pairs: &SecretNames, cas: &SecretNames) -> SecretNames {
     SecretNames { ca: cas.ca.clone(), ca_key: cas.ca_key.clone(), ..pairs.clone() }
 }
 
-fn end(etcd: &Etcd, since: i64) -> Timestamp {
+fn short_hash(cas: &str) -> String {
+    format!("{:.16}", sha256(cas.as_bytes()))
+}
+
+fn end_of_overlap(etcd: &Etcd, since: i64) -> Timestamp {
     let seconds = etcd.annotations.get(CLIENT_CA_OVERLAP).and_then(|value| overlap_seconds(value));
     Timestamp::from_second(since.saturating_add_unsigned(seconds.unwrap_or(OVERLAP_SECONDS)))
         .unwrap_or_default()

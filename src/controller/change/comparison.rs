@@ -12,7 +12,8 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
     let difference = observed.difference();
     // Dead members leave first, and can't be compared.
     let is_leaving = draft.is_open(Mechanism::SourceStop) || draft.is_open(Mechanism::Departure);
-    if observed.target.pods == 0 || held.is_empty() && difference.is_none() {
+    let is_needed = !held.is_empty() || difference.is_some();
+    if observed.target.pods == 0 || !is_needed {
         return Progress::Done;
     }
     let Some(pod) = observed.comparing_pod().or_else(|| choose_pod(observed)) else {

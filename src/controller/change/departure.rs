@@ -26,9 +26,10 @@ pub(super) fn propose_removal(pod: &Pod, request: RemovalRequest, gives_up: bool
 }
 
 pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
-    let Some(evictions) = evictions(observed).filter(|_| !draft.is_open(Mechanism::SourceStop)) else {
+    let Some(evictions) = evictions(observed) else { return Progress::Done };
+    if draft.is_open(Mechanism::SourceStop) {
         return Progress::Done;
-    };
+    }
     if !evictions.is_empty() {
         return evict(observed, draft, &evictions);
     }
@@ -43,17 +44,17 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
             let (proposal, message) = propose_removal(pod, request, false);
             draft.propose(Mechanism::Departure, proposal, message)
         }
-        Err(Hindered { why, .. }) => Progress::Waits(why),
+        Err(Blocked { why, .. }) => Progress::Waits(why),
     }
 }
 
 /// Explains why there are still pods whose members have all left.
 fn why_pods_stay(observed: &Observed) -> String {
     let mut leaving = observed.pods.iter().filter(|pod| observed.is_to_leave(pod) && pod.is_running);
-    leaving.find(|pod| pod.may_join()).map_or_else(
-        || "the other members are about to see that all have left".to_owned(),
-        |pod| format!("{} has not seen yet that it isn't wanted any more", pod.name),
-    )
+    match leaving.find(|pod| pod.may_join()) {
+        Some(pod) => format!("{} has not seen yet that it isn't wanted any more", pod.name),
+        None => "the other members are about to see that all have left".to_owned(),
+    }
 }
 
 /// Whether the removal of a member is still wanted, or must stay known until its pod is gone.
@@ -77,7 +78,8 @@ pub(super) fn evictions(observed: &Observed) -> Option<Vec<Eviction>> {
 
 /// Returns a member of this Etcd that isn't wanted any more, if its pod is missing or not ready.
 fn stranded(observed: &Observed, config: &Config, ordinal: u32) -> Option<Eviction> {
-    let (pod, name) = (observed.pod(ordinal), observed.etcd.member(ordinal));
+    let pod = observed.pod(ordinal);
+    let name = observed.etcd.member(ordinal);
     if pod.is_some_and(|pod| pod.is_ready || observed.is_outside(pod)) {
         return None;
     }
@@ -131,7 +133,7 @@ fn evict(observed: &Observed, draft: &mut Draft, evictions: &[Eviction]) -> Prog
 }
 
 /// Why no member can be asked to leave now.
-pub(super) struct Hindered<'a> {
+pub(super) struct Blocked<'a> {
     /// Who waits for what.
     pub(super) why: String,
     /// The pod that waits, if it is one.
@@ -139,14 +141,16 @@ pub(super) struct Hindered<'a> {
 }
 
 /// Chooses the next of these members to be asked to leave: those that are out already and learners first, the leader last.
-pub(super) fn next_to_leave<'a>(staying: &[&'a Pod]) -> Result<(&'a Pod, RemovalRequest), Hindered<'a>> {
+pub(super) fn next_to_leave<'a>(staying: &[&'a Pod]) -> Result<(&'a Pod, RemovalRequest), Blocked<'a>> {
     if let Some(leaving) = staying.iter().find(|pod| pod.is_leaving()) {
         // A member that leaves ends its etcd.
-        let is_leaving =
+        let is_expected =
             matches!(leaving.wait_reason(), Some(WaitReason::EtcdCrashLooping | WaitReason::Removed));
-        let hindered = leaving.waits_for().filter(|_| !is_leaving);
-        let why = hindered.unwrap_or_else(|| format!("{} is leaving", leaving.name));
-        return Err(Hindered { why, pod: Some(leaving) });
+        let why = match leaving.waits_for() {
+            Some(why) if !is_expected => why,
+            _ => format!("{} is leaving", leaving.name),
+        };
+        return Err(Blocked { why, pod: Some(leaving) });
     }
     let with_id = staying.iter().filter_map(|pod| Some((*pod, pod.report()?.held_id()?)));
     // Members without a vote first, and those on deleted PVCs; then by ordinal from the last, the leader at the end.
@@ -162,7 +166,7 @@ pub(super) fn next_to_leave<'a>(staying: &[&'a Pod]) -> Result<(&'a Pod, Removal
         let waiting = staying.iter().copied().find(|pod| pod.waits_for().is_some());
         let why = waiting.and_then(Pod::waits_for);
         let why = why.unwrap_or_else(|| "no member has reported its id yet".to_owned());
-        return Err(Hindered { why, pod: waiting });
+        return Err(Blocked { why, pod: waiting });
     };
     Ok((pod, RemovalRequest { member }))
 }

@@ -23,7 +23,7 @@ pub(in crate::controller) struct GrowthPlan<'a> {
     pub(in crate::controller) rejected: Vec<(&'a Pod, &'a Claim, String)>,
 }
 
-/// Plans it.
+/// Decides which volumes grow next.
 pub(in crate::controller) fn growth(observed: &Observed) -> GrowthPlan<'_> {
     let Some(wanted) = Quantity::read(&observed.target.storage_capacity.as_text()) else {
         return GrowthPlan::default();
@@ -49,7 +49,7 @@ pub(in crate::controller) fn growth(observed: &Observed) -> GrowthPlan<'_> {
     let rank =
         |pod: &Pod, claim: &Claim| (!claim.is_growing(), pod.role() == Some(Role::Leader), pod.ordinal);
     let untried = wrong.iter().copied().filter(|(pod, _)| rejection(pod).is_none());
-    let next = untried.min_by_key(|(pod, claim)| rank(pod, claim)).filter(|_| waits.is_none());
+    let next = if waits.is_none() { untried.min_by_key(|(pod, claim)| rank(pod, claim)) } else { None };
     let rejected = wrong.iter().filter_map(|(pod, claim)| Some((*pod, *claim, rejection(pod)?))).collect();
     GrowthPlan { waits, next, rejected }
 }
@@ -64,12 +64,13 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
         claim: claim.into(),
         size: size.to_string(),
     }));
-    match (waits, next, rejected.first()) {
-        (Some(why), ..) => Progress::Working(why),
-        (_, Some((pod, _)), _) => Progress::Working(format!("the volume of {} is about to grow", pod.name)),
-        (.., Some((pod, _, why))) => {
-            Progress::Stalled(format!("the volume of {} can't grow: {why}", pod.name))
-        }
-        _ => Progress::Done,
+    if let Some(why) = waits {
+        Progress::Working(why)
+    } else if let Some((pod, _)) = next {
+        Progress::Working(format!("the volume of {} is about to grow", pod.name))
+    } else if let Some((pod, _, why)) = rejected.first() {
+        Progress::Stalled(format!("the volume of {} can't grow: {why}", pod.name))
+    } else {
+        Progress::Done
     }
 }

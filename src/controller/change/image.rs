@@ -21,22 +21,25 @@ pub(in crate::controller) fn downgrade_target(observed: &Derived) -> Option<Mino
 }
 
 pub(super) fn shape(observed: &mut Derived) {
-    observed.target.image = retained(observed).map(|(image, _)| image.to_owned());
+    let kept = if why_image_stays(observed).is_some() { observed.present_image() } else { None };
+    observed.target.image = kept.map(str::to_owned);
 }
 
 pub(super) fn next(observed: &Observed) -> Progress {
-    retained(observed).map_or(Progress::Done, |(_, progress)| progress)
+    why_image_stays(observed).unwrap_or(Progress::Done)
 }
 
-/// Returns the image that stays until every member has reported that the wanted etcd can read its log, and a full snapshot is taken.
-fn retained(observed: &Derived) -> Option<(&str, Progress)> {
+/// Says why the present image stays: until every member reports that the wanted etcd can read its log, and a full snapshot is taken.
+fn why_image_stays(observed: &Derived) -> Option<Progress> {
     let current = observed.present_image()?;
     let before = Minor::of_image(current)?;
     let after = Minor::of_image(observed.wanted_image()?).filter(|after| *after != before)?;
     let stays = |progress: fn(String) -> Progress, why: String| {
-        Some((current, progress(format!("{why}; until then {current} stays"))))
+        Some(progress(format!("{why}; until then {current} stays")))
     };
-    if let Some(why) = unreadable_log(observed, before, after).filter(|_| observed.has_members) {
+    if observed.has_members
+        && let Some(why) = unreadable_log(observed, before, after)
+    {
         return stays(Progress::Waits, why);
     }
     if observed.has_members && downgrade_target(observed).is_some() {

@@ -1,4 +1,4 @@
-//! The mechanisms that change a cluster, each in a file of its name. `shape` says what the objects are to be for now. `next` adds
+//! The mechanisms that change a cluster, each in a module of its name. `shape` says what the objects are to be for now. `next` adds
 //! writes and proposals to the plan, and returns how far the mechanism is. [`Mechanism`] describes them.
 //!
 //! | further file | what is in it |
@@ -54,13 +54,21 @@ pub(super) fn shape(mut derived: Derived) -> Observed {
     operation::shape_users(&mut derived, &mut security);
 
     let mut rendered = objects::render(&derived, &derived.target);
-    // These two hold back a part of what is rendered.
-    let (upgrade, template) = match &mut rendered {
-        Ok(all) => (upgrade::shape(&derived, all), template::shape(&derived, all)),
-        Err(_) => (derived.etcd.status.upgrade.clone(), None),
-    };
-    let (next_template, refusal) = template.unzip();
-    Observed { derived, security, rendered, next_template, refusal: refusal.flatten(), upgrade }
+    let mut upgrade = derived.etcd.status.upgrade.clone();
+    let mut pending = template::Pending::default();
+    if let Ok(all) = &mut rendered {
+        // These two hold back a part of what is rendered.
+        upgrade = upgrade::shape(&derived, all);
+        pending = template::shape(&derived, all).unwrap_or_default();
+    }
+    Observed {
+        derived,
+        security,
+        rendered,
+        next_template: pending.template,
+        refusal: pending.refusal,
+        upgrade,
+    }
 }
 
 /// When a mechanism decides, and by which function.
@@ -117,9 +125,9 @@ pub(super) fn plan(observed: &Observed) -> Plan {
         }
     }
     operation::advance(observed, &mut draft);
-    revocation::of_snapshots(observed, &mut draft);
+    revocation::revoke_snapshot_requests(observed, &mut draft);
     if !observed.etcd.is_terminating {
-        revocation::of_members(observed, &mut draft);
+        revocation::revoke_member_requests(observed, &mut draft);
     }
 
     let mut plan = draft.pass_gate(observed);

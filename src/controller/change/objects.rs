@@ -106,7 +106,8 @@ pub(super) fn render(observed: &Derived, target: &Target) -> Result<Vec<Rendered
     if let Some(fault) = &observed.unreadable_config {
         return Err(Problem::new(ProblemCode::ConfigMap, fault.clone()));
     }
-    if let Some(account) = observed.etcd.spec.service_account_name.as_ref().filter(|_| observed.lacks_account)
+    if observed.lacks_account
+        && let Some(account) = &observed.etcd.spec.service_account_name
     {
         let message = format!(
             "the ServiceAccount {account} doesn't exist: create it, or correct spec.serviceAccountName"
@@ -122,11 +123,11 @@ pub(super) fn render(observed: &Derived, target: &Target) -> Result<Vec<Rendered
     // The backup that a cluster has begun with, and a source whose members have left, are of no use any more. That alone is no
     // reason to restart the members: they keep the access until they change for another reason.
     let present = Target {
-        restores: target.restores || can_restore(live) && all_can_restore(observed),
-        source_endpoints: target.source_endpoints.as_ref().and_then(|_| source_endpoints(live)),
+        restores: target.restores || (can_restore(live) && all_can_restore(observed)),
+        source_endpoints: if target.source_endpoints.is_some() { source_endpoints(live) } else { None },
         ..target.clone()
     };
-    if (present.restores, &present.source_endpoints) != (target.restores, &target.source_endpoints) {
+    if present.restores != target.restores || present.source_endpoints != target.source_endpoints {
         let as_before = rendered(&present)?;
         let mut sets = as_before.iter().filter(|wanted| wanted.kind == Kind::StatefulSet);
         if sets.all(|set| has_same_pods(&set.object, live)) {
@@ -158,7 +159,7 @@ pub(super) fn apply(
     let mut writes = Vec::new();
     for wanted in observed.rendered.iter().flatten().filter(|wanted| is_selected(wanted)) {
         match observed.object(wanted.kind, &wanted.name) {
-            Some(live) if !observed.owns(live) => problems.push(foreign(observed, live)),
+            Some(live) if !observed.owns(live) => problems.push(explain_foreign_object(observed, live)),
             // The budget keeps its hold on evictions, which only the gate changes.
             Some(live) if wanted.kind == Kind::PodDisruptionBudget => {
                 let mut budget = wanted.clone();
@@ -174,8 +175,10 @@ pub(super) fn apply(
     writes
 }
 
-fn foreign(observed: &Observed, live: &LiveObject) -> Problem {
-    let (kind, name, namespace) = (live.kind, &live.name, &observed.etcd.namespace);
+fn explain_foreign_object(observed: &Observed, live: &LiveObject) -> Problem {
+    let kind = live.kind;
+    let name = &live.name;
+    let namespace = &observed.etcd.namespace;
     let remedy = if was_created_for(&live.object, &observed.etcd) {
         format!(
             "it belongs to an earlier Etcd of this name, which had {}. Delete this Etcd and create it with that, and it goes on \

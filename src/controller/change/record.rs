@@ -23,7 +23,8 @@ pub(super) fn record_write(observed: &Observed) -> Option<Write> {
     let Some(new) = observed.succession().and_then(Succession::cluster_to_record) else {
         return cluster_to_record(observed).map(Write::RecordCluster);
     };
-    let (kind, name) = (Kind::ConfigMap, ClusterRecord::name(&observed.etcd.name));
+    let kind = Kind::ConfigMap;
+    let name = ClusterRecord::name(&observed.etcd.name);
     let Some(object) = observed.cluster_record() else {
         return Some(Write::Apply { kind, name, uid: None, object: record_object(&observed.etcd, new) });
     };
@@ -46,8 +47,11 @@ pub(in crate::controller) fn record_object(etcd: &Etcd, cluster: ClusterId) -> V
     let mut data = ClusterRecord { cluster }.data();
     let former = etcd.status.former_clusters.iter().filter_map(|former| former.id.parse().ok());
     let former = write_former(former.filter(|former| *former != cluster));
-    data.extend((!former.is_empty()).then(|| (FORMER_CLUSTERS.to_owned(), former)));
-    let (name, labels) = (ClusterRecord::name(&etcd.name), common_labels(&etcd.name));
+    if !former.is_empty() {
+        data.insert(FORMER_CLUSTERS.to_owned(), former);
+    }
+    let name = ClusterRecord::name(&etcd.name);
+    let labels = common_labels(&etcd.name);
     json!({
         "apiVersion": "v1", "kind": "ConfigMap", "immutable": true, "data": data,
         "metadata": {"name": name, "labels": labels, "annotations": {BELONGS_TO: etcd.uid}},
@@ -73,13 +77,17 @@ pub(in crate::controller) fn former_clusters(observed: &Observed, next: &OwnedSt
     for former in &mut all {
         former.discarded |= has_discarded(next, &former.id);
     }
+    forget_oldest_discarded(&mut all);
+    all
+}
+
+fn forget_oldest_discarded(all: &mut Vec<FormerCluster>) {
     let mut surplus = all.iter().filter(|former| former.discarded).count().saturating_sub(DISCARDED_MAX);
     all.retain(|former| {
         let is_forgotten = former.discarded && surplus > 0;
         surplus -= usize::from(is_forgotten);
         !is_forgotten
     });
-    all
 }
 
 /// Returns the cluster that is to be recorded: once a quorum of it, the completed join, or a copy of it is proved.
@@ -87,7 +95,9 @@ fn cluster_to_record(observed: &Observed) -> Option<ClusterId> {
     if observed.record.is_some() {
         return None;
     }
-    if let Some(join) = observed.join().filter(|_| !observed.is_joined()) {
+    if let Some(join) = observed.join()
+        && !observed.is_joined()
+    {
         return match join {
             Join::Complete(cluster) => Some(cluster),
             Join::Waits { .. } => None,
@@ -108,5 +118,6 @@ fn cluster_to_record(observed: &Observed) -> Option<ClusterId> {
     });
     // A copy never runs. With its record, it can be recovered as a cluster of its own.
     let is_copy = observed.pods.iter().any(|pod| pod.stamp.copied_from.is_some());
-    ids.first().copied().filter(|_| (has_quorum || is_copy) && ids.len() == 1)
+    let is_proved = has_quorum || is_copy;
+    if is_proved && ids.len() == 1 { ids.first().copied() } else { None }
 }

@@ -16,28 +16,37 @@ pub(super) fn check_replaceable(observed: &Observed) -> Result<(), Progress> {
             "the namespace is being deleted, and no pod can be created in it any more".to_owned(),
         ));
     }
+    if let Some(ordinal) = observed.missing_pod() {
+        return Err(Progress::Waits(format!("{} is being replaced", observed.etcd.pod_name(ordinal))));
+    }
     // A pod on a lost node never ends. The gate counts its member as absent.
     let will_end = |pod: &&Pod| observed.lost_node(pod).is_none() || !Safeguard::SkipLostPods.is_on();
-    let terminating =
-        || observed.pods.iter().filter(will_end).find(|pod| pod.is_terminating).map(|pod| pod.name.clone());
-    let pod = observed.missing_pod().map(|ordinal| observed.etcd.pod_name(ordinal)).or_else(terminating);
-    pod.map_or(Ok(()), |pod| Err(Progress::Waits(format!("{pod} is being replaced"))))
+    if let Some(pod) = observed.pods.iter().filter(will_end).find(|pod| pod.is_terminating) {
+        return Err(Progress::Waits(format!("{} is being replaced", pod.name)));
+    }
+    Ok(())
 }
 
 /// Chooses the next of these pods: one that is down already, since the restart may be what it needs; the leader last.
 pub(super) fn next_pod<'a>(observed: &Observed, pods: &[&'a Pod]) -> Result<&'a Pod, Progress> {
     // A pod on a lost node would never end.
     let pods = || pods.iter().copied().filter(|pod| observed.lost_node(pod).is_none());
-    let idle = pods().find(|pod| is_no_member(observed, pod) || is_down(observed, pod));
-    if let Some(pod) = idle.or_else(|| pods().rfind(|pod| needs_repair(observed, pod))) {
+    if let Some(pod) = pods().find(|pod| is_no_member(observed, pod) || is_down(observed, pod)) {
+        return Ok(pod);
+    }
+    if let Some(pod) = pods().rfind(|pod| needs_repair(observed, pod)) {
         return Ok(pod);
     }
     if let Some(why) = awaited_snapshot(observed) {
         return Err(Progress::Waits(why));
     }
-    let hazard = observed.security.hazard.as_ref();
-    let hazard = hazard.map(|why| format!("a member that restarts wouldn't return: {why}"));
-    if let Some(why) = image_jumps(observed).or(hazard).or_else(|| failed_handshake(observed)) {
+    if let Some(why) = explain_skipped_minor(observed) {
+        return Err(Progress::Stalled(why));
+    }
+    if let Some(why) = &observed.security.hazard {
+        return Err(Progress::Stalled(format!("a member that restarts wouldn't return: {why}")));
+    }
+    if let Some(why) = failed_handshake(observed) {
         return Err(Progress::Stalled(why));
     }
     let next = pods().max_by_key(|pod| {
@@ -66,8 +75,9 @@ pub(super) fn propose(observed: &Derived, pod: &Pod, write: Write, priority: Pri
 /// Whether only the links of this member are broken. A new pod may repair them, and the others are a quorum meanwhile.
 fn is_cut_off(observed: &Derived, pod: &Pod) -> bool {
     let has_several_others = pod.report().is_some_and(|report| report.members.len() > 2);
-    has_several_others && observed.is_in_every_broken_link(&observed.etcd.member(pod.ordinal))
-        || reaches_no_other(observed, pod)
+    let is_isolated =
+        has_several_others && observed.is_in_every_broken_link(&observed.etcd.member(pod.ordinal));
+    is_isolated || reaches_no_other(observed, pod)
 }
 
 /// Whether a member serves, but its agent reaches none of several others, which another agent finds healthy. The fault is then in
@@ -96,31 +106,37 @@ pub(super) fn is_down(observed: &Derived, pod: &Pod) -> bool {
             && !pod.has_unusable_volume()
     };
     let spec_may_be_wrong = || observed.pods.iter().any(is_unready);
-    !pod.is_running
-        || pod.runs_no_etcd() && !spec_may_be_wrong() && image_jumps(observed).is_none()
-        || may_restore_quorum(observed, pod)
+    if !pod.is_running {
+        return true;
+    }
+    let has_own_fault =
+        pod.runs_no_etcd() && !spec_may_be_wrong() && explain_skipped_minor(observed).is_none();
+    has_own_fault || may_restore_quorum(observed, pod)
 }
 
 /// Whether the cluster has no quorum to lose, and the present template may be the correction. etcd must start with it, and another
 /// minor corrects nothing.
 fn may_restore_quorum(observed: &Derived, pod: &Pod) -> bool {
     let is_waiting = |pod: &Pod| !pod.is_ready && pod.wait_reason().is_some();
+    let has_data = pod.report().is_some_and(|report| matches!(report.volume, Volume::Data { .. }));
+    let is_candidate = pod.outdated.is_some() && is_waiting(pod) && has_data;
+    if !is_candidate || !has_lost_quorum(observed) {
+        return false;
+    }
     let mut current =
         observed.pods.iter().filter(|other| other.outdated.is_none() && !observed.is_broken(other));
+    if !current.all(|other| is_waiting(other) && !other.runs_no_etcd()) {
+        return false;
+    }
     let minor = observed.present_image().and_then(Minor::of_image);
-    let has_data = pod.report().is_some_and(|report| matches!(report.volume, Volume::Data { .. }));
-    pod.outdated.is_some()
-        && is_waiting(pod)
-        && has_data
-        && has_lost_quorum(observed)
-        && current.all(|other| is_waiting(other) && !other.runs_no_etcd())
-        && (minor.is_none() || minor == pod.minor() || pod.runs_no_etcd() && image_jumps(observed).is_none())
-        && Safeguard::RepairWithoutQuorum.is_on()
+    let keeps_minor = minor.is_none() || minor == pod.minor();
+    let image_fits = keeps_minor || (pod.runs_no_etcd() && explain_skipped_minor(observed).is_none());
+    image_fits && Safeguard::RepairWithoutQuorum.is_on()
 }
 
 /// Whether a pod isn't ready, and may restart if it is the only such one.
 pub(super) fn needs_repair(observed: &Derived, pod: &Pod) -> bool {
-    !pod.is_ready && pod.role() != Some(Role::Learner) && image_jumps(observed).is_none()
+    !pod.is_ready && pod.role() != Some(Role::Learner) && explain_skipped_minor(observed).is_none()
 }
 
 /// Whether a pod has no member. One that holds a bootstrap permit is about to have one.
@@ -132,15 +148,19 @@ fn is_no_member(observed: &Derived, pod: &Pod) -> bool {
 }
 
 /// Names a member that runs an etcd from which the wanted image is more than one minor away: etcd supports no more.
-fn image_jumps(observed: &Derived) -> Option<String> {
+fn explain_skipped_minor(observed: &Derived) -> Option<String> {
     let image = observed.wanted_image()?;
     let wanted = Minor::of_image(image)?;
     observed.pods.iter().find_map(|pod| {
         let version = pod.report()?.etcd_version.as_deref()?;
         let runs = Minor::of_version(version)?;
         let goes_back = observed.etcd.spec.etcd.allow_downgrade && runs.can_go_back_to(wanted);
-        (!runs.may_become(wanted) && !goes_back).then(|| {
-            format!("{} runs etcd {version}, and {image} is more than one minor away: name an image of the next minor first", pod.name)
-        })
+        if runs.may_become(wanted) || goes_back {
+            return None;
+        }
+        Some(format!(
+            "{} runs etcd {version}, and {image} is more than one minor away: name an image of the next minor first",
+            pod.name
+        ))
     })
 }

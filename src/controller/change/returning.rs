@@ -10,10 +10,12 @@ use crate::controller::safeguard::Safeguard;
 use crate::member::{Volume, WaitReason, quorum};
 
 pub(super) fn next(observed: &Observed) -> Progress {
-    let (present, wanted) = (observed.pods.len(), observed.target.pods);
+    let present = observed.pods.len();
+    let wanted = observed.target.pods;
     let mut ordinals: Vec<u32> = (0..wanted).collect();
     ordinals.sort_by_key(|ordinal| observed.pod(*ordinal).map_or(Cause::Pod, |pod| Cause::of(observed, pod)));
-    let absent = ordinals.into_iter().filter_map(|ordinal| Some((ordinal, of_member(observed, ordinal)?)));
+    let absent =
+        ordinals.into_iter().filter_map(|ordinal| Some((ordinal, progress_of_member(observed, ordinal)?)));
     match absent.min_by_key(|(_, progress)| !progress.is_stalled()) {
         Some((ordinal, Progress::Stalled(why))) if let Some(remedy) = find_remedy(observed, ordinal) => {
             Progress::Stalled(format!("{}. {remedy}", why.trim_end_matches('.')))
@@ -103,7 +105,7 @@ fn needs_backup(observed: &Observed) -> bool {
 }
 
 /// Says how far a member is that hasn't returned.
-pub(super) fn of_member(observed: &Derived, ordinal: u32) -> Option<Progress> {
+pub(super) fn progress_of_member(observed: &Derived, ordinal: u32) -> Option<Progress> {
     let Some(pod) = observed.pod(ordinal) else {
         let name = observed.etcd.pod_name(ordinal);
         return Some(match observed.check_successor(&name) {

@@ -1,51 +1,63 @@
 //! Requests in the annotations of pods that are of no use any more.
 
-use super::departure::{evictions, is_evicting};
-use crate::controller::observe::Observed;
+use super::departure::{Eviction, evictions, is_evicting};
+use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Need, Plan, Write};
-use crate::etcd::{Operation, OwnedStatus};
+use crate::etcd::OwnedStatus;
 use crate::member::MemberId;
 
 /// Revokes the requests that were carried out, or whose member is wanted again.
-pub(super) fn of_members(observed: &Observed, plan: &mut Plan) {
+pub(super) fn revoke_member_requests(observed: &Observed, plan: &mut Plan) {
     // Until the objects follow a departure, only its request shows it.
     let is_pending = plan.unmet(&[Need::Template, Need::Configuration]).is_some();
-    let evictions = evictions(observed).filter(|_| !observed.etcd.is_terminating);
+    let evictions = if observed.etcd.is_terminating { None } else { evictions(observed) };
     for pod in &observed.pods {
         let status = &plan.status;
         let stays = |id: MemberId| {
             is_pending
                 || status.active_operations().any(|operation| operation.member_id == Some(id.to_string()))
         };
-        let removal = pod.removal_requested.map(|id| stays(id) || observed.is_to_leave(pod));
-        let eviction = pod.eviction_requested.map(|id| {
-            // Another member takes over from one that has failed.
-            if observed.member_id(pod.ordinal) == Some(id) && (!pod.is_running || observed.is_stranded(pod)) {
-                return false;
-            }
-            if (pod.is_unresponsive() || pod.runs_no_etcd()) && !pod.has_evicted(id) {
-                return false;
-            }
-            stays(id) || evictions.as_ref().is_none_or(|evictions| is_evicting(observed, evictions, id))
+        // Each is `None` if the pod has no such request.
+        let needs_removal = pod.removal_requested.map(|id| stays(id) || observed.is_to_leave(pod));
+        let needs_eviction = pod.eviction_requested.map(|id| {
+            can_evict(observed, pod, id) && (stays(id) || may_be_evicting(observed, evictions.as_deref(), id))
         });
         // A container that starts again would repeat a task that is done.
         let is_open = pod.open_task().is_some_and(|task| is_awaited(status, task));
-        let task = pod.task_requested.as_ref().map(|task| is_open || is_prepared(status, task));
-        let are_needed = [removal, eviction, task];
-        if task == Some(false) && are_needed.contains(&Some(true)) {
+        let needs_task = pod.task_requested.as_ref().map(|task| is_open || is_prepared(status, task));
+        let all = [needs_removal, needs_eviction, needs_task];
+        let is_any_needed = all.contains(&Some(true));
+        let is_any_obsolete = all.contains(&Some(false));
+        if needs_task == Some(false) && is_any_needed {
             plan.provide(observed, Need::Requests, [Write::RevokeTask(pod.into())]);
-        } else if are_needed.contains(&Some(false)) && task != Some(true) {
+        } else if is_any_obsolete && needs_task != Some(true) {
             plan.provide(observed, Need::Requests, [Write::RevokeRequests(pod.into())]);
-        } else if pod.comparison_requested.is_some()
-            && observed.comparing_pod().is_none_or(|it| it.uid != pod.uid)
-        {
+        } else if has_obsolete_comparison(observed, pod) {
             plan.provide(observed, Need::Requests, [Write::RevokeTask(pod.into())]);
         }
     }
 }
 
+/// Whether a pod can still remove a member, or has done so. Another member takes over from one that has failed.
+fn can_evict(observed: &Observed, pod: &Pod, member: MemberId) -> bool {
+    let is_itself = observed.member_id(pod.ordinal) == Some(member);
+    if is_itself && (!pod.is_running || observed.is_stranded(pod)) {
+        return false;
+    }
+    let has_failed = pod.is_unresponsive() || pod.runs_no_etcd();
+    !has_failed || pod.has_evicted(member)
+}
+
+fn may_be_evicting(observed: &Observed, evictions: Option<&[Eviction]>, member: MemberId) -> bool {
+    evictions.is_none_or(|evictions| is_evicting(observed, evictions, member))
+}
+
+fn has_obsolete_comparison(observed: &Observed, pod: &Pod) -> bool {
+    pod.comparison_requested.is_some() && observed.comparing_pod().is_none_or(|other| other.uid != pod.uid)
+}
+
 /// Revokes the requests for snapshots that have ended: a backup process that restarts would take them again.
-pub(super) fn of_snapshots(observed: &Observed, plan: &mut Plan) {
+pub(super) fn revoke_snapshot_requests(observed: &Observed, plan: &mut Plan) {
     for pod in &observed.pods {
         if pod.snapshot_requested.as_ref().is_some_and(|occasion| !is_awaited(&plan.status, occasion)) {
             plan.write([Write::RequestSnapshot(pod.into(), None)]);
@@ -56,8 +68,10 @@ pub(super) fn of_snapshots(observed: &Observed, plan: &mut Plan) {
 /// Whether the result of a request with this occasion is still awaited. An earlier release made requests without a record:
 /// they stand while an operation may be behind them.
 fn is_awaited(status: &OwnedStatus, occasion: &str) -> bool {
-    let owner = status.operations.iter().find(|operation| operation.has_requested(occasion));
-    owner.map_or_else(|| status.active_operations().next().is_some(), Operation::is_active)
+    match status.operations.iter().find(|operation| operation.has_requested(occasion)) {
+        Some(owner) => owner.is_active(),
+        None => status.active_operations().next().is_some(),
+    }
 }
 
 /// Whether an operation may still use what a member has prepared on this occasion.
@@ -70,6 +84,7 @@ fn is_prepared(status: &OwnedStatus, occasion: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::etcd::Operation;
 
     #[test]
     fn ended_operation_with_a_shorter_id_revokes_nothing() {

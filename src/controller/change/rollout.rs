@@ -61,14 +61,16 @@ fn next_update(observed: &Observed) -> Result<(Proposal, String), Progress> {
     };
     // Other settings of etcd may have a higher quota.
     let is_remedy = observed.has_alarm(NOSPACE) && observed.differs_in(pod, CONFIG_HASH);
-    Ok((propose(observed, pod, write, if is_remedy { Priority::Remedy } else { Priority::Rollout }), message))
+    let priority = if is_remedy { Priority::Remedy } else { Priority::Rollout };
+    Ok((propose(observed, pod, write, priority), message))
 }
 
 /// While an upgrade waits for its turn, a healthy pod only gets other resources.
 fn is_due(observed: &Observed, pod: &Pod) -> bool {
-    !awaits_turn(observed.upgrade.as_ref())
-        || !pod.is_ready
-        || pod.outdated.is_some() && !observed.differs_in(pod, POD_HASH)
+    if !awaits_turn(observed.upgrade.as_ref()) || !pod.is_ready {
+        return true;
+    }
+    pod.outdated.is_some() && !observed.differs_in(pod, POD_HASH)
 }
 
 /// Why a pod has to be replaced; nothing if it is up to date.
@@ -99,11 +101,12 @@ fn leader_before_others(observed: &Observed, outdated: &[&Pod], revision: &str) 
         pod.name != leader.name && started.is_some_and(|started| started < began)
     };
     let other = observed.pods.iter().find(is_old)?;
-    (observed.now.as_second() - began.as_second() < SECRET_SPREAD).then(|| {
-        format!(
-            "{} leads, and its authority has changed: it is replaced after {}, whose node has not brought the changed \
-             Secret yet",
-            leader.name, other.name
-        )
-    })
+    if observed.now.as_second() - began.as_second() >= SECRET_SPREAD {
+        return None;
+    }
+    Some(format!(
+        "{} leads, and its authority has changed: it is replaced after {}, whose node has not brought the changed \
+         Secret yet",
+        leader.name, other.name
+    ))
 }

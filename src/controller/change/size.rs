@@ -31,8 +31,9 @@ fn needed_pods(observed: &Derived) -> u32 {
     }
     let existing = observed.stateful_set().and_then(LiveObject::replicas).unwrap_or_default();
     let known = observed.etcd.pods_of_known_members();
-    let is_told = is_told(observed, wanted);
-    let last = (wanted..existing.max(known)).rev().find(|ordinal| !is_out(observed, *ordinal, is_told));
+    let is_size_announced = is_size_announced(observed, wanted);
+    let last =
+        (wanted..existing.max(known)).rev().find(|ordinal| !is_out(observed, *ordinal, is_size_announced));
     last.map_or(wanted, |last| last.saturating_add(1))
 }
 
@@ -46,20 +47,21 @@ fn has_begun(observed: &Derived) -> bool {
 }
 
 /// Whether the members' configuration says already how many remain, so that no other member joins any more.
-fn is_told(observed: &Derived, wanted: u32) -> bool {
+fn is_size_announced(observed: &Derived, wanted: u32) -> bool {
     observed.config().is_some_and(|config| !config.wants(wanted))
 }
 
 /// Whether the member with this ordinal is out of the cluster for good, and the others have seen that.
-fn is_out(observed: &Derived, ordinal: u32, is_told: bool) -> bool {
-    let (pod, name) = (observed.pod(ordinal), observed.etcd.member(ordinal));
+fn is_out(observed: &Derived, ordinal: u32, is_size_announced: bool) -> bool {
+    let pod = observed.pod(ordinal);
+    let name = observed.etcd.member(ordinal);
     let id = observed.member_id(ordinal);
     // Without an agent, nothing can add a member. One that starts now reads the configuration first.
     let never_ran =
         || pod.is_none_or(|pod| !pod.is_running && matches!(pod.report_state, ReportState::Missing));
     let has_left =
         pod.is_some_and(|pod| observed.is_outside(pod)) || id.is_some_and(|id| observed.is_evicted(id));
-    let has_no_member = is_told && id.is_none() && never_ran();
+    let has_no_member = is_size_announced && id.is_none() && never_ran();
     let may_join = pod.is_some_and(|pod| pod.is_running && pod.may_join());
     (has_left || has_no_member) && !may_join && !is_listed(observed, &name, id)
 }
@@ -87,10 +89,12 @@ fn departed(observed: &Derived) -> BTreeMap<String, MemberId> {
     departed.retain(|_, member| !has_stayed(observed, *member));
     let remaining = target.members.min(target.pods);
     if remaining > 0 {
-        departed.extend(target.starts.pods().filter_map(|(pod, seen)| {
-            let ordinal = MemberNames { prefix: None, name: &observed.etcd.name }.ordinal(pod)?;
-            (ordinal >= u64::from(remaining)).then(|| (pod.to_owned(), seen.member))
-        }));
+        let names = MemberNames { prefix: None, name: &observed.etcd.name };
+        for (pod, seen) in target.starts.pods() {
+            if names.ordinal(pod).is_some_and(|ordinal| ordinal >= u64::from(remaining)) {
+                departed.insert(pod.to_owned(), seen.member);
+            }
+        }
     }
     departed
 }

@@ -22,7 +22,9 @@ struct SnapshotFirst {
 
 pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     let Some(first) = SnapshotFirst::of(observed) else { return Progress::Done };
-    plan.write((!first.is_requested).then_some(Write::CreateOpsTask(first.task)));
+    if !first.is_requested {
+        plan.write([Write::CreateOpsTask(first.task)]);
+    }
     first.wait.map_or(Progress::Done, Progress::Waits)
 }
 
@@ -34,7 +36,8 @@ pub(super) fn awaited_snapshot(observed: &Derived) -> Option<String> {
 impl SnapshotFirst {
     /// Returns the snapshot to take before the change that the spec asks for.
     fn of(observed: &Derived) -> Option<Self> {
-        let (etcd, tasks) = (&observed.etcd, observed.tasks.as_ref()?);
+        let etcd = &observed.etcd;
+        let tasks = observed.tasks.as_ref()?;
         let has_store = matches!(Destination::of(etcd), Destination::Store(..));
         if etcd.is_terminating || observed.held_pods().is_some() || !has_store {
             return None;
@@ -48,12 +51,16 @@ impl SnapshotFirst {
             return None;
         };
         let task = snapshot_task(etcd, &occasion);
-        let (is_requested, is_awaited) = match tasks.iter().find(|known| known.name == task) {
-            Some(known) if !known.is_active() || is_late(observed, known) => return None,
-            Some(_) => (true, true),
-            None if !observed.pods.iter().any(Pod::can_take_snapshot) => return None,
-            None => (false, observed.failure(ProblemCode::CreateOpsTask).is_none()),
+        let known = tasks.iter().find(|known| known.name == task);
+        let may_succeed = match known {
+            Some(known) => known.is_active() && !is_late(observed, known),
+            None => observed.pods.iter().any(Pod::can_take_snapshot),
         };
+        if !may_succeed {
+            return None;
+        }
+        let is_requested = known.is_some();
+        let is_awaited = is_requested || observed.failure(ProblemCode::CreateOpsTask).is_none();
         let wait = is_awaited.then(|| format!("a full snapshot is taken before {what}: EtcdOpsTask {task}"));
         Some(Self { task, is_requested, wait })
     }
@@ -76,7 +83,10 @@ fn is_late(observed: &Derived, task: &OpsTask) -> bool {
 
 /// Whether the pods of the StatefulSet are to stop.
 fn is_hibernating(observed: &Derived) -> bool {
-    let Some(pods) = observed.stateful_set().and_then(|_| observed.pods_to_stop()) else { return false };
+    if observed.stateful_set().is_none() {
+        return false;
+    }
+    let Some(pods) = observed.pods_to_stop() else { return false };
     // Members that are about to leave would be wanted again.
     observed.config().is_some_and(|config| config.wants(pods - 1))
 }

@@ -24,7 +24,8 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
         Ok(set) => set,
         Err(progress) => return progress,
     };
-    let (member, replicas) = (&set.member, json!({"spec": {"replicas": set.ordinal}}));
+    let member = &set.member;
+    let replicas = json!({"spec": {"replicas": set.ordinal}});
     let patch = MergePatch::of(Resource::Object(Kind::StatefulSet), &set.object, replicas);
     let proposal = Proposal {
         preface: format!("{member} isn't stopped yet: "),
@@ -35,16 +36,22 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
         draft.status.operations.iter().any(|operation| operation.id == transfer.id && !operation.is_active())
     };
     if let Some(Transfer { to, .. }) = transfer(observed).filter(|transfer| !has_ended(transfer)) {
-        let waits = Progress::Waits(format!("{to} takes over leadership before {member} stops"));
-        return draft.check(observed, &proposal).err().unwrap_or(waits);
+        return match draft.check(observed, &proposal) {
+            Ok(()) => Progress::Waits(format!("{to} takes over leadership before {member} stops")),
+            Err(why) => why,
+        };
     }
     draft.propose(Mechanism::SourceStop, proposal, format!("{member} is being stopped"))
 }
 
 /// Returns the transfer that precedes the next stop, unless a member of this Etcd leads.
 pub(super) fn transfer(observed: &Observed) -> Option<Transfer> {
-    let (etcd, set) = (&observed.etcd, next_to_stop(observed).ok()?);
-    observed.pods.iter().all(|pod| pod.role() != Some(Role::Leader)).then(|| Transfer {
+    let etcd = &observed.etcd;
+    let set = next_to_stop(observed).ok()?;
+    if observed.pods.iter().any(|pod| pod.role() == Some(Role::Leader)) {
+        return None;
+    }
+    Some(Transfer {
         id: format!("before {} stops, generation {}", set.member, etcd.generation),
         to: etcd.member(0),
     })
@@ -62,35 +69,65 @@ fn next_to_stop(observed: &Observed) -> Result<&SourceSet, Progress> {
     let is_asked = |eviction: &Eviction| {
         observed.pods.iter().any(|pod| pod.eviction_requested == Some(eviction.request.member))
     };
-    let running = evictions.first().filter(|first| !first.is_dead && !evictions.iter().any(is_asked));
-    let set = running.and_then(|first| observed.source_set(&first.request.name)).ok_or(Progress::Done)?;
-    let (etcd, member, title) = (&observed.etcd, &set.member, set.title());
+    let Some(first) = evictions.first() else { return Err(Progress::Done) };
+    if first.is_dead || evictions.iter().any(is_asked) {
+        return Err(Progress::Done);
+    }
+    let set = observed.source_set(&first.request.name).ok_or(Progress::Done)?;
+    if set.has_dropped() {
+        return Err(Progress::Waits(format!("{} is being stopped", set.member)));
+    }
+    check_permission(observed, set)?;
+    check_order(observed, set)?;
+    Ok(set)
+}
+
+/// Checks that the controller may scale a StatefulSet down. Otherwise its member is removed while it runs, unless it would rejoin.
+fn check_permission(observed: &Observed, set: &SourceSet) -> Result<(), Progress> {
+    let etcd = &observed.etcd;
+    if set.is_replaced_by(etcd) {
+        return Ok(());
+    }
+    if !set.rejoins() {
+        return Err(Progress::Done);
+    }
+    let member = &set.member;
+    let title = set.title();
+    Err(Progress::Stalled(format!(
+        "{member} would add itself again after its removal. Let the controller stop it first: kubectl annotate \
+         statefulset {title} {REPLACED_BY}={}/{}",
+        etcd.namespace, etcd.name
+    )))
+}
+
+/// Checks that no member with a higher ordinal has to stay, since a StatefulSet stops its last pod first.
+fn check_order(observed: &Observed, set: &SourceSet) -> Result<(), Progress> {
+    let etcd = &observed.etcd;
+    let member = &set.member;
+    let title = set.title();
     let is_later = |other: &&OwnedSourceMember| {
         place(other).is_some_and(|(namespace, name, ordinal)| {
             format!("{name} -n {namespace}") == title && ordinal > set.ordinal
         })
     };
+    if let Some(source) = etcd.spec.source()
+        && let Some(later) = source.members.iter().find(is_later)
+    {
+        return Err(Progress::Stalled(format!(
+            "its StatefulSet can't stop {member} before {}: remove that from the spec, too",
+            later.name
+        )));
+    }
     let held = observed.held_sources();
     let held_later =
         leaving(etcd).into_iter().filter(is_later).find(|later| held.contains(&later.name.as_str()));
-    Err(match etcd.spec.source().into_iter().flat_map(|source| &source.members).find(is_later) {
-        _ if set.has_dropped() => Progress::Waits(format!("{member} is being stopped")),
-        _ if !set.is_replaced_by(etcd) && !set.rejoins() => Progress::Done,
-        _ if !set.is_replaced_by(etcd) => Progress::Stalled(format!(
-            "{member} would add itself again after its removal. Let the controller stop it first: kubectl annotate \
-             statefulset {title} {REPLACED_BY}={}/{}",
-            etcd.namespace, etcd.name
-        )),
-        Some(later) => Progress::Stalled(format!(
-            "its StatefulSet can't stop {member} before {}: remove that from the spec, too",
-            later.name
-        )),
-        None if let Some(later) = held_later => Progress::Waits(format!(
+    if let Some(later) = held_later {
+        return Err(Progress::Waits(format!(
             "its StatefulSet can't stop {member} before {}, which waits for the members to agree",
             later.name
-        )),
-        None => return Ok(set),
-    })
+        )));
+    }
+    Ok(())
 }
 
 /// Says how to start a stopped voter again, without which there is no quorum.

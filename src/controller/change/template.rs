@@ -14,8 +14,16 @@ use crate::etcd::raw::at;
 /// Precedes the reason why the present template stays.
 pub(super) const KEPT: &str = "the pods stay as they are, since new ones wouldn't start";
 
-/// Returns the template that the StatefulSet has yet to get, and why no pod could be created from it. The present one then stays.
-pub(super) fn shape(observed: &Derived, rendered: &mut Vec<Rendered>) -> Option<(Value, Option<String>)> {
+/// What the StatefulSet has yet to get.
+#[derive(Default)]
+pub(super) struct Pending {
+    pub(super) template: Option<Value>,
+    /// Why no pod could be created from it.
+    pub(super) refusal: Option<String>,
+}
+
+/// Returns the next template. Keeps the present one if no pod could be created from that.
+pub(super) fn shape(observed: &Derived, rendered: &mut Vec<Rendered>) -> Option<Pending> {
     let wanted = rendered.iter().find(|object| object.kind == Kind::StatefulSet)?;
     let is_applied = observed.adjustments.is_applied(&wanted.object, &observed.stateful_set()?.object);
     if !observed.has_members || is_applied {
@@ -26,16 +34,17 @@ pub(super) fn shape(observed: &Derived, rendered: &mut Vec<Rendered>) -> Option<
     if refusal.is_some() {
         keep_template(observed, rendered, |_, _| {});
     }
-    Some((template, refusal))
+    Some(Pending { template: Some(template), refusal })
 }
 
 pub(super) fn next(observed: &Observed, plan: &Plan) -> Progress {
-    match (&observed.refusal, plan.unmet(&[Need::Template])) {
-        (Some(why), _) => Progress::Stalled(format!("{KEPT}: {why}")),
-        (None, Some(Progress::Waits(_))) => {
-            Progress::Working("the last change is being carried out".to_owned())
-        }
-        (None, unmet) => unmet.unwrap_or(Progress::Done),
+    if let Some(why) = &observed.refusal {
+        return Progress::Stalled(format!("{KEPT}: {why}"));
+    }
+    match plan.unmet(&[Need::Template]) {
+        Some(Progress::Waits(_)) => Progress::Working("the last change is being carried out".to_owned()),
+        Some(unmet) => unmet,
+        None => Progress::Done,
     }
 }
 

@@ -13,15 +13,21 @@ pub(super) fn shape(observed: &mut Derived) {
 }
 
 pub(super) fn next(observed: &Derived) -> Progress {
-    let why = "heartbeat-interval and election-timeout change one after the other";
-    observed.target.times.map_or(Progress::Done, |_| Progress::Waits(why.to_owned()))
+    if observed.target.times.is_none() {
+        return Progress::Done;
+    }
+    Progress::Waits("heartbeat-interval and election-timeout change one after the other".to_owned())
 }
 
 /// Returns both for the next pod template, if they differ from the spec's.
 fn intermediate(observed: &Derived) -> Option<[u64; 2]> {
-    let set = &observed.stateful_set().filter(|_| !observed.pods.is_empty())?.object;
+    if observed.pods.is_empty() {
+        return None;
+    }
+    let set = &observed.stateful_set()?.object;
     let of = |pod: &Value| times(&settings_of_pod(pod));
-    let (template, wanted) = (of(set.pointer("/spec/template")?), times(&observed.etcd.desired().settings()));
+    let template = of(set.pointer("/spec/template")?);
+    let wanted = times(&observed.etcd.desired().settings());
     // Without the revision it isn't known which pods are outdated.
     let next = if current_revision(set).is_some() {
         step(template, wanted, observed.pods.iter().filter_map(|pod| pod.outdated.as_ref()).map(of))
@@ -31,12 +37,22 @@ fn intermediate(observed: &Derived) -> Option<[u64; 2]> {
     (next != wanted).then_some(next)
 }
 
+/// Takes over each wanted time that fits the template and all pods.
 fn step(template: [u64; 2], wanted: [u64; 2], pods: impl Iterator<Item = [u64; 2]>) -> [u64; 2] {
-    let [slowest, shortest] = pods.fold(template, |all, pod| [all[0].max(pod[0]), all[1].min(pod[1])]);
-    [
-        if HEARTBEATS * wanted[0] <= shortest { wanted[0] } else { template[0] },
-        if HEARTBEATS * slowest <= wanted[1] { wanted[1] } else { template[1] },
-    ]
+    let [mut slowest_heartbeat, mut shortest_timeout] = template;
+    for [heartbeat, timeout] in pods {
+        slowest_heartbeat = slowest_heartbeat.max(heartbeat);
+        shortest_timeout = shortest_timeout.min(timeout);
+    }
+    let [wanted_heartbeat, wanted_timeout] = wanted;
+    let [mut heartbeat, mut timeout] = template;
+    if HEARTBEATS * wanted_heartbeat <= shortest_timeout {
+        heartbeat = wanted_heartbeat;
+    }
+    if HEARTBEATS * slowest_heartbeat <= wanted_timeout {
+        timeout = wanted_timeout;
+    }
+    [heartbeat, timeout]
 }
 
 #[cfg(test)]
@@ -49,7 +65,8 @@ mod tests {
         for (first, second, third) in
             all.into_iter().flat_map(|a| all.map(|b| all.map(|c| (a, b, c)))).flatten()
         {
-            let (mut template, mut pods) = (first, [first; 3]);
+            let mut template = first;
+            let mut pods = [first; 3];
             // The spec changes again after two restarts.
             for wanted in [second; 2].into_iter().chain([third; 9]) {
                 template = step(template, wanted, pods.into_iter());

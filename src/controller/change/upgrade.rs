@@ -42,17 +42,20 @@ const WITHOUT_RESTART: [&str; 5] =
 pub(super) fn shape(observed: &Derived, all: &mut Vec<Rendered>) -> Option<Upgrade> {
     let upgrade = upgrade(observed, all);
     if awaits_turn(upgrade.as_ref()) && has_former_agent(observed) {
-        keep_template(observed, all, |kept, rendered| {
-            let containers = kept.pointer_mut("/spec/containers").and_then(Value::as_array_mut);
-            for container in containers.into_iter().flatten() {
-                let mut wanted = items_of(at(rendered, "spec.containers")).iter();
-                if let Some(wanted) = wanted.find(|wanted| wanted["name"] == container["name"]) {
-                    container["resources"] = wanted["resources"].clone();
-                }
-            }
-        });
+        keep_template(observed, all, copy_resources);
     }
     upgrade
+}
+
+/// Gives the containers of the kept template the rendered CPU and memory.
+fn copy_resources(kept: &mut Value, rendered: &Value) {
+    let containers = kept.pointer_mut("/spec/containers").and_then(Value::as_array_mut);
+    for container in containers.into_iter().flatten() {
+        let mut wanted = items_of(at(rendered, "spec.containers")).iter();
+        if let Some(wanted) = wanted.find(|wanted| wanted["name"] == container["name"]) {
+            container["resources"] = wanted["resources"].clone();
+        }
+    }
 }
 
 /// Whether the members wait for their turn to restart.
@@ -64,12 +67,15 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     plan.status.upgrade.clone_from(&observed.upgrade);
     let restarts = [Mechanism::Template, Mechanism::Rollout].map(|mechanism| plan.progress(mechanism));
     let stall = restarts.into_iter().find(|progress| progress.is_stalled());
-    let stall =
-        stall.and_then(Progress::message).filter(|_| Safeguard::ReturnTurn.is_on()).map(str::to_owned);
+    let stall = stall.and_then(Progress::message).map(str::to_owned);
     let Some(upgrade) = &mut plan.status.upgrade else { return Progress::Done };
     // An Etcd that can't restart a member leaves its turn to others.
-    if let Some(why) = stall.filter(|_| Turn::of(Some(upgrade)) == Some(Turn::Running)) {
-        (upgrade.state, upgrade.message) = (Turn::Waiting.to_string(), why);
+    if let Some(why) = stall
+        && Safeguard::ReturnTurn.is_on()
+        && Turn::of(Some(upgrade)) == Some(Turn::Running)
+    {
+        upgrade.state = Turn::Waiting.to_string();
+        upgrade.message = why;
     }
     match Turn::of(Some(upgrade)) {
         Some(Turn::Running) => Progress::Working(upgrade.message.clone()),
@@ -88,7 +94,8 @@ fn has_former_agent(observed: &Derived) -> bool {
 
 /// Returns the next `status.upgrade`. It has a `revision` while the restart has no other reason.
 fn upgrade(observed: &Derived, rendered: &[Rendered]) -> Option<Upgrade> {
-    let (etcd, before) = (&observed.etcd, observed.etcd.status.upgrade.as_ref());
+    let etcd = &observed.etcd;
+    let before = observed.etcd.status.upgrade.as_ref();
     let wanted = rendered.iter().find(|object| object.kind == Kind::StatefulSet);
     let Some(wanted) = observed.stateful_set().and(wanted) else {
         return before.cloned();
@@ -98,52 +105,63 @@ fn upgrade(observed: &Derived, rendered: &[Rendered]) -> Option<Upgrade> {
     let is_back = |pod: &Pod| is_current(pod) && pod.proves_quorum() && !pod.is_terminating;
     let mut left =
         (0..observed.target.pods).filter(|ordinal| !observed.pod(*ordinal).is_some_and(is_back)).peekable();
-    if observed.target.pods == 0
-        || etcd.is_terminating
-        || !is_pending && (before.is_none() || left.peek().is_none())
-    {
+    if observed.target.pods == 0 || etcd.is_terminating {
+        return None;
+    }
+    let is_under_way = is_pending || (before.is_some() && left.peek().is_some());
+    if !is_under_way {
         return None;
     }
     let revision = revision(observed, at(&wanted.object, "spec.template"));
     let revision = Some(revision).filter(|revision| can_wait(observed, revision));
     let restarted = left.filter(|ordinal| !is_pending && observed.pod(*ordinal).is_none_or(is_current));
     let restarted: Vec<String> = restarted.map(|ordinal| etcd.member(ordinal)).collect();
-    let absences = absences(observed).into_iter().chain(absences_elsewhere(observed));
-    let mut obstacles = absences.filter(|_| Safeguard::ReturnTurn.is_on());
     let has_turn = revision.is_none() || matches!(Turn::of(before), Some(Turn::Running | Turn::Stalled));
-    let (turn, message) = match restarted.iter().find(|member| is_overdue(observed, member)) {
-        Some(member) if has_turn => {
-            (Turn::Stalled, format!("{member} hasn't returned, and no other Etcd begins its upgrade"))
-        }
-        _ if let Some(obstacle) =
-            obstacles.find(|absence| !has_turn || is_overdue(observed, &absence.member)) =>
-        {
-            (Turn::Waiting, obstacle.why)
-        }
-        _ if !has_turn && let Some(wait) = why_no_turn(observed) => (Turn::Waiting, wait),
-        _ => (Turn::Running, "the members restart".to_owned()),
-    };
+    let (turn, message) = next_turn(observed, &restarted, has_turn);
     Some(Upgrade { state: turn.to_string(), message, generation: etcd.generation, revision })
 }
 
-fn why_no_turn(observed: &Derived) -> Option<String> {
-    match observed.etcd.status.upgrade {
-        _ if !observed.is_maintenance_time() => Some("spec.maintenanceWindow is closed".to_owned()),
-        None => Some("it joins the queue".to_owned()),
-        Some(_) => observed.upgrade_waits.clone(),
+/// Returns the next state with its message. `restarted` are the members that have yet to return.
+fn next_turn(observed: &Derived, restarted: &[String], has_turn: bool) -> (Turn, String) {
+    let mut absences = absences(observed).into_iter().chain(absences_elsewhere(observed));
+    if has_turn && let Some(member) = restarted.iter().find(|member| is_overdue(observed, member)) {
+        return (Turn::Stalled, format!("{member} hasn't returned, and no other Etcd begins its upgrade"));
     }
+    if Safeguard::ReturnTurn.is_on()
+        && let Some(obstacle) = absences.find(|absence| !has_turn || is_overdue(observed, &absence.member))
+    {
+        return (Turn::Waiting, obstacle.why);
+    }
+    if !has_turn && let Some(wait) = why_no_turn(observed) {
+        return (Turn::Waiting, wait);
+    }
+    (Turn::Running, "the members restart".to_owned())
+}
+
+fn why_no_turn(observed: &Derived) -> Option<String> {
+    if !observed.is_maintenance_time() {
+        return Some("spec.maintenanceWindow is closed".to_owned());
+    }
+    if observed.etcd.status.upgrade.is_none() {
+        return Some("it joins the queue".to_owned());
+    }
+    observed.upgrade_waits.clone()
 }
 
 /// Identifies the agent, and all else in a template that needs a restart.
 fn revision(observed: &Derived, template: &Value) -> String {
-    let lasting = annotation(template, POD_HASH).filter(|_| Safeguard::UpgradeInTurn.is_on());
+    let pod_hash = match annotation(template, POD_HASH) {
+        Some(lasting) if Safeguard::UpgradeInTurn.is_on() => lasting.to_owned(),
+        _ => hash(template),
+    };
     let agent = sha256(observed.installation.settings.agent_image.as_bytes());
-    format!("{agent:.8}/{:.16}", lasting.map_or_else(|| hash(template), str::to_owned))
+    format!("{agent:.8}/{pod_hash:.16}")
 }
 
 /// Whether the members have no other reason to restart. A broken cluster may need the new agent.
 fn can_wait(observed: &Derived, revision: &str) -> bool {
-    let (etcd, status) = (&observed.etcd, &observed.etcd.status);
+    let etcd = &observed.etcd;
+    let status = &observed.etcd.status;
     let is_unchanged = match &status.upgrade {
         None => {
             status.observed_generation == Some(etcd.generation)

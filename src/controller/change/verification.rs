@@ -18,27 +18,36 @@ fn own_job(inputs: &Inputs) -> Option<&Value> {
 }
 
 pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
-    let (name, own) = (verification_name(&observed.etcd.name), own_job(observed));
+    let name = verification_name(&observed.etcd.name);
+    let own = own_job(observed);
     let uid = own.and_then(|job| at(job, "metadata.uid").as_str()).map(str::to_owned);
     let pending =
         observed.verification_fault.clone().unwrap_or_else(|| format!("the CronJob {name} is being written"));
-    let (write, wait) = match verification(&observed.installation, &observed.etcd, &observed.target) {
-        None if own.is_none() && observed.verification_fault.is_none() => return Progress::Done,
-        None => (uid.map(Write::DeleteJob), pending),
-        Some(Err(why)) => (uid.map(Write::DeleteJob), why),
-        Some(Ok(_)) if observed.verification.is_some() && own.is_none() => {
-            (None, format!("the CronJob {name} exists and isn't this Etcd's: rename it, or delete it"))
+    let wanted = match verification(&observed.installation, &observed.etcd, &observed.target) {
+        Some(Ok(wanted)) => wanted,
+        Some(Err(why)) => {
+            plan.write(uid.map(Write::DeleteJob));
+            return Progress::Waits(why);
         }
-        Some(Ok(wanted)) => match own.filter(|job| observed.adjustments.is_applied(&wanted, job)) {
-            None => (Some(Write::ApplyJob(with_hash(wanted), uid)), pending),
-            Some(job) if at(job, "spec.suspend") == true => {
-                (None, format!("the CronJob {name} is suspended"))
-            }
-            Some(_) => return Progress::Done,
-        },
+        None if own.is_none() && observed.verification_fault.is_none() => return Progress::Done,
+        None => {
+            plan.write(uid.map(Write::DeleteJob));
+            return Progress::Waits(pending);
+        }
     };
-    plan.write(write);
-    Progress::Waits(wait)
+    if observed.verification.is_some() && own.is_none() {
+        return Progress::Waits(format!(
+            "the CronJob {name} exists and isn't this Etcd's: rename it, or delete it"
+        ));
+    }
+    let Some(job) = own.filter(|job| observed.adjustments.is_applied(&wanted, job)) else {
+        plan.write([Write::ApplyJob(with_hash(wanted), uid)]);
+        return Progress::Waits(pending);
+    };
+    if at(job, "spec.suspend") == true {
+        return Progress::Waits(format!("the CronJob {name} is suspended"));
+    }
+    Progress::Done
 }
 
 pub(in crate::controller) fn is_verifying(inputs: &Inputs) -> bool {
@@ -48,6 +57,7 @@ pub(in crate::controller) fn is_verifying(inputs: &Inputs) -> bool {
 /// Returns when the last run began, if it has failed.
 pub(in crate::controller) fn failed_verification(inputs: &Inputs) -> Option<Timestamp> {
     let time = |field: &str| at(own_job(inputs)?, field).as_str()?.parse::<Timestamp>().ok();
-    let began = time("status.lastScheduleTime");
-    began.filter(|_| !is_verifying(inputs) && time("status.lastSuccessfulTime") < began)
+    let began = time("status.lastScheduleTime")?;
+    let has_succeeded = time("status.lastSuccessfulTime").is_some_and(|succeeded| succeeded >= began);
+    if is_verifying(inputs) || has_succeeded { None } else { Some(began) }
 }

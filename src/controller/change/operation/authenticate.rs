@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-use super::kind::{Entry, Fault, Kind, NOT_READY, Next, able, check_alone, end_with, follow};
+use super::kind::{Entry, Fault, Kind, NOT_READY, Next, available_pods, check_alone, end_with, follow_task};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::security::Security;
 use crate::controller::observe::{Derived, Observed, Pod};
@@ -24,9 +24,8 @@ pub(super) struct SyncAuthentication {}
 
 /// Lists the wanted users for the agents, and finds the latest result of their logins.
 pub(in crate::controller::change) fn shape_users(observed: &mut Derived, security: &mut Security) {
-    let (Some(wanted), Some(Ok(revision))) = (&security.wanted.authentication, &security.passwords) else {
-        return;
-    };
+    let Some(wanted) = &security.wanted.authentication else { return };
+    let Some(Ok(revision)) = &security.passwords else { return };
     if observed.pods.iter().all(|pod| logins(pod).is_none()) {
         return;
     }
@@ -38,7 +37,8 @@ pub(in crate::controller::change) fn shape_users(observed: &mut Derived, securit
         .filter(|it| it.revision == *revision)
         .max_by_key(|it| (it.auth_revision, it.rejected.is_some()))
         .cloned();
-    (observed.target.users, security.logins) = (users, latest);
+    observed.target.users = users;
+    security.logins = latest;
 }
 
 /// Returns `None` for an agent of a release without declared users.
@@ -48,28 +48,28 @@ fn logins(pod: &Pod) -> Option<&Logins> {
 
 /// Identifies what the cluster has yet to get. The owner of a shared cluster decides about its users.
 pub(in crate::controller) fn pending_authentication(observed: &Observed) -> Option<&str> {
-    let (security, applied) = (&observed.security, observed.etcd.status.authentication_revision.as_ref());
+    let security = &observed.security;
+    let applied = observed.etcd.status.authentication_revision.as_ref();
     if security.shares_users || security.next.authentication.is_none() {
         return None;
     }
-    match (&security.wanted.authentication, &security.passwords) {
-        (None, _) => (applied.is_some() || security.authentication == Some(Authentication::Enabled))
-            .then_some(DISABLED),
-        (Some(_), Some(Ok(wanted))) => (applied != Some(wanted)
-            || security.authentication == Some(Authentication::Disabled))
-        .then_some(wanted),
-        (Some(_), _) => None,
+    if security.wanted.authentication.is_none() {
+        let is_enabled = applied.is_some() || security.authentication == Some(Authentication::Enabled);
+        return is_enabled.then_some(DISABLED);
     }
+    let Some(Ok(wanted)) = &security.passwords else { return None };
+    let is_outdated = applied != Some(wanted) || security.authentication == Some(Authentication::Disabled);
+    is_outdated.then_some(wanted)
 }
 
 pub(in crate::controller::change) fn authentication(observed: &Observed) -> Progress {
-    match (&observed.security.passwords, pending_authentication(observed)) {
-        (Some(Err(why)), _) => Progress::Stalled(why.clone()),
-        (_, Some(_)) if observed.target.pods > 0 => {
-            Progress::Working("authentication is being changed".to_owned())
-        }
-        _ => Progress::Done,
+    if let Some(Err(why)) = &observed.security.passwords {
+        return Progress::Stalled(why.clone());
     }
+    if pending_authentication(observed).is_none() || observed.target.pods == 0 {
+        return Progress::Done;
+    }
+    Progress::Working("authentication is being changed".to_owned())
 }
 
 /// Returns `status.authenticationRevision`, given the records of the operations after this decision.
@@ -98,29 +98,24 @@ impl Kind for SyncAuthentication {
     fn next(&self, observed: &Observed, operation: &Operation, _: &[Operation]) -> Next {
         let security = &observed.security;
         let failed = |why: &str| Next::Failed(Fault::new(NOT_READY, why));
-        let (revision, action) = match (&security.wanted.authentication, &security.passwords) {
-            (None, _) if security.next.authentication.is_none() => {
+        let (revision, action) = match &security.wanted.authentication {
+            None if security.next.authentication.is_none() => {
                 return failed("the spec doesn't ask for authentication");
             }
-            (None, _) => (DISABLED, Action::DisableAuthentication),
-            (Some(_), Some(Err(why))) => return failed(why),
-            (Some(_), None) => return Next::Waits("there is no cluster yet".to_owned()),
-            (Some(_), Some(Ok(revision)))
-                if observed.target.users.is_some() || !observed.etcd.desired().users().is_empty() =>
-            {
-                (revision.as_str(), Action::SyncUsers { revision: revision.clone() })
-            }
-            (Some(wanted), Some(Ok(revision))) => {
-                let application = PasswordRef::new(OwnSecret::Binding.name(&observed.etcd.name), PASSWORD);
-                (revision.as_str(), Action::EnableAuthentication { root: wanted.root.clone(), application })
-            }
+            None => (DISABLED, Action::DisableAuthentication),
+            Some(wanted) => match &security.passwords {
+                Some(Ok(revision)) => (revision.as_str(), action_to_enable(observed, &wanted.root, revision)),
+                Some(Err(why)) => return failed(why),
+                None => return Next::Waits("there is no cluster yet".to_owned()),
+            },
         };
         // A result only counts for the passwords that were asked for.
         let occasion = format!("{}, {revision}", operation.occasion());
-        match follow(observed, operation, Stage::Sync, &occasion) {
-            Some(next) => return next,
-            None if let Some(result) = operation.results.first() => return end_with(result),
-            None => {}
+        if let Some(next) = follow_task(observed, operation, Stage::Sync, &occasion) {
+            return next;
+        }
+        if let Some(result) = operation.results.first() {
+            return end_with(result);
         }
         // An agent without the key would be locked out. One whose etcd is starting reports neither a role nor a key.
         let lacks_key =
@@ -132,7 +127,10 @@ impl Kind for SyncAuthentication {
             return Next::Waits("waits until all members have the key that signs tokens".to_owned());
         }
         let knows_action = |pod: &Pod| !matches!(action, Action::SyncUsers { .. }) || logins(pod).is_some();
-        let pod = match able(observed).filter(|pod| has_key(pod)).min_by_key(|pod| !knows_action(pod)) {
+        let pod = match available_pods(observed)
+            .filter(|pod| has_key(pod))
+            .min_by_key(|pod| !knows_action(pod))
+        {
             None => return Next::Waits("no member has a quorum".to_owned()),
             Some(pod) if knows_action(pod) => pod,
             Some(_) => return Next::Waits("waits until a member runs the present etcd-warden".to_owned()),
@@ -141,6 +139,14 @@ impl Kind for SyncAuthentication {
         let stage = Entry::new(Stage::Sync, Some(observed.etcd.member(pod.ordinal)), message);
         Next::Propose(stage, Proposal::new(Write::task(pod, occasion, action), Cost::Turn, Priority::Repair))
     }
+}
+
+fn action_to_enable(observed: &Observed, root: &PasswordRef, revision: &str) -> Action {
+    if observed.target.users.is_some() || !observed.etcd.desired().users().is_empty() {
+        return Action::SyncUsers { revision: revision.to_owned() };
+    }
+    let application = PasswordRef::new(OwnSecret::Binding.name(&observed.etcd.name), PASSWORD);
+    Action::EnableAuthentication { root: root.clone(), application }
 }
 
 /// Whether the agent in a pod signs its own tokens. Only such a one reports whether authentication is enabled.

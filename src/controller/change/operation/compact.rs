@@ -4,7 +4,7 @@ use std::num::NonZeroU64;
 
 use serde::Deserialize;
 
-use super::kind::{Entry, Kind, Next, able, end_with, follow};
+use super::kind::{Entry, Kind, Next, available_pods, end_with, follow_task};
 use crate::controller::observe::{NOSPACE, Observed};
 use crate::controller::plan::{Cost, Priority, Proposal, Write};
 use crate::etcd::Operation;
@@ -23,18 +23,23 @@ pub(super) struct Compact {
 
 impl Kind for Compact {
     fn describe(&self) -> String {
-        let revision =
-            self.revision.map_or_else(|| "the current revision".to_owned(), |at| format!("revision {at}"));
+        let revision = match self.revision {
+            Some(revision) => format!("revision {revision}"),
+            None => "the current revision".to_owned(),
+        };
         format!("the history before {revision} is dropped: clients can't read or watch from there any more")
     }
 
     fn next(&self, observed: &Observed, operation: &Operation, _: &[Operation]) -> Next {
         let occasion = operation.occasion();
-        let result = operation.results.first().map(end_with);
-        if let Some(next) = result.or_else(|| follow(observed, operation, Stage::Compact, &occasion)) {
+        if let Some(result) = operation.results.first() {
+            return end_with(result);
+        }
+        if let Some(next) = follow_task(observed, operation, Stage::Compact, &occasion) {
             return next;
         }
-        let Some(pod) = able(observed).min_by_key(|pod| (pod.role() != Some(Role::Leader), pod.ordinal))
+        let Some(pod) =
+            available_pods(observed).min_by_key(|pod| (pod.role() != Some(Role::Leader), pod.ordinal))
         else {
             return Next::Waits("no member has a quorum".to_owned());
         };

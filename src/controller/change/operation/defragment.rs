@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-use super::kind::{Entry, Kind, Next, end_with, follow, why_no_voter};
+use super::kind::{Entry, Kind, Next, end_with, follow_task, why_no_voter};
 use crate::controller::observe::{NOSPACE, Observed};
 use crate::controller::plan::{Cost, Priority, Proposal, Write};
 use crate::etcd::Operation;
@@ -28,15 +28,15 @@ impl Kind for Defragment {
 
     fn next(&self, observed: &Observed, operation: &Operation, _: &[Operation]) -> Next {
         let occasion = operation.occasion();
-        if let Some(next) = follow(observed, operation, Stage::Defragment, &occasion) {
+        if let Some(next) = follow_task(observed, operation, Stage::Defragment, &occasion) {
             return next;
         }
         let is_full = observed.has_alarm(NOSPACE);
         let has_no_database = |member: &str| {
-            let pod = observed.pod_of(member);
-            pod.is_some_and(|pod| {
-                is_full && pod.awaits_alarm() || observed.is_to_leave(pod) && !pod.is_voter()
-            })
+            let Some(pod) = observed.pod_of(member) else { return false };
+            let cannot_join = is_full && pod.awaits_alarm();
+            let has_left = observed.is_to_leave(pod) && !pod.is_voter();
+            cannot_join || has_left
         };
         let is_done =
             |member: &str| operation.results_of(Stage::Defragment).any(|result| result.member == member);
@@ -61,18 +61,16 @@ impl Kind for Defragment {
 }
 
 fn end(observed: &Observed, operation: &Operation) -> Next {
+    if let Some(failure) = operation.results.iter().find(|result| result.failed) {
+        return end_with(failure);
+    }
+    if observed.target.pods == 0 || operation.results.is_empty() {
+        return Next::Waits("no member runs".to_owned());
+    }
     let last = operation.results.last().and_then(|result| observed.pod_of(&result.member));
     let returning = last.filter(|pod| {
         pod.is_running && !pod.is_ready && !observed.is_stranded(pod) && !observed.is_to_leave(pod)
     });
-    match operation.results.iter().find(|result| result.failed) {
-        Some(result) => end_with(result),
-        None if observed.target.pods == 0 || operation.results.is_empty() => {
-            Next::Waits("no member runs".to_owned())
-        }
-        None if let Some(pod) = returning => {
-            Next::Waits(pod.waits_for().unwrap_or_else(|| format!("{} returns to its clients", pod.name)))
-        }
-        None => Next::Succeeded("the defragmentation is complete".to_owned()),
-    }
+    let Some(pod) = returning else { return Next::Succeeded("the defragmentation is complete".to_owned()) };
+    Next::Waits(pod.waits_for().unwrap_or_else(|| format!("{} returns to its clients", pod.name)))
 }

@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-use super::kind::{Entry, Fault, Kind, Next, end_with, follow, why_no_voter};
+use super::kind::{Entry, Fault, Kind, Next, end_with, follow_task, why_no_voter};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::membership::has_quorum;
 use crate::controller::observe::{Observed, Pod};
@@ -21,18 +21,21 @@ pub(super) struct Discard {
 /// Finds a former cluster whose data is kept.
 pub(super) fn former(etcd: &Etcd, cluster: ClusterId) -> Result<&FormerCluster, Fault> {
     let kept = || etcd.status.former_clusters.iter().filter(|former| !former.discarded);
-    kept().find(|former| former.id == cluster.to_string()).ok_or_else(|| {
-        let ids: Vec<&str> = kept().map(|former| former.id.as_str()).collect();
-        let kept = if ids.is_empty() { "none".to_owned() } else { ids.join(", ") };
-        let message = format!("{} keeps no data of a former cluster {cluster}; it keeps {kept}", etcd.name);
-        Fault::new("ERR_NO_DATA", message)
-    })
+    if let Some(former) = kept().find(|former| former.id == cluster.to_string()) {
+        return Ok(former);
+    }
+    let ids: Vec<&str> = kept().map(|former| former.id.as_str()).collect();
+    let kept = if ids.is_empty() { "none".to_owned() } else { ids.join(", ") };
+    let message = format!("{} keeps no data of a former cluster {cluster}; it keeps {kept}", etcd.name);
+    Err(Fault::new("ERR_NO_DATA", message))
 }
 
 impl Discard {
     fn data(&self) -> String {
-        let of_cluster = |cluster| format!("the data of cluster {cluster}");
-        self.cluster.map_or_else(|| "the data that replaced members have set aside".to_owned(), of_cluster)
+        match self.cluster {
+            Some(cluster) => format!("the data of cluster {cluster}"),
+            None => "the data that replaced members have set aside".to_owned(),
+        }
     }
 }
 
@@ -45,13 +48,18 @@ impl Kind for Discard {
     }
 
     fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), Fault> {
-        self.cluster.map_or(Ok(()), |cluster| former(etcd, cluster).map(drop))
+        if let Some(cluster) = self.cluster {
+            former(etcd, cluster)?;
+        }
+        Ok(())
     }
 
     fn next(&self, observed: &Observed, operation: &Operation, _: &[Operation]) -> Next {
         let occasion = operation.occasion();
-        let failure = operation.results.iter().find(|result| result.failed).map(end_with);
-        if let Some(next) = failure.or_else(|| follow(observed, operation, Stage::Discard, &occasion)) {
+        if let Some(failure) = operation.results.iter().find(|result| result.failed) {
+            return end_with(failure);
+        }
+        if let Some(next) = follow_task(observed, operation, Stage::Discard, &occasion) {
             return next;
         }
         let members = (0..observed.target.members).map(|ordinal| observed.etcd.member(ordinal));
@@ -74,8 +82,10 @@ impl Kind for Discard {
 /// Whether a member votes, or waits for the very room that this frees while the others serve. Any other one may not have set its
 /// data aside yet.
 fn can_discard(observed: &Observed, pod: &Pod) -> bool {
+    if pod.proves_quorum() {
+        return true;
+    }
     let has_former_data =
         pod.report().and_then(|report| report.cluster).is_some_and(|id| Some(id) != observed.cluster());
-    pod.proves_quorum()
-        || pod.wait_reason() == Some(WaitReason::Space) && has_quorum(observed) && !has_former_data
+    pod.wait_reason() == Some(WaitReason::Space) && has_quorum(observed) && !has_former_data
 }

@@ -9,7 +9,7 @@
 use jiff::{SignedDuration, Timestamp};
 use serde::Deserialize;
 
-use super::kind::{Entry, Fault, Kind, NOT_READY, Next, SHARED, able, end_with, follow};
+use super::kind::{Entry, Fault, Kind, NOT_READY, Next, SHARED, available_pods, end_with, follow_task};
 use crate::controller::change::image::{DOWNGRADE, downgrade_target};
 use crate::controller::change::snapshot_first::{awaited_snapshot, snapshot_task};
 use crate::controller::etcd::Etcd;
@@ -59,13 +59,8 @@ impl Kind for Downgrade {
         if let Some(first) = earlier.iter().find(|other| other.is_active() && other.kind == NAME) {
             return Next::Waits(format!("{} is carried out first", first.title()));
         }
-        // The spec may change again. An earlier release kept the minor only as the last word of a result.
-        let noted =
-            || Some(operation.results_of(Stage::Snapshot).next()?.message.rsplit(' ').next()?.to_owned());
-        let Some(minor) =
-            operation.parameter(MINOR).or_else(noted).and_then(|minor| Minor::of_version(&minor))
-        else {
-            return snapshot(observed, operation, earlier);
+        let Some(minor) = recorded_minor(operation) else {
+            return await_snapshot(observed, operation, earlier);
         };
         let is_wanted = observed.wanted_image().and_then(Minor::of_image) == Some(minor);
         if operation.stage.is_none() && !is_wanted {
@@ -87,7 +82,8 @@ impl Kind for Downgrade {
         let is_done = |ordinal: &u32| {
             observed.pod(*ordinal).is_some_and(|pod| pod.proves_quorum() && pod.minor() == Some(minor))
         };
-        let (done, all) = ((0..observed.target.members).filter(is_done).count(), observed.target.members);
+        let done = (0..observed.target.members).filter(is_done).count();
+        let all = observed.target.members;
         if all > 0 && u32::try_from(done) == Ok(all) {
             return Next::Succeeded(format!("all members run etcd {minor}"));
         }
@@ -96,8 +92,18 @@ impl Kind for Downgrade {
     }
 }
 
+/// Returns the minor that an operation goes back to. The spec may have changed again.
+fn recorded_minor(operation: &Operation) -> Option<Minor> {
+    if let Some(minor) = operation.parameter(MINOR) {
+        return Minor::of_version(&minor);
+    }
+    // An earlier release kept the minor only as the last word of a result.
+    let result = operation.results_of(Stage::Snapshot).next()?;
+    Minor::of_version(result.message.rsplit(' ').next()?)
+}
+
 /// Waits for the snapshot that precedes each change of the minor. Unlike an update, a downgrade doesn't go on without it.
-fn snapshot(observed: &Observed, operation: &Operation, earlier: &[Operation]) -> Next {
+fn await_snapshot(observed: &Observed, operation: &Operation, earlier: &[Operation]) -> Next {
     let Some(minor) = downgrade_target(observed) else {
         let message = "no downgrade is due: set spec.etcd.allowDowngrade, and an image of the minor before";
         return Next::Failed(Fault::new(NOT_READY, message));
@@ -112,31 +118,31 @@ fn snapshot(observed: &Observed, operation: &Operation, earlier: &[Operation]) -
             && other.is(State::Succeeded)
             && other.requested_at >= operation.requested_at
     });
-    match task {
-        _ if is_made_up_for || !Safeguard::DowngradeSnapshot.is_on() => {}
-        _ if observed.tasks.is_none() => {
-            return Next::Waits(format!(
-                "a snapshot must come first, which needs the CRD {TASKS}: apply manifests/crd/etcdopstasks.yaml"
-            ));
-        }
-        Some(task) if task.state() == Some(State::Succeeded) => {}
-        Some(task) => {
-            let why = task.message();
-            return Next::Waits(format!("there is no snapshot: {why}; run etcd-warden backup now"));
-        }
-        None => {
-            return Next::Waits("no member can take a snapshot: see the condition BackupReady".to_owned());
-        }
+    let done = Next::Remember(MINOR, minor.to_string());
+    if is_made_up_for || !Safeguard::DowngradeSnapshot.is_on() {
+        return done;
     }
-    Next::Remember(MINOR, minor.to_string())
+    if observed.tasks.is_none() {
+        return Next::Waits(format!(
+            "a snapshot must come first, which needs the CRD {TASKS}: apply manifests/crd/etcdopstasks.yaml"
+        ));
+    }
+    let Some(task) = task else {
+        return Next::Waits("no member can take a snapshot: see the condition BackupReady".to_owned());
+    };
+    if task.state() != Some(State::Succeeded) {
+        let why = task.message();
+        return Next::Waits(format!("there is no snapshot: {why}; run etcd-warden backup now"));
+    }
+    done
 }
 
 fn ask(observed: &Observed, operation: &Operation, stage: Stage, action: Action) -> Next {
     let occasion = format!("{}, {stage}", operation.occasion());
-    if let Some(next) = follow(observed, operation, stage, &occasion) {
+    if let Some(next) = follow_task(observed, operation, stage, &occasion) {
         return next;
     }
-    let Some(pod) = able(observed).max_by_key(|pod| pod.minor()) else {
+    let Some(pod) = available_pods(observed).max_by_key(|pod| pod.minor()) else {
         return Next::Waits("no member has a quorum".to_owned());
     };
     // All members must answer to convert their data. One that is down may wait for the cancellation.
@@ -149,7 +155,10 @@ fn ask(observed: &Observed, operation: &Operation, stage: Stage, action: Action)
 /// Names the task for the snapshot that is due after a downgrade: the earlier etcd may not read those from before.
 pub(in crate::controller::change) fn snapshot_after_downgrade(observed: &Observed) -> Option<String> {
     let last = observed.etcd.status.operations.iter().rfind(|operation| operation.kind == NAME)?;
-    let ended: Timestamp = last.ended_at.as_ref().filter(|_| last.is(State::Succeeded))?.parse().ok()?;
+    if !last.is(State::Succeeded) {
+        return None;
+    }
+    let ended: Timestamp = last.ended_at.as_ref()?.parse().ok()?;
     let name = snapshot_task(&observed.etcd, "after-downgrade");
     let is_recent = observed.now.duration_since(ended) < SignedDuration::from_mins(10);
     let is_requested = observed.tasks.as_ref()?.iter().any(|task| task.name == name);

@@ -170,30 +170,36 @@ pub(super) fn check_alone(etcd: &Etcd, consequence: &str) -> Result<(), Fault> {
 
 /// Returns the ordinal of a member that an Etcd has.
 pub(super) fn ordinal(etcd: &Etcd, pods: u32, member: &str) -> Result<u32, Fault> {
-    etcd.ordinal(member).filter(|ordinal| *ordinal < pods).ok_or_else(|| {
-        let members: Vec<String> = (0..pods).map(|ordinal| etcd.member(ordinal)).collect();
-        Fault::new(NO_MEMBER, format!("{member:?} is no member: {}", members.join(", ")))
-    })
+    if let Some(ordinal) = etcd.ordinal(member)
+        && ordinal < pods
+    {
+        return Ok(ordinal);
+    }
+    let members: Vec<String> = (0..pods).map(|ordinal| etcd.member(ordinal)).collect();
+    Err(Fault::new(NO_MEMBER, format!("{member:?} is no member: {}", members.join(", "))))
 }
 
 /// Follows the task that members were given in a stage. Returns `None` if none is at it, and all results are recorded.
-pub(super) fn follow(
+pub(super) fn follow_task(
     observed: &Observed,
     operation: &Operation,
     stage: Stage,
     occasion: &str,
 ) -> Option<Next> {
-    let new = observed.pods.iter().find_map(|pod| {
-        let (member, result) = (observed.etcd.member(pod.ordinal), pod.result_of(occasion)?);
-        let is_new = operation.results_of(stage).all(|noted| noted.member != member);
-        let message = result.message.clone();
-        is_new.then(|| OperationResult { stage: stage.to_string(), member, message, failed: result.failed })
-    });
-    let is_at_work = || observed.pods.iter().any(|pod| pod.open_task() == Some(occasion));
-    new.map(Next::Note).or_else(|| is_at_work().then(|| Next::Waits(at_work(observed, operation, stage))))
+    for pod in &observed.pods {
+        let Some(result) = pod.result_of(occasion) else { continue };
+        let member = observed.etcd.member(pod.ordinal);
+        if operation.results_of(stage).all(|noted| noted.member != member) {
+            let message = result.message.clone();
+            let new = OperationResult { stage: stage.to_string(), member, message, failed: result.failed };
+            return Some(Next::Note(new));
+        }
+    }
+    let is_at_work = observed.pods.iter().any(|pod| pod.open_task() == Some(occasion));
+    is_at_work.then(|| Next::Waits(describe_work(observed, operation, stage)))
 }
 
-fn at_work(observed: &Observed, operation: &Operation, stage: Stage) -> String {
+fn describe_work(observed: &Observed, operation: &Operation, stage: Stage) -> String {
     let pod = operation.member.as_ref().and_then(|member| observed.pod_of(member));
     let member = operation.member.as_deref().unwrap_or("a member");
     let wait = pod.and_then(Pod::waits_for);
@@ -207,7 +213,7 @@ pub(super) fn end_with(result: &OperationResult) -> Next {
 }
 
 /// Lists the pods that can carry out a task for the whole cluster.
-pub(super) fn able(observed: &Observed) -> impl Iterator<Item = &Pod> {
+pub(super) fn available_pods(observed: &Observed) -> impl Iterator<Item = &Pod> {
     let is_able = |pod: &&Pod| pod.proves_quorum() && !pod.is_terminating && !pod.is_leaving();
     observed.pods.iter().filter(is_able).filter(|pod| !observed.is_to_leave(pod))
 }

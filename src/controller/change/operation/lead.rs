@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-use super::kind::{Entry, Fault, Kind, Next, end_with, follow, ordinal, why_no_voter};
+use super::kind::{Entry, Fault, Kind, Next, end_with, follow_task, ordinal, why_no_voter};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::Observed;
 use crate::controller::plan::{Cost, Priority, Proposal, Write};
@@ -31,8 +31,10 @@ impl Kind for Lead {
 
     fn next(&self, observed: &Observed, operation: &Operation, _: &[Operation]) -> Next {
         let occasion = operation.occasion();
-        let result = operation.results.first().map(end_with);
-        if let Some(next) = result.or_else(|| follow(observed, operation, Stage::Lead, &occasion)) {
+        if let Some(result) = operation.results.first() {
+            return end_with(result);
+        }
+        if let Some(next) = follow_task(observed, operation, Stage::Lead, &occasion) {
             return next;
         }
         let Some(pod) = observed.pod_of(&self.member).filter(|pod| pod.is_voter()) else {

@@ -117,13 +117,15 @@ impl Request {
 
     fn admit_with(&self, etcd: &Etcd, pods: u32) -> Result<String, Fault> {
         let kind = self.read()?;
-        kind::admit(&*kind, etcd, pods).map(|()| kind.describe())
+        kind::admit(&*kind, etcd, pods)?;
+        Ok(kind.describe())
     }
 }
 
 /// Sets the number of members, and the access to a backup, that the running operations need.
 pub(super) fn shape(observed: &mut Derived) {
-    let (etcd, succession) = (&observed.etcd, observed.succession());
+    let etcd = &observed.etcd;
+    let succession = observed.succession();
     let moving = replacement::of(etcd).filter(|it| it.is_at(&[Stage::Spare, Stage::Remove, Stage::Join]));
     let has_spare = moving.is_some_and(|operation| replacement::needs_spare(etcd, operation));
     let spare = u32::from(has_spare && etcd.spec.replicas > 0 && !etcd.is_terminating);
@@ -170,7 +172,10 @@ pub(super) fn replacement(observed: &Observed, plan: &Plan) -> Progress {
 pub(super) fn rescue(observed: &Observed, plan: &Plan) -> Progress {
     let is_requested =
         plan.status.latest_operation(replacement::RESCUE_VOLUMES).is_some_and(Operation::is_active);
-    observed.explain_deleted_claims().filter(|_| !is_requested).map_or(Progress::Done, Progress::Stalled)
+    match observed.explain_deleted_claims() {
+        Some(why) if !is_requested => Progress::Stalled(why),
+        _ => Progress::Done,
+    }
 }
 
 /// Whether all members have deleted their data of a former cluster.
@@ -181,8 +186,9 @@ pub(super) fn has_discarded(status: &OwnedStatus, cluster: &str) -> bool {
 
 /// Checks that an operation can still be cancelled. The error says why not.
 pub(crate) fn check_cancellable(operation: &Operation) -> Result<(), String> {
-    match Request::of(operation).read() {
-        Ok(kind) if !kind.awaits_effect(operation) => kind.committed(operation).map_or(Ok(()), Err),
-        Ok(_) | Err(_) => Ok(()),
+    let Ok(kind) = Request::of(operation).read() else { return Ok(()) };
+    match kind.committed(operation) {
+        Some(why) if !kind.awaits_effect(operation) => Err(why),
+        _ => Ok(()),
     }
 }

@@ -69,18 +69,25 @@ fn record(observed: &Observed, new: &Requested, records: &[Operation]) -> Operat
         ..Operation::default()
     };
     operation.renew(observed.now, None);
-    let queued = records.iter().filter(|other| other.is_active() && other.kind == operation.kind).count();
-    let full = (new.source == Source::Task && queued >= QUEUE_MAX).then(|| {
-        let message = format!("{queued} such operations are queued already: wait for them, or cancel some");
-        Fault::new("ERR_QUEUE_FULL", message)
-    });
-    // Between two clusters, the Etcd is observed as if it were hibernated. The operation is checked when its turn comes.
-    let is_stopped = observed.succession().is_some_and(Succession::is_stopped);
-    let refusal = new.request.admit_with(&observed.etcd, observed.target.pods).err();
-    if let Some(fault) = refusal.filter(|_| !is_stopped).or(full) {
+    if let Err(fault) = check_request(observed, new, records) {
         operation.fail(State::Rejected, &fault, observed.now);
     }
     operation
+}
+
+/// Checks that a request is possible, and that its queue has room.
+fn check_request(observed: &Observed, new: &Requested, records: &[Operation]) -> Result<(), Fault> {
+    // Between two clusters, the Etcd is observed as if it were hibernated. The operation is checked when its turn comes.
+    let is_stopped = observed.succession().is_some_and(Succession::is_stopped);
+    if !is_stopped {
+        new.request.admit_with(&observed.etcd, observed.target.pods)?;
+    }
+    let queued = records.iter().filter(|other| other.is_active() && other.kind == new.request.kind).count();
+    if new.source == Source::Task && queued >= QUEUE_MAX {
+        let message = format!("{queued} such operations are queued already: wait for them, or cancel some");
+        return Err(Fault::new("ERR_QUEUE_FULL", message));
+    }
+    Ok(())
 }
 
 fn advance_one(observed: &Observed, draft: &mut Draft, operation: &mut Operation, earlier: &[Operation]) {
@@ -152,8 +159,9 @@ fn forget(observed: &Observed, requested: &[Requested], records: &mut Vec<Operat
     let mut ended: Vec<&Operation> = records.iter().filter(|operation| !operation.is_active()).collect();
     ended.sort_by_key(|operation| &operation.ended_at);
     let is_needed = |operation: &&Operation| {
-        requested.iter().any(|requested| requested.id == operation.id)
-            || operation.is_from(Source::Task) && observed.requests().is_none()
+        let may_have_task = operation.is_from(Source::Task) && observed.requests().is_none();
+        may_have_task
+            || requested.iter().any(|requested| requested.id == operation.id)
             || observed.pods.iter().any(|pod| holds_request_of(pod, operation))
     };
     let old = ended.into_iter().rev().skip(HISTORY).filter(|operation| !is_needed(operation));
@@ -202,15 +210,22 @@ impl Operation {
     }
 
     fn enter(&mut self, stage: &Entry, now: Timestamp) {
-        if (self.stage(), &self.member) != (Some(stage.name), &stage.member) {
+        if self.stage() != Some(stage.name) || self.member != stage.member {
             self.renew(now, stage.seconds);
         }
         State::InProgress.name().clone_into(&mut self.state);
         self.started_at.get_or_insert_with(|| time(now));
-        (self.stage, self.member) = (Some(stage.name.to_string()), stage.member.clone());
-        self.member_id = stage.removes.map(|id| id.to_string()).or_else(|| self.member_id.take());
-        self.claim_uid = stage.deletes.clone().or_else(|| self.claim_uid.take());
-        self.cluster_id = stage.prepares.map(|id| id.to_string()).or_else(|| self.cluster_id.take());
+        self.stage = Some(stage.name.to_string());
+        self.member.clone_from(&stage.member);
+        if let Some(member) = stage.removes {
+            self.member_id = Some(member.to_string());
+        }
+        if let Some(claim) = &stage.deletes {
+            self.claim_uid = Some(claim.clone());
+        }
+        if let Some(cluster) = stage.prepares {
+            self.cluster_id = Some(cluster.to_string());
+        }
         self.replicas = stage.replicas.or(self.replicas);
         self.say(&stage.message);
     }
@@ -224,7 +239,9 @@ impl Operation {
 
     fn end(&mut self, state: State, message: &str, now: Timestamp) {
         state.name().clone_into(&mut self.state);
-        (self.ended_at, self.deadline, self.member) = (Some(time(now)), None, None);
+        self.ended_at = Some(time(now));
+        self.deadline = None;
+        self.member = None;
         self.say(message);
     }
 

@@ -11,7 +11,8 @@ use jiff::SignedDuration;
 use serde::Deserialize;
 
 use super::kind::{
-    Entry, Fault, Kind, NO_MEMBER, NOT_READY, Next, able, end_with, follow, ordinal, why_no_voter,
+    Entry, Fault, Kind, NO_MEMBER, NOT_READY, Next, available_pods, end_with, follow_task, ordinal,
+    why_no_voter,
 };
 use crate::controller::change::tls::failed_handshake;
 use crate::controller::etcd::Etcd;
@@ -98,27 +99,38 @@ impl Kind for ReplaceMember {
         let Some(ordinal) = ordinal.filter(|ordinal| *ordinal < observed.target.members) else {
             return Next::Failed(Fault::new(NO_MEMBER, format!("{} isn't wanted any more", self.member)));
         };
-        let former = operation.member_id.as_deref().and_then(|id| id.parse().ok());
-        let is_removing = operation.stage() == Some(Stage::Remove);
-        if let Some(next) = self.replace_unlisted(observed, operation, ordinal).filter(|_| former.is_none()) {
+        let Some(former) = operation.member_id.as_deref().and_then(|id| id.parse().ok()) else {
+            return self.begin(observed, operation, ordinal);
+        };
+        if operation.stage() == Some(Stage::Remove) && !is_removed(observed, ordinal, former) {
+            return self.remove(observed, ordinal, former);
+        }
+        if let Some(next) = self.compare(observed, operation, Stage::ClearAlarm, Action::ClearCorruption) {
             return next;
         }
-        match former {
-            Some(former) if !is_removing || is_removed(observed, ordinal, former) => self
-                .compare(observed, operation, Stage::ClearAlarm, Action::ClearCorruption)
-                .unwrap_or_else(|| self.join(observed, operation, ordinal, Some(former))),
-            Some(former) => self.remove(observed, ordinal, former),
-            None => match observed.member_id(ordinal) {
-                Some(id) => {
-                    self.check(observed, operation, id).unwrap_or_else(|| self.remove(observed, ordinal, id))
-                }
-                None => Next::Waits(why_no_voter(observed, &self.member)),
-            },
-        }
+        self.join(observed, operation, ordinal, Some(former))
     }
 }
 
 impl ReplaceMember {
+    const fn gets_volume(&self) -> bool {
+        self.new_volume || self.delete_volume
+    }
+
+    /// Decides what is next while no removal has begun.
+    fn begin(&self, observed: &Observed, operation: &Operation, ordinal: u32) -> Next {
+        if let Some(next) = self.replace_unlisted(observed, operation, ordinal) {
+            return next;
+        }
+        let Some(id) = observed.member_id(ordinal) else {
+            return Next::Waits(why_no_voter(observed, &self.member));
+        };
+        if let Some(next) = self.before_removal(observed, operation, id) {
+            return next;
+        }
+        self.remove(observed, ordinal, id)
+    }
+
     /// Gives a new volume to a member that the cluster doesn't have: after a recovery, its pod waits for the lost one.
     fn replace_unlisted(&self, observed: &Observed, operation: &Operation, ordinal: u32) -> Option<Next> {
         if operation.is_at(&[Stage::Join]) {
@@ -127,16 +139,18 @@ impl ReplaceMember {
         let pod = observed.pod(ordinal).filter(|pod| self.delete_volume && observed.is_broken(pod))?;
         let is_listed = observed.member_id(ordinal).is_some()
             || seen_in_cluster(observed).flatten().any(|listed| listed.name == self.member);
+        if !has_quorum(observed) || is_listed {
+            return None;
+        }
         let message = format!("{} isn't in the cluster", self.member);
         let stage = Entry::new(Stage::Join, Some(self.member.clone()), message);
-        (has_quorum(observed) && !is_listed)
-            .then(|| Next::Enter(Entry { deletes: pod.claim_uid().cloned(), ..stage }, None))
+        Some(Next::Enter(Entry { deletes: pod.claim_uid().cloned(), ..stage }, None))
     }
 
     /// Returns what has to happen before the member is removed.
-    fn check(&self, observed: &Observed, operation: &Operation, id: MemberId) -> Option<Next> {
+    fn before_removal(&self, observed: &Observed, operation: &Operation, id: MemberId) -> Option<Next> {
         let lacks_room = observed.pod_of(&self.member).is_some_and(|pod| pod.usage.lacks_room);
-        if lacks_room && !self.new_volume && !self.delete_volume {
+        if lacks_room && !self.gets_volume() {
             let message = format!(
                 "{} wasn't removed: it would keep its present data, and its volume has no room for two more copies of the \
                  database. Enlarge the volume, or run {}",
@@ -145,18 +159,24 @@ impl ReplaceMember {
             );
             return Some(Next::Failed(Fault::new("ERR_NO_SPACE", message)));
         }
-        if (self.new_volume || self.delete_volume)
+        if self.gets_volume()
             && let Some(pod) = observed.pod_of(&self.member)
             && let Some(wait) = await_handshake(observed, pod)
         {
             return Some(wait);
         }
-        let compared = self.compare(observed, operation, Stage::Compare, Action::Compare { without: id });
-        let wait = "the database is full, and no member can join until the alarm is cleared: see the condition Writable";
+        if let Some(next) = self.compare(observed, operation, Stage::Compare, Action::Compare { without: id })
+        {
+            return Some(next);
+        }
         // The others can't defragment while a voter is down for good.
         let is_down =
             observed.pod_of(&self.member).is_some_and(|pod| observed.is_stranded(pod) || pod.runs_no_etcd());
-        compared.or_else(|| (observed.has_alarm(NOSPACE) && !is_down).then(|| Next::Waits(wait.to_owned())))
+        if observed.has_alarm(NOSPACE) && !is_down {
+            let wait = "the database is full, and no member can join until the alarm is cleared: see the condition Writable";
+            return Some(Next::Waits(wait.to_owned()));
+        }
+        None
     }
 
     /// Has another member compare the voters, if the alarm is raised. Returns `None` once they agree.
@@ -171,7 +191,7 @@ impl ReplaceMember {
             return result.failed.then(|| end_with(result));
         }
         let occasion = format!("{}, {stage}", operation.occasion());
-        if let Some(next) = follow(observed, operation, stage, &occasion) {
+        if let Some(next) = follow_task(observed, operation, stage, &occasion) {
             return Some(next);
         }
         if !observed.has_alarm(CORRUPT) {
@@ -193,7 +213,7 @@ impl ReplaceMember {
     pub(super) fn remove(&self, observed: &Observed, ordinal: u32, id: MemberId) -> Next {
         let name = &self.member;
         let own = observed.pod(ordinal);
-        let gets_volume = self.new_volume || self.delete_volume;
+        let gets_volume = self.gets_volume();
         if !gets_volume
             && let Some(pod) = own
             && pod.is_unresponsive()
@@ -206,7 +226,8 @@ impl ReplaceMember {
             return Next::Failed(Fault::new(NOT_READY, message));
         }
         let is_asked = |pod: &&Pod| {
-            pod.eviction_requested == Some(id) || pod.removal_requested == Some(id) && !pod.is_unresponsive()
+            let is_leaving = pod.removal_requested == Some(id) && !pod.is_unresponsive();
+            is_leaving || pod.eviction_requested == Some(id)
         };
         if let Some(asked) = observed.pods.iter().find(is_asked) {
             let eviction = asked.report().and_then(|report| report.eviction.as_ref()?.waiting.clone());
@@ -218,25 +239,28 @@ impl ReplaceMember {
         {
             return Next::Waits(format!("{name} stays until it could join again: {}", link.describe()));
         }
-        // Only the member itself can send its clients to the others first.
-        let itself = able(observed).find(|pod| pod.ordinal == ordinal && pod.open_task().is_none());
-        let remover = self
-            .helper(observed)
-            .map(|helper| itself.filter(|_| !observed.has_alarm(CORRUPT)).unwrap_or(helper));
-        let write = match (own, remover.zip(observed.config())) {
-            (_, Some((pod, config))) if gets_volume => {
-                let request =
-                    EvictionRequest { member: id, name: name.clone(), peer_urls: config.peer_urls(ordinal) };
-                Write::RequestEviction(pod.into(), request)
-            }
-            _ if gets_volume => return self.no_helper(),
-            (Some(pod), _) if pod.report().is_some() => {
-                Write::RequestRemoval(pod.into(), RemovalRequest { member: id })
-            }
-            _ => return Next::Waits(why_no_voter(observed, name)),
+        let write = if gets_volume {
+            let Some(remover) = self.remover(observed, ordinal) else { return self.no_helper() };
+            let Some(config) = observed.config() else { return self.no_helper() };
+            let request =
+                EvictionRequest { member: id, name: name.clone(), peer_urls: config.peer_urls(ordinal) };
+            Write::RequestEviction(remover.into(), request)
+        } else if let Some(pod) = own
+            && pod.report().is_some()
+        {
+            Write::RequestRemoval(pod.into(), RemovalRequest { member: id })
+        } else {
+            return Next::Waits(why_no_voter(observed, name));
         };
         let message = format!("{name} is being removed from the cluster");
-        let stage = Entry::new(Stage::Remove, Some(name.clone()), message);
+        let mut stage = Entry::new(Stage::Remove, Some(name.clone()), message);
+        stage.removes = Some(id);
+        if self.delete_volume {
+            let Some(claim) = observed.claims.get(&observed.etcd.pod_name(ordinal)) else {
+                return Next::Waits(why_no_voter(observed, name));
+            };
+            stage.deletes = Some(claim.uid.clone());
+        }
         // The removal of a dead voter costs no vote. No member could join while a second dead one stays.
         let is_dead = own.is_some_and(|pod| observed.is_broken(pod))
             && seen_in_cluster(observed)
@@ -246,12 +270,18 @@ impl ReplaceMember {
             replaces: own.filter(|pod| gets_volume && pod.is_ready).map(|pod| pod.name.clone()),
             ..Proposal::new(write, if is_dead { Cost::Turn } else { Cost::Voter }, Priority::Operation)
         };
-        let claim = observed.claims.get(&observed.etcd.pod_name(ordinal)).filter(|_| self.delete_volume);
-        if self.delete_volume && claim.is_none() {
-            return Next::Waits(why_no_voter(observed, name));
+        Next::Propose(stage, proposal)
+    }
+
+    /// Chooses the pod that removes the member. `None` unless another member could.
+    fn remover<'a>(&self, observed: &'a Observed, ordinal: u32) -> Option<&'a Pod> {
+        let helper = self.helper(observed)?;
+        if observed.has_alarm(CORRUPT) {
+            return Some(helper);
         }
-        let deletes = claim.map(|claim| claim.uid.clone());
-        Next::Propose(Entry { removes: Some(id), deletes, ..stage }, proposal)
+        // Only the member itself can send its clients to the others first.
+        let itself = available_pods(observed).find(|pod| pod.ordinal == ordinal && pod.open_task().is_none());
+        Some(itself.unwrap_or(helper))
     }
 
     fn join(
@@ -261,52 +291,57 @@ impl ReplaceMember {
         ordinal: u32,
         former: Option<MemberId>,
     ) -> Next {
-        let (name, pod) = (&self.member, observed.pod(ordinal));
+        let name = &self.member;
+        let pod = observed.pod(ordinal);
         let id = pod.and_then(Pod::report).and_then(|report| report.id);
-        if let Some(id) = id.filter(|id| Some(*id) != former && pod.is_some_and(Pod::proves_quorum)) {
+        if let Some(id) = id
+            && Some(id) != former
+            && pod.is_some_and(Pod::proves_quorum)
+        {
             return Next::Succeeded(format!("{name} votes again, as member {id}"));
         }
         let stage = |message| Entry::new(Stage::Join, Some(name.clone()), message);
-        // A pod that can't start reports nothing. Its volume is of no use unless a new member was seen on it.
-        let is_stuck = |pod: &Pod| pod.trouble.is_some() && observed.member_id(ordinal) == former;
-        match pod {
-            Some(pod) if self.delete_volume => {
-                let claim =
-                    pod.claim.as_ref().filter(|claim| Some(&claim.uid) == operation.claim_uid.as_ref());
-                let Some(claim) = claim.filter(|_| id.is_none() || id == former) else {
-                    let message = format!("{name} joins again: {}", why_no_voter(observed, name));
-                    return Next::Enter(stage(message), None);
-                };
+        let Some(pod) = pod else { return Next::Enter(stage(format!("{name} joins again")), None) };
+        if self.delete_volume {
+            let has_new_member = id.is_some() && id != former;
+            if !has_new_member
+                && let Some(claim) = &pod.claim
+                && Some(&claim.uid) == operation.claim_uid.as_ref()
+            {
                 let by_force = observed.lost_node(pod).is_some();
                 let write = Write::DeleteClaim { claim: claim.into(), pod: Some(pod.into()), by_force };
                 let message = format!("{name} is out of the cluster, and its PVC is deleted");
-                Next::Enter(stage(message), Some(write))
+                return Next::Enter(stage(message), Some(write));
             }
-            Some(pod) if self.new_volume && (id == former || is_stuck(pod)) => {
-                let command = command_to_delete(&observed.etcd, &pod.name, pod.placement);
-                let message = format!("{name} is out of the cluster. To give it a new volume: {command}");
-                Next::Enter(stage(message), None)
-            }
-            // Its pod was replaced before it could note that it has left, and takes the removal for a person's.
-            Some(pod)
-                if let Some(former) = former
-                    && id == Some(former)
-                    && !pod.has_left()
-                    && pod.removal_requested != Some(former) =>
-            {
-                let removal = Write::RequestRemoval(pod.into(), RemovalRequest { member: former });
-                let stage = stage(format!("{name} is asked to set its data aside"));
-                Next::Propose(stage, Proposal::new(removal, Cost::Nothing, Priority::Repair))
-            }
-            Some(pod) if pod.role().is_none() => Next::Enter(stage(why_no_voter(observed, name)), None),
-            _ => Next::Enter(stage(format!("{name} joins again")), None),
+            let message = format!("{name} joins again: {}", why_no_voter(observed, name));
+            return Next::Enter(stage(message), None);
         }
+        // A pod that can't start reports nothing. Its volume is of no use unless a new member was seen on it.
+        let is_stuck = pod.trouble.is_some() && observed.member_id(ordinal) == former;
+        if self.new_volume && (id == former || is_stuck) {
+            let command = command_to_delete(&observed.etcd, &pod.name, pod.placement);
+            let message = format!("{name} is out of the cluster. To give it a new volume: {command}");
+            return Next::Enter(stage(message), None);
+        }
+        // Its pod was replaced before it could note that it has left, and takes the removal for a person's.
+        if let Some(former) = former
+            && id == Some(former)
+            && !pod.has_left()
+            && pod.removal_requested != Some(former)
+        {
+            let removal = Write::RequestRemoval(pod.into(), RemovalRequest { member: former });
+            let stage = stage(format!("{name} is asked to set its data aside"));
+            return Next::Propose(stage, Proposal::new(removal, Cost::Nothing, Priority::Repair));
+        }
+        let message =
+            if pod.role().is_none() { why_no_voter(observed, name) } else { format!("{name} joins again") };
+        Next::Enter(stage(message), None)
     }
 
     /// Returns another member that can act for the cluster.
     fn helper<'a>(&self, observed: &'a Observed) -> Option<&'a Pod> {
         let is_free = |pod: &&Pod| pod.open_task().is_none();
-        able(observed).filter(is_free).find(|pod| observed.etcd.member(pod.ordinal) != self.member)
+        available_pods(observed).filter(is_free).find(|pod| observed.etcd.member(pod.ordinal) != self.member)
     }
 
     fn no_helper(&self) -> Next {
@@ -317,13 +352,13 @@ impl ReplaceMember {
 /// Whether the cluster is known to have no member with this id any more. Only its own list counts: that of another member may
 /// be older than its join.
 pub(super) fn is_removed(observed: &Observed, ordinal: u32, id: MemberId) -> bool {
-    let report = observed.pod(ordinal).and_then(Pod::report);
-    observed.is_evicted(id)
-        || report.is_some_and(|report| {
-            let is_unlisted =
-                !report.members.is_empty() && report.members.iter().all(|listed| listed.id != id);
-            is_unlisted || report.left && report.id == Some(id)
-        })
+    if observed.is_evicted(id) {
+        return true;
+    }
+    let Some(report) = observed.pod(ordinal).and_then(Pod::report) else { return false };
+    let is_unlisted = !report.members.is_empty() && report.members.iter().all(|listed| listed.id != id);
+    let has_left = report.left && report.id == Some(id);
+    is_unlisted || has_left
 }
 
 /// Keeps a working member's pod while the TLS settings that its successor would get fail for another member.

@@ -42,7 +42,7 @@ impl Kind for ReplaceVolumes {
 
     fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), Fault> {
         let message = "spec.replaceVolumes isn't set, which allows the deletion of PVCs";
-        etcd.spec.replace_volumes.then_some(()).ok_or_else(|| Fault::new(NOT_READY, message))
+        if etcd.spec.replace_volumes { Ok(()) } else { Err(Fault::new(NOT_READY, message)) }
     }
 
     fn committed(&self, operation: &Operation) -> Option<String> {
@@ -53,17 +53,23 @@ impl Kind for ReplaceVolumes {
         if let Some(wait) = await_earlier(earlier) {
             return wait;
         }
-        let name = operation.stage().filter(|stage| *stage != Stage::Renew);
-        let stay = |message| Entry::new(name.unwrap_or(Stage::Renew), operation.member.clone(), message);
-        match name {
-            Some(Stage::Retire) => retire(observed, operation),
-            None if let Some(wait) = why_not_yet(observed) => Next::Waits(wait),
-            _ if let Some(next) = renew(observed, stay).or_else(|| delete_unused(observed, stay)) => next,
-            None if !observed.wants_other_volumes() => {
-                Next::Succeeded("all volumes are as the spec wants them".to_owned())
-            }
-            _ => move_members(observed, operation, |pod| observed.claim_to_replace(&pod.name).is_some()),
+        let stage = operation.stage().unwrap_or(Stage::Renew);
+        if stage == Stage::Retire {
+            return retire(observed, operation);
         }
+        if stage == Stage::Renew
+            && let Some(wait) = why_not_yet(observed)
+        {
+            return Next::Waits(wait);
+        }
+        let stay = |message| Entry::new(stage, operation.member.clone(), message);
+        if let Some(next) = renew(observed, stay).or_else(|| delete_unused(observed, stay)) {
+            return next;
+        }
+        if stage == Stage::Renew && !observed.wants_other_volumes() {
+            return Next::Succeeded("all volumes are as the spec wants them".to_owned());
+        }
+        move_members(observed, operation, |pod| observed.claim_to_replace(&pod.name).is_some())
     }
 }
 
@@ -85,19 +91,30 @@ impl Kind for RescueVolumes {
         if let Some(wait) = await_earlier(earlier) {
             return wait;
         }
-        match (operation.stage(), observed.explain_deleted_claims()) {
-            (Some(Stage::Retire), _) => retire(observed, operation),
-            (None, None) if let Some(why) = explain_lost_data(observed) => {
-                Next::Failed(Fault::new(NOT_READY, format!("no deleted PVC has data left to move; {why}")))
-            }
-            (None, None) => Next::Succeeded("no member's PVC is deleted".to_owned()),
-            (None, Some(why)) if !has_quorum(observed) => Next::Failed(Fault::new(NOT_READY, why)),
-            (None, Some(_)) if let Some(wait) = why_incomplete(observed) => Next::Waits(wait),
+        match operation.stage() {
+            Some(Stage::Retire) => retire(observed, operation),
+            None if let Some(next) = before_rescue(observed) => next,
             _ => move_members(observed, operation, |pod| {
                 observed.on_deleted_claims().any(|other| other.ordinal == pod.ordinal)
             }),
         }
     }
+}
+
+/// Returns `None` if a rescue is needed, and can begin.
+fn before_rescue(observed: &Observed) -> Option<Next> {
+    let Some(why) = observed.explain_deleted_claims() else {
+        return Some(match explain_lost_data(observed) {
+            Some(why) => {
+                Next::Failed(Fault::new(NOT_READY, format!("no deleted PVC has data left to move; {why}")))
+            }
+            None => Next::Succeeded("no member's PVC is deleted".to_owned()),
+        });
+    };
+    if !has_quorum(observed) {
+        return Some(Next::Failed(Fault::new(NOT_READY, why)));
+    }
+    why_incomplete(observed).map(Next::Waits)
 }
 
 fn explain_lost_data(observed: &Observed) -> Option<String> {
@@ -146,7 +163,10 @@ fn renew(observed: &Observed, stay: impl Fn(String) -> Entry) -> Option<Next> {
     let Some(set) = observed.stateful_set().filter(|set| !set.is_terminating) else {
         return Some(Next::Waits("the StatefulSet is being renewed".to_owned()));
     };
-    observed.creates_other_claims(&set.object, Quantity::ne).then(|| match renewed_set(observed) {
+    if !observed.creates_other_claims(&set.object, Quantity::ne) {
+        return None;
+    }
+    Some(match renewed_set(observed) {
         Ok(successor) => {
             let write = Some(Write::OrphanPods { uid: set.uid.clone(), successor });
             Next::Enter(stay("the StatefulSet is renewed, without a restart".to_owned()), write)
@@ -168,23 +188,26 @@ fn delete_unused(observed: &Observed, stay: impl Fn(String) -> Entry) -> Option<
 #[allow(clippy::result_large_err, reason = "an `Err` is the decision that comes first")]
 fn await_spare(observed: &Observed) -> Result<&Pod, Next> {
     let last = observed.target.members.saturating_sub(1);
-    let (spare, pod) = (observed.etcd.member(last), observed.pod(last));
+    let spare = observed.etcd.member(last);
+    let pod = observed.pod(last);
     if let Some(ready) = pod.filter(|pod| pod.proves_quorum()) {
         return Ok(ready);
     }
     let why = why_no_voter(observed, &spare);
-    let unbound = pod
-        .and_then(|pod| Some((pod.claim.as_ref().filter(|claim| claim.capacity.is_none())?, pod.created?)));
-    let Some((claim, since)) = unbound else {
-        let message = format!("the spare member joins: {why}");
-        return Err(Next::Enter(Entry::new(Stage::Spare, Some(spare), message), None));
-    };
-    let hint = claim.hint(&observed.etcd.namespace);
-    let why = format!("the spare member has no volume, and no other is moved: {why}; {hint}");
-    if observed.now.duration_since(since) >= PROVIDED_WITHIN {
-        return Err(Next::Failed(Fault::new("ERR_NO_VOLUME", why)));
+    if let Some(pod) = pod
+        && let Some(claim) = &pod.claim
+        && claim.capacity.is_none()
+        && let Some(since) = pod.created
+    {
+        let hint = claim.hint(&observed.etcd.namespace);
+        let why = format!("the spare member has no volume, and no other is moved: {why}; {hint}");
+        if observed.now.duration_since(since) >= PROVIDED_WITHIN {
+            return Err(Next::Failed(Fault::new("ERR_NO_VOLUME", why)));
+        }
+        return Err(Next::Enter(Entry::new(Stage::Spare, Some(spare), why), None));
     }
-    Err(Next::Enter(Entry::new(Stage::Spare, Some(spare), why), None))
+    let message = format!("the spare member joins: {why}");
+    Err(Next::Enter(Entry::new(Stage::Spare, Some(spare), message), None))
 }
 
 /// Proposes to remove the next member: one that is down first, then the spare one, and the leader last.
@@ -233,7 +256,8 @@ fn remove(observed: &Observed, ordinal: u32, id: MemberId, deletes: Option<Strin
 
 /// Goes on with the member that is being moved. Returns `None` once it is back, or isn't wanted any more.
 fn move_member(observed: &Observed, operation: &Operation, stage: Stage) -> Option<Next> {
-    let (member, former) = (operation.member.as_ref()?, operation.member_id.as_ref()?.parse().ok()?);
+    let member = operation.member.as_ref()?;
+    let former = operation.member_id.as_ref()?.parse().ok()?;
     let ordinal = observed.etcd.ordinal(member).filter(|ordinal| *ordinal < observed.target.members)?;
     let joins = |message| Entry::new(Stage::Join, Some(member.clone()), message).within(BACK_WITHIN);
     if stage == Stage::Remove {
@@ -247,23 +271,30 @@ fn move_member(observed: &Observed, operation: &Operation, stage: Stage) -> Opti
     let is_another = |pod: &Pod| pod.report().and_then(|report| report.id).is_some_and(|id| id != former);
     // Only this claim is known to hold nothing that the cluster needs.
     let is_former = |pod: &&Pod| pod.claim_uid() == operation.claim_uid.as_ref() && !is_another(pod);
-    if let Some((pod, claim)) = pod.filter(is_former).and_then(|pod| Some((pod, pod.claim.as_ref()?))) {
+    if let Some(pod) = pod.filter(is_former)
+        && let Some(claim) = &pod.claim
+    {
         let write = Some(Write::DeleteClaim { claim: claim.into(), pod: Some(pod.into()), by_force: false });
         let message = format!("{member} is out of the cluster, and its PVC is deleted");
         return Some(Next::Enter(joins(message), write));
     }
     // Its PVC is gone already, or another one has the name. The next pod gets a lasting volume.
-    if let Some(pod) = pod.filter(|pod| {
-        pod.claim.is_none() && pod.has_deleted_claim() && !pod.is_terminating && !is_another(pod)
-    }) {
+    if let Some(pod) = pod
+        && pod.claim.is_none()
+        && pod.has_deleted_claim()
+        && !pod.is_terminating
+        && !is_another(pod)
+    {
         let restart = Write::restart(pod, "its PVC is gone");
         let message = format!("{member} is out of the cluster, and its pod is replaced");
         return Some(Next::Propose(joins(message), Proposal::new(restart, Cost::Nothing, Priority::Repair)));
     }
     let is_back = pod.is_some_and(|pod| is_another(pod) && pod.proves_quorum());
-    (!is_back).then(|| {
-        Next::Enter(joins(format!("{member} joins again: {}", why_no_voter(observed, member))), None)
-    })
+    if is_back {
+        return None;
+    }
+    let message = format!("{member} joins again: {}", why_no_voter(observed, member));
+    Some(Next::Enter(joins(message), None))
 }
 
 fn retire(observed: &Observed, operation: &Operation) -> Next {
@@ -273,10 +304,11 @@ fn retire(observed: &Observed, operation: &Operation) -> Next {
     if ordinal < observed.target.pods || observed.pod(ordinal).is_some() {
         return Next::Waits("the spare member leaves: see the condition ScaleOperationComplete".to_owned());
     }
-    let left = observed.claims.get(&observed.etcd.pod_name(ordinal));
-    left.filter(|claim| Some(&claim.uid) == operation.claim_uid.as_ref()).map_or_else(done, |claim| {
-        let message = "the spare member's PVC is deleted".to_owned();
-        let stage = Entry::new(Stage::Retire, operation.member.clone(), message);
-        Next::Enter(stage, Some(Write::DeleteClaim { claim: claim.into(), pod: None, by_force: false }))
-    })
+    let Some(claim) = observed.claims.get(&observed.etcd.pod_name(ordinal)) else { return done() };
+    if Some(&claim.uid) != operation.claim_uid.as_ref() {
+        return done();
+    }
+    let message = "the spare member's PVC is deleted".to_owned();
+    let stage = Entry::new(Stage::Retire, operation.member.clone(), message);
+    Next::Enter(stage, Some(Write::DeleteClaim { claim: claim.into(), pod: None, by_force: false }))
 }

@@ -26,10 +26,14 @@ impl Kind for Restart {
 
     fn next(&self, observed: &Observed, operation: &Operation, _: &[Operation]) -> Next {
         let since = self.since(operation);
-        let is_old = |pod: &Pod| pod.created.zip(since).is_some_and(|(created, since)| created < since);
+        let is_old = |pod: &Pod| {
+            let Some(since) = since else { return false };
+            pod.created.is_some_and(|created| created < since)
+        };
         let is_back = |member: &str| observed.pod_of(member).is_some_and(|pod| !is_old(pod) && pod.is_ready);
         if let Some(member) = operation.member.clone().filter(|member| is_back(member)) {
-            let (stage, message) = (Stage::Restart.to_string(), "has restarted".to_owned());
+            let stage = Stage::Restart.to_string();
+            let message = "has restarted".to_owned();
             return Next::Note(OperationResult { stage, member, message, failed: false });
         }
         let old: Vec<&Pod> =

@@ -41,7 +41,10 @@ impl Successor for Restore {
     }
 
     fn origin(&self, observed: &Observed, _: ClusterId) -> Result<Origin, Fault> {
-        let store = observed.target.refused_store.clone().map_or_else(|| backup_store(&observed.etcd), Err);
-        Ok(Origin::Backup(store.map_err(|why| Fault::new(NO_DATA, why))?.request(&self.moment)))
+        if let Some(why) = &observed.target.refused_store {
+            return Err(Fault::new(NO_DATA, why.clone()));
+        }
+        let store = backup_store(&observed.etcd).map_err(|why| Fault::new(NO_DATA, why))?;
+        Ok(Origin::Backup(store.request(&self.moment)))
     }
 }

@@ -81,66 +81,85 @@ impl Kind for RotateCa {
         if let Some(other) = earlier.iter().find(|other| other.is_active() && other.kind == NAME) {
             return Next::Waits(format!("waits: {} comes first", other.title()));
         }
-        let (overlap, slack) =
-            (u64::from(self.overlap_seconds), SignedDuration::from_secs(operation.timeout_seconds.into()));
-        let time = |time: &Option<String>| time.as_ref().and_then(|time| time.parse::<Timestamp>().ok());
-        let enter = |name, message: &str| Entry::new(name, None, message.to_owned());
-        let (is_done, stage): (&dyn Fn(&Authority) -> bool, _) = match operation.stage() {
-            None => (&|_| true, enter(Stage::Issue, "new CAs are created")),
-            Some(Stage::Issue) => (
-                &|ca| time(&operation.started_at).is_some_and(|since| ca.is_newer_than(since)),
-                enter(Stage::Overlap, "both CAs are trusted")
-                    .within(overlap + u64::from(operation.timeout_seconds)),
-            ),
+        let stage = |name, message: &str| Entry::new(name, None, message.to_owned());
+        match operation.stage() {
+            None => enter_once_in_force(observed, stage(Stage::Issue, "new CAs are created"), &|_| true),
+            Some(Stage::Issue) => {
+                let started = parse_time(operation.started_at.as_deref());
+                let is_new = |ca: &Authority| started.is_some_and(|since| ca.is_newer_than(since));
+                let seconds = u64::from(self.overlap_seconds) + u64::from(operation.timeout_seconds);
+                let overlap = stage(Stage::Overlap, "both CAs are trusted").within(seconds);
+                enter_once_in_force(observed, overlap, &is_new)
+            }
+            Some(Stage::Overlap) if let Some(wait) = await_overlap(observed, operation) => wait,
             Some(Stage::Overlap) => {
-                match time(&operation.parameter(OVERLAP_ENDS)) {
-                    // The stage has begun with this deadline.
-                    None if let Some(end) =
-                        time(&operation.deadline).and_then(|deadline| deadline.checked_sub(slack).ok()) =>
-                    {
-                        return Next::Remember(OVERLAP_ENDS, end.to_string());
-                    }
-                    Some(end) if observed.now < end => {
-                        return Next::Waits(format!(
-                            "clients have until {end} to take their new certificate"
-                        ));
-                    }
-                    _ => (&|_| true, enter(Stage::Retire, "the former CAs are removed")),
-                }
+                enter_once_in_force(observed, stage(Stage::Retire, "the former CAs are removed"), &|_| true)
             }
             Some(_) if is_in_force(observed, &|ca| ca.former.is_empty()) => {
-                return Next::Succeeded("only the new CAs are trusted".to_owned());
+                Next::Succeeded("only the new CAs are trusted".to_owned())
             }
-            Some(_) => return waits(observed),
-        };
-        if is_in_force(observed, is_done) { Next::Enter(stage, None) } else { waits(observed) }
+            Some(_) => waits(observed),
+        }
     }
 }
 
+fn enter_once_in_force(observed: &Observed, stage: Entry, is_done: &dyn Fn(&Authority) -> bool) -> Next {
+    if is_in_force(observed, is_done) { Next::Enter(stage, None) } else { waits(observed) }
+}
+
+/// Records when the overlap ends, and waits until then.
+fn await_overlap(observed: &Observed, operation: &Operation) -> Option<Next> {
+    let Some(end) = parse_time(operation.parameter(OVERLAP_ENDS).as_deref()) else {
+        // The stage has begun with this deadline.
+        let deadline = parse_time(operation.deadline.as_deref())?;
+        let end = deadline.checked_sub(SignedDuration::from_secs(operation.timeout_seconds.into())).ok()?;
+        return Some(Next::Remember(OVERLAP_ENDS, end.to_string()));
+    };
+    if observed.now >= end {
+        return None;
+    }
+    Some(Next::Waits(format!("clients have until {end} to take their new certificate")))
+}
+
+fn parse_time(time: Option<&str>) -> Option<Timestamp> {
+    time?.parse().ok()
+}
+
 fn waits(observed: &Observed) -> Next {
-    let rollout =
-        observed.etcd.status.condition("AllMembersUpdated").filter(|condition| condition.status == "False");
-    let fault = observed.security.faults.first().or(observed.secrets_fault.as_ref());
-    let why = fault.or_else(|| Some(&rollout?.message)).cloned();
-    Next::Waits(why.unwrap_or_else(|| "waits until all members run with the present CAs".to_owned()))
+    if let Some(fault) = observed.security.faults.first().or(observed.secrets_fault.as_ref()) {
+        return Next::Waits(fault.clone());
+    }
+    match observed.etcd.status.condition("AllMembersUpdated") {
+        Some(rollout) if rollout.status == "False" => Next::Waits(rollout.message.clone()),
+        _ => Next::Waits("waits until all members run with the present CAs".to_owned()),
+    }
 }
 
 /// Whether each CA is as it should be, has signed all certificates, and all members run with it.
 fn is_in_force(observed: &Observed, is_done: &dyn Fn(&Authority) -> bool) -> bool {
-    let (etcd, security) = (&observed.etcd, &observed.security);
+    let etcd = &observed.etcd;
+    let security = &observed.security;
     let Some(secrets) = Secrets::of(observed) else { return false };
-    let is_used = |port: Port| {
-        let ca = authority(secrets.find(&etcd.desired().ca_secret())?, port).filter(is_done)?;
-        let names = security.next.side(port).secrets().filter(|_| !security.is_switching(port))?;
-        let binding = (port == Port::Clients).then(|| OwnSecret::Binding.name(&etcd.name));
-        let mut all =
-            [&names.server].into_iter().chain(&names.client).chain(&binding).map(|name| secrets.find(name));
-        Some(all.all(|secret| {
-            secret.is_some_and(|secret| {
-                secret.text(CA_KEY) == ca.bundle() && ca.has_signed(secret.text(CERTIFICATE))
-            })
-        }))
-    };
+    if !security.is_rolled_out || security.changes_client_ca() {
+        return false;
+    }
     let mut own = Port::ALL.into_iter().filter(|port| etcd.desired().has_own_ca(*port));
-    security.is_rolled_out && !security.changes_client_ca() && own.all(|port| is_used(port) == Some(true))
+    own.all(|port| {
+        let ca = secrets.find(&etcd.desired().ca_secret()).and_then(|secret| authority(secret, port));
+        ca.is_some_and(|ca| is_done(&ca) && has_signed_all(observed, secrets, port, &ca))
+    })
+}
+
+/// Whether each Secret of a port has this CA, and a certificate that it has signed.
+fn has_signed_all(observed: &Observed, secrets: Secrets<'_>, port: Port, ca: &Authority) -> bool {
+    let Some(names) = observed.security.next.side(port).secrets() else { return false };
+    if observed.security.is_switching(port) {
+        return false;
+    }
+    let is_signed = |name: &String| {
+        let Some(secret) = secrets.find(name) else { return false };
+        secret.text(CA_KEY) == ca.bundle() && ca.has_signed(secret.text(CERTIFICATE))
+    };
+    let binding = (port == Port::Clients).then(|| OwnSecret::Binding.name(&observed.etcd.name));
+    [&names.server].into_iter().chain(&names.client).chain(&binding).all(is_signed)
 }

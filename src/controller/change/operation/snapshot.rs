@@ -62,16 +62,20 @@ impl Kind for Snapshot {
             able.partition(|pod| pod.snapshot_requested.as_ref() == Some(&occasion));
         // Reading the whole database costs the leader more than a follower.
         let best = others.into_iter().min_by_key(|pod| (pod.role() == Some(Role::Leader), pod.ordinal));
-        let request = best.filter(|_| asked.is_empty()).map(|pod| {
-            Write::RequestSnapshot(pod.into(), Some(SnapshotRequest { occasion, full: self.is_full() }))
-        });
-        let stage = Entry::new(Stage::Snapshot, None, "a member is asked for it".to_owned());
-        Next::Enter(stage.within(self.time()), request)
+        let stage =
+            Entry::new(Stage::Snapshot, None, "a member is asked for it".to_owned()).within(self.time());
+        if asked.is_empty()
+            && let Some(pod) = best
+        {
+            let request = SnapshotRequest { occasion, full: self.is_full() };
+            return Next::Enter(stage, Some(Write::RequestSnapshot(pod.into(), Some(request))));
+        }
+        Next::Enter(stage, None)
     }
 
     fn expired(&self, observed: &Observed, _: &str) -> Fault {
         let fault = observed.pods.iter().find_map(|pod| Some((&pod.name, pod.backup.as_ref()?.failure()?)));
-        let because = fault.map_or_else(String::new, |(pod, fault)| format!(": {pod}: {fault}"));
+        let because = fault.map(|(pod, fault)| format!(": {pod}: {fault}")).unwrap_or_default();
         let name = &observed.etcd.name;
         Fault::new(FAILED, format!("no member of {name} has taken it within {} s{because}", self.time()))
     }

@@ -46,8 +46,11 @@ pub(super) fn requested(observed: &Observed) -> Vec<Requested> {
     if observed.target.pods > 0 && !observed.etcd.is_terminating {
         all.extend(annotated(&observed.etcd).filter(|requested| is_due(observed, requested)));
         if observed.cluster().is_some() {
-            all.extend(scheduled(observed).into_iter().chain(full(observed)).chain(authentication(observed)));
-            all.extend(changes_of_spec(observed).chain(before_source_stop(observed)));
+            all.extend(scheduled(observed));
+            all.extend(for_full_database(observed));
+            all.extend(authentication(observed));
+            all.extend(changes_of_spec(observed));
+            all.extend(before_source_stop(observed));
         }
     }
     all.sort_by(|one, other| (one.time, &one.id).cmp(&(other.time, &other.id)));
@@ -56,7 +59,8 @@ pub(super) fn requested(observed: &Observed) -> Vec<Requested> {
 
 /// Whether the request for an operation was taken back. That by an alarm can't be.
 pub(super) fn is_withdrawn(observed: &Observed, operation: &Operation) -> bool {
-    let (etcd, tasks) = (&observed.etcd, observed.requests());
+    let etcd = &observed.etcd;
+    let tasks = observed.requests();
     if operation.is_from(Source::Task) {
         tasks.is_some_and(|tasks| tasks.iter().all(|task| task.uid != operation.id || task.is_terminating))
     } else if operation.is_from(Source::Annotation) {
@@ -77,27 +81,32 @@ fn of_task(task: &OpsTask) -> Requested {
 
 /// Lists what the annotations ask for, whatever their times.
 fn annotated(etcd: &Etcd) -> impl Iterator<Item = Requested> {
-    let requested = |id, kind, parameters, time| {
-        Requested::new(Source::Annotation, id, Request::new(kind, parameters), time)
+    let mut all = Vec::new();
+    let mut add = |id, kind, parameters, time| {
+        all.push(Requested::new(Source::Annotation, id, Request::new(kind, parameters), time));
     };
-    let restart = request_time(etcd, RESTART).and_then(Result::ok).map(|time| {
+    if let Some(Ok(time)) = request_time(etcd, RESTART) {
         let parameters = json!({"createdBefore": time.to_string()});
-        requested(format!("restart by request of {time}"), restart::NAME, parameters, time)
-    });
-    let defragment = request_time(etcd, DEFRAGMENT).and_then(Result::ok);
-    let defragment =
-        defragment.map(|time| requested(format!("request of {time}"), defragment::NAME, json!({}), time));
-    let lead = lead_requested(etcd).and_then(Result::ok).map(|(member, time)| {
+        add(format!("restart by request of {time}"), restart::NAME, parameters, time);
+    }
+    if let Some(Ok(time)) = request_time(etcd, DEFRAGMENT) {
+        add(format!("request of {time}"), defragment::NAME, json!({}), time);
+    }
+    if let Some(Ok((member, time))) = lead_requested(etcd) {
         let id = format!("{member} leads, by request of {time}");
-        requested(id, lead::NAME, json!({"member": member}), time)
-    });
-    [restart, defragment, lead].into_iter().flatten()
+        add(id, lead::NAME, json!({"member": member}), time);
+    }
+    all.into_iter()
 }
 
 /// Returns the annotation that can request a kind of operation instead of a task.
 pub(crate) fn annotation_of(kind: &str) -> Option<&'static str> {
-    let all = [(restart::NAME, RESTART), (defragment::NAME, DEFRAGMENT), (lead::NAME, LEAD)];
-    all.into_iter().find(|(name, _)| *name == kind).map(|(_, annotation)| annotation)
+    match kind {
+        restart::NAME => Some(RESTART),
+        defragment::NAME => Some(DEFRAGMENT),
+        lead::NAME => Some(LEAD),
+        _ => None,
+    }
 }
 
 /// Whether an annotation counts now. It stays in the manifest, and must not count again in a later cluster.
@@ -121,12 +130,15 @@ fn scheduled(observed: &Observed) -> Option<Requested> {
 
 /// Asks for a defragmentation once an hour, since etcd compacts its history meanwhile; and after pods were replaced, since
 /// they may have a higher quota. One that fails is repeated once.
-fn full(observed: &Observed) -> Option<Requested> {
+fn for_full_database(observed: &Observed) -> Option<Requested> {
     let hour = observed.now.as_second().div_euclid(RECENT.as_secs()).saturating_mul(RECENT.as_secs());
-    let (hour, request) = (Timestamp::from_second(hour).ok()?, Request::new(defragment::NAME, json!({})));
+    let hour = Timestamp::from_second(hour).ok()?;
+    let request = Request::new(defragment::NAME, json!({}));
     if !observed.has_alarm(NOSPACE) {
-        let id =
-            wants_defragmentation(observed).then(|| format!("the database is mostly unused at {hour}"))?;
+        if !wants_defragmentation(observed) {
+            return None;
+        }
+        let id = format!("the database is mostly unused at {hour}");
         return Some(Requested::new(Source::Alarm, id, request, observed.now));
     }
     let mut pods = sha256(observed.pods.iter().map(|pod| pod.uid.as_str()).collect::<String>().as_bytes());
@@ -134,27 +146,35 @@ fn full(observed: &Observed) -> Option<Requested> {
     let mut id = format!("the database is full at {hour}, pods {pods}");
     let again = format!("again, {id}");
     let mut known = observed.etcd.status.operations.iter();
-    if known.any(|known| known.id == again || known.id == id && known.is(State::Failed)) {
+    if known.any(|known| known.id == again || (known.id == id && known.is(State::Failed))) {
         id = again;
     }
     Some(Requested::new(Source::Alarm, id, request, observed.now))
 }
 
 /// Asks for the changes of the spec that need an operation. One that fails is repeated with the next generation.
-fn changes_of_spec(observed: &Observed) -> impl Iterator<Item = Requested> {
-    let all = [
-        (replace_volumes::NAME, observed.wants_other_volumes()),
-        (downgrade::NAME, downgrade_target(observed).is_some()),
-    ];
-    let (generation, now, is_whole) =
-        (observed.etcd.generation, observed.now, observed.succession().is_none());
+fn changes_of_spec(observed: &Observed) -> Vec<Requested> {
+    let mut all = Vec::new();
+    if observed.succession().is_some() {
+        return all;
+    }
+    if observed.wants_other_volumes() {
+        all.push(for_generation(observed, replace_volumes::NAME));
+    }
+    if downgrade_target(observed).is_some() {
+        all.push(for_generation(observed, downgrade::NAME));
+    }
+    all
+}
+
+fn for_generation(observed: &Observed, kind: &str) -> Requested {
+    let generation = observed.etcd.generation;
     // An operation that the replacement of its cluster has ended begins again in the new one.
-    let clusters =
-        observed.etcd.status.former_clusters.last().map(|former| format!(" after cluster {}", former.id));
-    all.into_iter().filter(move |(_, is_wanted)| *is_wanted && is_whole).map(move |(kind, _)| {
-        let id = format!("{kind} for generation {generation}{}", clusters.as_deref().unwrap_or_default());
-        Requested::new(Source::Spec, id, Request::new(kind, json!({})), now)
-    })
+    let id = match observed.etcd.status.former_clusters.last() {
+        Some(former) => format!("{kind} for generation {generation} after cluster {}", former.id),
+        None => format!("{kind} for generation {generation}"),
+    };
+    Requested::new(Source::Spec, id, Request::new(kind, json!({})), observed.now)
 }
 
 fn before_source_stop(observed: &Observed) -> Option<Requested> {
@@ -182,14 +202,16 @@ fn request_time(etcd: &Etcd, annotation: &str) -> Option<Result<Timestamp, Strin
 /// Returns the member that is to lead, and when that was requested.
 fn lead_requested(etcd: &Etcd) -> Option<Result<(String, Timestamp), String>> {
     let text = etcd.annotations.get(LEAD)?;
-    let read = || {
-        let (member, time) = text.split_once(' ')?;
-        etcd.ordinal(member).filter(|ordinal| *ordinal < etcd.spec.replicas)?;
-        Some((member.to_owned(), time.parse().ok()?))
-    };
-    Some(read().ok_or_else(|| {
-        format!("the annotation {LEAD} has {text:?}, which is no member with a time, such as \"{}-0 2026-12-20T18:00:00Z\"", etcd.name)
-    }))
+    if let Some((member, time)) = text.split_once(' ')
+        && etcd.ordinal(member).is_some_and(|ordinal| ordinal < etcd.spec.replicas)
+        && let Ok(time) = time.parse()
+    {
+        return Some(Ok((member.to_owned(), time)));
+    }
+    Some(Err(format!(
+        "the annotation {LEAD} has {text:?}, which is no member with a time, such as \"{}-0 2026-12-20T18:00:00Z\"",
+        etcd.name
+    )))
 }
 
 /// Lists requests in annotations that can't be read. One that a member was to lead is done with once that member has left.
@@ -200,6 +222,6 @@ pub(in crate::controller) fn unusable_requests(
     let times = [request_time(etcd, DEFRAGMENT), request_time(etcd, RESTART)].into_iter().flatten();
     let member = etcd.annotations.get(LEAD).and_then(|text| text.split(' ').next());
     let has_left = member.is_some_and(|member| departed.contains_key(member));
-    let lead = lead_requested(etcd).and_then(Result::err).filter(|_| !has_left);
+    let lead = if has_left { None } else { lead_requested(etcd).and_then(Result::err) };
     times.filter_map(Result::err).chain(lead)
 }

@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use super::{Planner, data};
 use crate::controller::change::operation::Rotation;
-use crate::controller::change::tls::or_interrupt;
+use crate::controller::change::tls::advice_to_interrupt;
 use crate::controller::observe::secrets::{authority, authority_keys};
 use crate::controller::render::protection::Level;
+use crate::controller::secret::{Data, Secret};
 use crate::etcd::checks;
 use crate::etcd::desired::Port;
 use crate::pki::cluster::Authority;
@@ -27,36 +28,57 @@ pub(super) fn lifetime(text: &str, least_minutes: u64) -> Duration {
     Duration::from_secs(seconds.unwrap_or_default()).clamp(Duration::from_mins(least_minutes), LONGEST)
 }
 
+/// The CA of each port for which the controller issues certificates.
+#[derive(Default)]
+pub(super) struct Authorities {
+    pub(super) peers: Option<Authority>,
+    pub(super) clients: Option<Authority>,
+}
+
 impl Planner<'_> {
     /// Returns the CAs of peers and of clients, as they are after this plan.
-    pub(super) fn authorities(&mut self) -> [Option<Authority>; 2] {
+    pub(super) fn authorities(&mut self) -> Authorities {
         let name = self.observed.etcd.desired().ca_secret();
         let stored = self.secrets.find(&name);
         if stored.is_none()
             && let Some(why) = self.why_no_new_ca()
         {
             self.faults.push(format!("the Secret {name} doesn't exist, and {why}"));
-            return [None, None];
+            return Authorities::default();
         }
         let mut values = stored.map(|secret| secret.data.clone()).unwrap_or_default();
-        let all = Port::ALL.map(|port| {
-            let next = self.next_authority(port, stored.and_then(|secret| authority(secret, port)))?;
-            let next = next.map_err(|error| self.faults.push(format!("can't create a CA: {error}"))).ok()?;
-            let [certificate, key, links, former] = authority_keys(port);
-            values.extend(data([
-                (&certificate, &next.certificate),
-                (&key, &next.key),
-                (&links, &next.links),
-                (&former, &next.former),
-            ]));
-            Some(next)
-        });
+        let peers = self.plan_authority(Port::Peers, stored, &mut values);
+        let clients = self.plan_authority(Port::Clients, stored, &mut values);
         let faults = self.faults.len();
-        if all.iter().any(Option::is_some) {
+        if peers.is_some() || clients.is_some() {
             self.put(&name, TYPE, values);
         }
         // Nothing is signed by a CA that isn't stored.
-        all.map(|authority| authority.filter(|_| self.faults.len() == faults))
+        if self.faults.len() == faults { Authorities { peers, clients } } else { Authorities::default() }
+    }
+
+    /// Returns the next CA of a port, and adds it to the values of the Secret.
+    fn plan_authority(
+        &mut self,
+        port: Port,
+        stored: Option<&Secret>,
+        values: &mut Data,
+    ) -> Option<Authority> {
+        let next = match self.next_authority(port, stored.and_then(|secret| authority(secret, port)))? {
+            Ok(next) => next,
+            Err(error) => {
+                self.faults.push(format!("can't create a CA: {error}"));
+                return None;
+            }
+        };
+        let [certificate, key, links, former] = authority_keys(port);
+        values.extend(data([
+            (&certificate, &next.certificate),
+            (&key, &next.key),
+            (&links, &next.links),
+            (&former, &next.former),
+        ]));
+        Some(next)
     }
 
     /// Says who wouldn't trust a CA that is created now, and what to do.
@@ -74,7 +96,7 @@ impl Planner<'_> {
         } else {
             Some(format!(
                 "running members wouldn't trust a new CA: restore that Secret{}",
-                or_interrupt(self.observed, false)
+                advice_to_interrupt(self.observed, false)
             ))
         }
     }
@@ -82,12 +104,13 @@ impl Planner<'_> {
     /// Whether running peers trust only a CA that no Secret has any more. One that restarts with a new CA couldn't return.
     fn runs_with_lost_ca(&self) -> bool {
         let security = &self.observed.security;
-        let present = security.next.peers.secrets().filter(|_| security.next.peers.before > Level::Plain);
-        let is_lost = present.is_some_and(|names| self.secrets.find(&names.ca).is_none());
+        let peers = &security.next.peers;
+        let Some(names) = peers.secrets() else { return false };
+        let is_lost = peers.before > Level::Plain && self.secrets.find(&names.ca).is_none();
         let pods = &self.observed.pods;
         is_lost
             && self.observed.etcd.desired().has_own_ca(Port::Peers)
-            && security.next.peers.certificates == security.wanted.peers.certificates
+            && peers.certificates == security.wanted.peers.certificates
             && (pods.len() > 1 || security.is_shared)
             && pods.iter().any(|pod| pod.is_ready)
     }
@@ -104,8 +127,12 @@ impl Planner<'_> {
         port: Port,
         stored: Option<Authority>,
     ) -> Option<Result<Authority, rcgen::Error>> {
-        let (etcd, now) = (&self.observed.etcd, self.observed.now);
-        let (_, tls) = etcd.desired().issuer(port).filter(|_| etcd.desired().has_own_ca(port))?;
+        let etcd = &self.observed.etcd;
+        let now = self.observed.now;
+        let (_, tls) = etcd.desired().issuer(port)?;
+        if !etcd.desired().has_own_ca(port) {
+            return None;
+        }
         let title = format!("etcd {} CA", port.name());
         let life = lifetime(&tls.ca_lifetime, CA_MINUTES_MIN);
         let Some(stored) = stored else {
@@ -114,19 +141,19 @@ impl Planner<'_> {
             let former = self.secrets.find(&names.ca).map(|secret| secret.text(&names.ca_key));
             return Some(Authority::create(&title, former.unwrap_or_default(), None, now, life));
         };
-        Some(match Rotation::of(etcd) {
-            Some(Rotation::Issue(since)) if !stored.is_newer_than(since) => {
-                Authority::create(&title, &stored.bundle(), Some(&stored), now, life)
+        // A window that never opens must not let the CA expire.
+        let is_overdue = || stored.is_due(now.saturating_sub(life / 6).unwrap_or(now), life);
+        let needs_successor = match Rotation::of(etcd) {
+            Some(Rotation::Issue(since)) => !stored.is_newer_than(since),
+            Some(Rotation::Overlap) => false,
+            Some(Rotation::Retire) => {
+                return Some(Ok(Authority { former: String::new(), ..stored.pruned(now) }));
             }
-            Some(Rotation::Retire) => Ok(Authority { former: String::new(), ..stored.pruned(now) }),
-            // A window that never opens must not let the CA expire.
-            None if stored.is_due(now, life)
-                && (self.observed.is_maintenance_time()
-                    || stored.is_due(now.saturating_sub(life / 6).unwrap_or(now), life)) =>
-            {
-                Authority::create(&title, &stored.bundle(), Some(&stored), now, life)
-            }
-            _ => Ok(stored.pruned(now)),
-        })
+            None => stored.is_due(now, life) && (self.observed.is_maintenance_time() || is_overdue()),
+        };
+        if needs_successor {
+            return Some(Authority::create(&title, &stored.bundle(), Some(&stored), now, life));
+        }
+        Some(Ok(stored.pruned(now)))
     }
 }

@@ -15,17 +15,20 @@ pub(super) const MARGIN: SignedDuration = SignedDuration::from_mins(10);
 impl Planner<'_> {
     /// Plans the copy of the Secret that cert-manager has issued for peers.
     pub(super) fn bundle(&mut self, issued: &str) {
-        let (observed, name) = (self.observed, OwnSecret::PeerBundle.name(&self.observed.etcd.name));
+        let observed = self.observed;
+        let name = OwnSecret::PeerBundle.name(&self.observed.etcd.name);
         let Some(issued) = self.secrets.find(issued) else { return };
         let copy = self.secrets.find(&name);
         // Members that still mount the issued Secret may be split already.
-        if let (None, Some(hazard)) = (copy, &observed.security.hazard)
+        if copy.is_none()
+            && let Some(hazard) = &observed.security.hazard
             && observed.pods.iter().any(|pod| pod.security().is_some_and(|report| report.rejected.is_some()))
         {
             return self.faults.push(hazard.clone());
         }
-        let copy = copy.filter(|_| !observed.pods.is_empty()).unwrap_or(issued);
-        let (new, trusted) = (issued.text(CA_KEY), copy.text(CA_KEY));
+        let copy = if observed.pods.is_empty() { issued } else { copy.unwrap_or(issued) };
+        let new = issued.text(CA_KEY);
+        let trusted = copy.text(CA_KEY);
         let accepts = |authorities: &str, secret: &Secret| {
             let [certificate, key] = [CERTIFICATE, KEY].map(|key| secret.text(key).as_bytes());
             let soon = observed.now.saturating_add(MARGIN).unwrap_or(observed.now);
@@ -36,15 +39,18 @@ impl Planner<'_> {
         let joined = |first: &str, second: &str| {
             format!("{}\n{}\n", first.trim(), second.replace(first.trim(), "").trim())
         };
-        let (authorities, pair) = match (accepts(new, copy), accepts(trusted, issued)) {
-            (true, true) if !is_settled => (trusted.to_owned(), issued),
-            (true, _) => (new.to_owned(), issued),
+        let is_issued_trusted = accepts(trusted, issued);
+        let (authorities, pair) = if accepts(new, copy) {
+            let keeps_former_ca = is_issued_trusted && !is_settled;
+            let authorities = if keeps_former_ca { trusted } else { new };
+            (authorities.to_owned(), issued)
+        } else if (is_issued_trusted && is_settled) || !accepts(trusted, copy) {
             // Another order of the CAs begins the next rollout.
-            (false, is_trusted) if is_trusted && is_settled || !accepts(trusted, copy) => {
-                (joined(new, trusted), issued)
-            }
-            (false, is_trusted) if is_trusted || trusted.contains(new.trim()) => (trusted.to_owned(), copy),
-            (false, _) => (joined(trusted, new), copy),
+            (joined(new, trusted), issued)
+        } else if is_issued_trusted || trusted.contains(new.trim()) {
+            (trusted.to_owned(), copy)
+        } else {
+            (joined(trusted, new), copy)
         };
         let values =
             data([(CA_KEY, &authorities), (CERTIFICATE, pair.text(CERTIFICATE)), (KEY, pair.text(KEY))]);

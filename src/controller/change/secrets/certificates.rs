@@ -24,19 +24,38 @@ use crate::pki::cluster::{Authority, Subject};
 
 /// Lists the certificates of a port, each with the part of its Secret's name.
 fn subjects(etcd: &Etcd, pods: u32, port: Port, tls: &OwnedIssuedTls) -> Vec<(String, Subject)> {
-    /// Most clusters can grow with the certificate that they have.
-    const MEMBERS: u32 = 7;
-    let (name, namespace) = (&etcd.name, &etcd.namespace);
     let subject = |common_name: &str, hosts| Subject { common_name: common_name.to_owned(), hosts };
     if port == Port::Peers {
-        // etcd looks these names up, and compares them with the address of a peer. It can't do that with a wildcard.
-        let own =
-            (0..pods.max(MEMBERS)).map(|ordinal| format!("{name}-{ordinal}.{name}-peer.{namespace}.svc"));
-        let further = etcd.spec.etcd.additional_advertise_peer_urls.iter().flat_map(|entry| &entry.urls);
-        let further = further.map(|url| MemberUrl::read(url).host().trim_matches(['[', ']']).to_owned());
-        let hosts = own.chain(further).map(canonical).collect();
-        return vec![(Holder::Peer.as_ref().to_owned(), subject("etcd-warden-peer", hosts))];
+        return vec![(Holder::Peer.as_ref().to_owned(), subject("etcd-warden-peer", peer_hosts(etcd, pods)))];
     }
+    let mut all = vec![
+        // Without a common name it is no user. etcd's gRPC proxy and JSON gateway need that to pass on their clients' tokens.
+        (Holder::Server.as_ref().to_owned(), subject("", server_hosts(etcd, tls))),
+        (Holder::Agent.as_ref().to_owned(), subject(ROOT, BTreeSet::new())),
+    ];
+    for binding in etcd.desired().bindings() {
+        all.push((binding.holder(), subject(binding.user.unwrap_or(APPLICATION), BTreeSet::new())));
+    }
+    // With authentication, the gateway rejects a client with a common name. cert-manager demands some name.
+    if etcd.spec.etcd.enable_grpc_gateway {
+        all.push((Holder::Gateway.as_ref().to_owned(), subject("", ["gateway.invalid".to_owned()].into())));
+    }
+    all
+}
+
+fn peer_hosts(etcd: &Etcd, pods: u32) -> BTreeSet<String> {
+    /// Most clusters can grow with the certificate that they have.
+    const MEMBERS: u32 = 7;
+    let Etcd { name, namespace, .. } = etcd;
+    // etcd looks these names up, and compares them with the address of a peer. It can't do that with a wildcard.
+    let own = (0..pods.max(MEMBERS)).map(|ordinal| format!("{name}-{ordinal}.{name}-peer.{namespace}.svc"));
+    let further = etcd.spec.etcd.additional_advertise_peer_urls.iter().flat_map(|entry| &entry.urls);
+    let further = further.map(|url| MemberUrl::read(url).host().trim_matches(['[', ']']).to_owned());
+    own.chain(further).map(canonical).collect()
+}
+
+fn server_hosts(etcd: &Etcd, tls: &OwnedIssuedTls) -> BTreeSet<String> {
+    let Etcd { name, namespace, .. } = etcd;
     let services =
         [format!("{name}-client"), format!("*.{name}-peer"), format!("*.{}", members_service(name))];
     let ends = [
@@ -49,19 +68,7 @@ fn subjects(etcd: &Etcd, pods: u32, port: Port, tls: &OwnedIssuedTls) -> Vec<(St
     // A wildcard needs two labels after it.
     let hosts = hosts.filter(|host| !host.starts_with('*') || host.contains(".svc"));
     let hosts = hosts.chain(["localhost", "127.0.0.1"].map(str::to_owned)).chain(tls.extra_names.clone());
-    let mut all = vec![
-        // Without a common name it is no user. etcd's gRPC proxy and JSON gateway need that to pass on their clients' tokens.
-        (Holder::Server.as_ref().to_owned(), subject("", hosts.map(canonical).collect())),
-        (Holder::Agent.as_ref().to_owned(), subject(ROOT, BTreeSet::new())),
-    ];
-    for binding in etcd.desired().bindings() {
-        all.push((binding.holder(), subject(binding.user.unwrap_or(APPLICATION), BTreeSet::new())));
-    }
-    // With authentication, the gateway rejects a client with a common name. cert-manager demands some name.
-    if etcd.spec.etcd.enable_grpc_gateway {
-        all.push((Holder::Gateway.as_ref().to_owned(), subject("", ["gateway.invalid".to_owned()].into())));
-    }
-    all
+    hosts.map(canonical).collect()
 }
 
 /// Returns a host as it is read back from a certificate.
@@ -86,12 +93,14 @@ impl Planner<'_> {
         port: Port,
         authority: Option<&Authority>,
     ) -> BTreeMap<String, Data> {
-        let (etcd, mut by_part) = (&self.observed.etcd, BTreeMap::new());
+        let etcd = &self.observed.etcd;
+        let mut by_part = BTreeMap::new();
         let Some((issuer, tls)) = etcd.desired().issuer(port) else { return by_part };
         let bindings: BTreeMap<_, _> =
             etcd.desired().bindings().map(|binding| (binding.holder(), binding.secret(&etcd.name))).collect();
         for (part, subject) in subjects(etcd, self.observed.target.pods, port, tls) {
-            let (name, binding) = (issuer.secret(&etcd.name, &part), bindings.get(&part));
+            let name = issuer.secret(&etcd.name, &part);
+            let binding = bindings.get(&part);
             let values = match issuer {
                 Issuer::CertManager(reference) => self.request(&name, &subject, reference, tls),
                 Issuer::Controller => authority
@@ -127,8 +136,8 @@ impl Planner<'_> {
         let pair =
             Pair { certificate: certificate.as_bytes(), key: key.as_bytes(), authorities: bundle.as_bytes() };
         // Members accept a CA without a link to theirs only after they have restarted with it.
-        let is_trusted = !authority.links.is_empty()
-            || ca == bundle && (self.observed.security.is_rolled_out || self.observed.pods.is_empty());
+        let have_restarted = self.observed.security.is_rolled_out || self.observed.pods.is_empty();
+        let is_trusted = !authority.links.is_empty() || (ca == bundle && have_restarted);
         let stays = if authority.has_signed(certificate) {
             subject.is_served_by(pair, now, life)
         } else {
@@ -137,10 +146,15 @@ impl Planner<'_> {
         if stays {
             return Some(data([(CA_KEY, &bundle), (CERTIFICATE, certificate), (KEY, key)]));
         }
-        let issued = authority.issue(subject, now, life);
-        let (certificate, key) =
-            issued.map_err(|error| self.faults.push(format!("can't issue {name}: {error}"))).ok()?;
-        Some(data([(CA_KEY, &bundle), (CERTIFICATE, &certificate), (KEY, &key)]))
+        match authority.issue(subject, now, life) {
+            Ok((certificate, key)) => {
+                Some(data([(CA_KEY, &bundle), (CERTIFICATE, &certificate), (KEY, &key)]))
+            }
+            Err(error) => {
+                self.faults.push(format!("can't issue {name}: {error}"));
+                None
+            }
+        }
     }
 
     /// Whether members use this Secret, and clients may not trust another CA yet.
@@ -159,22 +173,25 @@ impl Planner<'_> {
         issuer: &OwnedIssuerRef,
         tls: &OwnedIssuedTls,
     ) -> Option<Data> {
-        let (etcd, live) = (&self.observed.etcd, self.observed.certificates.get(name));
+        let etcd = &self.observed.etcd;
+        let live = self.observed.certificates.get(name);
         let (addresses, hosts): (Vec<_>, Vec<_>) =
             subject.hosts.iter().partition(|host| host.parse::<IpAddr>().is_ok());
-        let usages = ["digital signature", "client auth"]
-            .into_iter()
-            .chain((!hosts.is_empty()).then_some("server auth"));
+        let mut usages = vec!["digital signature", "client auth"];
+        if !hosts.is_empty() {
+            usages.push("server auth");
+        }
         let spec = json!({
             "secretName": name, "issuerRef": issuer, "dnsNames": hosts, "ipAddresses": addresses,
-            "usages": usages.collect::<Vec<_>>(), "duration": format!("{}s", lifetime(&tls.certificate_lifetime, 60).as_secs()),
+            "usages": usages, "duration": format!("{}s", lifetime(&tls.certificate_lifetime, 60).as_secs()),
             "privateKey": {"algorithm": "ECDSA", "size": 256, "rotationPolicy": "Always"},
         });
         let common_name = Some(json!(subject.common_name)).filter(|name| name != "");
         let wanted = json!({
             "apiVersion": "cert-manager.io/v1", "kind": "Certificate",
             "metadata": {
-                "name": name, "namespace": etcd.namespace, "labels": common_labels(&etcd.name), "annotations": {BELONGS_TO: etcd.uid, ISSUER: issuer_title(issuer)},
+                "name": name, "namespace": etcd.namespace, "labels": common_labels(&etcd.name),
+                "annotations": {BELONGS_TO: etcd.uid, ISSUER: issuer_title(issuer)},
                 "ownerReferences": [owner(etcd)],
             },
             "spec": with(spec, "commonName", common_name),
@@ -189,8 +206,10 @@ impl Planner<'_> {
             }
             _ => self.writes.push(Write::ApplyCertificate(with_hash(wanted))),
         }
-        let [ca, certificate, key] = [CA_KEY, CERTIFICATE, KEY].map(|key| self.value(name, key));
-        Some(data([(CA_KEY, &ca?), (CERTIFICATE, &certificate?), (KEY, &key?)]))
+        let ca = self.value(name, CA_KEY)?;
+        let certificate = self.value(name, CERTIFICATE)?;
+        let key = self.value(name, KEY)?;
+        Some(data([(CA_KEY, &ca), (CERTIFICATE, &certificate), (KEY, &key)]))
     }
 }
 

@@ -10,15 +10,11 @@ use crate::pki::cluster::milestones;
 /// Returns the time until a certificate in the Etcd's Secrets becomes valid, is due, or expires. Waking for one that needs no renewal
 /// costs no request.
 pub(in crate::controller) fn time_to_renewal(inputs: &Inputs) -> Option<Duration> {
-    let tls = inputs.etcd.spec.security.tls.iter();
-    let lives: Vec<Duration> = tls
-        .flat_map(|tls| {
-            [
-                lifetime(&tls.certificate_lifetime, CERTIFICATE_MINUTES_MIN),
-                lifetime(&tls.ca_lifetime, CA_MINUTES_MIN),
-            ]
-        })
-        .collect();
+    let mut lives = Vec::new();
+    if let Some(tls) = &inputs.etcd.spec.security.tls {
+        lives.push(lifetime(&tls.certificate_lifetime, CERTIFICATE_MINUTES_MIN));
+        lives.push(lifetime(&tls.ca_lifetime, CA_MINUTES_MIN));
+    }
     let values = inputs.secrets.iter().flatten().flat_map(|secret| secret.data.values());
     let now = inputs.now.as_second();
     let next = values

@@ -3,7 +3,7 @@
 
 use serde_json::json;
 
-use super::{Stage, Takeover, hand_over, interim_role, relabel, stage};
+use super::{Stage, Takeover, hand_over, interim_role, relabel};
 use crate::controller::kind::{Kind, Resource};
 use crate::controller::observe::LiveObject;
 use crate::controller::plan::Write;
@@ -14,24 +14,34 @@ use crate::member::ClusterRecord;
 
 impl Takeover<'_> {
     /// Returns the first stage that isn't done.
-    pub(super) fn back(self) -> Stage {
-        let name = &self.etcd.name;
+    pub(super) fn back(self) -> Option<Stage> {
         let own = || self.observed.objects.iter().filter(|object| object.belongs_to(&self.etcd.uid));
-        let unknown = [members_service(name), ClusterRecord::name(name), interim_role(name)];
-        let give_back = |object: &LiveObject| {
-            let patch =
-                json!({"metadata": {"labels": {MANAGED_BY: DRUID}, "annotations": {BELONGS_TO: null}}});
-            if unknown.contains(&object.name) { Write::delete(object) } else { hand_over(object, patch) }
-        };
-        let claims = relabel(Resource::Claim, self.claims(), DRUID);
         let finalizer = self.etcd.has_finalizer().then_some(Write::RemoveFinalizer);
-        stage("Services and budget serve old and new pods", own().filter_map(widen))
+        Stage::writing("Services and budget serve old and new pods", own().filter_map(widen))
             .or_else(|| self.observed.stateful_set().map(Self::orphan))
-            .or_else(|| stage("the pods get etcd-druid's label", relabel(Resource::Pod, self.pods(), DRUID)))
-            .or_else(|| {
-                stage("the objects get etcd-druid's label", claims.into_iter().chain(own().map(give_back)))
-            })
-            .or_else(|| stage("the controller's finalizer is removed", finalizer))
+            .or_else(|| self.return_pods())
+            .or_else(|| self.return_objects())
+            .or_else(|| Stage::writing("the controller's finalizer is removed", finalizer))
+    }
+
+    fn return_pods(self) -> Option<Stage> {
+        Stage::writing("the pods get etcd-druid's label", relabel(Resource::Pod, self.pods(), DRUID))
+    }
+
+    /// Relabels the PVCs and the objects, and deletes the objects that etcd-druid doesn't know.
+    fn return_objects(self) -> Option<Stage> {
+        let name = &self.etcd.name;
+        let unknown = [members_service(name), ClusterRecord::name(name), interim_role(name)];
+        let patch = json!({"metadata": {"labels": {MANAGED_BY: DRUID}, "annotations": {BELONGS_TO: null}}});
+        let mut writes = relabel(Resource::Claim, self.claims(), DRUID);
+        for object in self.observed.objects.iter().filter(|object| object.belongs_to(&self.etcd.uid)) {
+            if unknown.contains(&object.name) {
+                writes.push(Write::delete(object));
+            } else {
+                writes.push(hand_over(object, patch.clone()));
+            }
+        }
+        Stage::writing("the objects get etcd-druid's label", writes)
     }
 }
 

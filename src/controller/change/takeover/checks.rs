@@ -58,17 +58,20 @@ impl Takeover<'_> {
         if self.etcd.spec.replicas == 0 {
             return Some("the cluster is hibernated: let etcd-druid wake it first".to_owned());
         }
-        (0..self.etcd.spec.replicas).find_map(|ordinal| {
+        for ordinal in 0..self.etcd.spec.replicas {
             let name = self.etcd.pod_name(ordinal);
             let Some(pod) = self.pod(ordinal).filter(|pod| is_ready(pod)) else {
                 return Some(format!("{name} is not ready: let etcd-druid repair it first"));
             };
             // The policies haven't protected them.
             let mut annotations = at(pod, "metadata.annotations").as_object().into_iter().flatten();
-            (has_agent(pod) || annotations.any(|(key, _)| key.starts_with(PREFIX))).then(|| {
-                format!("{name} has an agent or annotations of etcd-warden: let etcd-druid replace it first")
-            })
-        })
+            if has_agent(pod) || annotations.any(|(key, _)| key.starts_with(PREFIX)) {
+                return Some(format!(
+                    "{name} has an agent or annotations of etcd-warden: let etcd-druid replace it first"
+                ));
+            }
+        }
+        None
     }
 
     /// etcd-druid applies a change only on request.
@@ -77,7 +80,8 @@ impl Takeover<'_> {
         else {
             return Some("there is no StatefulSet: let etcd-druid create it first".to_owned());
         };
-        let (spec, pod) = (&self.etcd.spec, at(set, "spec.template.spec"));
+        let spec = &self.etcd.spec;
+        let pod = at(set, "spec.template.spec");
         let etcd =
             items_of(at(pod, "containers")).iter().find(|container| at(container, "name") == CONTAINER);
         let mounts = etcd.map(|etcd| items_of(at(etcd, "volumeMounts"))).unwrap_or_default();
@@ -102,30 +106,30 @@ impl Takeover<'_> {
 
     fn unsupported(self) -> Option<String> {
         let skips = self.etcd.desired().skips_san_verification();
-        let fault = match self.etcd.spec.etcd.image.as_deref().and_then(Minor::of_image) {
-            None => "spec.etcd.image must name plain etcd of the running minor, with the version in its tag",
-            _ if self.cluster().is_none() => {
-                "the annotation etcd-warden.dev/takeover must have the cluster's id"
-            }
-            Some(minor) if minor < Minor::new(3, 5) => {
-                "etcd 3.4 isn't supported: let etcd-druid update it to 3.5 first"
-            }
-            _ if self.has_own_security() => {
-                "remove spec.security and spec.etcd.authSecretRef until the takeover is complete"
-            }
-            Some(minor) if skips && !minor.can_skip_client_san_verification() => {
-                "plain etcd has skipClientSANVerification from 3.6 on: move this cluster by a join"
-            }
-            _ if let Some(field) = self.etcd.unknown.first() => {
-                return Some(format!("{field} isn't known to this version: remove it"));
-            }
-            Some(_) => return self.config().err(),
+        let Some(minor) = self.etcd.spec.etcd.image.as_deref().and_then(Minor::of_image) else {
+            let fault =
+                "spec.etcd.image must name plain etcd of the running minor, with the version in its tag";
+            return Some(fault.to_owned());
+        };
+        let fault = if self.cluster().is_none() {
+            "the annotation etcd-warden.dev/takeover must have the cluster's id"
+        } else if minor < Minor::new(3, 5) {
+            "etcd 3.4 isn't supported: let etcd-druid update it to 3.5 first"
+        } else if self.has_own_security() {
+            "remove spec.security and spec.etcd.authSecretRef until the takeover is complete"
+        } else if skips && !minor.can_skip_client_san_verification() {
+            "plain etcd has skipClientSANVerification from 3.6 on: move this cluster by a join"
+        } else if let Some(field) = self.etcd.unknown.first() {
+            return Some(format!("{field} isn't known to this version: remove it"));
+        } else {
+            return self.config().err();
         };
         Some(fault.to_owned())
     }
 
     fn unfit_certificate(self) -> Option<String> {
-        let (secrets, wanted) = (Secrets::of(self.observed)?, Protection::wanted(self.etcd));
+        let secrets = Secrets::of(self.observed)?;
+        let wanted = Protection::wanted(self.etcd);
         let config = self.config().ok()?;
         Port::ALL
             .into_iter()
@@ -147,32 +151,45 @@ impl Takeover<'_> {
 
     /// Checks that etcd-druid can run the cluster.
     pub(super) fn checks_of_way_back(self) -> Vec<Check> {
-        let (etcd, status) = (self.etcd, &self.etcd.status);
-        let has_higher_quota = status.autoscaling.as_ref().is_some_and(|scaled| scaled.quota.is_some());
-        let is_known = !self.has_own_security() && status.authentication_revision.is_none();
-        let active = status.active_operations().next();
-        let is_changing =
-            etcd.status.condition("Reconciling").is_some_and(|condition| condition.status != "False");
-        // etcd-druid's rollout begins with the last pod that isn't its own, whatever the earlier ones do.
-        let is_up = |ordinal: &u32| self.pod(*ordinal).is_some_and(is_ready);
-        let down = (0..etcd.spec.replicas).find(|ordinal| !is_up(ordinal));
-        let down = down.filter(|down| {
-            (*down..etcd.spec.replicas).filter(is_up).any(|later| self.pod(later).is_some_and(has_agent))
-        });
+        let others = unless(self.etcd.status.other_voters.is_empty(), "let the other members leave first");
         vec![
-            (
-                "etcd-druid knows the spec",
-                unless(is_known, "etcd-druid has neither spec.security nor authentication: remove them, and wait until that is done")
-                    .or_else(|| unless(etcd.spec.backup.verification_schedule.is_none(), "remove spec.backup.verificationSchedule"))
-                    .or_else(|| unless(!has_higher_quota, "write the quota of status.autoscaling into spec.etcd.quota")),
-            ),
-            ("the cluster has no members of others", unless(status.other_voters.is_empty(), "let the other members leave first")),
-            (
-                "nothing else is under way",
-                active.map(|operation| format!("{} hasn't ended", operation.title()))
-                    .or_else(|| unless(!is_changing, "a change of the spec is being carried out")),
-            ),
-            ("a rollout keeps the quorum", down.map(|ordinal| format!("{} is not ready: repair it first", self.etcd.pod_name(ordinal)))),
+            ("etcd-druid knows the spec", self.unknown_to_druid().map(str::to_owned)),
+            ("the cluster has no members of others", others),
+            ("nothing else is under way", self.unfinished_change()),
+            ("a rollout keeps the quorum", self.unsafe_rollout()),
         ]
+    }
+
+    fn unknown_to_druid(self) -> Option<&'static str> {
+        let status = &self.etcd.status;
+        if self.has_own_security() || status.authentication_revision.is_some() {
+            Some(
+                "etcd-druid has neither spec.security nor authentication: remove them, and wait until that is done",
+            )
+        } else if self.etcd.spec.backup.verification_schedule.is_some() {
+            Some("remove spec.backup.verificationSchedule")
+        } else if status.autoscaling.as_ref().is_some_and(|scaled| scaled.quota.is_some()) {
+            Some("write the quota of status.autoscaling into spec.etcd.quota")
+        } else {
+            None
+        }
+    }
+
+    fn unfinished_change(self) -> Option<String> {
+        let status = &self.etcd.status;
+        if let Some(operation) = status.active_operations().next() {
+            return Some(format!("{} hasn't ended", operation.title()));
+        }
+        let is_idle = status.condition("Reconciling").is_none_or(|condition| condition.status == "False");
+        unless(is_idle, "a change of the spec is being carried out")
+    }
+
+    /// etcd-druid's rollout begins with the last pod that isn't its own, whatever the earlier ones do.
+    fn unsafe_rollout(self) -> Option<String> {
+        let replicas = self.etcd.spec.replicas;
+        let down = (0..replicas).find(|ordinal| !self.pod(*ordinal).is_some_and(is_ready))?;
+        let mut later = (down..replicas).filter_map(|ordinal| self.pod(ordinal));
+        let stops_another = later.any(|pod| is_ready(pod) && has_agent(pod));
+        stops_another.then(|| format!("{} is not ready: repair it first", self.etcd.pod_name(down)))
     }
 }

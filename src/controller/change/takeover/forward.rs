@@ -3,10 +3,10 @@
 use serde_json::{Value, json};
 
 use super::{
-    DRUID_FINALIZER, Stage, Takeover, hand_over, has_agent, has_druid_finalizer, interim_role, relabel, stage,
+    DRUID_FINALIZER, Stage, Takeover, hand_over, has_agent, has_druid_finalizer, interim_role, relabel,
 };
 use crate::controller::change::restart::propose;
-use crate::controller::change::returning::of_member;
+use crate::controller::change::returning::progress_of_member;
 use crate::controller::kind::{Kind, Resource};
 use crate::controller::observe::Pod;
 use crate::controller::plan::{Cost, MergePatch, Plan, Priority, Progress, Proposal, Write};
@@ -27,42 +27,72 @@ impl Takeover<'_> {
     }
 
     /// Returns the first stage that isn't done.
-    pub(super) fn forward(self, cluster: ClusterId, plan: &mut Plan) -> Stage {
+    pub(super) fn forward(self, cluster: ClusterId, plan: &mut Plan) -> Option<Stage> {
         let mut target = Target {
             has_voter: true,
             refused_store: self.observed.refused_store.clone(),
             ..Target::of(self.etcd)
         };
         let existing = &self.observed.target;
-        (target.storage, target.storage_class) = (existing.storage.clone(), existing.storage_class.clone());
+        target.storage.clone_from(&existing.storage);
+        target.storage_class.clone_from(&existing.storage_class);
         target.resize(existing.pods);
         let rendered = match render_for(&self.observed.installation, self.etcd, &target) {
             Ok(rendered) => rendered,
-            Err(error) => return Some((Progress::Stalled(format!("waits: {error}")), Vec::new())),
+            Err(error) => return Some(Stage::without_writes(Progress::Stalled(format!("waits: {error}")))),
         };
         let (sets, others): (Vec<Rendered>, Vec<Rendered>) =
             rendered.into_iter().partition(|object| object.kind == Kind::StatefulSet);
-        let set = self.observed.object(Kind::StatefulSet, &self.etcd.name);
-        let own_set = self.observed.stateful_set();
-        let is_shared = own_set.is_none() || self.pods().any(|pod| !has_agent(pod));
-        let first = [
-            (!self.etcd.has_finalizer()).then_some(Write::AddFinalizer),
-            self.record().is_none().then_some(Write::RecordCluster(cluster)),
-        ];
-        let shared = others.iter().filter(|_| is_shared).filter_map(|object| self.shared(object.clone()));
-        stage(&format!("cluster {cluster} is recorded"), first.into_iter().flatten())
-            .or_else(|| {
-                stage("Services, budget and configuration serve old and new pods", self.apply(shared))
-            })
-            .or_else(|| set.filter(|_| own_set.is_none()).map(Self::orphan))
-            .or_else(|| stage("the pods get their new label", relabel(Resource::Pod, self.pods(), MANAGER)))
-            .or_else(|| {
-                let sets = sets.into_iter().filter(|_| set.is_none() || Safeguard::CorrectedTakeover.is_on());
-                stage("a new StatefulSet adopts the pods", self.apply(sets))
-            })
-            .or_else(|| self.replace_pod(cluster, plan).map(|progress| (progress, Vec::new())))
-            .or_else(|| stage("the objects serve the new pods alone", self.apply(others.iter().cloned())))
-            .or_else(|| stage("what is left of etcd-druid is removed", self.leftovers(&others)))
+        self.record_cluster(cluster)
+            .or_else(|| self.share_objects(&others))
+            .or_else(|| self.orphan_old_pods())
+            .or_else(|| self.relabel_pods())
+            .or_else(|| self.adopt_pods(sets))
+            .or_else(|| self.replace_pod(cluster, plan).map(Stage::without_writes))
+            .or_else(|| self.narrow_objects(&others))
+            .or_else(|| Stage::writing("what is left of etcd-druid is removed", self.leftovers(&others)))
+    }
+
+    fn record_cluster(self, cluster: ClusterId) -> Option<Stage> {
+        let mut writes = Vec::new();
+        if !self.etcd.has_finalizer() {
+            writes.push(Write::AddFinalizer);
+        }
+        if self.record().is_none() {
+            writes.push(Write::RecordCluster(cluster));
+        }
+        Stage::writing(&format!("cluster {cluster} is recorded"), writes)
+    }
+
+    fn share_objects(self, objects: &[Rendered]) -> Option<Stage> {
+        if self.observed.stateful_set().is_some() && self.pods().all(has_agent) {
+            return None;
+        }
+        let shared = objects.iter().filter_map(|object| self.shared(object.clone()));
+        Stage::writing("Services, budget and configuration serve old and new pods", self.apply(shared))
+    }
+
+    fn orphan_old_pods(self) -> Option<Stage> {
+        if self.observed.stateful_set().is_some() {
+            return None;
+        }
+        self.observed.object(Kind::StatefulSet, &self.etcd.name).map(Self::orphan)
+    }
+
+    fn relabel_pods(self) -> Option<Stage> {
+        Stage::writing("the pods get their new label", relabel(Resource::Pod, self.pods(), MANAGER))
+    }
+
+    fn adopt_pods(self, sets: Vec<Rendered>) -> Option<Stage> {
+        let exists = self.observed.object(Kind::StatefulSet, &self.etcd.name).is_some();
+        if exists && !Safeguard::CorrectedTakeover.is_on() {
+            return None;
+        }
+        Stage::writing("a new StatefulSet adopts the pods", self.apply(sets.into_iter()))
+    }
+
+    fn narrow_objects(self, objects: &[Rendered]) -> Option<Stage> {
+        Stage::writing("the objects serve the new pods alone", self.apply(objects.iter().cloned()))
     }
 
     /// Returns an object as it serves both kinds of pods. `None` if etcd-druid's does.
@@ -96,7 +126,9 @@ impl Takeover<'_> {
     /// Replaces the next old pod: from the first, since etcd-druid's rollout repairs from the last. The leader comes at the end.
     /// A new pod that doesn't work gets a corrected spec first.
     fn replace_pod(self, cluster: ClusterId, plan: &mut Plan) -> Option<Progress> {
-        let (etcd, observed, all) = (self.etcd, self.observed, 0..self.observed.target.pods);
+        let etcd = self.etcd;
+        let observed = self.observed;
+        let all = 0..self.observed.target.pods;
         let is_old = |ordinal: &u32| self.pod(*ordinal).is_some_and(|pod| !has_agent(pod));
         let replaced = all.clone().filter(|ordinal| !is_old(ordinal)).count();
         let preface = format!("{replaced} of {} pods are replaced; ", all.len());
@@ -113,19 +145,24 @@ impl Takeover<'_> {
         } else if let Some(wait) = all.clone().find_map(|ordinal| self.why_unconfirmed(ordinal, cluster)) {
             return Some(wait.after(&format!("{preface}waits: ")));
         } else {
-            let pod = observed.pod(all.filter(is_old).min_by_key(|ordinal| (leads(*ordinal), *ordinal))?)?;
+            let next = all.filter(is_old).min_by_key(|ordinal| (leads(*ordinal), *ordinal))?;
+            let pod = observed.pod(next)?;
             // An Etcd that is being deleted needs no quorum.
             let cost = if etcd.is_terminating { Cost::Nothing } else { Cost::Voter };
             (pod, Proposal::new(Write::restart(pod, "it is taken over"), cost, Priority::Rollout))
         };
-        let wait = plan.pass(observed, Proposal { preface: "waits: ".to_owned(), ..proposal }).err();
-        Some(wait.unwrap_or_else(|| Progress::Working(format!("{} is next", pod.name))).after(&preface))
+        let progress = match plan.pass(observed, Proposal { preface: "waits: ".to_owned(), ..proposal }) {
+            Ok(()) => Progress::Working(format!("{} is next", pod.name)),
+            Err(wait) => wait,
+        };
+        Some(progress.after(&preface))
     }
 
     /// Says why a pod isn't adopted yet, or why a new one doesn't confirm the cluster that was requested.
     fn why_unconfirmed(self, ordinal: u32, cluster: ClusterId) -> Option<Progress> {
-        let (name, observed) = (self.etcd.pod_name(ordinal), self.observed);
-        let pod = observed.revision().and_then(|_| observed.pod(ordinal));
+        let name = self.etcd.pod_name(ordinal);
+        let observed = self.observed;
+        let pod = if observed.revision().is_some() { observed.pod(ordinal) } else { None };
         if pod.is_none() && self.pod(ordinal).is_some() {
             return Some(Progress::Waits(format!("the StatefulSet hasn't adopted {name} yet")));
         }
@@ -133,15 +170,19 @@ impl Takeover<'_> {
             return None;
         }
         let Some(report) = pod.filter(|pod| pod.proves_quorum()).and_then(Pod::report) else {
-            return of_member(observed, ordinal)
+            return progress_of_member(observed, ordinal)
                 .or_else(|| Some(Progress::Waits(format!("{name} is not ready"))));
         };
-        Some(Progress::Stalled(match report.alarms.first() {
-            _ if report.cluster != Some(cluster) => format!("{name} doesn't vote in cluster {cluster}"),
-            Some(alarm) => format!("the alarm {} is raised", alarm.kind),
-            None if u32::try_from(report.members.len()) == Ok(observed.target.pods) => return None,
-            None => format!("{name} lists {} members", report.members.len()),
-        }))
+        let why = if report.cluster != Some(cluster) {
+            format!("{name} doesn't vote in cluster {cluster}")
+        } else if let Some(alarm) = report.alarms.first() {
+            format!("the alarm {} is raised", alarm.kind)
+        } else if u32::try_from(report.members.len()) != Ok(observed.target.pods) {
+            format!("{name} lists {} members", report.members.len())
+        } else {
+            return None;
+        };
+        Some(Progress::Stalled(why))
     }
 
     /// Removes what an apply leaves, since another manager has written it.
@@ -168,13 +209,14 @@ impl Takeover<'_> {
         let interim = [Kind::RoleBinding, Kind::Role]
             .map(|kind| self.observed.own_object(kind, &interim_role(&etcd.name)));
         writes.extend(interim.into_iter().flatten().map(Write::delete));
-        writes.extend(has_druid_finalizer(etcd).then(|| {
+        if has_druid_finalizer(etcd) {
             let others: Vec<&String> =
                 etcd.finalizers.iter().filter(|finalizer| *finalizer != DRUID_FINALIZER).collect();
             let patch = json!({"metadata": {"finalizers": others}});
             let namespace = etcd.namespace.clone();
-            Write::HandOver(MergePatch { resource: Resource::Etcd, namespace, object: etcd.into(), patch })
-        }));
+            let patch = MergePatch { resource: Resource::Etcd, namespace, object: etcd.into(), patch };
+            writes.push(Write::HandOver(patch));
+        }
         writes
     }
 }

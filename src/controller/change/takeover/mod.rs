@@ -52,13 +52,29 @@ impl State {
     }
 }
 
-/// How far a stage is, with its writes. `None` once it is done.
-type Stage = Option<(Progress, Vec<Write>)>;
+/// A stage that isn't done.
+struct Stage {
+    progress: Progress,
+    writes: Vec<Write>,
+}
 
-/// Returns a stage that is done once nothing is left to write.
-fn stage(message: &str, writes: impl IntoIterator<Item = Write>) -> Stage {
-    let writes: Vec<Write> = writes.into_iter().collect();
-    (!writes.is_empty()).then(|| (Progress::Working(message.to_owned()), writes))
+impl Stage {
+    /// Returns `None` once nothing is left to write.
+    fn writing(message: &str, writes: impl IntoIterator<Item = Write>) -> Option<Self> {
+        let writes: Vec<Write> = writes.into_iter().collect();
+        if writes.is_empty() {
+            return None;
+        }
+        Some(Self { progress: Progress::Working(message.to_owned()), writes })
+    }
+
+    const fn without_writes(progress: Progress) -> Self {
+        Self { progress, writes: Vec::new() }
+    }
+
+    fn waiting(message: &str) -> Self {
+        Self::without_writes(Progress::Waits(message.to_owned()))
+    }
 }
 
 #[derive(Clone, Copy)]
@@ -84,13 +100,15 @@ pub(in crate::controller) fn shape(observed: &mut Derived) {
 pub(in crate::controller) fn next(observed: &Derived) -> Option<(State, Plan)> {
     let takeover = Takeover { etcd: &observed.etcd, inventory: observed.inventory.as_ref()?, observed };
     let mut plan = Plan::new(observed);
-    let (state, (progress, writes)) = takeover.next(&mut plan)?;
+    let (state, Stage { mut progress, writes }) = takeover.next(&mut plan)?;
     plan.write(writes);
-    let failure = observed.failures.first().filter(|_| !plan.writes().is_empty()).zip(progress.message());
-    let failure = failure.map(|(failure, stage)| {
-        Progress::Stalled(format!("{stage}. That fails, and is tried again: {}", failure.message))
-    });
-    plan.note(Mechanism::Takeover, failure.unwrap_or(progress));
+    if !plan.writes().is_empty()
+        && let Some(failure) = observed.failures.first()
+        && let Some(stage) = progress.message()
+    {
+        progress = Progress::Stalled(format!("{stage}. That fails, and is tried again: {}", failure.message));
+    }
+    plan.note(Mechanism::Takeover, progress);
     Some((state, plan))
 }
 
@@ -103,7 +121,8 @@ pub(crate) struct Preview {
 }
 
 pub(in crate::controller) fn preview(inputs: Inputs) -> Preview {
-    let (inventory, observed) = (inputs.inventory.clone().unwrap_or_default(), Derived::new(inputs));
+    let inventory = inputs.inventory.clone().unwrap_or_default();
+    let observed = Derived::new(inputs);
     let takeover = Takeover { etcd: &observed.etcd, inventory: &inventory, observed: &observed };
     Preview {
         forward: takeover.checks(),
@@ -114,10 +133,13 @@ pub(in crate::controller) fn preview(inputs: Inputs) -> Preview {
 
 /// Whether the inventory of an Etcd has to be read.
 pub(in crate::controller) fn may_concern(etcd: &Etcd) -> bool {
-    has_druid_finalizer(etcd)
-        || wants_back(etcd)
-        || State::of(etcd)
-            .map_or_else(|| etcd.annotations.contains_key(TAKEOVER), |state| state != State::Complete)
+    if has_druid_finalizer(etcd) || wants_back(etcd) {
+        return true;
+    }
+    match State::of(etcd) {
+        Some(state) => state != State::Complete,
+        None => etcd.annotations.contains_key(TAKEOVER),
+    }
 }
 
 fn has_druid_finalizer(etcd: &Etcd) -> bool {
@@ -165,51 +187,72 @@ fn relabel<'v>(resource: Resource, all: impl IntoIterator<Item = &'v Value>, man
 
 impl<'a> Takeover<'a> {
     /// A state is stored before its first write.
-    fn next(self, plan: &mut Plan) -> Option<(State, (Progress, Vec<Write>))> {
-        let says = |state, message: String| (state, (Progress::Waits(message), Vec::new()));
-        let (before, Etcd { name, namespace, .. }) = (State::of(self.etcd), self.etcd);
-        let complete = || says(State::Complete, "the controller runs the cluster".to_owned());
-        let is_own = self.observed.stateful_set().is_some() || self.record().is_some();
-        let is_druids = !is_own && self.observed.objects.iter().any(|object| self.is_druids(object));
-        match before {
-            Some(State::HandingBack) if let Some(stage) = self.back() => Some((State::HandingBack, stage)),
-            Some(State::InProgress) if !wants_back(self.etcd) || self.etcd.is_terminating => {
-                Some(match self.cluster() {
-                    Some(cluster) => {
-                        self.forward(cluster, plan).map_or_else(complete, |stage| (State::InProgress, stage))
-                    }
-                    None => says(State::ManagedByDruid, "the takeover was withdrawn".to_owned()),
-                })
-            }
-            _ if wants_back(self.etcd) && is_own && !self.etcd.is_terminating => {
-                Some(match checks::first_fault(self.checks_of_way_back()) {
-                    None => says(State::HandingBack, "the way back begins".to_owned()),
-                    Some(fault) => {
-                        let is_taking_over = before == Some(State::InProgress);
-                        let state = if is_taking_over { State::InProgress } else { State::HandBackWaits };
-                        says(state, format!("the way back waits: {fault}"))
-                    }
-                })
-            }
-            _ if !is_druids => before.map(|_| complete()),
-            _ if self.etcd.annotations.contains_key(TAKEOVER)
-                && !wants_back(self.etcd)
-                && !self.etcd.is_terminating =>
-            {
-                Some(match checks::first_fault(self.checks()) {
-                    None => says(State::InProgress, "the takeover begins".to_owned()),
-                    Some(fault) => says(State::ChecksFailed, format!("nothing has changed: {fault}")),
-                })
-            }
-            _ => {
-                let message = format!(
-                    "etcd-druid has created this cluster, and the controller leaves it alone: etcd-warden takeover {name} -n \
-                     {namespace} --dry-run"
-                );
-                let writes = self.etcd.has_finalizer().then_some(Write::RemoveFinalizer);
-                Some((State::ManagedByDruid, (Progress::Waits(message), writes.into_iter().collect())))
-            }
+    fn next(self, plan: &mut Plan) -> Option<(State, Stage)> {
+        let before = State::of(self.etcd);
+        if before == Some(State::HandingBack)
+            && let Some(stage) = self.back()
+        {
+            return Some((State::HandingBack, stage));
         }
+        let goes_back = wants_back(self.etcd) && !self.etcd.is_terminating;
+        if before == Some(State::InProgress) && !goes_back {
+            return Some(self.continue_takeover(plan));
+        }
+        let is_own = self.observed.stateful_set().is_some() || self.record().is_some();
+        if goes_back && is_own {
+            return Some(self.begin_way_back(before));
+        }
+        let is_druids = !is_own && self.observed.objects.iter().any(|object| self.is_druids(object));
+        if !is_druids {
+            return before.is_some().then(Self::complete);
+        }
+        let is_requested = self.etcd.annotations.contains_key(TAKEOVER) && !wants_back(self.etcd);
+        if is_requested && !self.etcd.is_terminating {
+            return Some(self.begin_takeover());
+        }
+        Some((State::ManagedByDruid, self.leave_alone()))
+    }
+
+    fn begin_takeover(self) -> (State, Stage) {
+        match checks::first_fault(self.checks()) {
+            None => (State::InProgress, Stage::waiting("the takeover begins")),
+            Some(fault) => (State::ChecksFailed, Stage::waiting(&format!("nothing has changed: {fault}"))),
+        }
+    }
+
+    fn continue_takeover(self, plan: &mut Plan) -> (State, Stage) {
+        let Some(cluster) = self.cluster() else {
+            return (State::ManagedByDruid, Stage::waiting("the takeover was withdrawn"));
+        };
+        match self.forward(cluster, plan) {
+            Some(stage) => (State::InProgress, stage),
+            None => Self::complete(),
+        }
+    }
+
+    fn complete() -> (State, Stage) {
+        (State::Complete, Stage::waiting("the controller runs the cluster"))
+    }
+
+    fn begin_way_back(self, before: Option<State>) -> (State, Stage) {
+        let Some(fault) = checks::first_fault(self.checks_of_way_back()) else {
+            return (State::HandingBack, Stage::waiting("the way back begins"));
+        };
+        let is_taking_over = before == Some(State::InProgress);
+        let state = if is_taking_over { State::InProgress } else { State::HandBackWaits };
+        (state, Stage::waiting(&format!("the way back waits: {fault}")))
+    }
+
+    fn leave_alone(self) -> Stage {
+        let Etcd { name, namespace, .. } = self.etcd;
+        let mut stage = Stage::waiting(&format!(
+            "etcd-druid has created this cluster, and the controller leaves it alone: etcd-warden takeover {name} -n \
+             {namespace} --dry-run"
+        ));
+        if self.etcd.has_finalizer() {
+            stage.writes.push(Write::RemoveFinalizer);
+        }
+        stage
     }
 
     fn is_druids(self, LiveObject { object, .. }: &LiveObject) -> bool {
@@ -237,10 +280,11 @@ impl<'a> Takeover<'a> {
     }
 
     /// Deletes a StatefulSet without its pods.
-    fn orphan(set: &LiveObject) -> (Progress, Vec<Write>) {
-        let write =
-            (!set.is_terminating).then(|| Write::OrphanPods { uid: set.uid.clone(), successor: None });
+    fn orphan(set: &LiveObject) -> Stage {
         let progress = Progress::Working("the StatefulSet is deleted, and its pods stay".to_owned());
-        (progress, write.into_iter().collect())
+        if set.is_terminating {
+            return Stage::without_writes(progress);
+        }
+        Stage { progress, writes: vec![Write::OrphanPods { uid: set.uid.clone(), successor: None }] }
     }
 }

@@ -114,9 +114,11 @@ impl<S: Successor> Kind for S {
 
 /// Returns the number of pods that are to stop, and can't because a PVC has been deleted since that was decided.
 pub(super) fn unstoppable_pods(observed: &Derived) -> Option<u32> {
-    observed.succession().filter(|succession| succession.is_stopped())?;
-    observed.check_copies(Loss::Cluster).err()?;
-    Some(observed.stateful_set()?.kept_pods()).filter(|pods| *pods > 0)
+    if !observed.succession()?.is_stopped() || observed.check_copies(Loss::Cluster).is_ok() {
+        return None;
+    }
+    let pods = observed.stateful_set()?.kept_pods();
+    (pods > 0).then_some(pods)
 }
 
 /// Returns how many members an Etcd has while it is awake.

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use super::{ANSWER, NO_DATA, Origin, SPLIT, Successor, size};
 use crate::controller::change::operation::Fault;
 use crate::controller::change::operation::kind::{
-    Entry, MEMBER_FAILED, NOT_READY, Next, follow, why_no_voter,
+    Entry, MEMBER_FAILED, NOT_READY, Next, follow_task, why_no_voter,
 };
 use crate::controller::observe::copies::Loss;
 use crate::controller::observe::{Observed, Pod};
@@ -33,8 +33,8 @@ pub(super) fn prepare(
     if let Some(other) = earlier.iter().find(is_ahead) {
         return Err(Next::Waits(format!("waits: {} comes first", other.title())));
     }
-    let origin =
-        present(observed).and_then(|present| kind.origin(observed, present)).map_err(Next::Failed)?;
+    let present = present_cluster(observed).map_err(Next::Failed)?;
+    let origin = kind.origin(observed, present).map_err(Next::Failed)?;
     check_claims(observed).map_err(Next::Failed)?;
     observed.check_nodes().map_err(|why| Next::Stalled(format!("waits: {why}")))?;
     check_preparer(observed, operation).map_err(Next::Failed)?;
@@ -54,8 +54,8 @@ pub(super) fn prepare(
             return Err(Next::Failed(Fault::new(MEMBER_FAILED, message)));
         }
         check_complete(observed, operation, &origin).map_err(Next::Failed)?;
-        if let Some(wait) =
-            failing_template(observed).filter(|_| observed.pods.iter().any(Pod::proves_quorum))
+        if let Some(wait) = failing_template(observed)
+            && observed.pods.iter().any(Pod::proves_quorum)
         {
             return Err(wait);
         }
@@ -66,7 +66,7 @@ pub(super) fn prepare(
         let stage = Entry::new(Stage::Stop, None, "all members stop".to_owned());
         return Ok(Next::Enter(Entry { replicas: Some(replicas.max(least)), ..stage }, None));
     }
-    if let Some(next) = follow(observed, operation, Stage::Prepare, &operation.occasion()) {
+    if let Some(next) = follow_task(observed, operation, Stage::Prepare, &operation.occasion()) {
         return Ok(next);
     }
     let chosen = operation.member.as_deref().or_else(|| kind.member());
@@ -88,7 +88,8 @@ fn check_preparer(observed: &Observed, operation: &Operation) -> Result<(), Faul
     let pod = operation.member.as_ref().or(has_prepared).and_then(|member| observed.pod_of(member));
     let Some(pod) = pod else { return Ok(()) };
     let is_old = pod.created.is_some_and(|created| observed.now.duration_since(created) >= ANSWER);
-    if pod.has_failing_disk() || observed.is_stranded(pod) && is_old {
+    let has_lost_node = observed.is_stranded(pod) && is_old;
+    if pod.has_failing_disk() || has_lost_node {
         let why = pod.waits_for().unwrap_or_default();
         return Err(Fault::new(MEMBER_FAILED, format!("{why}; the cluster wasn't replaced")));
     }
@@ -102,7 +103,7 @@ pub(super) fn check_claims(observed: &Observed) -> Result<(), Fault> {
 }
 
 /// Returns the present cluster, if it has no other members than this Etcd's.
-fn present(observed: &Observed) -> Result<ClusterId, Fault> {
+fn present_cluster(observed: &Observed) -> Result<ClusterId, Fault> {
     let etcd = &observed.etcd;
     if let Some(related) = observed.sharing_etcd() {
         return Err(Fault::shared(etcd, &format!("the Etcd {}", related.etcd), SPLIT));
@@ -151,8 +152,9 @@ fn newest<'a>(
     cluster: ClusterId,
     needed: usize,
 ) -> Result<&'a Pod, Next> {
-    let (occasion, etcd) = (format!("{}, {}", operation.occasion(), Stage::Inspect), &observed.etcd);
-    if let Some(note @ Next::Note(_)) = follow(observed, operation, Stage::Inspect, &occasion) {
+    let occasion = format!("{}, {}", operation.occasion(), Stage::Inspect);
+    let etcd = &observed.etcd;
+    if let Some(note @ Next::Note(_)) = follow_task(observed, operation, Stage::Inspect, &occasion) {
         return Err(note);
     }
     let has_answered = |ordinal: u32| {
@@ -164,7 +166,7 @@ fn newest<'a>(
     if let Some(pod) = observed.pods.iter().find(is_unasked) {
         let stage = Entry::new(Stage::Inspect, None, ASKED.to_owned());
         // An agent of an earlier release doesn't know the task, and no rollout replaces it without a quorum.
-        let task = (occasion, Action::Inspect { cluster });
+        let task = Write::task(pod, occasion, Action::Inspect { cluster });
         return Err(ask(observed, operation, pod, stage, task, !pod.proves_quorum()));
     }
     let is_expected = |ordinal: &u32| {
@@ -176,32 +178,39 @@ fn newest<'a>(
     {
         return Err(Next::Waits(format!("{} has not answered yet", etcd.member(ordinal))));
     }
+    let member = member_with_newest_log(operation, cluster, needed).map_err(Next::Failed)?;
+    observed.pod_of(member).ok_or_else(|| Next::Waits(why_no_voter(observed, member)))
+}
+
+/// Compares the members' answers, of which `needed` must show data.
+fn member_with_newest_log(operation: &Operation, cluster: ClusterId, needed: usize) -> Result<&str, Fault> {
     let logs = operation
         .results_of(Stage::Inspect)
         .filter_map(|result| Some((result.message.parse().ok()?, &result.member)));
     let logs: Vec<(LastEntry, &String)> = logs.collect();
-    match logs.iter().min_by_key(|(last, member)| (std::cmp::Reverse(*last), *member)) {
-        Some((_, member)) if logs.len() >= needed => {
-            observed.pod_of(member).ok_or_else(|| Next::Waits(why_no_voter(observed, member)))
-        }
-        Some((_, member)) => {
-            let message = format!(
-                "only {} of the {needed} members that a quorum needs have data of cluster {cluster}, so writes may be missing. \
-                 To accept that, repeat it with --from {member}",
-                logs.len()
-            );
-            Err(Next::Failed(Fault::new(NO_DATA, message)))
-        }
-        None => Err(Next::Failed(Fault::new(
-            NO_DATA,
-            format!("no member that answers has data of cluster {cluster}: restore a backup"),
-        ))),
+    let Some(&(_, member)) = logs.iter().min_by_key(|(last, member)| (std::cmp::Reverse(*last), *member))
+    else {
+        let message = format!("no member that answers has data of cluster {cluster}: restore a backup");
+        return Err(Fault::new(NO_DATA, message));
+    };
+    if logs.len() < needed {
+        let message = format!(
+            "only {} of the {needed} members that a quorum needs have data of cluster {cluster}, so writes may be missing. \
+             To accept that, repeat it with --from {member}",
+            logs.len()
+        );
+        return Err(Fault::new(NO_DATA, message));
     }
+    Ok(member)
 }
 
 /// Checks that no member with data has returned since the members were compared.
 fn check_complete(observed: &Observed, operation: &Operation, origin: &Origin) -> Result<(), Fault> {
     let Origin::Volumes { cluster, .. } = origin else { return Ok(()) };
+    let were_compared = operation.results_of(Stage::Inspect).next().is_some();
+    if !were_compared {
+        return Ok(());
+    }
     let has_returned = |pod: &&Pod| {
         let has_data = pod.report().is_some_and(
             |report| matches!(report.volume, Volume::Data { cluster: of, .. } if of == *cluster),
@@ -209,11 +218,14 @@ fn check_complete(observed: &Observed, operation: &Operation, origin: &Origin) -
         let mut answers = operation
             .results_of(Stage::Inspect)
             .filter(|result| result.member == observed.etcd.member(pod.ordinal));
-        // One that is still asked is on a node that doesn't answer.
-        has_data && answers.next().map_or_else(|| pod.open_task().is_none(), |answer| answer.failed)
+        let was_missed = match answers.next() {
+            Some(answer) => answer.failed,
+            // One that is still asked is on a node that doesn't answer.
+            None => pod.open_task().is_none(),
+        };
+        has_data && was_missed
     };
-    let were_compared = operation.results_of(Stage::Inspect).next().is_some();
-    let Some(pod) = observed.pods.iter().find(has_returned).filter(|_| were_compared) else { return Ok(()) };
+    let Some(pod) = observed.pods.iter().find(has_returned) else { return Ok(()) };
     Err(Fault::new(NOT_READY, format!("{} has returned with data: the cluster wasn't replaced", pod.name)))
 }
 
@@ -224,8 +236,10 @@ fn ask_to_prepare(
     origin: Origin,
 ) -> Result<Next, Next> {
     let member = observed.etcd.member(pod.ordinal);
-    let config = observed.config().filter(|_| can_work(pod));
-    let config = config.ok_or_else(|| Next::Waits(why_no_voter(observed, &member)))?;
+    let config = match observed.config() {
+        Some(config) if can_work(pod) => config,
+        _ => return Err(Next::Waits(why_no_voter(observed, &member))),
+    };
     let (restore, from) = match origin {
         Origin::Backup(_) if let Some(why) = &observed.refusal => {
             return Err(Next::Waits(format!("waits: no pod can get access to the backup: {why}")));
@@ -241,7 +255,8 @@ fn ask_to_prepare(
     let stage = Entry::new(Stage::Prepare, Some(member), format!("{} prepares the new cluster", pod.name));
     let stage = Entry { prepares: permit.cluster(), ..stage }.within(PREPARE_TIME);
     let action = Action::Prepare(Box::new(Preparation { permit, from }));
-    Ok(ask(observed, operation, pod, stage, (operation.occasion(), action), true))
+    let task = Write::task(pod, operation.occasion(), action);
+    Ok(ask(observed, operation, pod, stage, task, true))
 }
 
 /// Proposes a task. With `needs_template`, an outdated pod is replaced first: only the template gives it access to the backup.
@@ -250,7 +265,7 @@ fn ask(
     operation: &Operation,
     pod: &Pod,
     stage: Entry,
-    (occasion, action): (String, Action),
+    task: Write,
     needs_template: bool,
 ) -> Next {
     let Some(revision) = observed.revision() else {
@@ -262,17 +277,18 @@ fn ask(
         return Next::Waits(format!("{} is at work on another request", pod.name));
     }
     if !needs_template || pod.revision == revision {
-        let task = Write::task(pod, occasion, action);
         return Next::Propose(stage, Proposal::new(task, Cost::Nothing, Priority::Succession));
     }
-    if let Some(stall) = failing_template(observed).filter(|_| pod.proves_quorum()) {
+    if pod.proves_quorum()
+        && let Some(stall) = failing_template(observed)
+    {
         return stall;
     }
     let restart = Write::restart(pod, "it helps to prepare a new cluster");
     let cost = if pod.proves_quorum() { Cost::Voter } else { Cost::Nothing };
     // A member that is down may never return, and the cluster is about to stop anyway.
     let all = (0..observed.target.pods).map(|ordinal| observed.etcd.member(ordinal));
-    let excused = all.filter(|_| has_waited(observed, operation)).collect();
+    let excused = if has_waited(observed, operation) { all.collect() } else { Vec::new() };
     let stage = Entry { message: format!("{} restarts first", pod.name), ..stage };
     Next::Propose(stage, Proposal { excused, ..Proposal::new(restart, cost, Priority::Succession) })
 }

@@ -17,14 +17,19 @@ const SCHEDULED_WITHIN: SignedDuration = SignedDuration::from_secs(30);
 /// Waits until no pod can run the former cluster, and until the new one is recorded.
 pub(super) fn switch(observed: &Observed, operation: &Operation) -> Next {
     let cluster = operation.cluster_id.as_deref().unwrap_or_default();
-    if let (Some(_), Err(fault)) = (unstoppable_pods(observed), check_claims(observed)) {
+    if unstoppable_pods(observed).is_some()
+        && let Err(fault) = check_claims(observed)
+    {
         return Next::Failed(fault);
     }
     let is_off = |set: &LiveObject| current_revision(&set.object).is_some() && set.replicas() == Some(0);
     if observed.stateful_set().is_some_and(is_off) && observed.pods.is_empty() {
-        let (stage, what) =
-            if observed.is_new { (Stage::Start, "starts") } else { (Stage::Switch, "is being recorded") };
-        return Next::Enter(Entry::new(stage, None, format!("cluster {cluster} {what}")), None);
+        let stage = if observed.is_new {
+            Entry::new(Stage::Start, None, format!("cluster {cluster} starts"))
+        } else {
+            Entry::new(Stage::Switch, None, format!("cluster {cluster} is being recorded"))
+        };
+        return Next::Enter(stage, None);
     }
     match observed.check_nodes() {
         Ok(()) => Next::Waits("all members stop".to_owned()),

@@ -1,0 +1,55 @@
+//! When a deletion goes on although members can't leave, and how a person allows that.
+
+use jiff::SignedDuration;
+
+use super::{DeletionPlan, delete_objects, staying_members};
+use crate::controller::observe::{Observed, Pod};
+use crate::controller::plan::Write;
+use crate::etcd::ALLOW_QUORUM_LOSS;
+use crate::member::WaitReason;
+
+/// How long, in seconds, members that may be given up are waited for after the last one has left. A restart takes less.
+const GIVE_UP_SECONDS: i64 = 60;
+
+/// Whether members that can't leave may stay behind in the cluster's list: their administrator allows it, or their namespace
+/// is being deleted, where no pod can be created or scheduled that could take them out.
+pub(super) fn may_be_given_up(observed: &Observed) -> bool {
+    let never_runs =
+        |member: &str| observed.pod_of(member).is_none_or(|pod| !pod.is_running && pod.node.is_none());
+    let mut members = observed.etcd.status.members.iter();
+    let is_stuck = observed.namespace_ends && members.any(|member| never_runs(&member.name));
+    observed.etcd.allows_quorum_loss() || is_stuck
+}
+
+pub(super) fn give_up_after_a_while(observed: &Observed, writes: Vec<Write>) -> DeletionPlan {
+    let who: Vec<String> = staying_members(observed).collect();
+    let message = format!(
+        "{} can't leave the cluster now, and stay in its list as dead members if that lasts for {GIVE_UP_SECONDS} s: see the condition \
+         AllMembersReady",
+        who.join(", ")
+    );
+    // The wait begins again with each member that leaves, since the condition's time changes with its message.
+    let since = observed.etcd.status.condition("Left").filter(|left| left.reason == "GivingUp");
+    let timeout = SignedDuration::from_secs(GIVE_UP_SECONDS);
+    let all_stay = who.len() == observed.etcd.status.members.len();
+    let is_over = all_stay && since.is_some_and(|left| observed.is_older(&left.last_update_time, timeout));
+    // Nothing will create these pods again.
+    let is_futile = observed.pods.is_empty() && (observed.target.pods == 0 || observed.namespace_ends);
+    if is_over || is_futile { delete_objects(observed) } else { DeletionPlan::GivesUp(message, writes) }
+}
+
+/// Names what helps if the cluster that was joined doesn't let a member go: it may be gone for good. For any other reason to
+/// wait, this would be the wrong advice.
+pub(super) fn advice_to_give_up(observed: &Observed, leaving: &Pod) -> String {
+    if observed.namespace_ends || !leaving.wait_reason().is_some_and(WaitReason::is_about_the_cluster) {
+        return String::new();
+    }
+    advise_to_give_up_if(observed, "the cluster that it joined is gone for good")
+}
+
+pub(super) fn advise_to_give_up_if(observed: &Observed, condition: &str) -> String {
+    format!(
+        " (if {condition}, delete the members as they are: kubectl annotate etcd {} -n {} {ALLOW_QUORUM_LOSS}=true)",
+        observed.etcd.name, observed.etcd.namespace,
+    )
+}

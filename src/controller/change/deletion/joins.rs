@@ -1,0 +1,72 @@
+//! Before members leave, none may join any more, and the status must show all that have joined.
+
+use super::{DeletionPlan, has_no_owner, writes_for};
+use crate::controller::kind::Kind;
+use crate::controller::observe::{Observed, Pod};
+use crate::controller::render::Rendered;
+
+/// Makes sure that no member is added any more while others leave. An agent reads its configuration again before it adds its
+/// member, and reports that it has seen the deletion.
+pub(super) fn stop_joins(observed: &Observed) -> Option<DeletionPlan> {
+    let running: Vec<&Pod> =
+        observed.pods.iter().filter(|pod| pod.is_running && !pod.is_terminating).collect();
+    if observed.etcd.sources() == 0 || running.is_empty() {
+        return None;
+    }
+    // An agent that doesn't report may lack an object that it needs for that.
+    let is_silent = running.iter().any(|pod| pod.report().is_none());
+    let is_wanted = |object: &Rendered| match object.kind {
+        Kind::ConfigMap => true,
+        Kind::StatefulSet => false,
+        _ => is_silent && has_no_owner(object),
+    };
+    match writes_for(observed, is_wanted) {
+        Ok(writes) if writes.is_empty() => {}
+        Ok(writes) => return Some(DeletionPlan::StopJoins(writes)),
+        Err(problem) => return Some(DeletionPlan::Waits(problem)),
+    }
+    let Some(unaware) = running.iter().find(|pod| may_add_itself(pod)) else {
+        return added_without_pod(observed, &running);
+    };
+    let wait = unaware.waits_for().unwrap_or_else(|| format!("{} is about to start", unaware.name));
+    Some(DeletionPlan::Waits(format!("{wait}; it has not seen yet that no member joins any more")))
+}
+
+/// Whether an agent may be about to add its member. One whose member has an id is asked to leave instead.
+fn may_add_itself(pod: &Pod) -> bool {
+    pod.may_join() && pod.report().is_none_or(|report| report.id.is_none())
+}
+
+/// Waits for a pod that is about to be created again, while the cluster lists a member that was never started: that pod may
+/// have added it, and then only that pod can remove it.
+fn added_without_pod(observed: &Observed, running: &[&Pod]) -> Option<DeletionPlan> {
+    let listed = running.iter().filter_map(|pod| pod.report()).flat_map(|report| &report.members);
+    let entry = listed.into_iter().find(|listed| listed.learner && listed.name.is_empty())?;
+    let is_created =
+        observed.stateful_set().is_some_and(|set| !set.is_terminating) && !observed.namespace_ends;
+    if !is_created {
+        return None;
+    }
+    let without_pod = observed.missing_pod()?;
+    Some(DeletionPlan::Waits(format!(
+        "{} has no pod, and may have added the member {}, which never started",
+        observed.etcd.member(without_pod),
+        entry.id
+    )))
+}
+
+/// Waits for the status to show every member that the cluster still lists: only those are asked to leave.
+pub(super) fn unrecorded_member(observed: &Observed) -> Option<DeletionPlan> {
+    if observed.etcd.sources() == 0 {
+        return None;
+    }
+    let recorded = &observed.etcd.status.members;
+    for ordinal in 0..observed.target.pods {
+        let Some(id) = observed.listed_id(ordinal).map(|id| id.to_string()) else { continue };
+        let name = observed.etcd.member(ordinal);
+        if !recorded.iter().any(|member| member.name == name && member.id.as_ref() == Some(&id)) {
+            return Some(DeletionPlan::Waits(format!("{name} is still in the cluster, by the id {id}")));
+        }
+    }
+    None
+}

@@ -1,0 +1,99 @@
+//! The members leave the cluster that they have joined, one at a time. Each needs a running pod for that.
+
+use super::giving_up::{advice_to_give_up, may_be_given_up};
+use super::joins::{stop_joins, unrecorded_member};
+use super::{DeletionPlan, create_pods, is_combined, stays, writes_for};
+use crate::controller::change::departure::{Blocked, next_to_leave, propose_removal};
+use crate::controller::change::restart::{is_down, needs_repair, propose};
+use crate::controller::kind::Kind;
+use crate::controller::observe::{Observed, Pod};
+use crate::controller::plan::{Plan, Priority, Write};
+
+/// Plans what comes next while members have to leave; nothing once none has to.
+pub(super) fn let_members_leave(observed: &Observed, plan: &mut Plan) -> Option<DeletionPlan> {
+    if let Some(first) = stop_joins(observed).or_else(|| unrecorded_member(observed)) {
+        return Some(first);
+    }
+    if !is_combined(observed) {
+        return None;
+    }
+    let staying: Vec<&Pod> = observed.pods.iter().filter(|pod| !observed.is_outside(pod)).collect();
+    let without_pod = members_without_pod(observed);
+    let waits_for_pod = !observed.namespace_ends || staying.is_empty();
+    if waits_for_pod && let Some(member) = without_pod.first() {
+        return Some(
+            create_pods(observed).unwrap_or_else(|| DeletionPlan::Waits(why_no_pod(observed, member))),
+        );
+    }
+    let has_to_leave = !staying.is_empty()
+        && observed.etcd.status.members.iter().any(|member| stays(observed, &member.name));
+    if !has_to_leave {
+        return None;
+    }
+    if let Some(repair) = repair_pods(observed, plan, &staying) {
+        return Some(repair);
+    }
+    Some(request_removal(observed, plan, &staying))
+}
+
+/// Lists the members that are in the cluster and have no pod that could take them out.
+fn members_without_pod(observed: &Observed) -> Vec<String> {
+    let names = observed.etcd.status.members.iter().map(|member| &member.name);
+    names.filter(|name| observed.pod_of(name).is_none()).cloned().collect()
+}
+
+fn why_no_pod(observed: &Observed, member: &str) -> String {
+    let next = if observed.namespace_ends {
+        "and none can be created in a namespace that is being deleted"
+    } else if observed.target.pods == 0 {
+        "since the Etcd is hibernated: set spec.replicas to the number of its members, and they wake up and leave"
+    } else {
+        "and its StatefulSet is about to create one"
+    };
+    format!("{member} has no pod that could take it out of the cluster, {next}")
+}
+
+/// Replaces a pod whose member can't leave since the pod, or etcd in it, doesn't run (an image that can't be pulled, a node
+/// that is too small), if the spec has been corrected since.
+fn repair_pods(observed: &Observed, plan: &mut Plan, staying: &[&Pod]) -> Option<DeletionPlan> {
+    // A pod that is deleted there isn't created again.
+    if observed.namespace_ends {
+        return None;
+    }
+    let is_stuck = |pod: &&Pod| is_down(observed, pod) || needs_repair(observed, pod);
+    let listed = staying.iter().copied().filter(|pod| !pod.is_terminating && observed.lists(pod));
+    let mut stuck = listed.filter(is_stuck).peekable();
+    stuck.peek()?;
+    let writes = writes_for(observed, |object| object.kind == Kind::StatefulSet).ok()?;
+    if !writes.is_empty() {
+        return Some(DeletionPlan::RepairPods(writes));
+    }
+    let revision = observed.revision()?;
+    for pod in stuck.filter(|pod| pod.revision != revision) {
+        let restart = propose(observed, pod, Write::restart(pod, "the spec has changed"), Priority::Repair);
+        if plan.pass(observed, restart).is_ok() {
+            return Some(DeletionPlan::RepairPods(Vec::new()));
+        }
+    }
+    None
+}
+
+/// Asks one member at a time to leave.
+fn request_removal(observed: &Observed, plan: &mut Plan, staying: &[&Pod]) -> DeletionPlan {
+    let (pod, request) = match next_to_leave(staying) {
+        Ok(next) => next,
+        Err(Blocked { why, pod }) => return wait_with_advice(observed, &why, pod),
+    };
+    // If the others may be given up, a member goes as soon as its agent finds that they keep the quorum.
+    let (proposal, message) = propose_removal(pod, request, may_be_given_up(observed));
+    if let Err(wait) = plan.pass(observed, proposal) {
+        let unready = staying.iter().copied().find(|pod| !pod.is_ready);
+        return wait_with_advice(observed, wait.message().unwrap_or_default(), unready);
+    }
+    DeletionPlan::RequestRemoval(message)
+}
+
+fn wait_with_advice(observed: &Observed, why: &str, pod: Option<&Pod>) -> DeletionPlan {
+    let advice = pod.map(|pod| advice_to_give_up(observed, pod)).unwrap_or_default();
+    DeletionPlan::Waits(format!("{why}{advice}"))
+}

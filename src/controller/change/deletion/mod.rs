@@ -1,0 +1,238 @@
+//! The deletion of an Etcd: its members leave a combined cluster first; then its objects go, the pods before the rest.
+//!
+//! | file | what is in it |
+//! |---|---|
+//! | `joins` | how members are kept from joining |
+//! | `leaving` | which member leaves next, and the pod that it needs |
+//! | `giving_up` | what becomes of members that can't leave |
+
+mod giving_up;
+mod joins;
+mod leaving;
+
+use super::hibernation::propose_stop;
+use super::objects;
+use super::revocation::revoke_member_requests;
+use super::template::KEPT;
+use crate::controller::kind::Kind;
+use crate::controller::observe::{LiveObject, Observed, RelatedEtcd, replacement};
+use crate::controller::plan::{DeletionStage, Plan, Progress, Write};
+use crate::controller::render::Rendered;
+use crate::etcd::{ALLOW_DELETION, DEFINITION};
+use giving_up::{advise_to_give_up_if, give_up_after_a_while, may_be_given_up};
+use leaving::let_members_leave;
+
+/// What comes next in a deletion.
+#[derive(Clone, Debug, PartialEq)]
+enum DeletionPlan {
+    /// The members' configuration is changed, so that no member joins any more.
+    StopJoins(Vec<Write>),
+    /// Members have to leave, and none can now: why.
+    Waits(String),
+    /// The same, but members that can't leave are given up after a while: which, and the writes meanwhile.
+    GivesUp(String, Vec<Write>),
+    /// The members stay in their cluster, and others need their votes: why.
+    VotesNeeded(String),
+    /// Pods are created or replaced, since only they can take their members out.
+    RepairPods(Vec<Write>),
+    /// A member is asked to leave.
+    RequestRemoval(String),
+    /// The StatefulSet is corrected, since it would delete the PVCs.
+    RetainClaims(String, Vec<Write>),
+    /// Objects are deleted.
+    DeleteObjects(Vec<Write>),
+    /// Objects are terminating: which.
+    Terminating(String),
+    /// Nothing is left.
+    RemoveFinalizer,
+}
+
+pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
+    if !observed.etcd.is_terminating {
+        return Progress::Done;
+    }
+    let before = plan.writes().len();
+    let failed = if observed.failures.is_empty() { "" } else { ", which fails: see status.lastErrors" };
+    let next = decide(observed, plan);
+    let waits = matches!(
+        next,
+        DeletionPlan::Waits(_) | DeletionPlan::VotesNeeded(_) | DeletionPlan::RetainClaims(..)
+    );
+    let (stage, message, writes) = match next {
+        DeletionPlan::StopJoins(writes) => {
+            let message =
+                format!("the members' configuration is changed, so that none joins any more{failed}");
+            (DeletionStage::MembersLeave, message, writes)
+        }
+        DeletionPlan::Waits(why) => {
+            let refusal = observed.refusal.as_ref().map(|refusal| format!("; {KEPT}: {refusal}"));
+            (DeletionStage::MembersLeave, why + &refusal.unwrap_or_default(), Vec::new())
+        }
+        DeletionPlan::RequestRemoval(why) => (DeletionStage::MembersLeave, why, Vec::new()),
+        DeletionPlan::VotesNeeded(why) => (DeletionStage::VotesNeeded, why, Vec::new()),
+        DeletionPlan::GivesUp(why, writes) => (DeletionStage::GivingUp, why, writes),
+        DeletionPlan::RepairPods(writes) => {
+            let message = format!("pods are created that can take their members out{failed}");
+            (DeletionStage::MembersLeave, message, writes)
+        }
+        DeletionPlan::RetainClaims(why, writes) => (DeletionStage::ObjectsGo, why, writes),
+        DeletionPlan::Terminating(what) => (DeletionStage::ObjectsGo, what, Vec::new()),
+        DeletionPlan::DeleteObjects(writes) => {
+            (DeletionStage::ObjectsGo, "no member has to leave a cluster any more".to_owned(), writes)
+        }
+        DeletionPlan::RemoveFinalizer => {
+            (DeletionStage::NothingIsLeft, "nothing is left".to_owned(), vec![Write::RemoveFinalizer])
+        }
+    };
+    plan.deletion = Some(stage);
+    plan.status.upgrade = None;
+    plan.write(writes);
+    if plan.writes().len() == before {
+        revoke_member_requests(observed, plan);
+    }
+    if stage == DeletionStage::ObjectsGo
+        && let Err(why) = observed.check_nodes()
+    {
+        return Progress::Stalled(why);
+    }
+    if waits { Progress::Stalled(message) } else { Progress::Working(message) }
+}
+
+/// Plans what comes next. Members that can leave do so in order, also if a loss of quorum is allowed: that only decides what
+/// becomes of the others.
+fn decide(observed: &Observed, plan: &mut Plan) -> DeletionPlan {
+    let have_left = observed.etcd.status.is_true("Left");
+    let is_ending = have_left && replacement::of(&observed.etcd).is_none();
+    // Pods without a StatefulSet would outlive the Etcd.
+    let has_orphaned_pods =
+        observed.stateful_set().is_none() && observed.pods.iter().any(|pod| !pod.is_terminating);
+    if has_orphaned_pods
+        && !observed.namespace_ends
+        && !is_ending
+        && let Some(repair) = create_pods(observed)
+    {
+        return repair;
+    }
+    // Members that were given up aren't waited for again, and no pod is created for them.
+    if have_left {
+        return delete_objects(observed);
+    }
+    if observed.definition_ends {
+        return DeletionPlan::Waits(format!(
+            "the custom resource definition {DEFINITION} is being deleted, and every Etcd with it; their clusters keep \
+             running. To delete them all: kubectl annotate crd {DEFINITION} {ALLOW_DELETION}=true. To keep them, save the \
+             manifests first, and apply definition and manifests again afterwards: the volumes stay, and the clusters go on \
+             with their data"
+        ));
+    }
+    let is_giving_up = observed.etcd.status.condition("Left").is_some_and(|left| left.reason == "GivingUp");
+    match let_members_leave(observed, plan) {
+        None => await_joiners(observed, plan).unwrap_or_else(|| delete_objects(observed)),
+        Some(DeletionPlan::Waits(_)) if may_be_given_up(observed) => {
+            give_up_after_a_while(observed, Vec::new())
+        }
+        // No pod can be repaired there, so any wait may be endless.
+        Some(DeletionPlan::Waits(why)) if observed.namespace_ends => DeletionPlan::Waits(
+            why + &advise_to_give_up_if(observed, "this lasts, and the cluster is no longer needed"),
+        ),
+        // The configuration also records how far each member is, so it keeps changing. That must not restart the wait.
+        Some(DeletionPlan::StopJoins(writes)) if is_giving_up && may_be_given_up(observed) => {
+            give_up_after_a_while(observed, writes)
+        }
+        Some(next) => next,
+    }
+}
+
+/// Keeps the members of a cluster that others have joined, while those need their votes.
+fn await_joiners(observed: &Observed, plan: &Plan) -> Option<DeletionPlan> {
+    let set = observed.stateful_set()?;
+    if observed.etcd.sources() > 0 || set.kept_pods() == 0 {
+        return None;
+    }
+    // A joiner leaves only while all voters are healthy.
+    let leaves = |related: &&RelatedEtcd| {
+        let is_next = observed.namespace_ends && related.namespace == observed.etcd.namespace;
+        related.is_joiner && (related.is_terminating || is_next)
+    };
+    if !observed.etcd.allows_quorum_loss()
+        && let Some(joiner) = observed.related_etcds.iter().find(leaves)
+    {
+        let why = format!("the members of the Etcd {} leave the cluster first", joiner.etcd);
+        return Some(DeletionPlan::RequestRemoval(why));
+    }
+    let wait = plan.check(observed, &propose_stop(observed, Write::delete(set))).err()?;
+    Some(DeletionPlan::VotesNeeded(wait.message()?.to_owned()))
+}
+
+/// Whether an object outlives a foreground deletion of the Etcd: those that members need to leave have no owner.
+fn has_no_owner(object: &Rendered) -> bool {
+    object.object.pointer("/metadata/ownerReferences").is_none()
+}
+
+/// Creates the pods of members that have none, so that they can leave.
+fn create_pods(observed: &Observed) -> Option<DeletionPlan> {
+    let writes = writes_for(observed, has_no_owner).ok()?;
+    if observed.target.pods == 0 || writes.is_empty() {
+        return None;
+    }
+    Some(DeletionPlan::RepairPods(writes))
+}
+
+/// Returns the steps that apply the selected objects, or the first problem with them.
+fn writes_for(observed: &Observed, is_selected: impl Fn(&Rendered) -> bool) -> Result<Vec<Write>, String> {
+    let mut problems = Vec::new();
+    let writes = objects::apply(observed, is_selected, &mut problems);
+    match problems.into_iter().next() {
+        Some(problem) => Err(problem.message),
+        None => Ok(writes),
+    }
+}
+
+/// Names the members that stay in another owner's cluster when their pods go.
+pub(in crate::controller) fn orphaned_members(observed: &Observed) -> Option<String> {
+    let named = staying_members(observed).collect::<Vec<_>>().join(", ");
+    (is_combined(observed) && !named.is_empty()).then_some(named)
+}
+
+/// Names the members that haven't left, with their ids.
+fn staying_members(observed: &Observed) -> impl Iterator<Item = String> + '_ {
+    let staying = observed.etcd.status.members.iter().filter(|member| stays(observed, &member.name));
+    staying.map(|member| format!("{} ({})", member.name, member.id.as_deref().unwrap_or("no id")))
+}
+
+/// Whether its members are, or may be, in a cluster that outlives this Etcd.
+fn is_combined(observed: &Observed) -> bool {
+    observed.etcd.sources() > 0 && !observed.etcd.status.members.is_empty()
+}
+
+fn stays(observed: &Observed, member: &str) -> bool {
+    observed.pod_of(member).is_none_or(|pod| !observed.is_outside(pod))
+}
+
+/// Deletes the StatefulSet with its pods, then all other objects.
+fn delete_objects(observed: &Observed) -> DeletionPlan {
+    let own = observed.objects.iter().filter(|object| observed.owns(object));
+    let (sets, others): (Vec<_>, Vec<_>) = own.partition(|object| object.kind == Kind::StatefulSet);
+    let delete = |objects: Vec<&LiveObject>, which: &str| {
+        let remaining: Vec<_> =
+            objects.into_iter().filter(|object| !object.is_terminating).map(Write::delete).collect();
+        if remaining.is_empty() {
+            DeletionPlan::Terminating(format!("{which} are terminating"))
+        } else {
+            DeletionPlan::DeleteObjects(remaining)
+        }
+    };
+    if let Err(why) = observed.check_retention()
+        && sets.iter().any(|set| !set.is_terminating)
+    {
+        let writes = writes_for(observed, |object| object.kind == Kind::StatefulSet);
+        return DeletionPlan::RetainClaims(why, writes.unwrap_or_default());
+    }
+    if !sets.is_empty() {
+        return delete(sets, "its pods");
+    }
+    if let Some(pod) = observed.pods.first() {
+        return DeletionPlan::Terminating(format!("{} is terminating", pod.name));
+    }
+    if others.is_empty() { DeletionPlan::RemoveFinalizer } else { delete(others, "its objects") }
+}

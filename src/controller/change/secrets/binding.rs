@@ -1,0 +1,137 @@
+//! The Secret with which an application connects: the address, its certificate and its password.
+
+use std::collections::BTreeMap;
+
+use zeroize::Zeroizing;
+
+use super::{Planner, data, random};
+use crate::controller::observe::secrets::{CERTIFICATE, KEY};
+use crate::controller::observe::security::ChangeoverStage;
+use crate::controller::render::protection::binding_host;
+use crate::controller::render::users::binding_of_source;
+use crate::controller::secret::{Data, Secret};
+use crate::etcd::desired::{Binding, CA_KEY, Holder, Port};
+use crate::member::Scheme;
+use crate::member::security::{APPLICATION, PASSWORD};
+use crate::pki::check::Pair;
+
+const GATEWAY_CERTIFICATE: &str = "gateway.crt";
+const GATEWAY_KEY: &str = "gateway.key";
+
+impl Planner<'_> {
+    /// Plans the Secret for an application, given the issued certificates.
+    pub(super) fn binding(&mut self, binding: Binding<'_>, issued: &BTreeMap<String, Data>) {
+        let etcd = &self.observed.etcd;
+        let security = &self.observed.security;
+        let name = binding.secret(&etcd.name);
+        let has_user = security.wanted.authentication.is_some() || security.next.authentication.is_some();
+        let before = self.secrets.find(&name).filter(|secret| secret.etcd.is_some());
+        if !has_user && etcd.spec.security.tls.is_none() && before.is_none() {
+            return;
+        }
+        let host = binding_host(etcd);
+        let port = etcd.desired().client_port();
+        let url = format!("{}://{host}:{port}", Scheme::with_tls(security.clients_use_tls()).name());
+        let mut values = data([
+            ("type", "etcd"),
+            ("provider", "etcd-warden"),
+            ("host", &host),
+            ("port", &port.to_string()),
+            ("uri", &url),
+            ("endpoints", &url),
+        ]);
+        if let Some(application) = issued.get(&binding.holder())
+            && self.is_wanted_ca_trusted()
+            && !self.is_premature(application, before)
+        {
+            values.extend(self.issued_tls(application, issued.get(Holder::Gateway.as_ref())));
+        } else {
+            // While other Secrets wait for their turn, applications need what works with the present ones.
+            values.extend(self.present_tls(before));
+        }
+        for (alias, key) in [("certificates", CA_KEY), ("private-key", KEY)] {
+            if let Some(value) = values.get(key).cloned() {
+                values.insert(alias.to_owned(), value);
+            }
+        }
+        if has_user && let Some(password) = self.password(binding, &name) {
+            values.extend(data([("username", binding.user.unwrap_or(APPLICATION)), (PASSWORD, &password)]));
+        }
+        self.put(&name, "servicebinding.io/etcd", values);
+    }
+
+    fn is_wanted_ca_trusted(&self) -> bool {
+        let security = &self.observed.security;
+        if let Some(changeover) = &security.changeover {
+            return changeover.stage != ChangeoverStage::Trust;
+        }
+        let present = security.next.clients.secrets();
+        present.is_none() || present == security.wanted.clients.secrets()
+    }
+
+    /// Whether the members reject what cert-manager has issued for an application, and accept what its binding has.
+    fn is_premature(&self, issued: &Data, binding: Option<&Secret>) -> bool {
+        if self.observed.etcd.desired().has_own_ca(Port::Clients) {
+            return false;
+        }
+        let Some(names) = self.observed.security.next.clients.secrets() else { return false };
+        let Some(trusted) = self.value(&names.ca, &names.ca_key) else { return false };
+        let works = |data: &Data| {
+            let Some(certificate) = data.get(CERTIFICATE) else { return false };
+            let Some(key) = data.get(KEY) else { return false };
+            let pair = Pair { certificate, key, authorities: trusted.as_bytes() };
+            pair.check_client(self.observed.now).is_ok()
+        };
+        !works(issued) && binding.is_some_and(|binding| works(&binding.data))
+    }
+
+    /// Returns the issued certificates and keys, with both CAs during a changeover.
+    fn issued_tls(&self, application: &Data, gateway: Option<&Data>) -> Data {
+        let mut values = application.clone();
+        if let Some(changeover) = &self.observed.security.changeover {
+            values.extend(data([(CA_KEY, &changeover.trusted)]));
+        }
+        for (key, from) in [(GATEWAY_CERTIFICATE, CERTIFICATE), (GATEWAY_KEY, KEY)] {
+            if let Some(value) = gateway.and_then(|gateway| gateway.get(from)) {
+                values.insert(key.to_owned(), value.clone());
+            }
+        }
+        values
+    }
+
+    /// Returns the members' present CA, and the certificates and keys of the binding unless they are for another CA.
+    fn present_tls(&self, before: Option<&Secret>) -> Data {
+        const KEYS: [&str; 5] = [CA_KEY, CERTIFICATE, KEY, GATEWAY_CERTIFICATE, GATEWAY_KEY];
+        let security = &self.observed.security;
+        let mut values = Data::new();
+        let Some(names) = security.next.clients.secrets() else { return values };
+        let ca = self.value(&names.ca, &names.ca_key);
+        let has_same_ca = |before: &Secret| ca.as_ref().is_none_or(|ca| **ca == before.text(CA_KEY));
+        if let Some(before) = before
+            && (security.changeover.is_some() || has_same_ca(before))
+        {
+            values.clone_from(&before.data);
+            values.retain(|key, _| KEYS.contains(&key.as_str()));
+        }
+        if let Some(ca) = ca {
+            values.extend(data([(CA_KEY, &ca)]));
+        }
+        values
+    }
+
+    /// Returns the stored password, or that of the source's binding, or a new one.
+    fn password(&self, binding: Binding<'_>, secret: &str) -> Option<Zeroizing<String>> {
+        if let Some(stored) = self.value(secret, PASSWORD) {
+            return Some(stored);
+        }
+        self.password_of_source(binding).or_else(random::<16>)
+    }
+
+    fn password_of_source(&self, binding: Binding<'_>) -> Option<Zeroizing<String>> {
+        let source = self.secrets.find(&binding_of_source(&self.observed.etcd, binding)?)?;
+        if source.etcd.is_none() || !self.observed.security.is_shared {
+            return None;
+        }
+        self.value(&source.name, PASSWORD)
+    }
+}

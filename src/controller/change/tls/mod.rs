@@ -1,0 +1,230 @@
+//! A port goes from plain to TLS, or back, by way of a level with both. It takes the next step when all pods have taken the last,
+//! so any two members can work together at any time. Each step is a rollout.
+//!
+//! At the middle level, a member has certificates and still listens without TLS. The members' ConfigMap stores the level.
+//! The file `port` decides the next step of one port.
+
+mod port;
+
+use crate::controller::etcd::Etcd;
+use crate::controller::observe::secrets::Secrets;
+use crate::controller::observe::security::Security;
+use crate::controller::observe::{Derived, Observed, Pod};
+use crate::controller::plan::Progress;
+use crate::controller::render::protection::{Credentials, Level, Protection, SECURITY_HASH};
+use crate::controller::render::{config, selector};
+use crate::controller::safeguard::Safeguard;
+use crate::etcd::desired::Port;
+use crate::member::Authentication;
+use port::Switch;
+
+/// How the condition `Supported` names a reference that an earlier release has ignored. Those releases stored it nowhere else.
+pub(in crate::controller) const DORMANT: &str = "spec.etcd.authSecretRef: ";
+
+/// Gives the target its next protection.
+pub(super) fn shape(observed: &mut Derived) -> Security {
+    let security = Security::of(observed);
+    observed.target.protection = security.next.clone();
+    security
+}
+
+pub(super) fn next(observed: &Observed) -> Progress {
+    let security = &observed.security;
+    let switching = Port::ALL.into_iter().find(|port| security.is_switching(*port));
+    if switching.is_some() {
+        if observed.pods.is_empty() {
+            return Progress::Done;
+        }
+        if let Some(fault) = security.faults.first() {
+            return Progress::Stalled(fault.clone());
+        }
+    }
+    if let Some(changeover) = &security.changeover {
+        return Progress::Waits(changeover.describe());
+    }
+    let Some(port) = switching else { return Progress::Done };
+    Progress::Waits(format!("TLS for {} is being changed", port.name()))
+}
+
+/// Says why no Etcd may join this one yet: authentication can't be enabled once the cluster has members of others.
+pub(in crate::controller) fn why_not_joinable(source: &Etcd) -> Option<String> {
+    let Etcd { name, namespace, status, .. } = source;
+    let is_to_enable = match status.condition("AuthenticationReady") {
+        Some(_) => status.authentication_revision.is_none(),
+        None => status.observed_generation != Some(source.generation),
+    };
+    let can_enable = status.other_voters.is_empty();
+    if source.desired().root_password().is_none() || !is_to_enable || !can_enable {
+        return None;
+    }
+    Some(format!(
+        "no member joins before the Etcd {namespace}/{name} has enabled authentication: if it lasts, check \
+         etcd-warden status {name} -n {namespace}"
+    ))
+}
+
+/// Whether a restart gives a member other TLS settings, or other CAs.
+fn has_former_tls(observed: &Derived, pod: &Pod) -> bool {
+    observed.differs_in(pod, SECURITY_HASH) || pod.report().is_some_and(|report| report.ca_changed)
+}
+
+/// Names a member that has the next TLS settings, and no peer handshake with another one. One working direction is enough for
+/// etcd, so such a member is ready, and the cluster would fail only when the last one follows.
+pub(in crate::controller) fn failed_handshake(observed: &Observed) -> Option<String> {
+    let (former, changed): (Vec<&Pod>, Vec<&Pod>) =
+        observed.pods.iter().partition(|pod| has_former_tls(observed, pod));
+    let peers = &observed.security.next.peers;
+    // After a change is taken back, the only member with other settings is the one that fails.
+    let is_taken_back =
+        peers.before == Level::Tls && matches!(former[..], [pod] if pod.failed_handshake().is_some());
+    if peers.level != Level::Tls || former.is_empty() || is_taken_back || !Safeguard::PeerHandshake.is_on() {
+        return None;
+    }
+    let (pod, why) = changed.into_iter().find_map(|pod| Some((pod, pod.failed_handshake()?)))?;
+    Some(format!(
+        "no other member gets the TLS settings of {}, which has no peer handshake yet: {why}",
+        pod.name
+    ))
+}
+
+/// Completes the advice to put Secrets back with the other way to a new CA, if that is safe: all pods start again at once.
+pub(super) fn advice_to_interrupt(observed: &Derived, is_shared: bool) -> String {
+    let Etcd { name, namespace, .. } = &observed.etcd;
+    if is_shared {
+        String::new()
+    } else if observed.on_deleted_claims().next().is_some() {
+        ". Delete no pod, since a PVC is deleted".to_owned()
+    } else {
+        format!(", or interrupt the cluster with kubectl delete pods -n {namespace} -l {}", selector(name))
+    }
+}
+
+impl Security {
+    fn of(observed: &Derived) -> Self {
+        let etcd = &observed.etcd;
+        let stored = observed.target.frozen.as_ref().map(|frozen| &frozen.protection);
+        let supported = etcd.status.condition("Supported");
+        let was_dormant = stored.is_some_and(|stored| stored.is_dormant)
+            || supported.is_some_and(|condition| condition.message.contains(DORMANT));
+        let is_dormant = was_dormant
+            && etcd.spec.security.authentication.is_none()
+            && etcd.spec.etcd.auth_secret_ref.is_some();
+        let mut wanted = Protection::wanted(etcd);
+        if is_dormant {
+            wanted.authentication = None;
+        }
+        let has_others = observed.target.others.all > 0;
+        let has_related_members =
+            observed.related_etcds.iter().any(|related| !related.is_out && !related.members.is_empty());
+        let mut security = Self {
+            next: Protection { is_dormant, ..stored.unwrap_or(&wanted).clone() },
+            wanted,
+            authentication: reported_authentication(observed),
+            is_shared: has_others || observed.sharing_etcd().is_some(),
+            shares_users: has_others || has_related_members,
+            is_pending: observed.awaited_source.is_some(),
+            ..Self::default()
+        };
+        let was_rolled_out = stored.is_some_and(|stored| is_rolled_out(observed, stored));
+        let config = config(etcd, &observed.target).ok();
+        let secrets = match &config {
+            Some(config) => Secrets::of(observed).map(|secrets| (secrets, config)),
+            None => None,
+        };
+        let switch = |port| Switch { observed, port, secrets, was_rolled_out };
+        let peers = security.next_side(&switch(Port::Peers));
+        let clients = security.next_side(&switch(Port::Clients));
+        security.next.peers = peers;
+        security.next.clients = clients;
+        security.next_credentials(observed);
+        let is_same = stored.is_some_and(|stored| stored.hash() == security.next.hash());
+        if security.hazard.is_none() {
+            security.hazard = security.distrust(observed);
+        }
+        // Other Secrets in the spec put an end to a rejection.
+        if security.hazard.is_none() && is_same {
+            let mut current = observed.pods.iter().filter(|pod| !observed.differs_in(pod, SECURITY_HASH));
+            security.hazard = current.find_map(Pod::rejected_certificates);
+        }
+        security.is_changed = stored.is_some_and(|stored| *stored != security.next);
+        security.is_rolled_out = was_rolled_out && is_same;
+        security
+    }
+
+    /// Says that the running members would reject one that starts with the present Secret for peers. Their agents find that too,
+    /// but only when the kubelet has brought the Secret, which can take longer than a restart.
+    fn distrust(&self, observed: &Derived) -> Option<String> {
+        let peers = &self.next.peers;
+        let secrets = Secrets::of(observed)?;
+        let names = peers.secrets()?;
+        if peers.level.min(peers.before) != Level::Tls || !Safeguard::TrustedCa.is_on() {
+            return None;
+        }
+        let is_of_user = !observed.etcd.desired().has_own_bundle(Port::Peers);
+        let distrusts = |pod: &&Pod| {
+            let Some(report) = pod.report() else { return false };
+            let Some(security) = pod.security() else { return false };
+            // A user's certificate can lead to a CA that its Secret doesn't have any more. The agent then accepts it.
+            let has_accepted = is_of_user && report.ca_changed && security.rejected.is_none();
+            !has_accepted && !security.peer_cas.is_empty() && secrets.is_distrusted(names, &security.peer_cas)
+        };
+        let serving = observed.pods.iter().filter(|pod| pod.is_ready && !pod.is_terminating);
+        // For the last such member of a cluster, its own restart is the remedy.
+        let is_alone_with_others = self.is_shared && observed.pods.len() == 1;
+        let pod = serving.filter(distrusts).nth(usize::from(!is_alone_with_others))?;
+        Some(format!(
+            "{} doesn't trust the CA that has signed the certificate in the Secret {}: put back the former Secrets{}",
+            pod.name,
+            names.server,
+            advice_to_interrupt(observed, self.is_shared)
+        ))
+    }
+
+    fn next_credentials(&mut self, observed: &Derived) {
+        let secrets = Secrets::of(observed).ok_or_else(|| "the Secrets can't be read".to_owned());
+        let key = secrets.clone().and_then(Secrets::revision_of_token_key);
+        let Some(Credentials { root, .. }) = self.wanted.authentication.clone() else {
+            // Agents need the key until authentication is known to be disabled.
+            let status = &observed.etcd.status;
+            let is_off = self.authentication == Some(Authentication::Disabled)
+                && status.authentication_revision.is_none();
+            let is_at_work = observed.pods.iter().any(|pod| pod.open_task().is_some());
+            if is_off && !is_at_work {
+                self.next.authentication = None;
+            }
+            return;
+        };
+        self.is_pending |= key.is_err();
+        if let Ok(revision) = &key {
+            self.next.authentication = Some(Credentials { root: root.clone(), revision: revision.clone() });
+        }
+        let passwords = key.and(secrets).and_then(|secrets| secrets.revision_of_passwords(&root));
+        self.passwords = match passwords {
+            Ok(passwords) => observed.cluster().map(|cluster| Ok(format!("{cluster}/{passwords}"))),
+            Err(why) => Some(Err(why)),
+        };
+    }
+}
+
+/// Whether all members are healthy, and have this protection.
+fn is_rolled_out(observed: &Derived, protection: &Protection) -> bool {
+    let Some(set) = observed.stateful_set().map(|set| &set.object) else { return false };
+    let hash =
+        set.pointer("/spec/template/metadata/annotations").and_then(|all| all.get(SECURITY_HASH)?.as_str());
+    let is_back = |pod: &Pod| observed.is_current(pod) && pod.proves_quorum() && !pod.is_terminating;
+    hash == protection.hash().as_deref()
+        && observed.target.pods > 0
+        && observed.missing_pod().is_none()
+        && observed.pods.iter().all(is_back)
+}
+
+/// Returns `Denied` if a voter reports it, and otherwise what all agree on. Members notice a change one after the other.
+fn reported_authentication(observed: &Derived) -> Option<Authentication> {
+    let voters = observed.pods.iter().filter(|pod| pod.is_voter());
+    let all: Vec<Authentication> = voters.filter_map(|pod| pod.security()?.authentication).collect();
+    if all.contains(&Authentication::Denied) {
+        return Some(Authentication::Denied);
+    }
+    let first = *all.first()?;
+    all.iter().all(|other| *other == first).then_some(first)
+}

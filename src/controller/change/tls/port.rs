@@ -1,0 +1,220 @@
+//! The next step of one port: its level, and its certificates.
+
+use std::cmp::Ordering;
+
+use crate::controller::change::client_ca;
+use crate::controller::observe::Derived;
+use crate::controller::observe::membership::has_lost_quorum;
+use crate::controller::observe::secrets::Secrets;
+use crate::controller::observe::security::Security;
+use crate::controller::render::protection::{Level, Side};
+use crate::etcd::desired::{Certificates, Port};
+use crate::member::{Config, Scheme};
+
+impl Side {
+    /// Takes a step towards a level, if the last one is complete. A step that is under way can be taken back.
+    fn advance(&mut self, target: Level) {
+        let direction = target.cmp(&self.level);
+        if self.level == self.before {
+            self.level = match (direction, self.level) {
+                (Ordering::Equal, _) | (_, Level::Both) => target,
+                _ => Level::Both,
+            };
+        } else if direction == self.before.cmp(&self.level) {
+            std::mem::swap(&mut self.level, &mut self.before);
+        }
+    }
+}
+
+/// What the next step of a port depends on.
+pub(super) struct Switch<'a> {
+    pub(super) observed: &'a Derived,
+    pub(super) port: Port,
+    /// `None` if the Secrets can't be read, or the members' configuration can't be rendered.
+    pub(super) secrets: Option<(Secrets<'a>, &'a Config)>,
+    pub(super) was_rolled_out: bool,
+}
+
+impl Switch<'_> {
+    fn check(&self, side: &Side) -> Result<(), String> {
+        let Some(names) = side.secrets() else { return Ok(()) };
+        let Some((secrets, config)) = self.secrets else { return Ok(()) };
+        secrets.check(self.port, names, config)
+    }
+
+    /// Checks that the port can go from its present certificates to the wanted ones.
+    fn check_changeover(&self, present: &Side, wanted: &Side) -> Result<(), String> {
+        if present.certificates == wanted.certificates {
+            return Ok(());
+        }
+        match self.port {
+            Port::Clients => self.check_bindings(present, wanted),
+            Port::Peers => self.check_mutual_trust(present, wanted),
+        }
+    }
+
+    /// Checks that bindings which work keep working.
+    fn check_bindings(&self, present: &Side, wanted: &Side) -> Result<(), String> {
+        let Some((secrets, _)) = self.secrets else { return Ok(()) };
+        let Some(why) = secrets.rejected_by_bindings(wanted) else { return Ok(()) };
+        let work_now = self.check(present).is_ok() && secrets.rejected_by_bindings(present).is_none();
+        if work_now { Err(why) } else { Ok(()) }
+    }
+
+    /// Checks that peers accept each other while they change over. Those whose present Secrets don't work, or aren't used by all
+    /// yet, have nothing to lose.
+    fn check_mutual_trust(&self, present: &Side, wanted: &Side) -> Result<(), String> {
+        let has_both = present.certificates.is_some() && wanted.certificates.is_some();
+        let is_broken = || self.check(present).is_err() || has_lost_quorum(self.observed);
+        if !has_both || present.shared_scheme() == Scheme::Http || is_broken() {
+            return Ok(());
+        }
+        let mixed =
+            "peers with automatic TLS and peers with a CA reject each other: switch TLS off in between";
+        let present = present.secrets().ok_or(mixed)?;
+        let wanted = wanted.secrets().ok_or(mixed)?;
+        let Some((secrets, _)) = self.secrets else { return Ok(()) };
+        secrets.check_mutual(present, wanted)
+    }
+
+    /// Checks that a member could start again with its present certificates.
+    fn check_restart(&self, side: &Side) -> Result<(), String> {
+        let mut present = side.clone();
+        // On the way back to plain, etcd doesn't compare a peer's address with its certificate.
+        if let Some(Certificates::Secrets(names)) = &mut present.certificates {
+            names.skips_san_verification |= present.level == Level::Both;
+        }
+        self.check(&present)
+    }
+
+    fn revision_of_cas(&self, side: &Side) -> Option<String> {
+        let (secrets, _) = self.secrets?;
+        secrets.revision_of_authorities(side.secrets()?)
+    }
+
+    /// Whether members are being registered with the present peer URLs, by a permit or a join.
+    fn is_forming(&self) -> bool {
+        let observed = self.observed;
+        let has_begun = observed.etcd.status.bootstrap_attempt.is_some() || observed.is_joining();
+        observed.target.frozen.is_some() && observed.cluster().is_none() && has_begun
+    }
+}
+
+impl Security {
+    /// Returns the next level and certificates of a port, and notes what hinders them.
+    pub(super) fn next_side(&mut self, switch: &Switch<'_>) -> Side {
+        let port = switch.port;
+        let etcd = &switch.observed.etcd;
+        let wanted = self.wanted.side(port).clone();
+        let mut side = self.next.side(port).clone();
+        let is_issued = etcd.desired().issuer(port).is_some();
+        let valid = if is_issued && switch.secrets.is_none() {
+            Err("the Secrets can't be read".to_owned())
+        } else {
+            switch.check(&wanted)
+        };
+        self.is_pending |= is_issued && valid.is_err();
+        if side.overlap.is_some() && switch.secrets.is_none() {
+            return side;
+        }
+        if switch.was_rolled_out {
+            side.before = side.level;
+        }
+        let usable = valid.clone().and_then(|()| switch.check_changeover(&side, &wanted));
+        let target = self.next_level(switch, &side, valid.is_ok(), usable.is_ok());
+        // Without pods, no two levels meet. Peer URLs stay registered, so peers still need their steps.
+        if port == Port::Clients && switch.observed.pods.is_empty() && target == wanted.level {
+            side.level = target;
+            side.before = target;
+        }
+        side.advance(target);
+
+        if port == Port::Clients
+            && usable.is_ok()
+            && let Some((secrets, config)) = switch.secrets
+            && let Some(names) = wanted.secrets()
+        {
+            self.changeover =
+                client_ca::advance(switch.observed, secrets, config, &mut side, names, switch.was_rolled_out);
+            if self.changeover.is_some() {
+                return side;
+            }
+        }
+        let takes_wanted = usable.is_ok() && wanted.certificates.is_some();
+        if takes_wanted || side.certificates.is_none() {
+            side.certificates.clone_from(&wanted.certificates);
+        }
+        let has_wanted = side.certificates == wanted.certificates;
+        let is_complete = switch.was_rolled_out && self.next.side(port).certificates == wanted.certificates;
+        let is_unused = has_wanted && switch.observed.is_hibernated();
+        if is_complete || is_unused || side.level == Level::Plain {
+            side.overlap = None;
+        }
+        if side.level == Level::Plain {
+            side.certificates = None;
+            side.revision.clear();
+        } else if has_wanted && !etcd.desired().has_own_bundle(port) {
+            side.revision.clear();
+        } else if has_wanted
+            && usable.is_ok()
+            && let Some(revision) = switch.revision_of_cas(&side)
+        {
+            side.revision = revision;
+        }
+        if self.hazard.is_none() && (!has_wanted || usable.is_err()) {
+            self.hazard = switch.check_restart(&side).err();
+        }
+        self.faults.extend(usable.err());
+        side
+    }
+
+    /// Returns the level towards which a port moves now.
+    fn next_level(&mut self, switch: &Switch<'_>, side: &Side, is_valid: bool, is_usable: bool) -> Level {
+        let wanted = self.wanted.side(switch.port);
+        let is_peers = switch.port == Port::Peers;
+        let is_at_rest = side.level == side.before && side.level != Level::Both;
+        let is_pinned = (self.is_shared && is_at_rest) || switch.is_forming();
+        if is_peers && side.level != wanted.level && is_pinned {
+            self.keeps_peer_scheme = self.is_shared;
+            return side.level;
+        }
+        let changes_certificates = side.certificates != wanted.certificates;
+        let is_rolling_out_both = side.level == Level::Both && !switch.was_rolled_out;
+        let is_correcting = (changes_certificates && is_valid) || is_rolling_out_both;
+        let is_last_step = side.level.min(side.before) == Level::Both && wanted.level == Level::Tls;
+        if is_peers && is_last_step && is_correcting {
+            // All members get corrected certificates before one depends on them.
+            return Level::Both;
+        }
+        let only_steps_down = !changes_certificates && wanted.level < side.level;
+        if is_usable || only_steps_down { wanted.level } else { side.level }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pods_are_never_two_levels_apart_and_reach_the_last_target() {
+        const LEVELS: [Level; 3] = [Level::Plain, Level::Both, Level::Tls];
+        let mut random = fastrand::Rng::with_seed(1);
+        for _ in 0..500 {
+            let mut side = Side::default();
+            let mut pods = [Level::Plain; 3];
+            let mut target = Level::Plain;
+            for step in 0..40 {
+                if step < 30 && random.u8(..4) == 0 {
+                    target = LEVELS[random.usize(..3)];
+                }
+                if pods.iter().all(|pod| *pod == side.level) {
+                    side.before = side.level;
+                }
+                side.advance(target);
+                pods[if step < 30 { random.usize(..3) } else { step % 3 }] = side.level;
+                assert!(!(pods.contains(&Level::Plain) && pods.contains(&Level::Tls)), "{pods:?}");
+            }
+            assert_eq!(pods, [target; 3]);
+        }
+    }
+}
