@@ -44,8 +44,6 @@ impl<'a> About<'a> {
         let object = request.object.get().or_else(|| request.old_object.get());
         let no_metadata = Metadata::default();
         let metadata = object.and_then(|object| object.metadata.get()).unwrap_or(&no_metadata);
-        let user = request.user_info.get();
-        let groups = user.and_then(|user| user.groups.get()).into_iter().flatten();
         let about = Self {
             body,
             manifests: OnceCell::new(),
@@ -56,10 +54,7 @@ impl<'a> About<'a> {
             uid: request.uid.text().unwrap_or_default().to_owned(),
             namespace: first_text(&[&request.namespace]).unwrap_or_default(),
             name: first_text(&[&request.name, &metadata.generate_name]).unwrap_or_default(),
-            user: User {
-                name: user.and_then(|user| user.username.text()).unwrap_or_default().to_owned(),
-                groups: groups.filter_map(Field::text).map(str::to_owned).collect(),
-            },
+            user: read_user(&request),
             dry_run: request.dry_run.is_true(),
             has_metadata,
             object_uid: metadata.uid.text().map(str::to_owned),
@@ -73,6 +68,15 @@ impl<'a> About<'a> {
     /// Whether an update leaves `spec` as it is.
     pub(super) fn keeps_spec(&self) -> bool {
         self.manifests.get_or_init(|| Manifests::of(self.body)).same_spec()
+    }
+}
+
+fn read_user(request: &Request<'_>) -> User {
+    let Some(user) = request.user_info.get() else { return User { name: String::new(), groups: Vec::new() } };
+    let groups = user.groups.get().into_iter().flatten();
+    User {
+        name: user.username.text().unwrap_or_default().to_owned(),
+        groups: groups.filter_map(Field::text).map(str::to_owned).collect(),
     }
 }
 

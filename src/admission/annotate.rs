@@ -25,6 +25,10 @@ pub(super) fn annotate(
         return former.map(|_| PatchOperation::Remove(RemoveOperation { path: own }));
     };
     entries.push((name.into(), Field::Set(Text(text.clone().into()))));
-    let (path, value) = if had_others { (own, json!(text)) } else { (all, json!({name: text})) };
-    Some(PatchOperation::Add(AddOperation { path, value }))
+    let add = if had_others {
+        AddOperation { path: own, value: json!(text) }
+    } else {
+        AddOperation { path: all, value: json!({name: text}) }
+    };
+    Some(PatchOperation::Add(add))
 }

@@ -59,12 +59,12 @@ impl Rejection {
 }
 
 /// A violation with its message, which the response and the audit record share.
-pub(super) struct Printed<'f> {
+pub(super) struct PrintedViolation<'f> {
     pub(super) finding: &'f Finding,
     pub(super) message: String,
 }
 
-impl<'f> Printed<'f> {
+impl<'f> PrintedViolation<'f> {
     pub(super) fn of(finding: &'f Finding) -> Self {
         Self { finding, message: finding.message() }
     }
@@ -136,13 +136,18 @@ struct Cause<'a> {
 impl<'a> Answer<'a> {
     /// Allows the request, with these changes of the object.
     pub(super) fn allowed(patch: &[PatchOperation]) -> Self {
-        let json = if patch.is_empty() { None } else { serde_json::to_vec(patch).ok() };
-        let patch = json.map(|json| STANDARD.encode(json));
-        Self { allowed: true, patch_type: patch.as_ref().map(|_| "JSONPatch"), patch, ..Self::default() }
+        let mut answer = Self { allowed: true, ..Self::default() };
+        if !patch.is_empty()
+            && let Ok(json) = serde_json::to_vec(patch)
+        {
+            answer.patch_type = Some("JSONPatch");
+            answer.patch = Some(STANDARD.encode(json));
+        }
+        answer
     }
 
     /// Rejects the object with this name for those of the violations that reject.
-    pub(super) fn invalid(name: &str, found: &Findings, violations: &'a [Printed<'_>]) -> Self {
+    pub(super) fn invalid(name: &str, found: &Findings, violations: &'a [PrintedViolation<'_>]) -> Self {
         let details = Details::new(name, causes(violations, found.left_out), None);
         let message = summary(&details);
         let status =
@@ -167,7 +172,7 @@ impl<'a> Answer<'a> {
 
     /// Returns the body of the response. The hint comes after the warnings.
     pub(super) fn into_body(self, uid: &'a str, warnings: &'a [Warning], hint: Option<String>) -> Vec<u8> {
-        let response = Self { uid, warnings: fitting(warnings, hint), ..self };
+        let response = Self { uid, warnings: fit_warnings(warnings, hint), ..self };
         let mut body = Vec::with_capacity(USUAL_BYTES);
         // Strings and numbers always serialize.
         let _ = serde_json::to_writer(&mut body, &Review { api_version: API_VERSION, kind: KIND, response });
@@ -196,11 +201,11 @@ pub(super) fn distinct(ids: impl Iterator<Item = &'static str>) -> Vec<&'static 
 }
 
 /// Returns the violations that fit, and a cause that counts the others.
-fn causes<'a>(violations: &'a [Printed<'_>], more: usize) -> Vec<Cause<'a>> {
+fn causes<'a>(violations: &'a [PrintedViolation<'_>], more: usize) -> Vec<Cause<'a>> {
     let rejecting = violations.iter().filter(|violation| violation.finding.level == Level::Reject);
     let mut causes = Vec::new();
     let mut room = VIOLATIONS_MAX;
-    for Printed { finding: Finding { cause, field, .. }, message } in rejecting.clone() {
+    for PrintedViolation { finding: Finding { cause, field, .. }, message } in rejecting.clone() {
         let size = 2 * (json_length(field) + json_length(message)) + ENTRY_OVERHEAD;
         let Some(left) = room.checked_sub(size) else { break };
         room = left;
@@ -230,15 +235,19 @@ fn summary(Details { name, group, kind, causes, .. }: &Details<'_>) -> String {
         field => [field, message].join(": "),
     };
     let lines = causes.iter().map(line).collect::<Vec<_>>().join(", ");
-    let (open, close) = if causes.len() == 1 { ("", "") } else { ("[", "]") };
-    format!("{kind}.{group} \"{name}\" is invalid: {open}{lines}{close}")
+    if causes.len() == 1 {
+        format!("{kind}.{group} \"{name}\" is invalid: {lines}")
+    } else {
+        format!("{kind}.{group} \"{name}\" is invalid: [{lines}]")
+    }
 }
 
 /// Returns the warnings that fit, one that counts the omitted warnings, and the hint.
-fn fitting(warnings: &[Warning], hint: Option<String>) -> Vec<Cow<'_, str>> {
+fn fit_warnings(warnings: &[Warning], hint: Option<String>) -> Vec<Cow<'_, str>> {
     // Room for "1000000 more warnings found no room [more-warnings]", with a reserve.
     const LAST: usize = 80;
-    let max = WARNINGS_MAX.saturating_sub(hint.as_ref().map_or(0, |hint| hint.chars().count()));
+    let hint_length = hint.as_ref().map_or(0, |hint| hint.chars().count());
+    let max = WARNINGS_MAX.saturating_sub(hint_length);
     let total: usize = warnings.iter().map(|warning| warning.text.chars().count()).sum();
     let mut room = if total <= max { max } else { max.saturating_sub(LAST) };
     let mut texts = Vec::new();

@@ -16,11 +16,11 @@ pub(super) fn bare_keys(body: &str) -> Vec<Finding> {
     rules::bare_keys(at(&review, "request.object"), Some(at(&review, "request.oldObject")))
 }
 
-/// Whether JSON ends with the key of such a block, also within a string.
+/// Whether JSON ends with the key of a block that switches a feature on, also within a string.
 fn ends_with_switch(json: &[u8]) -> bool {
-    let key =
-        json.trim_ascii_end().strip_suffix(b":").and_then(|rest| rest.trim_ascii_end().strip_suffix(b"\""));
-    let Some(key) = key.map(|key| key.strip_suffix(b"\\").unwrap_or(key)) else { return false };
+    let Some(before_colon) = json.trim_ascii_end().strip_suffix(b":") else { return false };
+    let Some(key) = before_colon.trim_ascii_end().strip_suffix(b"\"") else { return false };
+    let key = key.strip_suffix(b"\\").unwrap_or(key);
     let name = key.rsplit(|byte| *byte == b'"').next().unwrap_or_default();
     switches().iter().any(|field| field.as_bytes().ends_with(name))
 }

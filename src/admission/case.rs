@@ -35,7 +35,12 @@ pub(super) struct Change<'a> {
 impl<'a> Case<'a> {
     /// Returns the request, or an error if it is incomplete, or about something else.
     pub(super) fn of(request: Request<'a>, target: Target) -> Result<Self, Mistake> {
-        let object = |value, kind, field| object(&request.kind, value, kind, field, target.operation);
+        let object = |value, kind, field| -> Result<_, Mistake> {
+            check_request_kind(&request.kind, kind)?;
+            let object = require_object(value, kind, field, target.operation)?;
+            check_object_kind(&object, kind, field)?;
+            Ok(object)
+        };
         let change = |new, old, kind| -> Result<_, Mistake> {
             Ok(Change { new: object(new, kind, "object")?, old: object(old, kind, "oldObject")? })
         };
@@ -48,7 +53,10 @@ impl<'a> Case<'a> {
             }
             ("UPDATE", "etcds/scale") => {
                 let Change { old, new } = change(request.object, request.old_object, SCALE)?;
-                Ok(Self::UpdateScale(Change { old: scale(*old).into(), new: scale(*new).into() }))
+                Ok(Self::UpdateScale(Change {
+                    old: scale_to_etcd(*old).into(),
+                    new: scale_to_etcd(*new).into(),
+                }))
             }
             _ => Err(explain_unknown_target(&request, target)),
         }
@@ -66,13 +74,7 @@ struct Kind {
 const ETCD: Kind = Kind { group: GROUP, version: VERSION, name: etcd::KIND };
 const SCALE: Kind = Kind { group: "autoscaling", version: "v1", name: "Scale" };
 
-fn object<'a>(
-    requested: &Field<GroupVersionKind<'a>>,
-    value: Field<Boxed<'a>>,
-    expected: Kind,
-    field: &str,
-    operation: &str,
-) -> Result<Boxed<'a>, Mistake> {
+fn check_request_kind(requested: &Field<GroupVersionKind<'_>>, expected: Kind) -> Result<(), Mistake> {
     let Kind { group, version, name: kind } = expected;
     if let Some(requested) = requested.get()
         && (differs(&requested.group, group)
@@ -90,19 +92,33 @@ fn object<'a>(
         );
         return Err(Mistake::new(plain(problem), fix_kind(&requested.kind, plain(fix))));
     }
-    let object = match value {
-        Field::Set(object) => object,
+    Ok(())
+}
+
+fn require_object<'a>(
+    value: Field<Boxed<'a>>,
+    expected: Kind,
+    field: &str,
+    operation: &str,
+) -> Result<Boxed<'a>, Mistake> {
+    let kind = expected.name;
+    match value {
+        Field::Set(object) => Ok(object),
         Field::Absent => {
             let problem = format!("request.{field} is missing, but a review of {operation} needs it");
             let state = if field == "object" { "is to be stored" } else { "is stored now" };
             let fix = format!("add \"{field}\" with the {kind} as it {state}");
-            return Err(Mistake::new(plain(problem), plain(fix)));
+            Err(Mistake::new(plain(problem), plain(fix)))
         }
         Field::Wrong(wrong) => {
             let problem = format!("request.{field} is {}, not an object", wrong.found);
-            return Err(Mistake::new(plain(problem), SEND_THE_OBJECT));
+            Err(Mistake::new(plain(problem), SEND_THE_OBJECT))
         }
-    };
+    }
+}
+
+fn check_object_kind(object: &Etcd<'_>, expected: Kind, field: &str) -> Result<(), Mistake> {
+    let Kind { group, version, name: kind } = expected;
     let api_version = object.api_version.text().and_then(|text| text.split_once('/'));
     let has_other_version = !object.api_version.is_absent() && api_version != Some((group, version));
     if has_other_version || differs(&object.kind, kind) {
@@ -118,7 +134,7 @@ fn object<'a>(
         };
         return Err(Mistake::new(plain(problem), fix));
     }
-    Ok(object)
+    Ok(())
 }
 
 /// Whether a field has another value. An absent one has the expected value.
@@ -144,7 +160,7 @@ fn fix_kind(found: &Field<Text<'_>>, otherwise: Phrase) -> Phrase {
 }
 
 /// Converts a Scale to an Etcd with nothing but `spec.replicas`. An absent number counts as 0 in a Scale.
-fn scale(scale: Etcd<'_>) -> Etcd<'_> {
+fn scale_to_etcd(scale: Etcd<'_>) -> Etcd<'_> {
     let replicas = match scale.spec {
         Field::Set(spec) if !spec.replicas.is_absent() => spec.replicas,
         Field::Set(_) | Field::Absent => Field::Set(Int32::ZERO),

@@ -74,11 +74,17 @@ fn share<'a>(
     let given = |field: &Field<Text<'a>>| field.get().filter(|text| !text.is_empty()).cloned();
     let mut known = given(of_request(request));
     for object in request.objects_mut() {
-        known = known.or_else(|| given(of_object(object.metadata.get_mut()?)));
+        if known.is_none()
+            && let Some(metadata) = object.metadata.get_mut()
+        {
+            known = given(of_object(metadata));
+        }
     }
     let Some(known) = known else { return };
     for object in request.objects_mut() {
-        if let Some(field @ Field::Absent) = get_or_insert(&mut object.metadata).map(of_object) {
+        let Some(metadata) = get_or_insert(&mut object.metadata) else { continue };
+        let field = of_object(metadata);
+        if field.is_absent() {
             *field = Field::Set(known.clone());
         }
     }

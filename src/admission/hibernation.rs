@@ -9,18 +9,18 @@ use crate::rules::{View, hibernated_size};
 
 /// Writes or removes the annotation of an updated object, and returns the operation that does the same.
 pub(super) fn note_size(new: &mut Etcd<'_>, old: &Etcd<'_>) -> Option<PatchOperation> {
-    let wanted = wanted(new, old)?;
-    annotate(new, HIBERNATED_REPLICAS, wanted.map(|size| size.to_string()))
+    let replicas = new.spec.get()?.replicas.number()?;
+    if replicas > 0 {
+        return annotate(new, HIBERNATED_REPLICAS, None);
+    }
+    let size = size_to_note(new, old)?;
+    annotate(new, HIBERNATED_REPLICAS, Some(size.to_string()))
 }
 
-/// Returns the size that the annotation is to have, or `None` if it stays as it is.
-#[allow(clippy::option_option, reason = "the inner one is the annotation")]
-fn wanted(new: &Etcd<'_>, old: &Etcd<'_>) -> Option<Option<i64>> {
-    let replicas = |etcd: &Etcd<'_>| etcd.spec.get()?.replicas.number();
-    if replicas(new)? > 0 {
-        return Some(None);
-    }
-    let (new, old) = (View::new(new, ""), View::new(old, ""));
+/// Returns the size for the annotation of a hibernated Etcd, or `None` if the annotation stays as it is.
+fn size_to_note(new: &Etcd<'_>, old: &Etcd<'_>) -> Option<i64> {
+    let new = View::new(new, "");
+    let old = View::new(old, "");
     // After `kubectl scale`, which can't annotate, the status still has the members until etcd-druid reconciles.
     let listed = i64::try_from(old.status().map_or(0, Status::member_count)).ok()?;
     let size = match old.replicas()? {
@@ -28,5 +28,8 @@ fn wanted(new: &Etcd<'_>, old: &Etcd<'_>) -> Option<Option<i64>> {
         0 => listed.max(hibernated_size(&old)),
         running => running.max(listed),
     };
-    (old.is_run_by_druid() && size > 0 && size != hibernated_size(&new)).then_some(Some(size))
+    if !old.is_run_by_druid() || size <= 0 || size == hibernated_size(&new) {
+        return None;
+    }
+    Some(size)
 }

@@ -11,9 +11,9 @@ use crate::util::tree::{Tree, Without};
 /// Both objects of a body.
 #[derive(Default, Deserialize)]
 pub(super) struct Manifests<'a> {
-    #[serde(rename = "object", default, borrow, deserialize_with = "kept")]
+    #[serde(rename = "object", default, borrow, deserialize_with = "parse_object")]
     pub(super) new: Option<Tree<'a>>,
-    #[serde(rename = "oldObject", default, borrow, deserialize_with = "kept")]
+    #[serde(rename = "oldObject", default, borrow, deserialize_with = "parse_object")]
     pub(super) old: Option<Tree<'a>>,
 }
 
@@ -30,18 +30,19 @@ impl<'a> Manifests<'a> {
 
     /// Whether both objects have the same `spec`, regardless of key order and white space.
     pub(super) fn same_spec(&self) -> bool {
-        let [new, old] = [&self.new, &self.old].map(|manifest| manifest.as_ref()?.get("spec"));
+        let new = self.new.as_ref().and_then(|new| new.get("spec"));
+        let old = self.old.as_ref().and_then(|old| old.get("spec"));
         new == old
     }
 }
 
 /// Parses an object. What the audit log doesn't store is skipped, since it is most of many manifests.
-fn kept<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Tree<'de>>, D::Error> {
+fn parse_object<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Tree<'de>>, D::Error> {
     const ANNOTATIONS: Without = Without(&[(LAST_APPLIED, None)]);
     const METADATA: Without =
         Without(&[("managedFields", None), ("selfLink", None), ("annotations", Some(ANNOTATIONS))]);
     let object = Without(&[("metadata", Some(METADATA))]).deserialize(deserializer)?;
-    Ok(Some(object).filter(|object| *object != Tree::Scalar(Value::Null)))
+    if object == Tree::Scalar(Value::Null) { Ok(None) } else { Ok(Some(object)) }
 }
 
 /// Returns the SHA-256 hash of a manifest's text, truncated to 32 hexadecimal digits.

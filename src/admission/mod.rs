@@ -6,6 +6,18 @@
 //!
 //! The API server checks the CRD's schema and CEL rules between `/mutate` and `/validate`. What they reject never reaches
 //! `/validate`, so `/mutate` runs the catalogue too, and records what it finds.
+//!
+//! | file | what is in it |
+//! |---|---|
+//! | `reply`, `settings` | the steps of a webhook call, and the administrator's settings for it |
+//! | `review`, `shape`, `complete` | parse a body within its limits, and add what a handwritten review omits |
+//! | `about`, `target`, `case` | the user, the operation and the objects of a request |
+//! | `mutate`, `stored_urls`, `hibernation`, `protection`, `annotate` | the patch of `/mutate` |
+//! | `validate`, `stored`, `bare`, `typed` | run the rules, also for a Scale, and warn of mistakes in the review itself |
+//! | `answer`, `hint` | the response |
+//! | `record`, `manifest`, `reinvocation` | the audit record, and which call writes it |
+//! | `scan`, `replay`, `compose` | validate stored Etcds and audit records |
+//! | `outcome` | the adapter for users of the library |
 
 mod about;
 mod annotate;
@@ -23,12 +35,14 @@ mod protection;
 mod record;
 mod reinvocation;
 mod replay;
+pub(crate) mod replay_diff;
 mod reply;
 mod review;
 mod scan;
 mod settings;
 mod shape;
 mod stored;
+mod stored_urls;
 mod target;
 mod typed;
 mod validate;

@@ -1,6 +1,9 @@
 //! Mutation: replaces the spelling of each URL with the stored one or, for a new URL, with the canonical one. It also
 //! notes the size of a cluster that etcd-druid hibernates, and keeps the deletion protection.
 
+use super::hibernation::note_size;
+use super::protection::keep_protection;
+use super::stored_urls::{Port, StoredList, StoredLists, StoredUrls, Texts};
 use crate::etcd::{Address, Bootstrap, Etcd, EtcdConfig, Field, Text, canonical};
 use crate::rules::{CANONICAL_URL, Finding, Warning, warning};
 use crate::text::phrase::{phrase, quote};
@@ -29,8 +32,6 @@ pub(crate) struct Rewrite {
     is_update: bool,
 }
 
-type Texts<'a> = Vec<Field<Text<'a>>>;
-
 /// Maximum number of URLs in an object that is mutated. The limit keeps a response from being longer than its review.
 /// It is four times what validation allows, so an object with more is rejected anyway.
 const URLS_MAX: usize = 500;
@@ -55,7 +56,9 @@ pub fn mutate(new: &mut Etcd<'_>, old: Option<&Etcd<'_>>) -> Mutation {
 /// Does what [`mutate`] describes.
 pub(crate) fn rewrite(new: &mut Etcd<'_>, old: Option<&Etcd<'_>>) -> Rewrite {
     let mut mutation = Rewrite { is_update: old.is_some(), ..Rewrite::default() };
-    mutation.patch.extend(old.and_then(|old| super::hibernation::note_size(new, old)));
+    if let Some(old) = old {
+        mutation.patch.extend(note_size(new, old));
+    }
     let stored = old.and_then(|old| old.spec.get()).and_then(|spec| spec.etcd.get());
     if let Some(config) = new.spec.get_mut().and_then(|spec| spec.etcd.get_mut())
         && url_count(config) <= URLS_MAX
@@ -64,7 +67,9 @@ pub(crate) fn rewrite(new: &mut Etcd<'_>, old: Option<&Etcd<'_>>) -> Rewrite {
         mutation.mutate_advertised(config, stored);
     }
     // Last, since another spelling of a URL is no change.
-    if let Some((operation, warning)) = old.and_then(|old| super::protection::keep_protection(new, old)) {
+    if let Some(old) = old
+        && let Some((operation, warning)) = keep_protection(new, old)
+    {
         mutation.patch.push(operation);
         mutation.warnings.push(warning);
     }
@@ -91,40 +96,45 @@ impl Rewrite {
         const BLOCK: &str = "bootstrapWithExistingCluster";
         let Some(bootstrap) = new.bootstrap_with_existing_cluster.get_mut() else { return };
         let stored_members = stored.and_then(|stored| stored.members.get()).into_iter().flatten();
-        let stored_members = StoredLists::new(
-            stored_members.map(|member| member.get().map(|member| (member.name.text(), &member.peer_urls))),
-        );
+        let stored_members = StoredLists::new(stored_members.map(|member| match member.get() {
+            Some(member) => StoredList { member: member.name.text(), urls: member.peer_urls.get() },
+            None => StoredList::default(),
+        }));
         for (index, member) in bootstrap.members.get_mut().into_iter().flatten().enumerate() {
             let Some(member) = member.get_mut() else { continue };
             let tokens = [BLOCK.into(), "members".into(), index.into(), "peerUrls".into()];
             let list = List { tokens: &tokens, is_set: true };
-            let stored = stored_members.list(index, member.name.text(), false);
+            let stored = stored_members.of_member(index, member.name.text());
             self.mutate_list(list, &mut member.peer_urls, &stored);
         }
-        let endpoints = stored.map(|stored| (Some(""), &stored.client_endpoints));
-        let stored = StoredLists::new(std::iter::once(endpoints));
+        let endpoints = stored.and_then(|stored| stored.client_endpoints.get());
+        let stored = StoredUrls::new(endpoints, endpoints, Port::Optional);
         let tokens = [BLOCK.into(), "clientEndpoints".into()];
         let list = List { tokens: &tokens, is_set: true };
-        self.mutate_list(list, &mut bootstrap.client_endpoints, &stored.list(0, Some(""), true));
+        self.mutate_list(list, &mut bootstrap.client_endpoints, &stored);
     }
 
     fn mutate_advertised(&mut self, new: &mut EtcdConfig<'_>, stored: Option<&EtcdConfig<'_>>) {
         let stored =
             stored.and_then(|stored| stored.additional_advertise_peer_urls.get()).into_iter().flatten();
-        let stored = StoredLists::new(
-            stored.map(|entry| entry.get().map(|entry| (entry.member_name.text(), &entry.urls))),
-        );
+        let stored = StoredLists::new(stored.map(|entry| match entry.get() {
+            Some(entry) => StoredList { member: entry.member_name.text(), urls: entry.urls.get() },
+            None => StoredList::default(),
+        }));
         for (index, entry) in new.additional_advertise_peer_urls.get_mut().into_iter().flatten().enumerate() {
             let Some(entry) = entry.get_mut() else { continue };
             let tokens = ["additionalAdvertisePeerURLs".into(), index.into(), "urls".into()];
             let list = List { tokens: &tokens, is_set: false };
-            let stored = stored.list(index, entry.member_name.text(), false);
+            let stored = stored.of_member(index, entry.member_name.text());
             self.mutate_list(list, &mut entry.urls, &stored);
         }
     }
 
-    fn mutate_list(&mut self, list: List<'_>, urls: &mut Field<Texts<'_>>, stored: &Stored<'_>) {
-        let Some(urls) = urls.get_mut().filter(|urls| !stored.equals(urls)) else { return };
+    fn mutate_list(&mut self, list: List<'_>, urls: &mut Field<Texts<'_>>, stored: &StoredUrls<'_>) {
+        let Some(urls) = urls.get_mut() else { return };
+        if stored.equals(urls) {
+            return;
+        }
         let by_address = stored.by_address();
         let mut kept: HashSet<String> = HashSet::new();
         let mut dropped = Vec::new();
@@ -175,68 +185,8 @@ impl List<'_> {
     }
 }
 
-/// The stored lists of one kind, such as the peer URLs of all source members.
-struct StoredLists<'s, 'a> {
-    /// The lists in their stored order, each with the name of the member that it belongs to.
-    lists: Vec<(Option<&'s str>, Option<&'s Texts<'a>>)>,
-    /// The lists by member name. If several members have the same name, the first one counts.
-    by_name: HashMap<&'s str, &'s Texts<'a>>,
-}
-
-impl<'s, 'a> StoredLists<'s, 'a> {
-    /// Creates the collection from all entries, including those of the wrong type, so that the indices match the
-    /// manifest.
-    fn new(named: impl Iterator<Item = Option<(Option<&'s str>, &'s Field<Texts<'a>>)>>) -> Self {
-        let lists: Vec<_> =
-            named.map(|entry| entry.map_or((None, None), |(name, list)| (name, list.get()))).collect();
-        let mut by_name = HashMap::new();
-        for (name, list) in &lists {
-            if let (Some(name), Some(list)) = (name, list) {
-                by_name.entry(*name).or_insert(*list);
-            }
-        }
-        Self { lists, by_name }
-    }
-
-    /// Returns the stored URLs to compare the list at an index with: those of the member with the same name. If a port
-    /// is required, stored URLs without one aren't compared by address.
-    fn list(&self, index: usize, name: Option<&str>, port_optional: bool) -> Stored<'_> {
-        let list = name.and_then(|name| self.by_name.get(name)).copied();
-        let texts: Vec<&str> = list.into_iter().flatten().filter_map(Field::text).collect();
-        let read = texts.iter().filter_map(|text| Some((Address::read(text).ok()?, *text)));
-        let addresses = read.filter(|(address, _)| port_optional || address.port.is_some()).collect();
-        let in_place =
-            self.lists.get(index).filter(|(stored, _)| *stored == name).and_then(|(_, list)| *list);
-        Stored { in_place, texts: texts.into_iter().collect(), addresses }
-    }
-}
-
-/// The stored URLs that one list is compared with.
-struct Stored<'s> {
-    /// The stored list at the same index, if its member has the same name or also has none.
-    in_place: Option<&'s Texts<'s>>,
-    texts: HashSet<&'s str>,
-    addresses: Vec<(Address, &'s str)>,
-}
-
-impl<'s> Stored<'s> {
-    /// Whether a list equals the stored one. Then none of its URLs is new.
-    fn equals(&self, urls: &Texts<'_>) -> bool {
-        self.in_place.is_some_and(|stored| stored == urls)
-    }
-
-    /// Returns the stored URLs by scheme and address. If a URL has several spellings, the first one counts.
-    fn by_address(&self) -> HashMap<&Address, &'s str> {
-        let mut texts = HashMap::with_capacity(self.addresses.len());
-        for (address, text) in &self.addresses {
-            texts.entry(address).or_insert(*text);
-        }
-        texts
-    }
-}
-
 /// Returns the new spelling of a URL, or `None` if it doesn't change.
-fn rewrite_url(text: &str, stored: &Stored<'_>, by_address: &HashMap<&Address, &str>) -> Option<String> {
+fn rewrite_url(text: &str, stored: &StoredUrls<'_>, by_address: &HashMap<&Address, &str>) -> Option<String> {
     if stored.texts.contains(text) {
         return None;
     }

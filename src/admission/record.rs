@@ -3,7 +3,7 @@
 use json_patch::PatchOperation;
 
 use super::about::About;
-use super::answer::{INVALID, Printed, Rejection};
+use super::answer::{INVALID, PrintedViolation, Rejection};
 use super::manifest::{self, Manifests};
 use crate::audit::{self, Before, Decision, FullFinding, FullRecord, Manifest, Object, RecordedLevels, User};
 use crate::rules::{Finding, Level, Levels, Warning};
@@ -23,47 +23,59 @@ const RECORDED_NAME_MAX: usize = 1024;
 /// Maximum number of a user's groups in a record.
 const RECORDED_GROUPS_MAX: usize = 256;
 
-/// What the response to a review says.
-pub(super) struct Said<'f> {
+/// A finding that the user gets as a warning.
+pub(super) struct PrefixedFinding<'f> {
+    pub(super) finding: &'f Finding,
+    /// Says why a violation doesn't reject the request. Empty for other findings.
+    pub(super) prefix: &'static str,
+}
+
+/// The decision on a review, with the violations and the warnings of its response.
+pub(super) struct DecidedReview<'f> {
     pub(super) decision: Decision,
     pub(super) is_provisional: bool,
     /// Whether the request is rejected, unless the whole server only warns.
     pub(super) is_invalid: bool,
     pub(super) rejection: Option<Rejection>,
-    pub(super) violations: Vec<Printed<'f>>,
+    pub(super) violations: Vec<PrintedViolation<'f>>,
     /// Number of further violations.
     pub(super) left_out: usize,
-    /// The findings that the user gets as warnings, each with its prefix, and these warnings.
-    pub(super) as_warnings: Vec<(&'f Finding, &'static str)>,
+    pub(super) as_warnings: Vec<PrefixedFinding<'f>>,
+    /// The text of each of `as_warnings`.
     pub(super) warnings: &'f [Warning],
 }
 
 /// Returns the record, without time and duration.
-pub(super) fn record(mut about: About<'_>, said: Said<'_>, levels: &Levels) -> FullRecord {
-    let Said { decision, is_provisional, is_invalid, rejection, violations, left_out, as_warnings, warnings } =
-        said;
+pub(super) fn record(mut about: About<'_>, decided: DecidedReview<'_>, levels: &Levels) -> FullRecord {
+    let DecidedReview {
+        decision,
+        is_provisional,
+        is_invalid,
+        rejection,
+        violations,
+        left_out,
+        as_warnings,
+        warnings,
+    } = decided;
     let manifests = about.manifests.take().unwrap_or_else(|| Manifests::of(about.body));
     let objects = Objects::clean(manifests, &about.patch, about.scaled.as_deref());
 
     let found = violations.len() + left_out;
     let violations = record_violations(violations, &objects);
-    let warnings = as_warnings.iter().zip(warnings).take(RECORDED_WARNINGS_MAX);
-    let warnings = warnings.map(|((finding, prefix), warning)| match objects.clean_quotes(finding) {
-        Some(clean) => clean.warning(prefix),
-        None => warning.text.clone(),
-    });
-    let warnings = warnings.collect();
+    let warnings = record_warnings(&as_warnings, warnings, &objects);
 
     // Key order and white space make no difference to the JSON and its hash. A hash that included the credentials would
     // let a reader of the log test guesses.
-    let manifest = objects.manifest.as_ref().and_then(Manifest::of);
+    let mut manifest = objects.manifest.as_ref().and_then(Manifest::of);
     let json = manifest.as_ref().map(Manifest::json);
     let hash = json.map(manifest::hash).unwrap_or_default();
     let manifest_bytes = json.map(str::len).filter(|bytes| *bytes > RECORDED_BYTES);
-    let (manifest, before) = match manifest_bytes {
-        Some(_) => (None, None),
-        None => (manifest, objects.before.filter(|before| !is_long(before, about.body))),
-    };
+    let mut before = None;
+    if manifest_bytes.is_some() {
+        manifest = None;
+    } else {
+        before = objects.before.filter(|before| !is_long(before, about.body));
+    }
 
     let is_or_would_be_rejected = is_invalid && decision != Decision::Found;
     let code = rejection.as_ref().map_or(INVALID, |rejection| rejection.code);
@@ -119,13 +131,15 @@ impl<'a> Objects<'a> {
         patch: &[PatchOperation],
         scaled: Option<&'a str>,
     ) -> Self {
-        let (mut manifest, old) = match new {
-            Some(new) => (Some(patched(new, patch)), old),
-            None => (old, None),
-        };
-        let mut before = match (&manifest, &old) {
-            (Some(manifest), Some(old)) => Some(audit::differences(manifest, old)),
-            _ => None,
+        let mut before = None;
+        let mut manifest = match new {
+            Some(new) => {
+                let new = patched(new, patch);
+                before = old.map(|old| audit::differences(&new, &old));
+                Some(new)
+            }
+            // A deletion has only the stored object.
+            None => old,
         };
         let mut scaled = scaled.and_then(|json| serde_json::from_str(json).ok());
         let mut removed = Credentials::default();
@@ -170,10 +184,25 @@ fn is_long(before: &[Before], body: &str) -> bool {
     body.len() > RECORDED_BYTES && serde_json::to_vec(before).is_ok_and(|text| text.len() > RECORDED_BYTES)
 }
 
-fn record_violations(violations: Vec<Printed<'_>>, objects: &Objects<'_>) -> Vec<FullFinding> {
+fn record_warnings(
+    findings: &[PrefixedFinding<'_>],
+    warnings: &[Warning],
+    objects: &Objects<'_>,
+) -> Vec<String> {
+    let mut recorded = Vec::with_capacity(warnings.len().min(RECORDED_WARNINGS_MAX));
+    for (prefixed, warning) in findings.iter().zip(warnings).take(RECORDED_WARNINGS_MAX) {
+        recorded.push(match objects.clean_quotes(prefixed.finding) {
+            Some(clean) => clean.warning(prefixed.prefix),
+            None => warning.text.clone(),
+        });
+    }
+    recorded
+}
+
+fn record_violations(violations: Vec<PrintedViolation<'_>>, objects: &Objects<'_>) -> Vec<FullFinding> {
     let mut recorded = Vec::new();
     let mut bytes = "[".len();
-    for Printed { finding, message } in violations.into_iter().take(RECORDED_MAX) {
+    for PrintedViolation { finding, message } in violations.into_iter().take(RECORDED_MAX) {
         let violation = match objects.clean_quotes(finding) {
             Some(clean) => record_violation(&clean, clean.message()),
             None => record_violation(finding, message),

@@ -17,13 +17,14 @@ use serde::Deserialize;
 
 use crate::audit::{Decision, Stage};
 
+const MARK_PATH: [&str; 2] = ["metadata", "selfLink"];
 const FOUND: &str = "etcd-warden.dev/found";
 const DEFERRED: &str = "etcd-warden.dev/deferred";
 const COUNTED: &str = "etcd-warden.dev/counted";
 
 /// What one call does about the violations of its request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Duty {
+pub(super) enum AuditAction {
     /// Leaves them to a later call.
     Defer,
     /// Records them, although another webhook may still repair the object.
@@ -34,32 +35,53 @@ pub(super) enum Duty {
     Record,
 }
 
-/// Returns the duty of a call if `/mutate` is registered once.
-pub(super) fn duty_without_marks(stage: Stage) -> Duty {
-    match stage {
-        Stage::Mutate => Duty::RecordProvisionally,
-        Stage::Validate => Duty::RecordAndCount,
+/// The part that one webhook call has in auditing its request.
+pub(super) struct AuditStep {
+    pub(super) action: AuditAction,
+    /// Writes or removes the mark.
+    pub(super) patch: Option<PatchOperation>,
+}
+
+impl AuditStep {
+    /// Returns the step of a call if `/mutate` is registered once.
+    pub(super) fn without_reinvocation(stage: Stage) -> Self {
+        match stage {
+            Stage::Mutate => keep_mark(AuditAction::RecordProvisionally),
+            Stage::Validate => keep_mark(AuditAction::RecordAndCount),
+        }
+    }
+
+    /// Returns the step of a call if `/mutate` is registered twice.
+    pub(super) fn with_reinvocation(stage: Stage, decision: Decision, body: &str) -> Self {
+        if stage == Stage::Validate && decision == Decision::Allowed {
+            return keep_mark(AuditAction::Record);
+        }
+        match (stage, decision, read_mark(body).as_deref()) {
+            (Stage::Validate, _, Some(COUNTED)) => keep_mark(AuditAction::Record),
+            (Stage::Validate, ..) => keep_mark(AuditAction::RecordAndCount),
+            (Stage::Mutate, Decision::Found, Some(FOUND)) => write_mark(DEFERRED, AuditAction::Defer),
+            (Stage::Mutate, Decision::Found, Some(DEFERRED)) => {
+                write_mark(COUNTED, AuditAction::RecordAndCount)
+            }
+            (Stage::Mutate, Decision::Found, _) => write_mark(FOUND, AuditAction::Defer),
+            (Stage::Mutate, _, Some(FOUND | DEFERRED | COUNTED)) => remove_mark(AuditAction::Record),
+            (Stage::Mutate, ..) => keep_mark(AuditAction::Record),
+        }
     }
 }
 
-/// Returns the duty of a call if `/mutate` is registered twice, and the change of the mark.
-pub(super) fn advance(stage: Stage, decision: Decision, body: &str) -> (Duty, Option<PatchOperation>) {
-    if stage == Stage::Validate && decision == Decision::Allowed {
-        return (Duty::Record, None);
-    }
-    let path = || PointerBuf::from_tokens(["metadata", "selfLink"]);
-    let write = |mark: &str| Some(PatchOperation::Add(AddOperation { path: path(), value: mark.into() }));
-    match (stage, decision, read_mark(body).as_deref()) {
-        (Stage::Validate, _, Some(COUNTED)) => (Duty::Record, None),
-        (Stage::Validate, ..) => (Duty::RecordAndCount, None),
-        (Stage::Mutate, Decision::Found, Some(FOUND)) => (Duty::Defer, write(DEFERRED)),
-        (Stage::Mutate, Decision::Found, Some(DEFERRED)) => (Duty::RecordAndCount, write(COUNTED)),
-        (Stage::Mutate, Decision::Found, _) => (Duty::Defer, write(FOUND)),
-        (Stage::Mutate, _, Some(FOUND | DEFERRED | COUNTED)) => {
-            (Duty::Record, Some(PatchOperation::Remove(RemoveOperation { path: path() })))
-        }
-        (Stage::Mutate, ..) => (Duty::Record, None),
-    }
+fn keep_mark(action: AuditAction) -> AuditStep {
+    AuditStep { action, patch: None }
+}
+
+fn write_mark(mark: &str, action: AuditAction) -> AuditStep {
+    let add = AddOperation { path: PointerBuf::from_tokens(MARK_PATH), value: mark.into() };
+    AuditStep { action, patch: Some(PatchOperation::Add(add)) }
+}
+
+fn remove_mark(action: AuditAction) -> AuditStep {
+    let remove = RemoveOperation { path: PointerBuf::from_tokens(MARK_PATH) };
+    AuditStep { action, patch: Some(PatchOperation::Remove(remove)) }
 }
 
 fn read_mark(body: &str) -> Option<String> {

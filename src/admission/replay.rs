@@ -108,7 +108,7 @@ pub(crate) fn decide_again(
     evidence: Evidence,
     settings: &ReviewSettings,
 ) -> Result<Replayed, ValueRemoved> {
-    let body = match body(entry, evidence) {
+    let body = match recreate_review(entry, evidence) {
         Ok(body) => body,
         Err(missing) => return Ok(Replayed::NotValidated(missing)),
     };
@@ -122,28 +122,30 @@ pub(crate) fn decide_again(
     let now: Places<'_> = found.violations().map(|found| (found.id, &*found.field)).collect();
     let objects =
         LazyCell::new(|| ["request.object", "request.oldObject"].map(|object| Tree::of(at(&body, object))));
-    // A record has no copy of the manifest, which is where kubectl keeps a key without a value.
-    let is_undecided = |(rule, field): &(&str, &str)| match *rule {
-        BARE_KEY => levels.of_warning(rule) == Level::Reject && then.contains(&(rule, field)),
-        _ => {
-            levels.changed(rule).is_none_or(|level| level == Level::Reject)
-                && objects.iter().any(|object| is_removed_within(object, field))
+    let is_undecided = |place: &(&str, &str)| {
+        let (rule, field) = *place;
+        // A record has no copy of the manifest, which is where kubectl keeps a key without a value.
+        if rule == BARE_KEY {
+            return levels.of_warning(rule) == Level::Reject && then.contains(place);
         }
+        let may_reject = levels.changed(rule).is_none_or(|level| level == Level::Reject);
+        may_reject && objects.iter().any(|object| is_removed_within(object, field))
     };
     if then.symmetric_difference(&now).any(is_undecided) {
         return Err(ValueRemoved);
     }
-    Ok(match rejecting_rules(&found) {
-        rules if rules.is_empty() => Replayed::Accepted,
-        rules => Replayed::Rejected(rules.into_iter().map(str::to_owned).collect()),
-    })
+    let rules = rejecting_rules(&found);
+    if rules.is_empty() {
+        return Ok(Replayed::Accepted);
+    }
+    Ok(Replayed::Rejected(rules.into_iter().map(str::to_owned).collect()))
 }
 
 /// The rule and the field of each violation.
 type Places<'v> = HashSet<(&'v str, &'v str)>;
 
 /// Recreates the AdmissionReview of a record.
-fn body(entry: &Entry, evidence: Evidence) -> Result<Value, Missing> {
+fn recreate_review(entry: &Entry, evidence: Evidence) -> Result<Value, Missing> {
     let subresource = entry.subresource.as_deref();
     if subresource == Some("scale") {
         return Err(Missing::ScaledEtcd);

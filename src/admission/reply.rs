@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use super::about::About;
-use super::answer::{Answer, Printed, Rejection, distinct, rejecting_rules};
+use super::answer::{Answer, PrintedViolation, Rejection, distinct, rejecting_rules};
 use super::hint::hint;
-use super::record::{Said, record};
-use super::reinvocation::{Duty, advance, duty_without_marks};
+use super::record::{DecidedReview, PrefixedFinding, record};
+use super::reinvocation::{AuditAction, AuditStep};
 use super::review::NoReview;
 use super::settings::{Audited, Enforcement, ReviewSettings};
 use super::stored::Stored;
@@ -67,7 +67,7 @@ pub(crate) fn reply(
 ) -> Result<Reply, NoReview> {
     let (request, mut about) = About::read(stage, body)?;
     let result = validate(request, &mut about, settings, stored);
-    Ok(print(result, about, settings))
+    Ok(build_reply(result, about, settings))
 }
 
 /// Answers a review that wasn't validated within `limit`.
@@ -78,56 +78,47 @@ pub(crate) fn reply_too_late(
     settings: &ReviewSettings,
 ) -> Result<Reply, NoReview> {
     let (_, about) = About::read(stage, body)?;
-    Ok(print(Err(Rejection::timed_out(limit)), about, settings))
+    Ok(build_reply(Err(Rejection::timed_out(limit)), about, settings))
 }
 
-fn print(result: Result<Findings, Rejection>, about: About<'_>, settings: &ReviewSettings) -> Reply {
-    let (found, rejection) = match result {
-        Ok(found) => (found, None),
+fn build_reply(result: Result<Findings, Rejection>, about: About<'_>, settings: &ReviewSettings) -> Reply {
+    let mut found = Findings::default();
+    let mut rejection = None;
+    match result {
+        Ok(findings) => found = findings,
         // `/mutate` allows what it can't validate, because only `/validate` decides.
-        Err(_) if about.stage == Stage::Mutate => (Findings::default(), None),
-        Err(rejection) => (Findings::default(), Some(rejection)),
-    };
+        Err(_) if about.stage == Stage::Mutate => {}
+        Err(error) => rejection = Some(error),
+    }
     let is_invalid = rejection.is_some() || found.rejects();
-    let decision = match about.stage {
-        _ if !is_invalid && found.tolerated().next().is_none() => Decision::Allowed,
-        Stage::Mutate => Decision::Found,
-        Stage::Validate if is_invalid && settings.enforcement == Enforcement::Deny => Decision::Rejected,
-        Stage::Validate => Decision::Warned,
-    };
-    let not_validated =
-        rejection.as_ref().map(|it| warning("", "").explain(it.why.clone()).with_id(NOT_VALIDATED));
+    let decision = decide(about.stage, is_invalid, &found, settings.enforcement);
+    let not_validated = rejection.as_ref().map(not_validated_warning);
     let as_warnings = list_warnings(&found, not_validated.as_ref(), decision);
     let warnings: Vec<Warning> =
-        as_warnings.iter().map(|(finding, prefix)| Warning::of(finding, prefix)).collect();
-    let violations: Vec<Printed<'_>> = found.violations().map(Printed::of).collect();
+        as_warnings.iter().map(|prefixed| Warning::of(prefixed.finding, prefixed.prefix)).collect();
+    let violations: Vec<PrintedViolation<'_>> = found.violations().map(PrintedViolation::of).collect();
 
-    let (duty, mark) = if settings.audits_after_mutation && about.has_metadata {
-        advance(about.stage, decision, about.body)
+    let audit = if settings.audits_after_mutation && about.has_metadata {
+        AuditStep::with_reinvocation(about.stage, decision, about.body)
     } else {
-        (duty_without_marks(about.stage), None)
+        AuditStep::without_reinvocation(about.stage)
     };
-    let patch: Vec<_> = about.patch.iter().cloned().chain(mark).collect();
+    let is_deferred = audit.action == AuditAction::Defer;
+    let patch: Vec<_> = about.patch.iter().cloned().chain(audit.patch).collect();
 
     let answer = match (decision, &rejection) {
         (Decision::Rejected, Some(rejection)) => Answer::rejected(&about.name, rejection),
         (Decision::Rejected, None) => Answer::invalid(&about.name, &found, &violations),
         _ => Answer::allowed(&patch),
     };
-    let reported = if duty == Duty::Defer { Decision::Allowed } else { decision };
+    let reported = if is_deferred { Decision::Allowed } else { decision };
     let facts = Facts::of(&about, reported, answer.code(), &found, &warnings);
     let hint = hint(decision, &rejecting_rules(&found), settings.docs_url.as_deref());
     let body = answer.into_body(&about.uid, &warnings, hint);
 
-    let is_audited = match settings.audited {
-        _ if duty == Duty::Defer => false,
-        Audited::Nothing => false,
-        Audited::Rejections => decision != Decision::Allowed,
-        Audited::All => true,
-    };
-    let said = Said {
+    let decided = DecidedReview {
         decision,
-        is_provisional: decision == Decision::Found && duty == Duty::RecordProvisionally,
+        is_provisional: decision == Decision::Found && audit.action == AuditAction::RecordProvisionally,
         is_invalid,
         rejection,
         violations,
@@ -135,8 +126,36 @@ fn print(result: Result<Findings, Rejection>, about: About<'_>, settings: &Revie
         as_warnings,
         warnings: &warnings,
     };
-    let record = is_audited.then(|| Box::new(record(about, said, &settings.levels)));
-    Reply { body, facts, counts_violations: duty == Duty::RecordAndCount, record, warnings }
+    let record = if !is_deferred && is_audited(decision, settings.audited) {
+        Some(Box::new(record(about, decided, &settings.levels)))
+    } else {
+        None
+    };
+    Reply { body, facts, counts_violations: audit.action == AuditAction::RecordAndCount, record, warnings }
+}
+
+fn decide(stage: Stage, is_invalid: bool, found: &Findings, enforcement: Enforcement) -> Decision {
+    if !is_invalid && found.tolerated().next().is_none() {
+        return Decision::Allowed;
+    }
+    match stage {
+        Stage::Mutate => Decision::Found,
+        Stage::Validate if is_invalid && enforcement == Enforcement::Deny => Decision::Rejected,
+        Stage::Validate => Decision::Warned,
+    }
+}
+
+fn is_audited(decision: Decision, audited: Audited) -> bool {
+    match audited {
+        Audited::Nothing => false,
+        Audited::Rejections => decision != Decision::Allowed,
+        Audited::All => true,
+    }
+}
+
+/// Returns the warning that replaces a rejection under `--enforcement warn`.
+fn not_validated_warning(rejection: &Rejection) -> Finding {
+    warning("", "").explain(rejection.why.clone()).with_id(NOT_VALIDATED)
 }
 
 /// Lists what the user gets as warnings, each with its prefix. Those that replace a rejection come first, because the
@@ -145,19 +164,20 @@ fn list_warnings<'f>(
     found: &'f Findings,
     not_validated: Option<&'f Finding>,
     decision: Decision,
-) -> Vec<(&'f Finding, &'static str)> {
+) -> Vec<PrefixedFinding<'f>> {
+    let unprefixed = |finding| PrefixedFinding { finding, prefix: "" };
     let mut list = Vec::new();
     if decision == Decision::Warned {
-        list.extend(not_validated.map(|finding| (finding, "")));
-        list.extend(found.rejecting().map(|finding| (finding, WOULD_BE_REJECTED)));
+        list.extend(not_validated.map(unprefixed));
+        list.extend(found.rejecting().map(|finding| PrefixedFinding { finding, prefix: WOULD_BE_REJECTED }));
     }
     if decision != Decision::Found {
-        list.extend(found.tolerated().map(|finding| (finding, ONLY_A_WARNING)));
+        list.extend(found.tolerated().map(|finding| PrefixedFinding { finding, prefix: ONLY_A_WARNING }));
     }
-    list.extend(found.warnings().map(|finding| (finding, "")));
+    list.extend(found.warnings().map(unprefixed));
     if decision == Decision::Found {
         // A value of the wrong type never gets to `/validate`, and the API server's own message has no fix.
-        list.extend(found.violations().filter(|finding| finding.id == TYPE).map(|finding| (finding, "")));
+        list.extend(found.violations().filter(|finding| finding.id == TYPE).map(unprefixed));
     }
     list
 }

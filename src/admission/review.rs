@@ -220,7 +220,8 @@ impl<'a> Request<'a> {
             Field::Wrong(wrong) => return Err(NoReview::NotObject(wrong.found)),
         };
         if review.api_version.text() != Some(API_VERSION) || review.kind.text() != Some(KIND) {
-            let (kind, version) = (shown(&review.kind), shown(&review.api_version));
+            let kind = shown(&review.kind);
+            let version = shown(&review.api_version);
             return Err(NoReview::OtherKind { kind, version });
         }
         let Field::Set(request) = review.request else { return Err(NoReview::NoRequest) };
@@ -240,7 +241,10 @@ pub(crate) fn is_manifest(body: &[u8]) -> bool {
 
 /// Returns a field for a message.
 pub(super) fn shown(field: &Field<Text<'_>>) -> String {
-    field.text().map_or_else(|| "missing".to_owned(), crate::text::quoted)
+    match field.text() {
+        Some(text) => crate::text::quoted(text),
+        None => "missing".to_owned(),
+    }
 }
 
 #[cfg(test)]

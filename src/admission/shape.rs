@@ -13,7 +13,9 @@ pub(super) struct Shape {
 
 /// Measures a text, which needn't be valid JSON.
 pub(super) fn shape(json: &[u8]) -> Shape {
-    let (mut shape, mut depth, mut at) = (Shape::default(), 0_usize, 0);
+    let mut shape = Shape::default();
+    let mut depth = 0_usize;
+    let mut at = 0;
     while let Some(byte) = json.get(at) {
         at += 1;
         match byte {

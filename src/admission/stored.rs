@@ -3,6 +3,7 @@
 use std::fmt::Debug;
 use std::sync::Arc;
 
+use super::answer::Rejection;
 use super::case::Change;
 use super::review::DEPTH_MAX;
 use super::shape::shape;
@@ -53,16 +54,20 @@ pub(super) fn validate_scale(
     namespace: &str,
     stored: Option<&str>,
     validate: impl Fn(&Request<'_>) -> Findings,
-) -> Result<Findings, String> {
+) -> Result<Findings, Rejection> {
     let (Some(stored), Some(old), Some(new)) = (stored, replicas(&change.old), replicas(&change.new)) else {
-        let (old, new) = (View::new(&change.old, namespace), View::new(&change.new, namespace));
+        let old = View::new(&change.old, namespace);
+        let new = View::new(&change.new, namespace);
         return Ok(validate(&Request::UpdateScale { old: &old, new: &new }));
     };
-    let etcd = read(stored).ok_or_else(|| {
-        "the stored Etcd can't be read: scale it by changing spec.replicas of the Etcd itself".to_owned()
-    })?;
-    let (old, new) = (with_replicas(etcd.clone(), old), with_replicas(etcd, new));
-    let (old, new) = (View::new(&old, namespace), View::new(&new, namespace));
+    let Some(etcd) = read(stored) else {
+        let why = "the stored Etcd can't be read: scale it by changing spec.replicas of the Etcd itself";
+        return Err(Rejection::not_yet(why.to_owned()));
+    };
+    let old = with_replicas(etcd.clone(), old);
+    let new = with_replicas(etcd, new);
+    let old = View::new(&old, namespace);
+    let new = View::new(&new, namespace);
     let mut found = validate(&Request::Update { old: &old, new: &new });
     // A Scale has no other field that the user could fix, and only the number has changed.
     for finding in found.all.iter_mut().filter(|finding| finding.level == Level::Reject) {
@@ -81,10 +86,11 @@ pub(super) fn look_up(
     change: &Change<'_>,
     namespace: &str,
     stored: Option<&dyn Stored>,
-) -> Result<Option<Arc<str>>, String> {
-    let Some(stored) = stored.filter(|_| change.old.spec.is_set() && change.new.spec.is_set()) else {
+) -> Result<Option<Arc<str>>, Rejection> {
+    let Some(stored) = stored else { return Ok(None) };
+    if !change.old.spec.is_set() || !change.new.spec.is_set() {
         return Ok(None);
-    };
+    }
     let metadata = change.old.metadata.get();
     let asked = Asked {
         namespace,
@@ -94,7 +100,7 @@ pub(super) fn look_up(
     };
     match stored.etcd(&asked) {
         Lookup::Found(json) => Ok(Some(json)),
-        Lookup::NotYet(why) => Err(why),
+        Lookup::NotYet(why) => Err(Rejection::not_yet(why)),
     }
 }
 

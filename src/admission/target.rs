@@ -38,8 +38,10 @@ fn is_about_etcds(request: &Request<'_>) -> bool {
 }
 
 fn resource(request: &Request<'_>) -> &'static str {
+    if !is_about_etcds(request) {
+        return "other";
+    }
     match request.subresource.text().unwrap_or_default() {
-        _ if !is_about_etcds(request) => "other",
         "" if !request.subresource.is_wrong() => "etcds",
         "status" => "etcds/status",
         "scale" => "etcds/scale",

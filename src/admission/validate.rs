@@ -32,18 +32,18 @@ pub(super) fn validate(
 ) -> Result<Findings, Rejection> {
     let mut case = Case::of(request, about.target).map_err(Rejection::bad_request)?;
     if let Case::UpdateScale(change) = &case {
-        about.scaled = look_up(change, &about.namespace, stored).map_err(Rejection::not_yet)?;
+        about.scaled = look_up(change, &about.namespace, stored)?;
     }
     if about.stage == Stage::Mutate {
         let Rewrite { patch, warnings, .. } = mutate(&mut case);
         about.patch = patch;
-        let mut found = find(&case, about, settings, stored)?;
+        let mut found = run_rules(&case, about, settings, stored)?;
         // Only `/validate`, which decides, returns the other warnings, so that each is given once.
         found.all.retain(Finding::is_violation);
         found.all.extend(warnings);
         return Ok(found);
     }
-    let mut found = find(&case, about, settings, stored)?;
+    let mut found = run_rules(&case, about, settings, stored)?;
     if found.has_ratcheted() && about.keeps_spec() {
         found.remove_ratcheted();
     }
@@ -63,7 +63,7 @@ fn mutate(case: &mut Case<'_>) -> Rewrite {
     }
 }
 
-fn find(
+fn run_rules(
     case: &Case<'_>,
     about: &About<'_>,
     settings: &ReviewSettings,
@@ -72,30 +72,26 @@ fn find(
     let user = about.user.name.as_str();
     let levels = settings.levels.in_namespace(&about.namespace);
     let view = |etcd| View::new(etcd, &about.namespace);
-    let run = |request: &rules::Request<'_>| {
-        rules::find(
-            request,
-            &settings.rules,
-            user,
-            levels,
-            Vec::from_iter(check_namespace(request, settings)),
-        )
+    let check_request = |request: &rules::Request<'_>| {
+        let warnings = Vec::from_iter(check_namespace(request, settings));
+        rules::find(request, &settings.rules, user, levels, warnings)
     };
-    let write = |new, old: Option<&View<'_>>| {
+    let check_write = |new, old: Option<&View<'_>>| {
         let mut new = view(new);
         let overlap = stored.and_then(|stored| find_other_backups(&mut new, old, stored, settings));
         let more_warnings = overlap.into_iter().chain(bare_keys(about.body)).collect();
         validate_write(&new, old, user, settings, more_warnings)
     };
     Ok(match case {
-        Case::Create(new) => write(new, None),
-        Case::Update(Change { old, new }) => write(new, Some(&view(old))),
+        Case::Create(new) => check_write(new, None),
+        Case::Update(Change { old, new }) => check_write(new, Some(&view(old))),
         Case::UpdateStatus(Change { old, new }) => {
-            run(&rules::Request::UpdateStatus { old: &view(old), new: &view(new) })
+            check_request(&rules::Request::UpdateStatus { old: &view(old), new: &view(new) })
         }
-        Case::UpdateScale(change) => validate_scale(change, &about.namespace, about.scaled.as_deref(), run)
-            .map_err(Rejection::not_yet)?,
-        Case::Delete(old) => run(&rules::Request::Delete(&view(old))),
+        Case::UpdateScale(change) => {
+            validate_scale(change, &about.namespace, about.scaled.as_deref(), check_request)?
+        }
+        Case::Delete(old) => check_request(&rules::Request::Delete(&view(old))),
     })
 }
 
@@ -107,7 +103,10 @@ pub(crate) fn validate_write(
     settings: &ReviewSettings,
     more_warnings: Vec<Finding>,
 ) -> Findings {
-    let request = old.map_or(rules::Request::Create(new), |old| rules::Request::Update { old, new });
+    let request = match old {
+        Some(old) => rules::Request::Update { old, new },
+        None => rules::Request::Create(new),
+    };
     let mut warnings = rules::not_allowed(new, old, &settings.rules, &settings.allowances);
     warnings.extend(check_namespace(&request, settings));
     warnings.extend(more_warnings);

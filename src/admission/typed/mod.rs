@@ -76,12 +76,13 @@ fn check_stored_status(case: &Case<'_>) -> Option<Finding> {
     };
     let mut first = None;
     old.status.walk(&Path::Field(&Path::Root, "request.oldObject.status"), &mut |path, wrong| {
-        first.get_or_insert_with(|| {
-            let is_condition = matches!(path, Path::Field(_, "status"));
-            let expected = if is_condition { r#""True" or "False", in quotes"# } else { wrong.expected };
-            let problem = phrase!("{} is {}, and is ignored", plain(path), wrong.found);
-            warning(path, problem).fix(phrase!("write {}", expected)).with_id(REVIEW_TYPO)
-        });
+        if first.is_some() {
+            return;
+        }
+        let is_condition = matches!(path, Path::Field(_, "status"));
+        let expected = if is_condition { r#""True" or "False", in quotes"# } else { wrong.expected };
+        let problem = phrase!("{} is {}, and is ignored", plain(path), wrong.found);
+        first = Some(warning(path, problem).fix(phrase!("write {}", expected)).with_id(REVIEW_TYPO));
     });
     first
 }

@@ -32,8 +32,10 @@ struct Search {
 
 impl Search {
     fn visit(&mut self, value: &Tree<'_>, known: &'static Known, path: &Path<'_>) {
+        if known.fields.is_empty() {
+            return;
+        }
         match value {
-            _ if known.fields.is_empty() => {}
             Tree::List(items) => {
                 for (index, item) in items.iter().enumerate() {
                     self.visit(item, known, &Path::Index(path, index));
@@ -105,7 +107,10 @@ fn advise_longer_name(name: &str, siblings: &Known) -> Option<String> {
     };
     let meant: Vec<String> =
         siblings.fields.keys().filter(has_word).map(|known| format!("\"{known}\"")).collect();
-    (!meant.is_empty()).then(|| format!("write {}", meant.join(" or ")))
+    if meant.is_empty() {
+        return None;
+    }
+    Some(format!("write {}", meant.join(" or ")))
 }
 
 /// Names the nearest places of a field, if they are at most `levels_max` levels up and down from its parents.
