@@ -56,11 +56,14 @@ pub(super) enum Rejection {
 impl Rejection {
     /// Names the usual mistakes of people who post a file.
     pub(super) fn explain_by(self, body: &[u8]) -> Self {
-        match (&self, body) {
-            (Self::NoReview(_), _) if is_manifest(body) => Self::Manifest,
-            (Self::NoReview(_), [0xEF, 0xBB, 0xBF, ..] | [0xFF, 0xFE, ..] | [0xFE, 0xFF, ..]) => {
-                Self::ByteOrderMark
-            }
+        if !matches!(self, Self::NoReview(_)) {
+            return self;
+        }
+        if is_manifest(body) {
+            return Self::Manifest;
+        }
+        match body {
+            [0xEF, 0xBB, 0xBF, ..] | [0xFF, 0xFE, ..] | [0xFE, 0xFF, ..] => Self::ByteOrderMark,
             _ => self,
         }
     }

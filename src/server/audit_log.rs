@@ -63,10 +63,13 @@ impl AuditLog {
         let mut record = reply.record.take()?;
         record.time = format!("{:.3}", jiff::Timestamp::now());
         record.duration_micros = u64::try_from(call.started.elapsed().as_micros()).unwrap_or(u64::MAX);
-        let dedup_key = (record.decision == Decision::Found)
-            .then(|| Key::new(&record.object, &record.user, record.dry_run));
-        if dedup_key.as_ref().is_some_and(|key| !self.seen().is_new(key, Instant::now())) {
-            return None;
+        let mut dedup_key = None;
+        if record.decision == Decision::Found {
+            let key = Key::new(&record.object, &record.user, record.dry_run);
+            if !self.seen().is_new(&key, Instant::now()) {
+                return None;
+            }
+            dedup_key = Some(key);
         }
         let format = self.format;
         let Ok(Ok(text)) = call.run(move || format.print(&record)).await else {
@@ -82,7 +85,9 @@ impl AuditLog {
         let left = deadline.saturating_duration_since(tokio::time::Instant::now());
         if let Err(reason) = self.sink.write(line.text, AUDIT_WAIT.min(left)).await {
             tracing::warn!(%uid, ?reason, "audit record not written before its answer");
-            if let Some(key) = line.dedup_key.filter(|_| reason.is_loss()) {
+            if reason.is_loss()
+                && let Some(key) = line.dedup_key
+            {
                 self.seen().forget(&key);
             }
         }

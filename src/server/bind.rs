@@ -83,7 +83,7 @@ pub struct Server {
     pub(super) readiness: Arc<Readiness>,
     pub(super) metrics: Arc<Metrics>,
     pub(super) audit_log: Option<Arc<AuditLog>>,
-    pub(super) trail_end: Option<oneshot::Receiver<()>>,
+    pub(super) audit_writer_exit: Option<oneshot::Receiver<()>>,
     pub(super) webhooks: Arc<Webhooks>,
     pub(super) attached: Vec<AttachedTask>,
 }
@@ -104,9 +104,13 @@ impl Server {
     fn bind_with(config: Config, reviewer: Reviewer, levels: &Levels) -> Result<Self, StartError> {
         let (https, https_address) = listen(config.listen, "--listen")?;
         let (probes, probes_address) = listen(config.probes_listen, "--probes-listen")?;
-        let opened = config.audit.as_ref().map(|audit| AuditLog::open(&config, audit));
-        let (audit_log, trail_end) = opened.transpose()?.unzip();
-        let audit_log = audit_log.map(Arc::new);
+        let mut audit_log = None;
+        let mut audit_writer_exit = None;
+        if let Some(audit) = &config.audit {
+            let (log, writer_exit) = AuditLog::open(&config, audit)?;
+            audit_log = Some(Arc::new(log));
+            audit_writer_exit = Some(writer_exit);
+        }
         let metrics =
             Arc::new(Metrics::new(audit_log.as_deref().map(AuditLog::counters), &config.attached.metrics));
         metrics.show_levels(levels);
@@ -114,14 +118,15 @@ impl Server {
         let readiness = Arc::new(readiness(&config, &shutdown, audit_log.as_deref()));
         let reloader = Reloader::new(config.tls.clone(), Arc::clone(&readiness), Arc::clone(&metrics))?;
         let closing = Closing::default();
-        let limits = [descriptors::connections_within(config.limits.max_connections), PROBE_CONNECTIONS];
-        let connections = limits.map(|limit| Arc::new(Connections::new(limit, metrics.displaced.clone())));
-        let [https_connections, probe_connections] = connections.clone();
+        let https_limit = descriptors::connections_within(config.limits.max_connections);
+        let https_connections = Arc::new(Connections::new(https_limit, metrics.displaced.clone()));
+        let probe_connections = Arc::new(Connections::new(PROBE_CONNECTIONS, metrics.displaced.clone()));
+        let connections = vec![Arc::clone(&https_connections), Arc::clone(&probe_connections)];
         let gauge = metrics.connections.clone();
         Ok(Self {
             https: Listener::new(https, https_connections, gauge, closing.clone()),
             probes: Listener::new(probes, probe_connections, Gauge::default(), Closing::default()),
-            connections: connections.into(),
+            connections,
             handshakes: Turns::new(half_of_the_workers()),
             addresses: Addresses { https: https_address, probes: probes_address },
             webhooks: Arc::new(Webhooks {
@@ -138,7 +143,7 @@ impl Server {
             readiness,
             metrics,
             audit_log,
-            trail_end,
+            audit_writer_exit,
             attached: Vec::new(),
         })
     }

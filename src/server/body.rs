@@ -54,7 +54,7 @@ pub(super) async fn read(body: &mut Body, deadline: Instant) -> Result<Received,
 }
 
 /// Reads the rest of a long body.
-pub(super) async fn read_on(
+pub(super) async fn read_rest(
     body: &mut Body,
     mut begun: BytesMut,
     deadline: Instant,

@@ -62,11 +62,19 @@ pub enum Source {
 }
 
 impl Source {
-    /// Returns what error messages call the certificate and the key.
-    pub(super) fn names(&self) -> (PathBuf, PathBuf) {
+    /// Returns what messages call the certificate.
+    pub(super) fn certificate_name(&self) -> PathBuf {
         match self {
-            Self::Files { certificate, key } => (certificate.clone(), key.clone()),
-            Self::CertificateHandle(_) => ("the server's own certificate".into(), "its key".into()),
+            Self::Files { certificate, .. } => certificate.clone(),
+            Self::CertificateHandle(_) => "the server's own certificate".into(),
+        }
+    }
+
+    /// Returns what messages call the key.
+    pub(super) fn key_name(&self) -> PathBuf {
+        match self {
+            Self::Files { key, .. } => key.clone(),
+            Self::CertificateHandle(_) => "its key".into(),
         }
     }
 }

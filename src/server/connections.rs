@@ -18,7 +18,7 @@ const FEW: usize = 16;
 
 /// How long the server waits for a client before it closes the connection.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Patience {
+pub(super) struct IdleTimeouts {
     /// Until a review has been answered on the connection.
     pub(super) unproven: Duration,
     /// After that.
@@ -60,6 +60,13 @@ struct Connection {
     /// Whether a request is in progress. It has its own deadline, at which the client gets an answer.
     has_request: bool,
     closed: Arc<Closed>,
+}
+
+/// A connection that was added to those of a port.
+pub(super) struct Registration {
+    /// Identifies it in later calls.
+    pub(super) number: u64,
+    pub(super) closed: Arc<Closed>,
 }
 
 /// Tells the task of a connection that the server has closed it.
@@ -110,7 +117,7 @@ impl Connections {
     }
 
     /// Adds a new connection. If the limit is reached, closes the one that the server has waited for longest.
-    pub(super) fn add(&self, address: IpAddr) -> (u64, Arc<Closed>) {
+    pub(super) fn add(&self, address: IpAddr) -> Registration {
         let mut open = self.open();
         if open.by_number.len() >= self.limit
             && let Some(number) = open.longest_waiting()
@@ -123,7 +130,7 @@ impl Connections {
 
     /// Adds a connection that the kernel had accepted before the port closed. There are few, so none is closed for
     /// them.
-    pub(super) fn add_last(&self, address: IpAddr) -> (u64, Arc<Closed>) {
+    pub(super) fn add_last(&self, address: IpAddr) -> Registration {
         self.open().add(address)
     }
 
@@ -159,8 +166,8 @@ impl Connections {
     }
 
     /// Closes connections whose client has kept the server waiting for too long.
-    pub(super) fn close_late(&self, patience: Patience) {
-        self.open().close_late(Instant::now(), patience);
+    pub(super) fn close_late(&self, timeouts: IdleTimeouts) {
+        self.open().close_late(Instant::now(), timeouts);
         self.changed.notify_one();
     }
 
@@ -178,7 +185,7 @@ impl Connections {
 }
 
 impl Open {
-    fn add(&mut self, address: IpAddr) -> (u64, Arc<Closed>) {
+    fn add(&mut self, address: IpAddr) -> Registration {
         self.last += 1;
         let closed = Arc::<Closed>::default();
         let connection = Connection {
@@ -190,7 +197,7 @@ impl Open {
         };
         self.by_number.insert(self.last, connection);
         self.by_address.entry(address).or_default().unproven += 1;
-        (self.last, closed)
+        Registration { number: self.last, closed }
     }
 
     fn remove(&mut self, number: u64) -> Option<Connection> {
@@ -206,9 +213,10 @@ impl Open {
     }
 
     fn prove(&mut self, number: u64) {
-        let Some(connection) = self.by_number.get_mut(&number).filter(|connection| !connection.proven) else {
+        let Some(connection) = self.by_number.get_mut(&number) else { return };
+        if connection.proven {
             return;
-        };
+        }
         connection.proven = true;
         if let Some(counts) = self.by_address.get_mut(&connection.address) {
             counts.unproven -= 1;
@@ -225,36 +233,46 @@ impl Open {
     /// Returns the connection that the server has waited for longest. Connections without an answered review come
     /// first, and among them those of an address that has more than a few.
     fn longest_waiting(&self) -> Option<u64> {
-        let longest = |fits: &dyn Fn(&Connection) -> bool| {
-            let waiting = self.by_number.iter().filter(|(_, connection)| fits(connection));
-            let waiting = waiting.filter_map(|(number, connection)| Some((connection.waits_since?, *number)));
-            waiting.min().map(|(_, number)| number)
+        for proven in [false, true] {
+            if let Some(address) = self.crowded_address(proven)
+                && let Some(number) = self.longest_waiting_among(proven, Some(address))
+            {
+                return Some(number);
+            }
+            if let Some(number) = self.longest_waiting_among(proven, None) {
+                return Some(number);
+            }
+        }
+        None
+    }
+
+    /// Does the same among the proven or the unproven connections, of one address or of all.
+    fn longest_waiting_among(&self, proven: bool, address: Option<IpAddr>) -> Option<u64> {
+        let matches = |connection: &Connection| {
+            connection.proven == proven && address.is_none_or(|address| connection.address == address)
         };
-        [false, true].into_iter().find_map(|proven| {
-            let from_crowded = self.crowded_address(proven).and_then(|address| {
-                longest(&|connection| connection.proven == proven && connection.address == address)
-            });
-            from_crowded.or_else(|| longest(&|connection| connection.proven == proven))
-        })
+        let matching = self.by_number.iter().filter(|(_, connection)| matches(connection));
+        let waiting = matching.filter_map(|(number, connection)| Some((connection.waits_since?, *number)));
+        let (_, number) = waiting.min()?;
+        Some(number)
     }
 
     /// Returns the address with the most such connections, if it has more than `FEW`.
     fn crowded_address(&self, proven: bool) -> Option<IpAddr> {
         let counts = self.by_address.iter().map(|(address, counts)| (counts.of(proven), address));
-        counts.max().filter(|(count, _)| *count > FEW).map(|(_, address)| *address)
+        let (count, address) = counts.max()?;
+        (count > FEW).then_some(*address)
     }
 
-    fn close_late(&mut self, now: Instant, patience: Patience) {
-        let is_late = |connection: &Connection| {
-            let patience = if connection.proven { patience.proven } else { patience.unproven };
-            !connection.has_request
-                && connection.waits_since.is_some_and(|since| now.duration_since(since) >= patience)
-        };
-        let late: Vec<u64> = self
-            .by_number
-            .iter()
-            .filter_map(|(number, connection)| is_late(connection).then_some(*number))
-            .collect();
+    fn close_late(&mut self, now: Instant, timeouts: IdleTimeouts) {
+        let mut late = Vec::new();
+        for (number, connection) in &self.by_number {
+            let Some(since) = connection.waits_since else { continue };
+            let timeout = if connection.proven { timeouts.proven } else { timeouts.unproven };
+            if !connection.has_request && now.duration_since(since) >= timeout {
+                late.push(*number);
+            }
+        }
         for number in late {
             self.close(number);
         }
@@ -267,17 +285,18 @@ mod tests {
 
     use super::*;
 
-    const PATIENCE: Patience = Patience { unproven: Duration::from_secs(10), proven: Duration::from_mins(2) };
+    const TIMEOUTS: IdleTimeouts =
+        IdleTimeouts { unproven: Duration::from_secs(10), proven: Duration::from_mins(2) };
 
     fn address(number: u8) -> IpAddr {
         Ipv4Addr::new(10, 0, 0, number).into()
     }
 
-    fn is_closed((_, closed): &(u64, Arc<Closed>)) -> bool {
+    fn is_closed(Registration { closed, .. }: &Registration) -> bool {
         closed.closed.load(Ordering::Acquire)
     }
 
-    async fn add_later(connections: &Connections, number: u8) -> (u64, Arc<Closed>) {
+    async fn add_later(connections: &Connections, number: u8) -> Registration {
         tokio::time::advance(Duration::from_millis(1)).await;
         connections.add(address(number))
     }
@@ -287,11 +306,11 @@ mod tests {
         let connections = Connections::new(3, Counter::default());
         let served = add_later(&connections, 1).await;
         let (first, second) = (add_later(&connections, 1).await, add_later(&connections, 2).await);
-        connections.begins_serving(served.0);
+        connections.begins_serving(served.number);
         let third = add_later(&connections, 1).await;
         assert!(is_closed(&first) && !is_closed(&served) && !is_closed(&second) && !is_closed(&third));
         tokio::time::advance(Duration::from_millis(1)).await;
-        connections.begins_request(second.0);
+        connections.begins_request(second.number);
         let _fourth = add_later(&connections, 1).await;
         assert!(is_closed(&third) && !is_closed(&second), "a request has begun on the second");
     }
@@ -307,8 +326,8 @@ mod tests {
         }
         crowd.push(add_later(&connections, 2).await);
         assert!(is_closed(&crowd[0]) && !is_closed(&api_server));
-        connections.was_answered(api_server.0, true);
-        for (number, _) in &crowd {
+        connections.was_answered(api_server.number, true);
+        for Registration { number, .. } in &crowd {
             tokio::time::advance(Duration::from_millis(1)).await;
             connections.was_answered(*number, true);
         }
@@ -321,7 +340,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn room_waits_while_all_clients_are_served() {
         let connections = Connections::new(1, Counter::default());
-        let (number, _) = connections.add(address(1));
+        let Registration { number, .. } = connections.add(address(1));
         connections.begins_serving(number);
         let room = async || tokio::time::timeout(Duration::from_secs(1), connections.room()).await.is_ok();
         assert!(!room().await);
@@ -333,18 +352,18 @@ mod tests {
     async fn close_late_waits_longer_after_an_answered_review() {
         let connections = Connections::new(9, Counter::default());
         let [silent, other, proven, served] = std::array::from_fn(|_| connections.add(address(1)));
-        connections.was_answered(other.0, false);
-        connections.was_answered(proven.0, true);
-        connections.begins_serving(served.0);
+        connections.was_answered(other.number, false);
+        connections.was_answered(proven.number, true);
+        connections.begins_serving(served.number);
         let closed = || [&silent, &other, &proven, &served].map(is_closed);
-        let late = |after| connections.open().close_late(Instant::now() + after, PATIENCE);
+        let late = |after| connections.open().close_late(Instant::now() + after, TIMEOUTS);
         late(Duration::from_secs(9));
         assert_eq!(closed(), [false; 4]);
-        late(PATIENCE.unproven);
+        late(TIMEOUTS.unproven);
         assert_eq!(closed(), [true, true, false, false]);
-        late(PATIENCE.proven);
+        late(TIMEOUTS.proven);
         assert_eq!(closed(), [true, true, true, false]);
-        connections.remove(served.0);
+        connections.remove(served.number);
         assert!(connections.open().by_address.is_empty());
     }
 }

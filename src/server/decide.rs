@@ -96,17 +96,21 @@ impl Call {
         let own = reviewer.clone();
         let call = self.clone();
         let validated = self.run(move || own.reply(&call));
-        match timeout_at(self.deadline(), validated).await {
-            Ok(reply) if Instant::now() < self.deadline() => Ok(Decided { reply: reply??, late: false }),
-            _ => self.give_up(reviewer).await,
+        if let Ok(finished) = timeout_at(self.deadline(), validated).await
+            && Instant::now() < self.deadline()
+        {
+            let reply = finished?.map_err(Rejection::NoReview)?;
+            return Ok(Decided { reply, late: false });
         }
+        self.give_up(reviewer).await
     }
 
     async fn give_up(&self, reviewer: &Reviewer) -> Result<Decided, Rejection> {
         let own = reviewer.clone();
         let call = self.clone();
         let answered = self.run(move || own.reply_too_late(&call));
-        Ok(Decided { reply: answered.await??, late: true })
+        let reply = answered.await?.map_err(Rejection::NoReview)?;
+        Ok(Decided { reply, late: true })
     }
 
     /// Runs `work` on this thread, or on a thread for blocking work if the body is long. That thread can't be
@@ -116,18 +120,18 @@ impl Call {
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Rejection> {
         if self.body.len() <= SHORT_BODY_BYTES {
-            return catch(work);
+            return catch_panic(work);
         }
         let place = Arc::clone(&self.place);
         let done = spawn_blocking(move || {
             let _place = place;
-            catch(work)
+            catch_panic(work)
         });
         done.await.unwrap_or(Err(Rejection::Panicked))
     }
 }
 
 // Unwind safe: a panic in `work` leaves no half-changed state that other requests share.
-fn catch<T>(work: impl FnOnce() -> T) -> Result<T, Rejection> {
+fn catch_panic<T>(work: impl FnOnce() -> T) -> Result<T, Rejection> {
     catch_unwind(AssertUnwindSafe(work)).map_err(|_| Rejection::Panicked)
 }

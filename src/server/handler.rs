@@ -3,6 +3,7 @@
 //! A full server answers 503 at once, and the API server tries again.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::body::Body;
 use axum::extract::Request;
@@ -61,7 +62,7 @@ impl Webhooks {
             // A client that sends `Expect: 100-continue` has not sent its body yet, so there is nothing to discard.
             Err(rejection) if head.headers.contains_key(EXPECT) => return Err(rejection),
             Err(rejection) => Err(rejection),
-            Ok(()) => self.receive(peer, &mut body, (started, started + limit)).await,
+            Ok(()) => self.receive(peer, &mut body, started, limit).await,
         };
         if received.as_ref().is_err_and(Rejection::leaves_a_body) {
             body::discard(&mut body).await;
@@ -77,22 +78,24 @@ impl Webhooks {
         &self,
         peer: &Peer,
         body: &mut Body,
-        (started, deadline): (Instant, Instant),
+        started: Instant,
+        limit: Duration,
     ) -> Result<(Bytes, Turn), Rejection> {
+        let deadline = started + limit;
         // A client that is rejected after half of its time can try again in the other half.
-        let patience = started + (deadline - started) / 2;
-        let place = async |turns: &Arc<Turns>| {
-            let turn = timeout_at(patience, turns.take(peer.address())).await;
+        let queue_deadline = started + limit / 2;
+        let wait_for_place = async |turns: &Arc<Turns>| {
+            let turn = timeout_at(queue_deadline, turns.take(peer.address())).await;
             turn.map_err(|_| Rejection::Overloaded)
         };
         match body::read(body, deadline).await? {
             Received::Whole(bytes) => {
                 peer.begins_serving();
-                Ok((bytes, place(&self.short).await?))
+                Ok((bytes, wait_for_place(&self.short).await?))
             }
             Received::Begun(begun) => {
-                let place = place(&self.long).await?;
-                let bytes = body::read_on(body, begun, deadline).await?;
+                let place = wait_for_place(&self.long).await?;
+                let bytes = body::read_rest(body, begun, deadline).await?;
                 peer.begins_serving();
                 Ok((bytes, place))
             }
@@ -103,7 +106,8 @@ impl Webhooks {
         let Decided { mut reply, late } =
             call.decide(&self.reviewer).await.map_err(|rejection| rejection.explain_by(&call.body))?;
         self.metrics.decided(&reply, late);
-        let (started, deadline) = (call.started, call.deadline());
+        let started = call.started;
+        let deadline = call.deadline();
         if let Some(audit_log) = &self.audit_log {
             let line = audit_log.line(&call, &mut reply).await;
             // Frees the place: other reviews needn't wait for the audit log as well.

@@ -37,7 +37,8 @@ impl<S: Send + 'static> Accept<Stream, S> for Acceptor {
     type Future = Pin<Box<dyn Future<Output = Accepted<S>> + Send>>;
 
     fn accept(&self, stream: Stream, service: S) -> Self::Future {
-        let (turns, address) = (Arc::clone(&self.turns), stream.address);
+        let turns = Arc::clone(&self.turns);
+        let address = stream.address;
         let handshake = TlsAcceptor::from(self.tls.get_inner()).accept(stream).into_fallible();
         let handshake = timeout(self.time, handshake);
         Box::pin(async move {

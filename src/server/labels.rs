@@ -82,7 +82,7 @@ pub(super) fn decided(facts: &Facts) -> Decided {
     }
 }
 
-pub(super) fn all_decisions() -> impl Iterator<Item = Decided> {
+pub(super) fn all_decisions() -> Vec<Decided> {
     let decisions = [
         (Stage::Validate, Decision::Allowed),
         (Stage::Validate, Decision::Rejected),
@@ -90,10 +90,13 @@ pub(super) fn all_decisions() -> impl Iterator<Item = Decided> {
         (Stage::Mutate, Decision::Allowed),
         (Stage::Mutate, Decision::Found),
     ];
-    decisions.into_iter().flat_map(|(stage, decision)| {
-        let (webhook, decision) = (path(stage), decision.word());
-        OPERATIONS.into_iter().flat_map(move |operation| {
-            RESOURCES.map(|resource| Decided { webhook, operation, resource, decision })
-        })
-    })
+    let mut all = Vec::new();
+    for (stage, decision) in decisions {
+        for operation in OPERATIONS {
+            for resource in RESOURCES {
+                all.push(Decided { webhook: path(stage), operation, resource, decision: decision.word() });
+            }
+        }
+    }
+    all
 }

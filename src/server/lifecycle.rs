@@ -15,7 +15,7 @@ use tokio_util::task::AbortOnDropHandle;
 use super::attached::AttachedTask;
 use super::audit_log::AuditLog;
 use super::bind::Server;
-use super::connections::{Connections, Patience};
+use super::connections::{Connections, IdleTimeouts};
 use super::handshake::Acceptor;
 use super::handshake_log::HandshakeLog;
 use super::labels::Handshake;
@@ -60,7 +60,8 @@ impl Server {
     /// Answers requests until the server is shut down and has drained, or until one of its tasks ends early.
     pub async fn run(mut self) -> Result<(), RunError> {
         let handle = Handle::new();
-        let (shutdown, audit_log) = (self.shutdown.clone(), self.audit_log.clone());
+        let shutdown = self.shutdown.clone();
+        let audit_log = self.audit_log.clone();
         let drain = Drain {
             draining: shutdown.draining(),
             closing: self.closing.clone(),
@@ -79,11 +80,13 @@ impl Server {
     }
 
     fn spawn(self, handle: Handle<Peer>) -> Tasks {
-        let (metrics, limits, mut tasks) = (self.metrics, self.config.limits, Tasks::default());
+        let metrics = self.metrics;
+        let limits = self.config.limits;
+        let mut tasks = Tasks::default();
         let app = router::router(self.webhooks, self.shutdown.draining());
         let shown = Arc::clone(&metrics);
-        let shown = Arc::new(move |ready| shown.render(ready));
-        let probes = probes::router(Probes { readiness: self.readiness, metrics: shown });
+        let render = Arc::new(move |ready| shown.render(ready));
+        let probes = probes::router(Probes { readiness: self.readiness, metrics: render });
         let acceptor =
             Acceptor { tls: self.reloader.served(), turns: self.handshakes, time: limits.handshake };
         tasks.spawn("https", serve_https(self.https, acceptor, app, handle, limits, metrics));
@@ -94,8 +97,8 @@ impl Server {
             reloader.run().await;
             Ok(())
         });
-        if let Some(end) = self.trail_end {
-            tasks.spawn("audit", end_of(end));
+        if let Some(end) = self.audit_writer_exit {
+            tasks.spawn("audit", wait_for_thread(end));
         }
         tasks
     }
@@ -119,15 +122,21 @@ async fn run(
     loop {
         tokio::select! {
             connections = &mut drain, if cut.is_none() => cut = Some(connections),
-            Some(ended) = tasks.next() => return match (&ended, cut) {
-                (Ended { name: "https", result: Ok(()) }, cut) if draining.is_cancelled() => match cut {
-                    Some(connections) if connections > 0 => Err(RunError::Cut(connections)),
-                    _ => Ok(()),
-                },
-                _ => Err(ended.into()),
-            },
+            Some(ended) = tasks.next() => return check_exit(ended, draining.is_cancelled(), cut),
             else => return Ok(()),
         }
+    }
+}
+
+/// Returns the result of a server from the first of its tasks that has ended.
+fn check_exit(ended: Ended, is_draining: bool, cut: Option<usize>) -> Result<(), RunError> {
+    let is_expected = is_draining && ended.name == "https" && ended.result.is_ok();
+    if !is_expected {
+        return Err(ended.into());
+    }
+    match cut {
+        Some(connections) if connections > 0 => Err(RunError::Cut(connections)),
+        _ => Ok(()),
     }
 }
 
@@ -183,7 +192,8 @@ pub(super) fn spawn_attached(attached: Vec<AttachedTask>, shutdown: Shutdown) ->
 /// Waits until all additional tasks have ended. If one ends without a shutdown signal, the server drains, so that
 /// requests in flight are still answered.
 async fn watch(mut attached: Tasks, shutdown: Shutdown) -> Result<(), RunError> {
-    let (mut early, draining) = (Ok(()), shutdown.draining());
+    let mut early = Ok(());
+    let draining = shutdown.draining();
     while let Some(Ended { name, result }) = attached.next().await {
         let cause = match result {
             Ok(()) if draining.is_cancelled() => continue,
@@ -222,7 +232,7 @@ async fn serve_https(
     let server = server.accept_error_handler(move |peer, error| {
         if let Some(peer) = peer {
             log.failed(peer.address(), error);
-            metrics.handshake_failed(kind(error));
+            metrics.handshake_failed(failure_reason(error));
         } else {
             tracing::warn!(%error, "a connection can't be accepted");
         }
@@ -236,11 +246,11 @@ pub(super) async fn serve_probes(listener: Listener, app: Router, limits: Limits
 
 /// Closes connections whose client is late, again and again. Never returns.
 pub(super) async fn close_late(ports: Vec<Arc<Connections>>, limits: Limits) -> io::Result<()> {
-    let patience = Patience { unproven: limits.first_request, proven: limits.idle };
+    let timeouts = IdleTimeouts { unproven: limits.first_request, proven: limits.idle };
     loop {
         sleep(SWEEP.min(limits.first_request)).await;
         for connections in &ports {
-            connections.close_late(patience);
+            connections.close_late(timeouts);
         }
     }
 }
@@ -253,7 +263,7 @@ fn server(listener: Listener, limits: Limits) -> axum_server::Server<Peer> {
     server
 }
 
-fn kind(error: &io::Error) -> Handshake {
+fn failure_reason(error: &io::Error) -> Handshake {
     match error.kind() {
         io::ErrorKind::TimedOut => Handshake::timeout,
         io::ErrorKind::InvalidData => Handshake::tls,
@@ -261,7 +271,7 @@ fn kind(error: &io::Error) -> Handshake {
     }
 }
 
-async fn end_of(thread: oneshot::Receiver<()>) -> io::Result<()> {
+async fn wait_for_thread(thread: oneshot::Receiver<()>) -> io::Result<()> {
     // The sender is dropped when the thread ends, whatever the reason.
     let _ = thread.await;
     Ok(())
@@ -271,7 +281,13 @@ async fn end_of(thread: oneshot::Receiver<()>) -> io::Result<()> {
 async fn finish_audit(tasks: &mut Tasks, audit_log: Option<&AuditLog>) {
     let Some(audit_log) = audit_log else { return };
     audit_log.close();
-    let written = async { while tasks.next().await.is_some_and(|ended| ended.name != "audit") {} };
+    let written = async {
+        while let Some(ended) = tasks.next().await {
+            if ended.name == "audit" {
+                break;
+            }
+        }
+    };
     if timeout(AUDIT_WAIT, written).await.is_err() {
         tracing::error!("the audit log did not take its last records in time");
     }

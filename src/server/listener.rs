@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
-use super::connections::{Closed, Connections};
+use super::connections::{Connections, Registration};
 use super::stream::Stream;
 
 /// The client at the other end of a connection. axum-server keeps a clone for as long as the connection's task exists.
@@ -155,14 +155,15 @@ impl Listener {
         &self,
         socket: TcpStream,
         address: IpAddr,
-        (number, closed): (u64, Arc<Closed>),
+        Registration { number, closed }: Registration,
     ) -> (Stream, Peer) {
         self.gauge.inc();
         // A response is one small write, which would be delayed until a packet is full. If the client has already
         // disconnected, the handshake reports it.
         let _ = socket.set_nodelay(true);
         let fresh = Mutex::new(Some(self.closing.fresh.token()));
-        let (gauge, connections) = (self.gauge.clone(), Arc::clone(&self.connections));
+        let gauge = self.gauge.clone();
+        let connections = Arc::clone(&self.connections);
         let peer = Peer { connection: Arc::new(Connection { fresh, gauge, address, number, connections }) };
         (Stream::new(socket, address, closed), peer)
     }

@@ -259,7 +259,8 @@ impl Metrics {
 
     pub(super) fn show_levels(&self, levels: &Levels) {
         for setting in levels.settings() {
-            let (rule, scope) = (setting.rule(), setting.namespace.clone().unwrap_or_default());
+            let rule = setting.rule();
+            let scope = setting.namespace.clone().unwrap_or_default();
             self.levels.get_or_create(&RuleLevel { rule, scope, level: setting.level.word() }).set(1);
         }
         for (rule, _) in levels.in_use().filter(|(_, level)| *level == Level::Reject) {

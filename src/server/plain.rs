@@ -65,7 +65,8 @@ impl ProbeServer {
 
     /// Answers requests until the server is shut down and the tasks have ended, or until a task ends early.
     pub async fn run(self) -> Result<(), RunError> {
-        let (draining, limits) = (self.shutdown.draining(), Limits::default());
+        let draining = self.shutdown.draining();
+        let limits = Limits::default();
         let attached = spawn_attached(self.attached, self.shutdown.clone());
         // The probe port stays open until the tasks have ended, so that no probe fails earlier.
         let mut own = Tasks::default();

@@ -27,14 +27,20 @@ pub(super) fn router(webhooks: Arc<Webhooks>, draining: CancellationToken) -> Ro
         .layer(from_fn_with_state(draining, finish))
 }
 
-type From = ConnectInfo<Peer>;
-
-async fn validate(State(webhooks): State<Arc<Webhooks>>, from: From, request: Request) -> Response {
-    webhooks.answer(Stage::Validate, &from.0, request).await
+async fn validate(
+    State(webhooks): State<Arc<Webhooks>>,
+    ConnectInfo(peer): ConnectInfo<Peer>,
+    request: Request,
+) -> Response {
+    webhooks.answer(Stage::Validate, &peer, request).await
 }
 
-async fn mutate(State(webhooks): State<Arc<Webhooks>>, from: From, request: Request) -> Response {
-    webhooks.answer(Stage::Mutate, &from.0, request).await
+async fn mutate(
+    State(webhooks): State<Arc<Webhooks>>,
+    ConnectInfo(peer): ConnectInfo<Peer>,
+    request: Request,
+) -> Response {
+    webhooks.answer(Stage::Mutate, &peer, request).await
 }
 
 async fn finish(

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::io;
 
-use tokio::task::{Id, JoinError, JoinSet};
+use tokio::task::{Id, JoinSet};
 
 /// The background tasks of a server. Dropping them aborts them.
 #[derive(Debug, Default)]
@@ -33,7 +33,10 @@ impl Tasks {
     /// Waits until a task ends, and returns it. Returns `None` once all tasks have ended.
     pub(super) async fn next(&mut self) -> Option<Ended> {
         let ended = self.running.join_next_with_id().await?;
-        let id = ended.as_ref().map_or_else(JoinError::id, |(id, _)| *id);
+        let id = match &ended {
+            Ok((id, _)) => *id,
+            Err(error) => error.id(),
+        };
         let name = self.names.remove(&id).unwrap_or("unnamed");
         let result = match ended {
             Ok((_, result)) => result.map_err(|error| error.to_string()),

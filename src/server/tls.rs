@@ -65,22 +65,22 @@ pub enum TlsError {
 
 /// The contents of all files at one time.
 #[derive(Clone, PartialEq, Eq)]
-pub(super) struct Bytes {
+pub(super) struct PemFiles {
     /// `None` until this process has provided a certificate.
     pair: Option<Pair>,
     client_ca: Option<Vec<u8>>,
 }
 
-impl fmt::Debug for Bytes {
+impl fmt::Debug for PemFiles {
     // Keeps the key out of logs.
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.debug_struct("Bytes").finish_non_exhaustive()
+        formatter.debug_struct("PemFiles").finish_non_exhaustive()
     }
 }
 
 /// The TLS configuration that the server uses.
 #[derive(Debug)]
-pub(super) struct Material {
+pub(super) struct LoadedConfig {
     pub(super) config: Arc<ServerConfig>,
     /// `None` if there is no certificate yet.
     pub(super) validity: Option<Validity>,
@@ -96,7 +96,7 @@ impl ResolvesServerCert for NoCertificate {
     }
 }
 
-impl Bytes {
+impl PemFiles {
     pub(super) fn read(tls: &Tls) -> Result<Self, TlsError> {
         let pair = match &tls.source {
             Source::Files { certificate, key } => {
@@ -105,27 +105,31 @@ impl Bytes {
             }
             Source::CertificateHandle(handle) => handle.pair(),
         };
-        Ok(Self { pair, client_ca: tls.clients.as_ref().map(|clients| read(&clients.ca)).transpose()? })
+        let client_ca = match &tls.clients {
+            Some(clients) => Some(read(&clients.ca)?),
+            None => None,
+        };
+        Ok(Self { pair, client_ca })
     }
 
     /// Creates the TLS configuration. Checks everything that can be checked before a handshake.
-    pub(super) fn check(&self, tls: &Tls) -> Result<Material, TlsError> {
+    pub(super) fn check(&self, tls: &Tls) -> Result<LoadedConfig, TlsError> {
         let Some(Pair { certificate, key }) = &self.pair else {
-            let config = finished(self.builder(tls)?.with_cert_resolver(Arc::new(NoCertificate)));
-            return Ok(Material { config, validity: None });
+            let config = harden(self.builder(tls)?.with_cert_resolver(Arc::new(NoCertificate)));
+            return Ok(LoadedConfig { config, validity: None });
         };
         let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(certificate).collect();
         let chain = chain.map_err(|_| no_certificate(tls))?;
         let validity =
             chain.first().and_then(|leaf| pki::validity(leaf)).ok_or_else(|| no_certificate(tls))?;
         let key = PrivateKeyDer::from_pem_slice(key).map_err(|_| TlsError::Empty {
-            path: tls.source.names().1,
+            path: tls.source.key_name(),
             wanted: "private key",
             remedy: "give a key that is not encrypted",
         })?;
         let certified = certify(tls, chain, &key)?;
         let config = self.builder(tls)?.with_cert_resolver(Arc::new(SingleCertAndKey::from(certified)));
-        Ok(Material { config: finished(config), validity: Some(validity) })
+        Ok(LoadedConfig { config: harden(config), validity: Some(validity) })
     }
 
     fn builder(&self, tls: &Tls) -> Result<ConfigBuilder<ServerConfig, WantsServerCert>, TlsError> {
@@ -156,7 +160,8 @@ impl Bytes {
             }
         }
         let named = NamedClients::new(roots, trusted, clients.names.clone(), provider);
-        named.map(|named| Some(Arc::new(named))).map_err(|error| failed(error.to_string()))
+        let named = named.map_err(|error| failed(error.to_string()))?;
+        Ok(Some(Arc::new(named)))
     }
 }
 
@@ -167,7 +172,7 @@ fn certify(
     key: &PrivateKeyDer<'_>,
 ) -> Result<CertifiedKey, TlsError> {
     let key = crypto::load_key(key).map_err(|_| TlsError::Empty {
-        path: tls.source.names().1,
+        path: tls.source.key_name(),
         wanted: "usable private key",
         remedy: "give a key that is not encrypted: RSA with 2048 to 8192 bits, ECDSA with P-256, P-384 or P-521, or Ed25519",
     })?;
@@ -178,7 +183,7 @@ fn certify(
     Ok(CertifiedKey::new(chain, key))
 }
 
-fn finished(mut config: ServerConfig) -> Arc<ServerConfig> {
+fn harden(mut config: ServerConfig) -> Arc<ServerConfig> {
     // The API server uses HTTP/1.1 for webhooks. HTTP/2 would only increase the attack surface.
     config.alpn_protocols = vec![b"http/1.1".to_vec()];
     // A resumed session would skip checking the client's certificate against the current CA and names. The API server
@@ -189,7 +194,8 @@ fn finished(mut config: ServerConfig) -> Arc<ServerConfig> {
 }
 
 fn mismatch(tls: &Tls, cause: rustls::Error) -> TlsError {
-    let (certificate, key) = tls.source.names();
+    let certificate = tls.source.certificate_name();
+    let key = tls.source.key_name();
     TlsError::Mismatch { certificate, key, cause }
 }
 
@@ -204,7 +210,7 @@ fn versions(minimum: TlsVersion) -> &'static [&'static SupportedProtocolVersion]
 
 fn no_certificate(tls: &Tls) -> TlsError {
     TlsError::Empty {
-        path: tls.source.names().0,
+        path: tls.source.certificate_name(),
         wanted: "certificate",
         remedy: "give the chain, the server's own certificate first",
     }
@@ -223,7 +229,8 @@ fn one_directory(certificate: &Path, key: &Path) -> (PathBuf, PathBuf) {
             return None;
         }
         let data = fs::canonicalize(directory.join("..data")).ok()?;
-        let (certificate, key) = (data.join(certificate.file_name()?), data.join(key.file_name()?));
+        let certificate = data.join(certificate.file_name()?);
+        let key = data.join(key.file_name()?);
         (certificate.exists() && key.exists()).then_some((certificate, key))
     };
     in_volume().unwrap_or_else(|| (certificate.to_owned(), key.to_owned()))
