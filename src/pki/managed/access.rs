@@ -33,7 +33,7 @@ pub(super) enum Problem {
     #[error("can't make a certificate: {0}")]
     Issue(#[from] rcgen::Error),
     #[error("{0}")]
-    Not(String),
+    Blocked(String),
 }
 
 impl Access {

@@ -58,7 +58,7 @@ impl Keeper {
                 biased;
                 () = over.cancelled() => break,
                 Some(change) = changes.next() => {
-                    self.status.came_to(Part::Watch, change.as_ref().err().map(ToString::to_string));
+                    self.status.set_fault(Part::Watch, change.as_ref().err().map(ToString::to_string));
                     if change.is_err() {
                         continue;
                     }
@@ -71,11 +71,11 @@ impl Keeper {
                 round = self.round(&mut term) => round,
             };
             wait = self.wait_after(&round, &term, &mut backoff);
-            self.status.came_to(Part::Keeper, round.err().map(|problem| problem.to_string()));
+            self.status.set_fault(Part::Keeper, round.err().map(|problem| problem.to_string()));
         }
         // Another replica is responsible now.
-        self.status.came_to(Part::Keeper, None);
-        self.status.came_to(Part::Watch, None);
+        self.status.set_fault(Part::Keeper, None);
+        self.status.set_fault(Part::Watch, None);
     }
 
     fn wait_after(&self, round: &Result<bool, Problem>, term: &Term, backoff: &mut Backoff) -> Duration {
@@ -109,7 +109,7 @@ impl Keeper {
         kept?;
         match KINDS.iter().zip(&hooks).find(|(_, hooks)| hooks.is_none()) {
             None => Ok(false),
-            Some((kind, _)) => Err(Problem::Not(format!(
+            Some((kind, _)) => Err(Problem::Blocked(format!(
                 "{} {:?} is not there, and nothing calls this server by it: install it, or name it with --webhook-configuration",
                 kind.name, self.access.settings.configuration
             ))),
@@ -184,7 +184,7 @@ impl Keeper {
         if overwritten && repairs.due(now) > now {
             let due = repairs.due(now);
             term.due = Some(term.due.map_or(due, |other| other.min(due)));
-            return Err(Problem::Not(self.describe_conflict(kind, found)));
+            return Err(Problem::Blocked(self.describe_conflict(kind, found)));
         }
         let after = self.access.apply(kind, found, bundle).await?;
         if overwritten {

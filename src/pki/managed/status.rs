@@ -106,7 +106,7 @@ impl Status {
     }
 
     /// Sets or clears the problem of a task, and logs a change.
-    pub(super) fn came_to(&self, part: Part, fault: Option<String>) {
+    pub(super) fn set_fault(&self, part: Part, fault: Option<String>) {
         let mut inner = self.lock();
         let known = inner.faults.iter().position(|(of, _)| *of == part).map(|at| inner.faults.remove(at).1);
         match &fault {
@@ -135,13 +135,13 @@ mod tests {
     fn state_waits_until_trusted_then_degrades() {
         let status = Status::default();
         assert!(matches!(status.state(), State::Waiting(_)));
-        status.came_to(Part::Leaf, Some("no CA".to_owned()));
+        status.set_fault(Part::Leaf, Some("no CA".to_owned()));
         assert_eq!(status.state(), State::Waiting("no CA".to_owned()));
-        status.came_to(Part::Leaf, None);
+        status.set_fault(Part::Leaf, None);
         status.is_trusted();
         assert_eq!(status.state(), State::Good);
-        status.came_to(Part::Keeper, Some("no permission".to_owned()));
-        status.came_to(Part::Keeper, Some("no answer".to_owned()));
+        status.set_fault(Part::Keeper, Some("no permission".to_owned()));
+        status.set_fault(Part::Keeper, Some("no answer".to_owned()));
         assert_eq!(status.state(), State::Degraded("no answer".to_owned()));
         assert_eq!(status.metrics.errors.get(), 3);
     }
