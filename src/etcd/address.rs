@@ -1,4 +1,17 @@
 //! Parses and compares peer and client URLs in the same way as etcd and DNS resolvers.
+//!
+//! etcd reads a URL with Go's `net/url`, which takes it as it is written. The crate `url` follows the URL standard of
+//! browsers, which repairs it first. So the rules would validate another URL than the one that etcd gets:
+//!
+//! | text | `net/url` | `url` |
+//! |---|---|---|
+//! | `http://h:80` | has a port, which etcd requires of a peer URL | the same as `http://h` |
+//! | `http://h:1/` | has a path, which etcd rejects in a peer URL | the same as `http://h:1` |
+//! | `http://010.0.0.1:1` | keeps the host | the host `8.0.0.1` |
+//! | `http://%68:1`, `http:h:1` | an error, or no host | the same as `http://h:1` |
+//! | `http://xn--a.example:1` | keeps the host | an error |
+//!
+//! `Host::parse` repairs hosts in the same way, so only the type comes from `url`. `std::net` parses IP addresses.
 
 use super::fault::{Fault, URL_MAX};
 use super::names::{LABEL_MAX, is_rfc1123_subdomain};
@@ -23,7 +36,10 @@ pub struct Address {
 impl Address {
     /// Parses a URL. The port is optional here; [`Self::with_port`] requires it.
     pub fn read(text: &str) -> Result<Self, Fault> {
-        Self::read_usual(text).map_or_else(|| Self::read_any(text), Ok)
+        match Self::read_usual(text) {
+            Some(address) => Ok(address),
+            None => Self::read_any(text),
+        }
     }
 
     /// Parses a valid URL with a port, as nearly all are. A valid host and port leave no room for any other fault.
@@ -31,7 +47,8 @@ impl Address {
         let secure = text.strip_prefix("https://");
         let authority = secure.or_else(|| text.strip_prefix("http://"))?;
         let colon = authority.bytes().rposition(|byte| byte == b':')?;
-        let (host, port) = (authority.get(..colon)?, authority.get(colon + 1..)?);
+        let host = authority.get(..colon)?;
+        let port = authority.get(colon + 1..)?;
         Some(Self { https: secure.is_some(), port: Some(read_port(port).ok()?), host: read_host(host).ok()? })
     }
 
@@ -197,7 +214,10 @@ pub enum MemberUrl {
 impl MemberUrl {
     /// Reads a URL.
     pub fn read(text: &str) -> Self {
-        Address::read(text).map_or_else(|_| Self::Other(text.to_ascii_lowercase()), Self::Address)
+        match Address::read(text) {
+            Ok(address) => Self::Address(address),
+            Err(_) => Self::Other(text.to_ascii_lowercase()),
+        }
     }
 
     /// Returns where it leads, if that can be read.
@@ -320,8 +340,10 @@ fn not_ipv6(host: &str) -> Fault {
 
 fn read_port(text: &str) -> Result<u16, Fault> {
     let bare = !text.starts_with('0') && text.bytes().all(|b| b.is_ascii_digit());
-    let port = text.parse().ok().filter(|_| bare);
-    port.ok_or_else(|| Fault::Port(crate::text::shortened(text, 32)))
+    match text.parse() {
+        Ok(port) if bare => Ok(port),
+        _ => Err(Fault::Port(crate::text::shortened(text, 32))),
+    }
 }
 
 /// Parses a host: an IPv6 address in brackets, an IPv4 address of four numbers, or a DNS name, which is converted to
@@ -344,13 +366,8 @@ fn read_host(text: &str) -> Result<Host<String>, Fault> {
 
 /// Whether resolvers and the URL standard read a host as an IPv4 address, complete or not.
 fn ends_in_a_number(name: &str) -> bool {
-    let last = name
-        .strip_suffix('.')
-        .unwrap_or(name)
-        .as_bytes()
-        .rsplit(|byte| *byte == b'.')
-        .next()
-        .unwrap_or_default();
+    let name = name.strip_suffix('.').unwrap_or(name);
+    let last = name.as_bytes().rsplit(|byte| *byte == b'.').next().unwrap_or_default();
     matches!(last, [b'0', b'x' | b'X', ..]) || (!last.is_empty() && last.iter().all(u8::is_ascii_digit))
 }
 
@@ -371,6 +388,39 @@ mod tests {
         ) {
             assert_eq!(Address::read(&text), Address::read_any(&text));
         }
+    }
+
+    /// The second column is `u.Host + u.Path` after `url.Parse` of Go 1.26, or `None` for an error.
+    #[test]
+    fn read_follows_go_where_the_url_crate_differs() {
+        for (text, by_go, by_url_crate, is_accepted) in [
+            ("http://h:2380", Some("h:2380"), Some("h:2380/"), true),
+            ("http://[2001:db8::1]:2380", Some("[2001:db8::1]:2380"), Some("[2001:db8::1]:2380/"), true),
+            ("http://h", Some("h"), Some("h/"), true),
+            ("http://h:80", Some("h:80"), Some("h/"), true),
+            ("https://h:443", Some("h:443"), Some("h/"), true),
+            ("http://xn--a.example:1", Some("xn--a.example:1"), None, true),
+            ("http://h:1/", Some("h:1/"), Some("h:1/"), false),
+            ("http://h:1/a/..", Some("h:1/a/.."), Some("h:1/"), false),
+            ("http://127.1:1", Some("127.1:1"), Some("127.0.0.1:1/"), false),
+            ("http://010.0.0.1:1", Some("010.0.0.1:1"), Some("8.0.0.1:1/"), false),
+            ("http://bücher.example:1", Some("bücher.example:1"), Some("xn--bcher-kva.example:1/"), false),
+            ("http:h:1", Some(""), Some("h:1/"), false),
+            ("http:///h:1", Some("/h:1"), Some("h:1/"), false),
+            ("http://%68:1", None, Some("h:1/"), false),
+            (" http://h:1", None, Some("h:1/"), false),
+            ("http://h\t:1", None, Some("h:1/"), false),
+            ("http://h:1\\", None, Some("h:1/"), false),
+        ] {
+            let repaired = url::Url::parse(text).ok().map(without_scheme);
+            assert_eq!(repaired.as_deref(), by_url_crate, "{text:?}");
+            let read = Address::read(text).ok().map(without_scheme);
+            assert_eq!(read.as_deref(), if is_accepted { by_go } else { None }, "{text:?}");
+        }
+    }
+
+    fn without_scheme(url: impl fmt::Display) -> String {
+        url.to_string().split_once("://").unwrap().1.to_owned()
     }
 
     #[test]
