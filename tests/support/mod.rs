@@ -9,10 +9,12 @@ pub mod pem;
 pub mod pipe;
 pub mod process;
 pub mod reviews;
+pub mod serving;
 pub mod spec_values;
 pub mod stored;
 pub mod strangers;
 
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
@@ -67,7 +69,9 @@ pub fn config(directory: &Path) -> Config {
     }
 }
 
-/// Starts a server. `change` can change its configuration before.
+/// Starts a server in this process, with the released adapter. `change` can change its configuration before.
+///
+/// Prefer [`serving::serve`], unless the test needs a stopped clock, a test double, or a setting that has no flag.
 pub fn start(change: impl FnOnce(&mut Config)) -> Running {
     start_in(tempfile::tempdir().unwrap(), change)
 }
@@ -100,12 +104,15 @@ impl Running {
 
     /// Returns the value of a time series, such as `etcd_warden_shed_total`.
     pub async fn metric(&self, series: &str) -> u64 {
-        let text = self.probe("/metrics").await.body;
-        let line =
-            text.lines().find(|line| line.strip_prefix(series).is_some_and(|rest| rest.starts_with(' ')));
-        let line = line.unwrap_or_else(|| panic!("no {series} in {text}"));
-        line.rsplit(' ').next().unwrap().parse().unwrap()
+        metric(self.addresses.probes, series).await
     }
+}
+
+async fn metric(probes: SocketAddr, series: &str) -> u64 {
+    let text = client::plain(probes, "/metrics").await.body;
+    let line = text.lines().find(|line| line.strip_prefix(series).is_some_and(|rest| rest.starts_with(' ')));
+    let line = line.unwrap_or_else(|| panic!("no {series} in {text}"));
+    line.rsplit(' ').next().unwrap().parse().unwrap()
 }
 
 /// Waits until `condition` is true.

@@ -1,5 +1,4 @@
 //! Tests that every rejection is in the audit log, and that no failure of the log changes a response.
-#![allow(deprecated, reason = "the library has no other validator")]
 
 use std::collections::HashSet;
 use std::fs;
@@ -9,15 +8,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use etcd_warden::admission::{Audited, Enforcement};
 use etcd_warden::audit::{Format, Rotation, Target};
-use etcd_warden::rules::Settings;
-use etcd_warden::server::{Config, Rules};
+use etcd_warden::server::Config;
 
 use crate::support::client::{Options, connect, connect_with, post};
 use crate::support::clock::StoppedClock;
 use crate::support::long::by_depth;
 use crate::support::process::spawn;
+use crate::support::serving::serve;
 use crate::support::{accepted, rejected, review_of, start, until};
 
 fn records(log: &str) -> Vec<serde_json::Value> {
@@ -53,28 +51,28 @@ async fn only_rejections_are_written_before_the_answer() {
 
 #[tokio::test]
 async fn every_decision_is_written_if_all_are_audited() {
-    let _clock = StoppedClock::new();
-    let validate = Arc::new(Rules::new(Settings::default(), Audited::All));
-    let server = start(|config| config.validate = validate);
+    let server = serve(&["--audit=all"]);
     for body in [accepted(), rejected()] {
         post(server.addresses.https, &server.ca, "/validate", &body).await;
     }
+    server.until_audited(2).await;
     assert_eq!(records(&server.audit()).len(), 2);
 }
 
 #[tokio::test]
 async fn mutate_writes_an_object_once() {
-    let _clock = StoppedClock::new();
-    let server = start(|_| {});
+    let server = serve(&[]);
     let mut client = connect(server.addresses.https, &server.ca).await;
     for _ in 0..3 {
         assert!(client.post("/mutate", &rejected()).await.unwrap().allowed());
     }
+    server.until_audited(1).await;
     let log = records(&server.audit());
     assert_eq!((log.len(), &log[0]["decision"]), (1, &"found".into()));
     for _ in 0..3 {
         client.post("/validate", &rejected()).await.unwrap();
     }
+    server.until_audited(4).await;
     assert_eq!(records(&server.audit()).len(), 4, "every rejection is written");
 }
 
@@ -138,17 +136,17 @@ fn rustix_mkfifo(path: &std::path::Path) {
 
 #[tokio::test]
 async fn the_log_is_rotated_under_load() {
-    let _clock = StoppedClock::new();
-    let directory = tempfile::tempdir().unwrap();
-    let log = directory.path().join("audit.log");
-    let rotation = Rotation { max_bytes: 20_000, max_files: 100 };
-    let server = start(|config| target(config, Target::File(log, rotation), false));
+    let certificates = tempfile::tempdir().unwrap();
+    let certs_dir = certificates.path().to_str().unwrap();
+    let mut server = serve(&["--audit-max-size=20000", "--audit-max-files=100", "--certs-dir", certs_dir]);
+    server.ca = certificates.path().join("ca.crt");
     let mut client = connect(server.addresses.https, &server.ca).await;
     for number in 0..100 {
         client.post("/validate", &review_of(-1, &format!("number-{number}"), "")).await.unwrap();
     }
+    server.until_audited(100).await;
     let mut seen = HashSet::new();
-    for entry in fs::read_dir(directory.path()).unwrap() {
+    for entry in fs::read_dir(server.directory.path()).unwrap() {
         let text = fs::read_to_string(entry.unwrap().path()).unwrap();
         seen.extend(records(&text).into_iter().map(|record| record["uid"].to_string()));
     }
@@ -209,10 +207,7 @@ async fn every_answered_rejection_survives_kill() {
 
 #[tokio::test]
 async fn enforcement_warn_allows_and_records_violations() {
-    let _clock = StoppedClock::new();
-    let rules =
-        Rules { enforcement: Enforcement::Warn, ..Rules::new(Settings::default(), Audited::Rejections) };
-    let server = start(|config| config.validate = Arc::new(rules));
+    let server = serve(&["--enforcement=warn"]);
     let answer = post(server.addresses.https, &server.ca, "/validate", &rejected()).await;
     assert!(
         answer.allowed() && answer.body.contains("would be rejected: spec.replicas: "),
@@ -226,7 +221,9 @@ async fn enforcement_warn_allows_and_records_violations() {
     };
     assert_eq!(server.metric(&labels("warned")).await, 1);
     assert_eq!(server.metric(&labels("rejected")).await, 0);
+    server.until_audited(1).await;
     let record: serde_json::Value = serde_json::from_str(server.audit().trim()).unwrap();
     assert_eq!((record["decision"].as_str(), record["enforcement"].as_str()), (Some("warned"), Some("warn")));
     assert_eq!(record["violations"][0]["rule"], "replicas-range");
+    assert!(record["violations"][0]["fix"].is_string(), "{record}");
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::validators::{Gate, Gated, Panicking};
 use crate::support::client::{Answer, Client, connect, post};
 use crate::support::clock::StoppedClock;
+use crate::support::serving::serve;
 use crate::support::{accepted, rejected, review_of, start, until};
 
 const BODY_BYTES: usize = 7 * 1024 * 1024;
@@ -19,7 +20,7 @@ fn check(answer: &Answer, status: u16, part: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn reviews_are_answered_on_one_connection() {
-    let server = start(|_| {});
+    let server = serve(&[]);
     let mut client = connect(server.addresses.https, &server.ca).await;
     for path in ["/validate", "/mutate", "/validate?timeout=10s"] {
         let answer = client.post(path, &accepted()).await.unwrap();
@@ -53,7 +54,7 @@ async fn wrong_paths_methods_and_types_get_a_remedy() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn strange_requests_do_not_harm_the_server() {
-    let server = start(|_| {});
+    let server = serve(&[]);
     for request in [
         "CONNECT localhost:443 HTTP/1.1\r\nHost: localhost\r\n\r\n",
         "OPTIONS * HTTP/1.1\r\nHost: a\r\n\r\n",
@@ -73,7 +74,7 @@ async fn strange_requests_do_not_harm_the_server() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_body_that_is_no_review_is_counted() {
-    let server = start(|_| {});
+    let server = serve(&[]);
     for body in ["", "no json", "{"] {
         check(&post(server.addresses.https, &server.ca, "/validate", body).await, 400, "AdmissionReview");
     }
@@ -82,7 +83,7 @@ async fn a_body_that_is_no_review_is_counted() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn body_with_too_large_length_is_not_read() {
-    let server = start(|_| {});
+    let server = serve(&[]);
     let mut client = connect(server.addresses.https, &server.ca).await;
     let length = BODY_BYTES + 1;
     let head = format!(
@@ -113,7 +114,7 @@ const CHUNKED: &[u8] =
 
 #[tokio::test(flavor = "multi_thread")]
 async fn chunks_make_a_whole_review() {
-    let server = start(|_| {});
+    let server = serve(&[]);
     let mut client = connect(server.addresses.https, &server.ca).await;
     client.send(CHUNKED).await.unwrap();
     for part in rejected().as_bytes().chunks(100) {
@@ -138,7 +139,7 @@ async fn a_body_of_nearly_7_mib_is_validated() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_body_that_comes_too_slowly_gets_408() {
-    let server = start(|_| {});
+    let server = serve(&[]);
     let mut client = connect(server.addresses.https, &server.ca).await;
     client.send(b"POST /validate?timeout=400ms HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\nContent-Length: 500\r\n\r\n{").await.unwrap();
     let answer = client.answer().await.unwrap();
@@ -201,7 +202,7 @@ async fn a_panic_costs_one_answer() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn too_long_headers_get_431() {
-    let server = start(|_| {});
+    let server = serve(&[]);
     let mut long = connect(server.addresses.https, &server.ca).await;
     let head = format!("POST /validate HTTP/1.1\r\nHost: a\r\nX-Long: {}\r\n\r\n", "x".repeat(256 * 1024));
     // The server may close the connection before it has read everything.
@@ -239,7 +240,7 @@ async fn idle_connection_times_out() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn truncated_body_ends_with_its_connection() {
-    let server = start(|_| {});
+    let server = serve(&[]);
     let Client { mut stream } = connect(server.addresses.https, &server.ca).await;
     tokio::io::AsyncWriteExt::write_all(&mut stream, b"POST /validate HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\nContent-Length: 5000\r\n\r\n{}").await.unwrap();
     drop(stream);

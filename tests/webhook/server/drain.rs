@@ -13,6 +13,7 @@ use super::validators::{Gate, Gated};
 use crate::support::client::{Client, Options, connect, connect_with, plain, post};
 use crate::support::clock::StoppedClock;
 use crate::support::process::spawn;
+use crate::support::serving::serve;
 use crate::support::{SOON, accepted, review_of, start, until};
 
 const CLIENTS: usize = 64;
@@ -125,11 +126,11 @@ async fn silent_connections_delay_shutdown_only_briefly() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn idle_connections_do_not_delay_shutdown() {
-    let server = start(|_| {});
+    let mut server = serve(&[]);
     let mut idle = connect(server.addresses.https, &server.ca).await;
     assert!(idle.post("/validate", &accepted()).await.unwrap().allowed());
-    server.shutdown.drain();
-    assert!(timeout(SOON, server.done).await.unwrap().unwrap().is_ok());
+    server.process.signal(Signal::TERM);
+    assert!(server.process.status().success());
     assert!(idle.closed().await);
 }
 

@@ -1,11 +1,14 @@
 //! Tests the port for probes and metrics, which uses plain HTTP.
 
+use rustix::process::Signal;
+
 use crate::support::client::{connect, plain, post};
-use crate::support::{accepted, rejected, start, until};
+use crate::support::serving::serve;
+use crate::support::{accepted, rejected, until};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn probes_succeed_from_the_start() {
-    let server = start(|_| {});
+    let server = serve(&[]);
     let live = server.probe("/livez").await;
     assert_eq!((live.status, live.body.as_str()), (200, "alive\n"));
     let ready = server.probe("/readyz").await;
@@ -18,7 +21,7 @@ async fn probes_succeed_from_the_start() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_metric_is_there_before_the_first_review() {
-    let server = start(|_| {});
+    let server = serve(&[]);
     let metrics = server.probe("/metrics").await;
     assert!(metrics.header("content-type").unwrap().starts_with("application/openmetrics-text"));
     assert!(metrics.body.ends_with("# EOF\n"));
@@ -51,7 +54,7 @@ async fn every_metric_is_there_before_the_first_review() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn reviews_are_counted_by_decision() {
-    let server = start(|_| {});
+    let server = serve(&[]);
     let mut client = connect(server.addresses.https, &server.ca).await;
     client.post("/validate", &accepted()).await.unwrap();
     client.post("/validate", &rejected()).await.unwrap();
@@ -71,17 +74,17 @@ async fn reviews_are_counted_by_decision() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn readiness_omits_the_audit_log_if_there_is_none() {
-    let server = start(|config| config.audit = None);
+    let server = serve(&["--audit=off"]);
     assert!(!post(server.addresses.https, &server.ca, "/validate", &rejected()).await.allowed());
     assert!(!server.probe("/readyz?verbose").await.body.contains("audit"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn draining_server_is_not_ready() {
-    let server = start(|config| config.drain_time = crate::support::SOON);
+    let server = serve(&["--drain-time=90s"]);
     let mut client = connect(server.addresses.https, &server.ca).await;
     assert!(!client.post("/validate", &accepted()).await.unwrap().closes());
-    server.shutdown.drain();
+    server.process.signal(Signal::TERM);
     until("not ready", async || plain(server.addresses.probes, "/readyz").await.status == 503).await;
     assert!(server.probe("/readyz").await.body.contains("draining"));
     assert_eq!(server.metric("etcd_warden_ready").await, 0);

@@ -2,6 +2,8 @@
 //!
 //! With a stopped clock, no timeout frees what they occupy. So an answer shows that they delay nothing.
 
+use std::net::SocketAddr;
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -11,13 +13,14 @@ use tokio::net::TcpStream;
 use crate::support::client::{Client, Options, connect, plain, post};
 use crate::support::clock::StoppedClock;
 use crate::support::long::by_depth;
+use crate::support::serving::serve;
 use crate::support::strangers;
-use crate::support::{Running, accepted, rejected, review_of, start, until};
+use crate::support::{accepted, rejected, review_of, start, until};
 
 /// Opens a connection from another address than that of the untrusted clients.
-async fn api_server(server: &Running) -> Client {
-    let tls = Arc::new(Options::new(&server.ca).config());
-    strangers::connect(server.addresses.https, tls).await.expect("a new connection is accepted in time")
+async fn api_server(https: SocketAddr, ca: &Path) -> Client {
+    let tls = Arc::new(Options::new(ca).config());
+    strangers::connect(https, tls).await.expect("a new connection is accepted in time")
 }
 
 fn begun(length: usize) -> String {
@@ -36,7 +39,7 @@ async fn slow_bodies_cost_no_review() {
         client.send(begun(5000).as_bytes()).await.unwrap();
         slow.push(client);
     }
-    let mut client = api_server(&server).await;
+    let mut client = api_server(server.addresses.https, &server.ca).await;
     for _ in 0..10 {
         assert_eq!(client.post("/validate", &accepted()).await.unwrap().status, 200);
     }
@@ -53,7 +56,7 @@ async fn long_bodies_that_stop_cost_no_long_review() {
         client.send(" ".repeat(200_000).as_bytes()).await.unwrap();
         slow.push(client);
     }
-    let mut client = api_server(&server).await;
+    let mut client = api_server(server.addresses.https, &server.ca).await;
     let long = review_of(1, "long", &"x".repeat(300 * 1024));
     // The two bodies that have a place lose it after 2 s, and the next one is this review's.
     let pass = async {
@@ -68,7 +71,7 @@ async fn long_bodies_that_stop_cost_no_long_review() {
 async fn idle_connections_are_closed_for_new_ones() {
     let _clock = StoppedClock::new();
     let server = start(|config| config.limits.max_connections = 64);
-    let mut kept = api_server(&server).await;
+    let mut kept = api_server(server.addresses.https, &server.ca).await;
     assert!(kept.post("/validate", &accepted()).await.unwrap().allowed());
     let mut idle = Vec::new();
     for _ in 0..200 {
@@ -82,7 +85,7 @@ async fn idle_connections_are_closed_for_new_ones() {
         }
     }
     assert!(idle.len() >= 64);
-    let mut new = api_server(&server).await;
+    let mut new = api_server(server.addresses.https, &server.ca).await;
     for client in [&mut new, &mut kept] {
         assert!(client.post("/validate", &accepted()).await.unwrap().allowed());
     }
@@ -110,7 +113,7 @@ async fn probe_is_answered_despite_many_connections() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_flood_of_rejections_costs_no_review() {
     // Reviews compete only on several threads, where the clock can't stop. So they get the longest deadline.
-    let server = start(|config| config.limits.max_concurrent = 1);
+    let server = serve(&["--max-concurrent=1"]);
     let over = Arc::new(AtomicBool::new(false));
     let flood: Vec<_> = (0..64)
         .map(|_| {
@@ -123,7 +126,7 @@ async fn a_flood_of_rejections_costs_no_review() {
             })
         })
         .collect();
-    let mut client = api_server(&server).await;
+    let mut client = api_server(server.addresses.https, &server.ca).await;
     for _ in 0..by_depth(30, 300, 300) {
         assert_eq!(client.post("/validate?timeout=30s", &accepted()).await.unwrap().status, 200);
     }
@@ -146,7 +149,7 @@ async fn client_with_a_too_long_body_gets_413() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_head_of_40_kib_is_too_long() {
-    let server = start(|_| {});
+    let server = serve(&[]);
     let mut client = connect(server.addresses.https, &server.ca).await;
     let head = format!("POST /none HTTP/1.1\r\nHost: a\r\nX-Long: {}\r\n\r\n", "x".repeat(40 * 1024));
     // The server may close the connection before it has read everything.
@@ -195,9 +198,9 @@ async fn a_crowd_costs_neither_kept_nor_new_connections_a_review() {
         .collect();
     until("the server is full", async || server.metric("etcd_warden_connections_displaced_total").await > 0)
         .await;
-    let mut kept = api_server(&server).await;
+    let mut kept = api_server(server.addresses.https, &server.ca).await;
     for _ in 0..12 {
-        for client in [&mut kept, &mut api_server(&server).await] {
+        for client in [&mut kept, &mut api_server(server.addresses.https, &server.ca).await] {
             assert!(client.post("/validate", &accepted()).await.unwrap().allowed());
         }
         tokio::time::advance(Duration::from_millis(250)).await;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::SystemTime;
 
-use etcd_warden::server::{CertificateHandle, Clients, Source, TlsVersion};
+use etcd_warden::server::{CertificateHandle, Clients, Source};
 use rustls::ProtocolVersion;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
@@ -13,7 +13,8 @@ use rustls::version::{TLS12, TLS13};
 
 use crate::support::client::{Client, Options};
 use crate::support::pem::{Authority, HOUR, Pair, Volume};
-use crate::support::{Running, SOON, accepted, start, start_in, until};
+use crate::support::serving::{Serving, serve, serve_in};
+use crate::support::{SOON, accepted, start_in, until};
 
 /// Returns the certificate that the server presents, in DER.
 fn shown(client: &Client) -> Vec<u8> {
@@ -25,13 +26,11 @@ fn der(pair: &Pair) -> Vec<u8> {
 }
 
 /// Starts a server with the given certificate.
-fn start_with(authority: &Authority, pair: &Pair) -> Running {
+fn serve_with(authority: &Authority, pair: &Pair) -> Serving {
     let directory = tempfile::tempdir().unwrap();
-    let (certificate, key) = pair.write(directory.path(), "own");
+    pair.write(directory.path(), "own");
     fs::write(directory.path().join("root.crt"), &authority.pem).unwrap();
-    let mut server = start_in(directory, |config| {
-        config.tls.source = Source::Files { certificate, key };
-    });
+    let mut server = serve_in(directory, &["--tls-cert=own.crt", "--tls-key=own.key"]);
     server.ca = server.directory.path().join("root.crt");
     server
 }
@@ -42,8 +41,8 @@ async fn answers(client: &mut Client) -> bool {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn tls_1_2_is_accepted_unless_it_is_disabled() {
-    for (minimum, older) in [(TlsVersion::V1_2, true), (TlsVersion::V1_3, false)] {
-        let server = start(|config| config.tls.minimum = minimum);
+    for (minimum, older) in [("1.2", true), ("1.3", false)] {
+        let server = serve(&["--tls-min-version", minimum]);
         for (version, protocol, spoken) in
             [(&TLS12, ProtocolVersion::TLSv1_2, older), (&TLS13, ProtocolVersion::TLSv1_3, true)]
         {
@@ -59,7 +58,7 @@ async fn tls_1_2_is_accepted_unless_it_is_disabled() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn http_1_1_is_the_only_protocol() {
-    let server = start(|_| {});
+    let server = serve(&[]);
     for (offered, agreed) in [
         (["h2", "http/1.1"].as_slice(), Some(b"http/1.1".as_slice())),
         (&["http/1.1"], Some(b"http/1.1")),
@@ -80,14 +79,14 @@ async fn a_chain_is_served_with_its_intermediates() {
     let between = root.below("between");
     let mut pair = between.sign("server");
     pair.chain.push_str(&between.pem);
-    let server = start_with(&root, &pair);
+    let server = serve_with(&root, &pair);
     let mut client = Options::new(&server.ca).connect(server.addresses.https).await.unwrap();
     assert!(answers(&mut client).await);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_session_is_resumed() {
-    let server = start(|_| {});
+    let server = serve(&[]);
     for version in [&TLS12, &TLS13] {
         let config = Arc::new(Options { versions: &[version], ..Options::new(&server.ca) }.config());
         for _ in 0..3 {
@@ -110,8 +109,7 @@ async fn only_named_clients_of_the_ca_are_accepted() {
     let directory = tempfile::tempdir().unwrap();
     let at = directory.path().to_owned();
     fs::write(at.join("clients.crt"), &ours.pem).unwrap();
-    let clients = Clients { ca: at.join("clients.crt"), names: vec!["kube-apiserver".into()] };
-    let server = start_in(directory, |config| config.tls.clients = Some(clients));
+    let server = serve_in(directory, &["--client-ca=clients.crt", "--client-names=kube-apiserver"]);
     let named = ours.sign("kube-apiserver").write(&at, "named");
     let unnamed = ours.sign("somebody").write(&at, "unnamed");
     let foreign = theirs.sign("kube-apiserver").write(&at, "foreign");
@@ -145,7 +143,7 @@ async fn a_client_without_certificate_learns_why_it_is_rejected() {
     let directory = tempfile::tempdir().unwrap();
     let ca = directory.path().join("clients.crt");
     fs::write(&ca, Authority::new("clients").pem).unwrap();
-    let server = start_in(directory, |config| config.tls.clients = Some(Clients { ca, names: Vec::new() }));
+    let server = serve_in(directory, &["--client-ca=clients.crt"]);
     let long = " ".repeat(100_000);
     for _ in 0..100 {
         let options = Options { versions: &[&TLS13], ..Options::new(&server.ca) };
@@ -247,7 +245,7 @@ async fn certificate_from_memory_is_served_once_it_is_set() {
 async fn a_half_written_pair_never_replaces_a_good_one() {
     let root = Authority::new("root");
     let (old, new) = (root.sign("old"), root.sign("new"));
-    let server = start_with(&root, &old);
+    let server = serve_with(&root, &old);
     let at = server.directory.path();
     let shows = async |pair: &Pair| {
         let client = Options::new(&server.ca).connect(server.addresses.https).await.unwrap();
@@ -277,7 +275,7 @@ async fn server_with_invalid_certificate_dates_is_not_ready() {
     let expired = root.sign_for("expired", now - HOUR * 2, now - HOUR);
     let early = root.sign_for("early", now + HOUR, now + HOUR * 2);
     for (pair, why) in [(&expired, "expired"), (&early, "not valid yet")] {
-        let server = start_with(&root, pair);
+        let server = serve_with(&root, pair);
         let ready = server.probe("/readyz").await;
         assert_eq!((ready.status, ready.body.contains(why)), (503, true), "{ready:?}");
         root.sign("good").write(server.directory.path(), "own");
