@@ -46,18 +46,21 @@ pub(super) fn of_other_etcd(
     for absence in &mut all {
         absence.why = format!("in {title}, {}", absence.why);
     }
-    let is_ending = |pod: &&Pod| pod.is_terminating || kept.is_some_and(|kept| pod.ordinal >= kept);
-    let terminating = pods.iter().filter(is_ending).map(|pod| {
-        Absence::new(etcd.member(pod.ordinal), Cause::Pod, format!("{} of {title}, is terminating", pod.name))
-    });
-    let votes = |name: &str| {
-        let pod = pods.iter().find(|pod| etcd.member(pod.ordinal) == name);
-        pod.is_some_and(|pod| pod.is_out() || pod.is_ready && pod.is_voter())
-    };
-    let missing = etcd.status.members.iter().filter(|member| !votes(&member.name)).map(|member| {
-        Absence::new(member.name.clone(), Cause::Pod, format!("{} of {title}, is not ready", member.name))
-    });
-    all.into_iter().chain(terminating).chain(missing).collect()
+    for pod in pods {
+        if pod.is_terminating || kept.is_some_and(|kept| pod.ordinal >= kept) {
+            let why = format!("{} of {title}, is terminating", pod.name);
+            all.push(Absence::new(etcd.member(pod.ordinal), Cause::Pod, why));
+        }
+    }
+    for member in &etcd.status.members {
+        let pod = pods.iter().find(|pod| etcd.member(pod.ordinal) == member.name);
+        let votes = pod.is_some_and(|pod| pod.is_ready && pod.is_voter());
+        if !votes && !pod.is_some_and(Pod::is_out) {
+            let why = format!("{} of {title}, is not ready", member.name);
+            all.push(Absence::new(member.name.clone(), Cause::Pod, why));
+        }
+    }
+    all
 }
 
 /// Lists the members with an open request. That to remove a member which is wanted is open until the member has another id.

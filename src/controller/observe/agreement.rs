@@ -62,11 +62,13 @@ impl Derived {
         let reporting = self.pods.iter().filter(|pod| pod.report().is_some());
         let reported = reporting.filter_map(|pod| pod.stamp.comparison.as_ref());
         let find = |verdict| reported.clone().find(|comparison| comparison.verdict == verdict);
+        if let Some(failed) = find(Verdict::Different).or_else(|| find(Verdict::NoHash)) {
+            return Some(failed);
+        }
         let own = self.listed_members().filter(|member| is_own(self, member));
         let own: Vec<MemberId> = own.map(|member| member.id).collect();
-        let equal = reported.clone().filter(|it| it.verdict == Verdict::Equal && it.group_of(&own).is_some());
-        let of_all = equal.max_by_key(|it| it.groups.first().map(Vec::len));
-        find(Verdict::Different).or_else(|| find(Verdict::NoHash)).or(of_all)
+        let equal = reported.filter(|it| it.verdict == Verdict::Equal && it.group_of(&own).is_some());
+        equal.max_by_key(|it| it.groups.first().map(Vec::len))
     }
 
     /// Says which members differ. Only a comparison that finds them equal ends a difference.
@@ -97,7 +99,7 @@ impl Derived {
     fn may_leave(&self, source: &Listed) -> bool {
         let is_asked = self.pods.iter().any(|pod| pod.eviction_requested == Some(source.id));
         let is_stopped = self.source_set(&source.name).is_some_and(SourceSet::has_dropped);
-        let has_begun = is_stopped || is_asked && !self.has_doubts();
+        let has_begun = is_stopped || (is_asked && !self.has_doubts());
         source.learner
             || self.is_dead(source)
             || has_begun
@@ -109,7 +111,8 @@ impl Derived {
     fn is_allowed_by_name(&self, source: &Listed) -> bool {
         let Some(allowed) = self.etcd.annotations.get(ALLOW_SOURCE_REMOVAL) else { return false };
         let real = self.pods.iter().find_map(|pod| pod.real_names.get(&source.id)).map(String::as_str);
-        member_names(allowed).any(|name| name == source.name || Some(name) == real && name != "default")
+        let unique = real.filter(|name| *name != "default");
+        member_names(allowed).any(|name| name == source.name || Some(name) == unique)
     }
 
     /// Whether a comparison was tried, and the last one hasn't found the members equal.
@@ -122,8 +125,10 @@ impl Derived {
         let is_healthy =
             seen_in_cluster(self).flatten().any(|member| member.id == source.id && !member.unhealthy);
         let since = self.pods.iter().filter_map(|pod| pod.stamp.unhealthy_since.get(&source.id)).min();
-        let may_return =
-            self.time_to_return().is_some_and(|time| since.is_some_and(|since| !self.is_older(since, time)));
+        let may_return = match (since, self.time_to_return()) {
+            (Some(since), Some(time)) => !self.is_older(since, time),
+            _ => false,
+        };
         source.unhealthy && !is_healthy && !may_return
     }
 

@@ -2,7 +2,7 @@
 
 use super::absence::{Absence, Cause, evicted, requested};
 use super::derived::Derived;
-use super::membership::{other_voters, seen_in_cluster};
+use super::membership::{Voters, listed, other_voters, seen_in_cluster};
 use super::object::LiveObject;
 use super::pod::Pod;
 use super::resize::is_being_resized;
@@ -18,29 +18,40 @@ pub(in crate::controller) fn absences(observed: &Derived) -> Vec<Absence> {
         observed.is_to_leave(pod) && (observed.is_outside(pod) || observed.lost_node(pod).is_some())
     };
     let mut all = requested(etcd, &observed.pods, observed.target.members, &is_gone);
-
-    let of_pod = |pod: &Pod, why: String| Absence::new(etcd.member(pod.ordinal), Cause::Pod, why);
-    let voters = || observed.pods.iter().filter(|pod| is_required_voter(observed, pod));
-    let not_ready = |pod: &Pod| pod.waits_for().unwrap_or_else(|| format!("{} is not ready", pod.name));
-    all.extend(voters().filter(|pod| !votes(observed, pod)).map(|pod| of_pod(pod, not_ready(pod))));
-    let reporting = voters().filter(|pod| pod.report().is_some());
-    all.extend(reporting.filter_map(|pod| Some(of_pod(pod, pod.waits_for()?))));
+    all.extend(unready_voters(observed));
     all.extend(without_pod(observed));
     let budget = observed.object(Kind::PodDisruptionBudget, &etcd.name);
     all.extend(evicted(etcd, &observed.pods, budget.map(|budget| &budget.object)));
-    all.extend(listed(observed));
+    all.extend(learners_and_unhealthy(observed));
     for link in observed.broken_links() {
         let why = link.describe();
         all.push(Absence::new(link.to, Cause::SeenBy(link.from), why));
     }
     all.extend(stopping(observed));
-    all.extend(observed.pods.iter().filter(|pod| is_being_resized(observed, pod)).map(|pod| {
-        Absence::new(
-            etcd.member(pod.ordinal),
-            Cause::Request,
-            format!("{} gets its new CPU and memory", pod.name),
-        )
-    }));
+    for pod in observed.pods.iter().filter(|pod| is_being_resized(observed, pod)) {
+        let why = format!("{} gets its new CPU and memory", pod.name);
+        all.push(Absence::new(etcd.member(pod.ordinal), Cause::Request, why));
+    }
+    all
+}
+
+/// Lists the required voters that don't vote, and then those that report a wait.
+fn unready_voters(observed: &Derived) -> Vec<Absence> {
+    let absence = |pod: &Pod, why| Absence::new(observed.etcd.member(pod.ordinal), Cause::Pod, why);
+    let voters = || observed.pods.iter().filter(|pod| is_required_voter(observed, pod));
+    let mut all = Vec::new();
+    for pod in voters() {
+        if !votes(observed, pod) {
+            all.push(absence(pod, pod.explain_unready()));
+        }
+    }
+    for pod in voters() {
+        if pod.report().is_some()
+            && let Some(why) = pod.waits_for()
+        {
+            all.push(absence(pod, why));
+        }
+    }
     all
 }
 
@@ -51,52 +62,60 @@ pub(in crate::controller) fn absences_elsewhere(observed: &Derived) -> impl Iter
 
 /// Counts the voters of others that are known to be present, and all voters. Each pod of this Etcd counts as one, since a member that joins
 /// may get its vote at any moment. Returns `None` unless the cluster has both kinds.
-pub(in crate::controller) fn count_other_voters(observed: &Derived) -> Option<(usize, usize)> {
+pub(in crate::controller) fn count_other_voters(observed: &Derived) -> Option<Voters> {
     let mut others = other_voters(observed);
     if others.is_empty() && observed.is_joining() {
         others.extend(observed.etcd.spec.source()?.members.iter().map(|member| member.name.clone()));
     }
+    let own = count_own_voters(observed);
+    if own == 0 || others.is_empty() {
+        return None;
+    }
     let absences: Vec<Absence> = absences(observed).into_iter().chain(absences_elsewhere(observed)).collect();
+    let available = others.iter().filter(|name| is_present(observed, &absences, name)).count();
+    Some(Voters { available, all: own + others.len() })
+}
+
+/// Whether a report shows a voter of others, and nothing contradicts it.
+fn is_present(observed: &Derived, absences: &[Absence], name: &String) -> bool {
+    let is_proved = seen_in_cluster(observed).next().is_some()
+        || observed.related_etcds.iter().any(|related| related.serving.contains(name))
+        || !Safeguard::ProvePresence.is_on();
     // One that has just been removed is still in some lists.
-    let is_listed =
-        |name: &str| seen_in_cluster(observed).all(|list| list.iter().any(|member| member.name == name));
-    let is_proved = |name: &String| {
-        seen_in_cluster(observed).next().is_some()
-            || observed.related_etcds.iter().any(|related| related.serving.contains(name))
-            || !Safeguard::ProvePresence.is_on()
-    };
-    let is_present = |name: &&String| {
-        is_proved(name) && is_listed(name) && absences.iter().all(|absence| absence.member != **name)
-    };
+    let is_listed = seen_in_cluster(observed).all(|list| list.iter().any(|member| member.name == *name));
+    is_proved && is_listed && absences.iter().all(|absence| absence.member != *name)
+}
+
+fn count_own_voters(observed: &Derived) -> usize {
     let is_out =
         |ordinal: &u32| observed.pod(*ordinal).is_some_and(|pod| pod.is_out() || observed.is_outside(pod));
     // A deletion creates no further pod, whatever the spec says.
     let pods = observed.stateful_set().map_or(observed.target.pods, LiveObject::kept_pods);
     let is_member = |ordinal: &u32| *ordinal < pods || observed.member_id(*ordinal).is_some();
-    let own = (0..observed.target.pods).filter(is_member).filter(|ordinal| !is_out(ordinal)).count();
-    (own > 0 && !others.is_empty()).then(|| (others.iter().filter(is_present).count(), own + others.len()))
+    (0..observed.target.pods).filter(is_member).filter(|ordinal| !is_out(ordinal)).count()
 }
 
 /// A pod of etcd-druid shows only whether it is ready.
 fn votes(observed: &Derived, pod: &Pod) -> bool {
-    let is_druids = || {
-        observed.inventory.is_some()
-            && pod.outdated.as_ref().is_some_and(|whole| agent_of_pod(whole).is_none())
-    };
-    pod.is_ready && (pod.is_voter() || is_druids() && !pod.is_terminating)
+    let is_druids = observed.inventory.is_some()
+        && pod.outdated.as_ref().is_some_and(|whole| agent_of_pod(whole).is_none());
+    let runs_for_druid = is_druids && !pod.is_terminating;
+    pod.is_ready && (pod.is_voter() || runs_for_druid)
 }
 
 /// Lists the source members that their StatefulSet is about to stop. Once they are down, the others report that.
 fn stopping(observed: &Derived) -> Vec<Absence> {
-    let healthy =
-        super::membership::listed(observed).unwrap_or_default().iter().filter(|member| !member.unhealthy);
-    let dropped =
-        healthy.filter_map(|member| observed.source_set(&member.name)).filter(|set| set.has_dropped());
-    dropped
-        .map(|set| {
-            Absence::new(set.member.clone(), Cause::Request, format!("{} is being stopped", set.member))
-        })
-        .collect()
+    let mut all = Vec::new();
+    for member in listed(observed).unwrap_or_default() {
+        if !member.unhealthy
+            && let Some(set) = observed.source_set(&member.name)
+            && set.has_dropped()
+        {
+            let why = format!("{} is being stopped", set.member);
+            all.push(Absence::new(set.member.clone(), Cause::Request, why));
+        }
+    }
+    all
 }
 
 /// Lists the members that the cluster has, and that have no pod.
@@ -132,20 +151,23 @@ fn is_known(observed: &Derived, pod: &Pod) -> bool {
 }
 
 /// Lists the learners and the unhealthy voters in the lists that members report.
-fn listed(observed: &Derived) -> Vec<Absence> {
-    let lists = observed.pods.iter().filter_map(|pod| Some((pod, &pod.report()?.members)));
-    let listed = lists.flat_map(|(pod, members)| members.iter().map(move |member| (pod, member)));
-    // A member's probe shows its own health. It may only lack the credentials to ask itself.
-    let listed = listed.filter(|(pod, member)| {
-        member.learner || pod.report().and_then(|report| report.id) != Some(member.id)
-    });
-    let troubled = listed.filter(|(_, member)| member.learner || member.unhealthy).map(|(pod, member)| {
-        let why = if member.learner {
-            format!("a membership change is under way: {} ({}) is a learner", member.id, member.name)
-        } else {
-            format!("{} ({}) is not healthy, as another member sees it", member.name, member.id)
-        };
-        Absence::new(member.name.clone(), Cause::SeenBy(observed.etcd.member(pod.ordinal)), why)
-    });
-    troubled.collect()
+fn learners_and_unhealthy(observed: &Derived) -> Vec<Absence> {
+    let mut all = Vec::new();
+    for pod in &observed.pods {
+        let Some(report) = pod.report() else { continue };
+        for member in &report.members {
+            // A member's probe shows its own health. It may only lack the credentials to ask itself.
+            let is_other = report.id != Some(member.id);
+            let why = if member.learner {
+                format!("a membership change is under way: {} ({}) is a learner", member.id, member.name)
+            } else if member.unhealthy && is_other {
+                format!("{} ({}) is not healthy, as another member sees it", member.name, member.id)
+            } else {
+                continue;
+            };
+            let cause = Cause::SeenBy(observed.etcd.member(pod.ordinal));
+            all.push(Absence::new(member.name.clone(), cause, why));
+        }
+    }
+    all
 }

@@ -14,7 +14,8 @@ impl Pod {
 
     /// Whether its volume fails, or has too little room for its member.
     pub(in crate::controller) fn has_unusable_volume(&self) -> bool {
-        self.has_failing_disk() || self.runs_no_etcd() && self.wait_reason() == Some(WaitReason::Space)
+        let is_too_small = self.runs_no_etcd() && self.wait_reason() == Some(WaitReason::Space);
+        self.has_failing_disk() || is_too_small
     }
 
     /// Whether its agent may never carry out a request.

@@ -53,17 +53,14 @@ impl Claim {
         let fault = holding().find(|condition| FAULTS.contains(&condition.type_.as_str()));
         let awaits_node = holding().find(|condition| condition.type_ == AWAITS_NODE);
         let is_lost = status.is_some_and(|status| status.phase.as_deref() == Some("Lost"));
+        let mut owners = metadata.owner_references.iter().flatten();
         Some(Self {
             name: metadata.name.clone()?,
             uid: metadata.uid.clone()?,
             resource_version: metadata.resource_version.clone().unwrap_or_default(),
             created: metadata.creation_timestamp.as_ref().map(|created| created.0),
             is_deleted: metadata.deletion_timestamp.is_some() || is_lost,
-            has_owner: metadata
-                .owner_references
-                .iter()
-                .flatten()
-                .any(|owner| ["StatefulSet", "Pod"].contains(&owner.kind.as_str())),
+            has_owner: owners.any(|owner| ["StatefulSet", "Pod"].contains(&owner.kind.as_str())),
             class: claim.spec.as_ref().and_then(|spec| spec.storage_class_name.clone()),
             requested: requests.and_then(|sizes| Some(sizes.get("storage")?.0.clone())).unwrap_or_default(),
             capacity: capacity.and_then(|sizes| Some(sizes.get("storage")?.0.clone())),
@@ -84,15 +81,19 @@ impl Claim {
 
     /// Whether the volume is smaller than requested.
     pub(crate) fn is_growing(&self) -> bool {
-        self.capacity().zip(self.requested()).is_some_and(|(capacity, requested)| capacity < requested)
+        let Some(capacity) = self.capacity() else { return false };
+        self.requested().is_some_and(|requested| capacity < requested)
     }
 
     /// Whether the volume has to be mounted again to grow, by a pod that was created later than this one.
     pub(crate) fn needs_another_pod(&self, created: Option<Timestamp>, now: Timestamp) -> bool {
-        let is_older = |since: Timestamp| created.is_some_and(|created| created < since);
         // If the node can't grow it, another pod couldn't even start.
-        let awaits_node = self.awaits_node.filter(|_| self.fault.is_none());
-        awaits_node.is_some_and(|since| is_older(since) && now.duration_since(since) > GROWS_MOUNTED)
+        if self.fault.is_some() {
+            return false;
+        }
+        let Some(since) = self.awaits_node else { return false };
+        let is_older = created.is_some_and(|created| created < since);
+        is_older && now.duration_since(since) > GROWS_MOUNTED
     }
 }
 

@@ -62,7 +62,9 @@ impl MemberIds {
     /// Whether this Etcd's lists have a member that the other one reports as its own. A tenant controls the reports of its pods,
     /// so the other's lists count only while this Etcd can't show that they are wrong.
     pub(super) fn is_connected_to(&self, other: &Self) -> bool {
-        !self.listed.is_disjoint(&other.own) || !self.is_current && !self.own.is_disjoint(&other.joined)
+        let lists_other = !self.listed.is_disjoint(&other.own);
+        let is_listed_by_other = !self.own.is_disjoint(&other.joined);
+        lists_other || (is_listed_by_other && !self.is_current)
     }
 }
 

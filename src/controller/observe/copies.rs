@@ -39,7 +39,10 @@ impl Derived {
             return Ok(());
         }
         // Without a deleted PVC, a voter that is down still has its data. The gate decides by votes then.
-        self.explain_deleted_claims().or_else(|| self.explain_claims_of_others()).map_or(Ok(()), Err)
+        match self.explain_deleted_claims().or_else(|| self.explain_claims_of_others()) {
+            Some(why) => Err(why),
+            None => Ok(()),
+        }
     }
 
     /// Checks that Kubernetes keeps the PVCs when the StatefulSet is scaled down or deleted.
@@ -82,9 +85,9 @@ impl Derived {
         let Some(member) = members.iter().find(|member| leaves(member)) else { return true };
         // A voter that is down may return with its data. But no rescue can begin until a lost one is replaced.
         let is_replaced = self.pod_of(&member.name).is_some_and(|pod| !self.is_to_leave(pod));
-        member.learner
-            || member.unhealthy && is_replaced
-            || self.is_endangered(&member.name)
+        let is_lost = member.unhealthy && is_replaced;
+        let has_no_lasting_copy = member.learner || is_lost || self.is_endangered(&member.name);
+        has_no_lasting_copy
             || self.has_lasting_quorum(Some(member.id))
             || !Safeguard::KeepLastingVoters.is_on()
     }
@@ -93,7 +96,8 @@ impl Derived {
     fn has_lasting_quorum(&self, leaving: Option<MemberId>) -> bool {
         let members = listed(self).unwrap_or_default().iter();
         let voters = members.filter(|member| !member.learner && Some(member.id) != leaving);
-        voters.clone().filter(|voter| self.has_lasting_copy(voter)).count() >= quorum(voters.count())
+        let lasting = voters.clone().filter(|voter| self.has_lasting_copy(voter)).count();
+        lasting >= quorum(voters.count())
     }
 
     fn has_lasting_copy(&self, voter: &Listed) -> bool {

@@ -2,10 +2,11 @@
 
 use std::ops::Deref;
 
+use serde_json::Value;
+
 use super::inputs::{Inputs, SEE_STATUS};
 use super::namesake::was_created_for;
 use super::node::Placement;
-use super::object::LiveObject;
 use super::pod::Pod;
 use super::source_set::SourceSet;
 use super::succession::Succession;
@@ -46,26 +47,33 @@ impl Deref for Derived {
 impl Derived {
     /// Derives what follows from the inputs alone. The mechanisms shape the rest.
     pub(in crate::controller) fn new(mut inputs: Inputs) -> Self {
-        for pod in inputs.pods.iter_mut().filter(|_| Safeguard::ReportsExpire.is_on()) {
-            pod.expire_report(inputs.now);
-        }
-        for pod in inputs.pods.iter_mut().filter(|pod| pod.placement.is_lost(inputs.now)) {
-            pod.placement = Placement::Lost;
-            pod.lose_node(&pod.node.clone().unwrap_or_default());
+        for pod in &mut inputs.pods {
+            if Safeguard::ReportsExpire.is_on() {
+                pod.expire_report(inputs.now);
+            }
+            if pod.placement.is_lost(inputs.now) {
+                pod.placement = Placement::Lost;
+                pod.lose_node(&pod.node.clone().unwrap_or_default());
+            }
         }
         let record = read_record(&inputs);
-        let cluster = record.iter().flatten().next().map(|record| record.cluster);
-        let is_new =
-            cluster.is_some() && inputs.succession().and_then(Succession::cluster_to_record) == cluster;
+        let is_new = match &record {
+            Some(Ok(record)) => {
+                inputs.succession().and_then(Succession::cluster_to_record) == Some(record.cluster)
+            }
+            _ => false,
+        };
         let starts = if is_new { Starts::default() } else { starts(&inputs) };
         let has_members =
             record.is_some() || inputs.succession().is_some() || starts.has_any() || shows_members(&inputs);
         // A permit registers members with their peer URLs, before any of them has reported that.
-        let frozen = frozen(&inputs, has_members || inputs.etcd.status.bootstrap_attempt.is_some());
+        let are_registered = has_members || inputs.etcd.status.bootstrap_attempt.is_some();
+        let frozen = if are_registered { read_frozen(&inputs) } else { Ok(None) };
         let registered = frozen.clone().unwrap_or_default();
         let members_uid = match &registered {
             Some(frozen) => Some(frozen.config.owner.uid.clone()),
-            None => inputs.reports().next().filter(|_| has_members).map(|report| report.etcd.clone()),
+            None if has_members => inputs.reports().next().map(|report| report.etcd.clone()),
+            None => None,
         };
         let target = Target { starts, members_uid, frozen: registered, ..existing(&inputs, has_members) };
         Self { inputs, target, record, is_new, has_members, unreadable_config: frozen.err() }
@@ -114,7 +122,8 @@ impl Derived {
     /// Returns the id by which the cluster lists a member although its pod reports none: the pod may have just got another
     /// volume. The id is the last that any pod of this name reported.
     pub(in crate::controller) fn listed_id(&self, ordinal: u32) -> Option<MemberId> {
-        let (name, pod) = (self.etcd.member(ordinal), self.etcd.pod_name(ordinal));
+        let name = self.etcd.member(ordinal);
+        let pod = self.etcd.pod_name(ordinal);
         if self.pod(ordinal).and_then(Pod::report).is_some_and(|report| report.id.is_some() || report.left) {
             return None;
         }
@@ -141,20 +150,18 @@ impl Derived {
 fn former_accounts(inputs: &Inputs) -> Vec<String> {
     let set = inputs.stateful_set().map(|set| &set.object);
     let pods = inputs.pods.iter().filter_map(|pod| pod.outdated.as_ref());
-    let specs = pods
-        .chain(set.and_then(|set| set.pointer("/spec/template")))
-        .map(|pod| at(pod, "spec.serviceAccountName"));
+    let template = set.and_then(|set| set.pointer("/spec/template"));
+    let mut names: Vec<&Value> = pods.chain(template).map(|pod| at(pod, "spec.serviceAccountName")).collect();
     // Until the StatefulSet's controller has seen a change, no pod is known to be outdated.
     let is_unseen = set.is_some_and(|set| current_revision(set).is_none());
-    let binding = inputs.object(Kind::RoleBinding, &role_name(&inputs.etcd.name)).filter(|_| is_unseen);
-    let bound = binding.into_iter().flat_map(|binding| items_of(at(&binding.object, "subjects")));
-    let bound = bound.filter(|subject| {
-        at(subject, "kind") == "ServiceAccount" && *at(subject, "namespace") == inputs.etcd.namespace
-    });
-    specs
-        .chain(bound.map(|subject| at(subject, "name")))
-        .filter_map(|name| Some(name.as_str()?.to_owned()))
-        .collect()
+    if is_unseen && let Some(binding) = inputs.object(Kind::RoleBinding, &role_name(&inputs.etcd.name)) {
+        for subject in items_of(at(&binding.object, "subjects")) {
+            if at(subject, "kind") == "ServiceAccount" && *at(subject, "namespace") == inputs.etcd.namespace {
+                names.push(at(subject, "name"));
+            }
+        }
+    }
+    names.into_iter().filter_map(Value::as_str).map(str::to_owned).collect()
 }
 
 /// Reads what is recorded of the cluster.
@@ -179,17 +186,17 @@ fn shows_members(inputs: &Inputs) -> bool {
     !inputs.etcd.status.members.is_empty() || inputs.pods.iter().any(has_data)
 }
 
-/// Reads what members are registered with, from the configuration that they have; nothing while there are none.
-fn frozen(inputs: &Inputs, are_registered: bool) -> Result<Option<Frozen>, String> {
+/// Reads what members are registered with, from the configuration that they have.
+fn read_frozen(inputs: &Inputs) -> Result<Option<Frozen>, String> {
     let name = Config::name(&inputs.etcd.name);
     let set = inputs.stateful_set().map(|set| &set.object);
-    let config = inputs.own_object(Kind::ConfigMap, &name).filter(|_| are_registered);
-    let read = |config: &LiveObject| {
+    let Some(config) = inputs.own_object(Kind::ConfigMap, &name) else { return Ok(None) };
+    let read = || {
         let starts = config.object.get("data").and_then(|data| data.get(Starts::KEY)?.as_str());
         crate::member::format::refuse_later(starts.unwrap_or_default())?;
         Frozen::of(&config.object, set)
     };
-    config.map(read).transpose().map_err(|fault| {
+    read().map(Some).map_err(|fault| {
         format!(
             "ConfigMap {name} can't be read ({fault}), and it says how the members are registered: no object is changed. If \
              a later release wrote it, use that one"
@@ -202,16 +209,23 @@ fn starts(inputs: &Inputs) -> Starts {
     let config = inputs.config_map();
     let text = config.and_then(|config| config.object.get("data")?.get(Starts::KEY)?.as_str());
     let mut starts = text.and_then(|text| Starts::read(text).ok()).unwrap_or_default();
-    let reported = inputs.pods.iter().filter_map(|pod| Some((&pod.name, pod.report()?.seen()?)));
-    for (pod, seen) in inputs.last_reports.iter().map(|(pod, seen)| (pod, *seen)).chain(reported) {
-        starts.note(pod, seen);
+    for (pod, seen) in &inputs.last_reports {
+        starts.note(pod, *seen);
+    }
+    for pod in &inputs.pods {
+        if let Some(report) = pod.report()
+            && let Some(seen) = report.seen()
+        {
+            starts.note(&pod.name, seen);
+        }
     }
     starts
 }
 
 /// Returns the spec's target, with what existing objects and members have to keep.
 fn existing(inputs: &Inputs, has_members: bool) -> Target {
-    let (etcd, set) = (&inputs.etcd, inputs.stateful_set().map(|set| &set.object));
+    let etcd = &inputs.etcd;
+    let set = inputs.stateful_set().map(|set| &set.object);
     let last = inputs.last_set();
     let pod = last.as_deref().map(|set| at(set, "spec.template"));
     // A restored Etcd has no status that would show its move.
@@ -222,16 +236,18 @@ fn existing(inputs: &Inputs, has_members: bool) -> Target {
         storage_class: set.map(|set| storage_class(set).unwrap_or_default().to_owned()),
         source_endpoints: if etcd.status.is_true(SOURCES_LEFT) || may_have_moved {
             Some(Vec::new())
+        } else if inputs.is_joined() {
+            last.as_deref().and_then(source_endpoints)
         } else {
-            last.as_deref().filter(|_| inputs.is_joined()).and_then(source_endpoints)
+            None
         },
         related_members: inputs.related_etcds.iter().flat_map(|related| related.members.clone()).collect(),
         restores: !has_members && etcd.annotations.contains_key(RESTORE),
         // A running cluster isn't restarted for a new default.
-        spreads: pod.map_or_else(
-            || !has_members || Safeguard::RecreateAsItWas.is_on(),
-            |pod| is_spread(&etcd.name, pod),
-        ),
+        spreads: match pod {
+            Some(pod) => is_spread(&etcd.name, pod),
+            None => !has_members || Safeguard::RecreateAsItWas.is_on(),
+        },
         former_accounts: former_accounts(inputs),
         refused_store: inputs.refused_store.clone(),
         ..Target::of(etcd)

@@ -102,7 +102,7 @@ pub(in crate::controller) struct Inventory {
 impl Inputs {
     /// Returns the tasks, if it is known which operations they request.
     pub(in crate::controller) fn requests(&self) -> Option<&[OpsTask]> {
-        self.tasks.as_deref().filter(|_| !self.tasks_lack_specs)
+        if self.tasks_lack_specs { None } else { self.tasks.as_deref() }
     }
 
     /// Returns the image of etcd that the spec, or else the administrator, names.
@@ -117,8 +117,11 @@ impl Inputs {
 
     /// Returns the StatefulSet. While there is none, returns one with the first pod as its template.
     pub(in crate::controller) fn last_set(&self) -> Option<Cow<'_, Value>> {
-        let of_pod = || Some(json!({"spec": {"template": self.pods.first()?.outdated.as_ref()?}}));
-        self.stateful_set().map(|set| Cow::Borrowed(&set.object)).or_else(|| of_pod().map(Cow::Owned))
+        if let Some(set) = self.stateful_set() {
+            return Some(Cow::Borrowed(&set.object));
+        }
+        let pod = self.pods.first()?.outdated.as_ref()?;
+        Some(Cow::Owned(json!({"spec": {"template": pod}})))
     }
 
     /// Returns the revision of that template, once the StatefulSet's controller has seen it.
@@ -136,21 +139,22 @@ impl Inputs {
         if let Some(set) = self.stateful_set() {
             return image(&set.object);
         }
-        let config = self.config_map()?;
-        annotation(&config.object, ETCD_IMAGE).filter(|_| Safeguard::RecreateAsItWas.is_on())
+        if !Safeguard::RecreateAsItWas.is_on() {
+            return None;
+        }
+        annotation(&self.config_map()?.object, ETCD_IMAGE)
     }
 
     /// Whether a pod has another hash in this annotation than the template.
     pub(in crate::controller) fn differs_in(&self, pod: &Pod, hash: &str) -> bool {
-        pod.outdated
-            .as_ref()
-            .zip(self.template())
-            .is_some_and(|(pod, template)| annotation(pod, hash) != annotation(template, hash))
+        let Some(pod) = &pod.outdated else { return false };
+        let Some(template) = self.template() else { return false };
+        annotation(pod, hash) != annotation(template, hash)
     }
 
     /// Returns the node of a pod, if that doesn't answer.
     pub(in crate::controller) fn lost_node<'p>(&self, pod: &'p Pod) -> Option<&'p str> {
-        pod.node.as_deref().filter(|_| pod.placement.is_lost(self.now))
+        if pod.placement.is_lost(self.now) { pod.node.as_deref() } else { None }
     }
 
     /// Checks that all pods can end. One on a lost node never does, and its etcd could still run.
@@ -162,7 +166,8 @@ impl Inputs {
     /// Whether a pod is on a lost node, or finds no node for the volume that it has.
     pub(in crate::controller) fn is_stranded(&self, pod: &Pod) -> bool {
         let has_volume = pod.claim.as_ref().is_some_and(|claim| claim.capacity.is_some());
-        self.lost_node(pod).is_some() || pod.placement == Placement::Unschedulable && has_volume
+        let finds_no_node = pod.placement == Placement::Unschedulable && has_volume;
+        self.lost_node(pod).is_some() || finds_no_node
     }
 
     /// Returns why the last write of a kind has failed.
@@ -255,9 +260,12 @@ impl Inputs {
         if self.etcd.spec.replicas > 0 || self.held_pods().is_some() {
             return None;
         }
-        // While the StatefulSet is renewed, its pods run without it.
-        let orphans = || self.pods.iter().filter(|pod| !pod.is_terminating).map(|pod| pod.ordinal + 1).max();
-        self.stateful_set().map_or_else(orphans, |set| Some(set.kept_pods())).filter(|pods| *pods > 0)
+        let pods = match self.stateful_set() {
+            Some(set) => set.kept_pods(),
+            // While the StatefulSet is renewed, its pods run without it.
+            None => self.pods.iter().filter(|pod| !pod.is_terminating).map(|pod| pod.ordinal + 1).max()?,
+        };
+        (pods > 0).then_some(pods)
     }
 
     /// Whether the status lists the member of a pod.
@@ -281,7 +289,8 @@ impl Inputs {
     /// Returns the id of a member in the status.
     fn known_id(&self, ordinal: u32) -> Option<MemberId> {
         let name = self.etcd.member(ordinal);
-        self.etcd.status.members.iter().find(|member| member.name == name)?.id.as_deref()?.parse().ok()
+        let member = self.etcd.status.members.iter().find(|member| member.name == name)?;
+        member.id.as_deref()?.parse().ok()
     }
 
     /// Whether another member has removed this one at the controller's request.

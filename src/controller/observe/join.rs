@@ -28,18 +28,17 @@ impl Derived {
         let wanted = self.target.pods;
         let pods: Vec<Option<&Pod>> = (0..wanted).map(|ordinal| self.pod(ordinal)).collect();
         let joined = pods.iter().flatten().filter(|pod| votes(pod)).count();
-        let mut why = self.waits(|pod| {
-            let reason = || pod.waits_for().unwrap_or_else(|| format!("{} is being joined", pod.name));
-            (!votes(pod)).then(reason)
-        });
-        let all: Option<Vec<&Report>> = pods.into_iter().map(|pod| pod.and_then(Pod::report)).collect();
-        match all.filter(|_| why.is_empty() && wanted > 0) {
-            None if wanted == 0 => why.push("spec.replicas is 0: nothing joins yet".to_owned()),
-            None => {}
-            Some(all) => match proved(&all, source) {
+        let mut why = self.waits(why_not_joined);
+        let reports: Option<Vec<&Report>> = pods.into_iter().map(|pod| pod.and_then(Pod::report)).collect();
+        if wanted == 0 {
+            why.push("spec.replicas is 0: nothing joins yet".to_owned());
+        } else if why.is_empty()
+            && let Some(reports) = reports
+        {
+            match joined_cluster(&reports, source) {
                 Ok(cluster) => return Some(Join::Complete(cluster)),
                 Err(missing) => why.push(missing),
-            },
+            }
         }
         Some(Join::Waits { joined, why })
     }
@@ -49,12 +48,18 @@ fn votes(pod: &Pod) -> bool {
     pod.is_ready && pod.is_voter() && !pod.is_terminating
 }
 
+fn why_not_joined(pod: &Pod) -> Option<String> {
+    if votes(pod) {
+        return None;
+    }
+    Some(pod.waits_for().unwrap_or_else(|| format!("{} is being joined", pod.name)))
+}
+
 /// Returns the cluster if every report names the same one, and one list of it has all own members as voters and all source
 /// members.
-fn proved(reports: &[&Report], source: &OwnedBootstrap) -> Result<ClusterId, String> {
+fn joined_cluster(reports: &[&Report], source: &OwnedBootstrap) -> Result<ClusterId, String> {
     let clusters: BTreeSet<ClusterId> = reports.iter().flat_map(|report| clusters(report)).collect();
-    let mut clusters = clusters.into_iter();
-    let (Some(cluster), None) = (clusters.next(), clusters.next()) else {
+    let [cluster] = Vec::from_iter(clusters)[..] else {
         return Err("the members don't report one cluster".to_owned());
     };
     let mut missing = Vec::new();
@@ -76,15 +81,20 @@ pub fn clusters(report: &Report) -> impl Iterator<Item = ClusterId> {
     report.cluster.into_iter().chain(data)
 }
 
+/// Names the own voters and the source members that the member list of one report lacks.
 fn missing_in(seen_by: &Report, reports: &[&Report], source: &OwnedBootstrap) -> Vec<String> {
     let list = &seen_by.members;
-    let own = reports.iter().filter(|report| {
-        !list
-            .iter()
-            .any(|listed| Some(listed.id) == report.id && !listed.learner && listed.name == report.name)
-    });
-    let own = own.map(|report| format!("{} as a voter", report.name));
-    let sources =
-        source.members.iter().filter(|member| !list.iter().any(|listed| listed.name == member.name));
-    own.chain(sources.map(|member| format!("the source's {}", member.name))).collect()
+    let mut missing = Vec::new();
+    for report in reports {
+        let mut voters = list.iter().filter(|listed| !listed.learner);
+        if !voters.any(|voter| Some(voter.id) == report.id && voter.name == report.name) {
+            missing.push(format!("{} as a voter", report.name));
+        }
+    }
+    for member in &source.members {
+        if !list.iter().any(|listed| listed.name == member.name) {
+            missing.push(format!("the source's {}", member.name));
+        }
+    }
+    missing
 }

@@ -13,6 +13,13 @@ use crate::member::{Listed, MemberId, quorum};
 /// The role, in status, of a member that has no vote.
 pub(in crate::controller) const LEARNER: &str = "Learner";
 
+/// How many voters a cluster has, and on how many it can count.
+#[derive(Clone, Copy, Debug, Default)]
+pub(in crate::controller) struct Voters {
+    pub(in crate::controller) available: usize,
+    pub(in crate::controller) all: usize,
+}
+
 /// Whether a member has a vote, by its role in status.
 pub(in crate::controller) fn has_vote(member: &OwnedMemberStatus) -> bool {
     member.role.as_deref().is_some_and(|role| role != LEARNER)
@@ -52,10 +59,11 @@ pub(in crate::controller) fn other_voters(observed: &Derived) -> Vec<String> {
 
 /// Counts the cluster's voters that don't belong to this Etcd, and those of them that don't answer.
 pub(in crate::controller) fn others(observed: &Derived) -> Others {
-    let known = observed.etcd.status.other_voters.len();
-    let all = listed(observed)
-        .map(|listed| listed.iter().filter(|member| !member.learner && !is_own(observed, member)).count());
-    Others { all: all.unwrap_or(known).max(observed.etcd.sources()), dead: dead(observed).len() }
+    let all = match listed(observed) {
+        Some(listed) => listed.iter().filter(|member| !member.learner && !is_own(observed, member)).count(),
+        None => observed.etcd.status.other_voters.len(),
+    };
+    Others { all: all.max(observed.etcd.sources()), dead: dead(observed).len() }
 }
 
 /// Finds voters that don't belong to this Etcd and don't answer: their ids and names.
@@ -94,25 +102,18 @@ pub(in crate::controller) fn listed(observed: &Derived) -> Option<&[Listed]> {
 
 /// Counts the voters that can be there, apart from one member, and all voters. The members that were ready a moment ago take a
 /// while to notice that pods are gone.
-pub(in crate::controller) fn count_voters(
-    observed: &Derived,
-    without: Option<&str>,
-) -> Option<(usize, usize)> {
+pub(in crate::controller) fn count_voters(observed: &Derived, without: Option<&str>) -> Option<Voters> {
     let voters = listed(observed)?.iter().filter(|member| !member.learner);
     let runs = |name: &str| observed.pod_of(name).is_some_and(|pod| pod.is_running);
     let is_there =
         |voter: &&Listed| if is_own(observed, voter) { runs(&voter.name) } else { !voter.unhealthy };
-    Some((
-        voters.clone().filter(|voter| Some(voter.name.as_str()) != without).filter(is_there).count(),
-        voters.count(),
-    ))
+    let remaining = voters.clone().filter(|voter| Some(voter.name.as_str()) != without);
+    Some(Voters { available: remaining.filter(is_there).count(), all: voters.count() })
 }
 
-/// Returns how many voters can be there and how many a quorum needs, if those are fewer.
-pub(in crate::controller) fn missing_quorum(observed: &Derived) -> Option<(usize, usize)> {
-    count_voters(observed, None)
-        .map(|(there, all)| (there, quorum(all)))
-        .filter(|(there, needed)| there < needed)
+/// Counts the voters, if too few can be there for a quorum.
+pub(in crate::controller) fn missing_quorum(observed: &Derived) -> Option<Voters> {
+    count_voters(observed, None).filter(|voters| voters.available < quorum(voters.all))
 }
 
 /// Whether a member answers linearizable reads, and enough voters are left for that.
@@ -122,23 +123,19 @@ pub(in crate::controller) fn has_quorum(observed: &Derived) -> bool {
 
 pub(in crate::controller) fn is_own(observed: &Derived, listed: &Listed) -> bool {
     let is_id = |id: &str| id == listed.id.to_string();
-    let known = observed.etcd.status.members.iter();
-    let mut known = known.map(|member| (member.name.as_str(), member.id.as_deref()));
+    let mut known = observed.etcd.status.members.iter();
     let mut reported = observed.pods.iter().filter_map(|pod| pod.report()?.id);
     let mut named = (0..observed.target.pods).map(|ordinal| observed.etcd.member(ordinal));
-    known.any(|(name, id)| name == listed.name || id.is_some_and(is_id))
+    known.any(|member| member.name == listed.name || member.id.as_deref().is_some_and(is_id))
         || reported.any(|id| id == listed.id)
         || named.any(|name| name == listed.name)
 }
 
 /// Whether the pods have had no quorum for longer than a restart or an election takes.
 pub(in crate::controller) fn has_lost_quorum(observed: &Derived) -> bool {
-    let ready = observed
-        .etcd
-        .status
-        .condition("Ready")
-        .filter(|ready| ["QuorumLost", "NotQuorateYet"].contains(&ready.reason.as_str()));
-    !has_quorum(observed)
-        && ready
-            .is_some_and(|ready| observed.is_older(&ready.last_transition_time, SignedDuration::from_mins(1)))
+    let Some(ready) = observed.etcd.status.condition("Ready") else { return false };
+    let had_no_quorum = ["QuorumLost", "NotQuorateYet"].contains(&ready.reason.as_str());
+    had_no_quorum
+        && !has_quorum(observed)
+        && observed.is_older(&ready.last_transition_time, SignedDuration::from_mins(1))
 }

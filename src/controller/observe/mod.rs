@@ -3,7 +3,8 @@
 //! | file | what is in it |
 //! |---|---|
 //! | `inputs`, `derived`, `observed` | all that a decision depends on; what follows from it, with the target; and that with the rendered objects |
-//! | `pod`, `node`, `claim` | a member's pod with its agent's report, whether its node is lost, and its PVC |
+//! | `pod`, `read_pod` | a member's pod with its agent's report, and how both are read |
+//! | `node`, `claim`, `reconnect` | whether its node is lost, its PVC, and whether clients have found it |
 //! | `related_etcd`, `connection`, `source_set` | other Etcds with members in the same cluster, what proves that, and the source's `StatefulSets` |
 //! | `membership`, `join` | the cluster's voters, whether they are a quorum, and how far a join is |
 //! | `broken`, `links` | which members can't work or answer, and which can't reach each other |
@@ -40,6 +41,7 @@ mod object;
 mod observed;
 mod pod;
 pub(super) mod quota;
+mod read_pod;
 mod reconnect;
 mod related_etcd;
 pub(super) mod replacement;

@@ -23,23 +23,28 @@ pub(in crate::controller) fn was_created_for(object: &Value, etcd: &Etcd) -> boo
 impl Inputs {
     /// Whether an object is this Etcd's, or is about to be adopted.
     pub(in crate::controller) fn owns(&self, live: &LiveObject) -> bool {
-        live.belongs_to(&self.etcd.uid)
-            || was_created_for(&live.object, &self.etcd)
-                && self.difference_from_namesake().is_none()
-                && Safeguard::Adopt.is_on()
+        if live.belongs_to(&self.etcd.uid) {
+            return true;
+        }
+        was_created_for(&live.object, &self.etcd)
+            && self.difference_from_namesake().is_none()
+            && Safeguard::Adopt.is_on()
     }
 
     /// Names a field that can't be changed, and in which the earlier Etcd has differed. With this spec, its members would be
     /// others, or have other volumes.
     pub(in crate::controller) fn difference_from_namesake(&self) -> Option<String> {
-        let prefix = self.config().map(|config| config.owner.member_name_prefix);
-        if let Some(prefix) = prefix.filter(|prefix| *prefix != self.etcd.spec.member_name_prefix) {
-            let named = |prefix| format!("spec.memberNamePrefix {prefix:?}");
-            return Some(prefix.map_or_else(|| "no spec.memberNamePrefix".to_owned(), named));
+        if let Some(config) = self.config()
+            && config.owner.member_name_prefix != self.etcd.spec.member_name_prefix
+        {
+            return Some(match config.owner.member_name_prefix {
+                Some(prefix) => format!("spec.memberNamePrefix {prefix:?}"),
+                None => "no spec.memberNamePrefix".to_owned(),
+            });
         }
         let set = self.object(Kind::StatefulSet, &self.etcd.name)?;
-        let template =
-            at(items_of(at(&set.object, "spec.volumeClaimTemplates")).first()?, "metadata.name").as_str()?;
+        let templates = items_of(at(&set.object, "spec.volumeClaimTemplates"));
+        let template = at(templates.first()?, "metadata.name").as_str()?;
         (template != claim_template(&self.etcd)).then(|| format!("spec.volumeClaimTemplate {template:?}"))
     }
 }

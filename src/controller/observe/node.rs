@@ -26,8 +26,10 @@ impl Placement {
         // The node controller takes `Ready` away, and leaves what the kubelet has said about the containers.
         let is_marked = condition(pod, "Ready", "False")
             .is_some_and(|ready| ready.reason.as_deref() != Some("ReadinessGatesNotReady"));
+        if is_marked && condition(pod, "ContainersReady", "True").is_some() {
+            return Self::Lost;
+        }
         match &pod.metadata.deletion_timestamp {
-            _ if is_marked && condition(pod, "ContainersReady", "True").is_some() => Self::Lost,
             Some(end) => Self::Ends(end.0),
             None if condition(pod, "PodScheduled", "False").is_some() => Self::Unschedulable,
             None => Self::Usual,
@@ -66,5 +68,8 @@ pub(in crate::controller) fn command_to_delete(etcd: &Etcd, pod: &str, placement
 
 /// Returns the node of a pod, if that is lost.
 pub(crate) fn lost_node(pod: &KubernetesPod, now: Timestamp) -> Option<&str> {
-    pod.spec.as_ref()?.node_name.as_deref().filter(|_| Placement::of(pod).is_lost(now))
+    if !Placement::of(pod).is_lost(now) {
+        return None;
+    }
+    pod.spec.as_ref()?.node_name.as_deref()
 }

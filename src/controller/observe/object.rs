@@ -46,7 +46,7 @@ impl LiveObject {
 
     /// Returns how many pods a StatefulSet keeps. It is about to delete the others.
     pub(in crate::controller) fn kept_pods(&self) -> u32 {
-        self.replicas().filter(|_| !self.is_terminating).unwrap_or_default()
+        if self.is_terminating { 0 } else { self.replicas().unwrap_or_default() }
     }
 
     /// Whether it was created for the Etcd with this UID.

@@ -36,6 +36,9 @@ impl Deref for Observed {
 impl Observed {
     /// Returns the members' next configuration, unless nothing can be rendered.
     pub(in crate::controller) fn next_config(&self) -> Option<Config> {
-        config(&self.etcd, &self.target).ok().filter(|_| self.rendered.is_ok())
+        if self.rendered.is_err() {
+            return None;
+        }
+        config(&self.etcd, &self.target).ok()
     }
 }

@@ -1,30 +1,19 @@
-//! A member's pod, and what its agent reported.
+//! A member's pod, and what its agent's report says about the member. `read_pod` fills it in.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use jiff::{SignedDuration, Timestamp};
-use k8s_openapi::api::core::v1::{ContainerStatus, Pod as KubernetesPod};
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
-use kube::ResourceExt as _;
-use serde::Deserialize as _;
-use serde::de::DeserializeOwned;
+use jiff::Timestamp;
 use serde_json::Value;
 
-use super::node::{Placement, condition};
-use crate::controller::etcd::Etcd;
+use super::node::Placement;
 use crate::controller::observe::claim::Claim;
 use crate::controller::safeguard::Safeguard;
-use crate::etcd::desired::CONTAINER;
-use crate::member::format::decode;
-use crate::member::stamp::{Stamp, VALID};
+use crate::member::stamp::Stamp;
 use crate::member::{
-    Action, ActionRequest, BACKUP_REPORT, BOOTSTRAP_PERMIT, BackupReport, BootstrapPermit, EVICTION_REQUEST,
-    EvictionRequest, Listed, MEMBER_REPORT, MemberId, REMOVAL_REQUEST, RemovalRequest, Report, Role,
-    SNAPSHOT_REQUEST, SecurityReport, SnapshotRequest, TASK_REQUEST, TaskResult, Usage, Volume, WaitReason,
-    Waiting,
+    BackupReport, BootstrapPermit, MemberId, Report, Role, SecurityReport, TaskResult, Usage, Volume,
+    WaitReason,
 };
-use crate::util::renamed;
 
 /// Label with the revision of a StatefulSet that a pod is of.
 pub(in crate::controller) const REVISION: &str = "controller-revision-hash";
@@ -110,170 +99,31 @@ pub enum ReportState {
     Current(Box<Report>),
 }
 
-impl ReportState {
-    /// An agent that reports under the former name can't read a permit. Its pod is replaced instead of getting one.
-    fn of_agent(mut self, is_former: bool) -> Self {
-        if let Self::Current(report) = &mut self
-            && let Some(waiting) = &mut report.waiting
-            && is_former
-            && waiting.why == WaitReason::AwaitingBootstrap
-        {
-            waiting.why = WaitReason::Configuration;
-            "its agent is of an earlier release".clone_into(&mut waiting.message);
-        }
-        self
-    }
-}
-
 impl Pod {
-    /// Reads a pod of a StatefulSet. Returns nothing for a pod of another owner.
-    pub(crate) fn read(whole: Value, etcd: &Etcd, stateful_set: &str) -> Option<Self> {
-        Self::read_if(whole, etcd, |owner| owner.is_some_and(|owner| owner.uid == stateful_set))
-    }
-
-    /// Reads a pod with the controller's labels. While the StatefulSet is deleted and created again, its pods have the former
-    /// owner, none, or the next.
-    pub(in crate::controller) fn read_labelled(whole: Value, etcd: &Etcd) -> Option<Self> {
-        Self::read_if(whole, etcd, |owner| {
-            owner.is_none_or(|owner| owner.kind == "StatefulSet" && owner.name == etcd.name)
-        })
-    }
-
-    fn read_if(
-        whole: Value,
-        etcd: &Etcd,
-        has_owner: impl Fn(Option<&OwnerReference>) -> bool,
-    ) -> Option<Self> {
-        let pod = &KubernetesPod::deserialize(&whole).ok()?;
-        let metadata = &pod.metadata;
-        if !has_owner(metadata.owner_references.iter().flatten().find(|owner| owner.controller == Some(true)))
-        {
-            return None;
-        }
-        let name = metadata.name.clone()?;
-        let ordinal = name.strip_prefix(&etcd.name)?.strip_prefix('-')?;
-        let ordinal = crate::etcd::ordinal(ordinal).and_then(|ordinal| u32::try_from(ordinal).ok())?;
-        let annotation = |key: &str| renamed::annotation(metadata.annotations.as_ref(), key);
-        let present_report = pod.annotations().get(MEMBER_REPORT);
-        let started = container(pod).and_then(running_since);
-        let report_state = report_state(annotation(MEMBER_REPORT), started, etcd, ordinal)
-            .of_agent(present_report.is_none());
-        let counting = present_report.filter(|_| matches!(report_state, ReportState::Current(_)));
-        let ready = condition(pod, "Ready", "True");
-        let mut read = Self {
-            name,
-            uid: metadata.uid.clone()?,
-            resource_version: metadata.resource_version.clone()?,
-            ordinal,
-            is_terminating: metadata.deletion_timestamp.is_some(),
-            is_ready: ready.is_some(),
-            is_running: started.is_some(),
-            trouble: trouble(pod),
-            revision: pod.labels().get(REVISION).cloned().unwrap_or_default(),
-            claim: None,
-            mounted_by: mounted_by(pod),
-            outdated: None,
-            permit: annotation(BOOTSTRAP_PERMIT)
-                .map(|text| decode(text).map_or(HeldPermit::Invalid, HeldPermit::Valid)),
-            removal_requested: decoded(annotation(REMOVAL_REQUEST)).map(|it: RemovalRequest| it.member),
-            eviction_requested: decoded(annotation(EVICTION_REQUEST)).map(|it: EvictionRequest| it.member),
-            task_requested: None,
-            comparison_requested: None,
-            real_names: BTreeMap::new(),
-            snapshot_requested: decoded(annotation(SNAPSHOT_REQUEST)).map(|it: SnapshotRequest| it.occasion),
-            created: metadata.creation_timestamp.as_ref().map(|created| created.0),
-            report_state,
-            backup: decoded(annotation(BACKUP_REPORT).filter(|text| text.len() <= Report::BYTES_MAX)),
-            usage: counting.map(|report| Usage::read(report)).unwrap_or_default(),
-            security: counting.map(|report| SecurityReport::read(report)).unwrap_or_default(),
-            stamp: counting.map(|report| Stamp::read(report)).unwrap_or_default(),
-            node: pod.spec.as_ref().and_then(|spec| spec.node_name.clone()),
-            placement: Placement::of(pod),
-            ready_since: ready.and_then(|ready| ready.last_transition_time.as_ref()).map(|time| time.0),
-            whole: whole.into(),
-            // Its webhook writes this on each pod that it may change.
-            has_vertical_autoscaler: pod.annotations().contains_key("vpaObservedContainers"),
-        };
-        read.set_task(decoded(annotation(TASK_REQUEST)));
-        read.use_aliases(etcd);
-        if read.placement == Placement::Lost {
-            read.lose_node(&read.node.clone().unwrap_or_default());
-        }
-        Some(read)
-    }
-
-    pub(in crate::controller) fn set_task(&mut self, mut request: Option<ActionRequest>) {
-        let comparison = request.take_if(|request| request.task == Action::CompareMembers);
-        self.comparison_requested = comparison.map(|request| request.occasion);
-        self.task_requested = request.map(|request| request.occasion);
-    }
-
-    /// Gives the source members in its report the names that they have in the spec.
-    pub(in crate::controller) fn use_aliases(&mut self, etcd: &Etcd) {
-        let ReportState::Current(report) = &mut self.report_state else { return };
-        let recorded =
-            etcd.status.bootstrap_with_existing_cluster.iter().flat_map(|snapshot| &snapshot.members);
-        let sources = recorded.chain(etcd.spec.source().into_iter().flat_map(|source| &source.members));
-        for listed in &mut report.members {
-            let Some(checksums) = self.stamp.peer_checksums.get(&listed.id) else { continue };
-            if let Some(source) = sources.clone().find(|source| source.has_url_among(checksums)) {
-                let real = std::mem::replace(&mut listed.name, source.name.clone());
-                self.real_names.insert(listed.id, real);
-            }
-        }
-    }
-
-    /// Returns how much longer its report counts. `None` if there is none, or it has no time.
-    pub(in crate::controller) fn time_to_expiry(&self, now: Timestamp) -> Option<SignedDuration> {
-        self.report()?;
-        Some(VALID - now.duration_since(self.stamp.time()?))
-    }
-
-    /// Forgets a report that wasn't renewed. That of a pod on a lost node has nothing left that could be outdated.
-    pub(crate) fn expire_report(&mut self, now: Timestamp) {
-        let is_expired = self.time_to_expiry(now).is_some_and(|left| left.is_negative());
-        if let Some(written) = self.stamp.time().filter(|_| is_expired && !self.placement.is_lost(now)) {
-            let why = format!(
-                "its agent hasn't reported since {written}. Check that the pod reaches the API server, and its node's clock: \
-                 kubectl logs {} -c {CONTAINER}",
-                self.name
-            );
-            (self.report_state, self.usage) = (ReportState::Invalid(why), Usage::default());
-        }
-    }
-
     /// Whether it is ready, and its report doesn't count. The cluster may well have a quorum then.
     pub(in crate::controller) const fn serves_without_report(&self) -> bool {
         self.is_ready && matches!(self.report_state, ReportState::Invalid(_))
     }
 
-    /// Forgets what a pod on a lost node has said about the cluster. Its etcd may still run there.
-    pub(in crate::controller) fn lose_node(&mut self, node: &str) {
-        self.trouble = Some(format!("is on the node {node}, which doesn't answer"));
-        if let ReportState::Current(report) = &mut self.report_state {
-            (report.role, report.members, report.alarms) = Default::default();
-            let message = format!("its node {node} doesn't answer");
-            report.waiting = Some(Waiting { why: WaitReason::Unreachable, message, since: String::new() });
-        }
-    }
-
     /// Returns its role for a person. It doesn't lead any more if another pod does in a later term, or sees it as unhealthy.
     pub(crate) fn role_among(&self, pods: &[Self]) -> Option<Role> {
-        let own = self.report()?;
+        let role = self.role()?;
         let mut leaders = pods.iter().filter(|pod| pod.uid != self.uid && pod.role() == Some(Role::Leader));
-        let is_deposed = leaders.any(|leader| {
-            let mut seen = leader.report().into_iter().flat_map(|report| &report.members);
-            match (leader.stamp.term, self.stamp.term) {
-                (Some(other), Some(term)) => other > term,
-                _ => seen.any(|member| Some(member.id) == own.id && member.unhealthy),
-            }
-        });
-        own.role.map(|role| if role == Role::Leader && is_deposed { Role::Voter } else { role })
+        if role == Role::Leader && leaders.any(|leader| self.is_deposed_by(leader)) {
+            return Some(Role::Voter);
+        }
+        Some(role)
     }
 
-    /// Gives it the PVC that its spec names, unless that was created after the pod had mounted an earlier one.
-    pub(in crate::controller) fn set_claim(&mut self, claim: Option<Claim>) {
-        self.claim = claim.filter(|claim| self.mounted_by.is_none() || claim.created <= self.mounted_by);
+    fn is_deposed_by(&self, leader: &Self) -> bool {
+        if let Some(own_term) = self.stamp.term
+            && let Some(other_term) = leader.stamp.term
+        {
+            return other_term > own_term;
+        }
+        let id = self.report().and_then(|report| report.id);
+        let mut seen = leader.report().into_iter().flat_map(|report| &report.members);
+        seen.any(|member| Some(member.id) == id && member.unhealthy)
     }
 
     /// Whether the PVC that it has mounted is being deleted, or is gone.
@@ -408,11 +258,16 @@ impl Pod {
     /// `id` is the last known one. Without it the name decides, although an Etcd of that name in another Kubernetes cluster may
     /// have joined.
     pub(crate) fn is_outside(&self, id: Option<MemberId>) -> bool {
-        let is_unlisted = |report: &Report| {
-            let is_it = |listed: &Listed| id.map_or(listed.name == report.name, |id| listed.id == id);
-            report.id.is_none() && !report.members.is_empty() && !report.members.iter().any(is_it)
-        };
-        self.has_left() || self.gave_up_joining() && self.report().is_some_and(is_unlisted)
+        let Some(report) = self.report() else { return false };
+        if report.left {
+            return true;
+        }
+        let is_listed = report.members.iter().any(|listed| match id {
+            Some(id) => listed.id == id,
+            None => listed.name == report.name,
+        });
+        let is_unlisted = !report.members.is_empty() && !is_listed;
+        report.id.is_none() && is_unlisted && self.gave_up_joining()
     }
 
     /// Whether its member has been removed from the cluster, and the agent only has to record that.
@@ -429,12 +284,12 @@ impl Pod {
     /// Whether it has no member, and has seen that it must not join any more. An id that no list shows is one that it gave up
     /// to join again.
     pub(crate) fn gave_up_joining(&self) -> bool {
-        self.report().is_some_and(|report| {
-            let is_aware = self.wait_reason() == Some(WaitReason::Terminating);
-            let gave_up =
-                |id| !report.members.is_empty() && report.members.iter().all(|listed| listed.id != id);
-            is_aware && report.id.is_none_or(gave_up)
-        })
+        let Some(report) = self.report() else { return false };
+        if self.wait_reason() != Some(WaitReason::Terminating) {
+            return false;
+        }
+        let Some(id) = report.id else { return true };
+        !report.members.is_empty() && report.members.iter().all(|listed| listed.id != id)
     }
 
     /// Whether its agent may be about to add a member: its volume has no data, and it hasn't seen yet that the member isn't
@@ -475,73 +330,9 @@ impl Pod {
         };
         Some(format!("{}{what}", self.name))
     }
-}
 
-fn decoded<T: DeserializeOwned>(annotation: Option<&str>) -> Option<T> {
-    decode(annotation?).ok()
-}
-
-fn report_state(
-    annotation: Option<&str>,
-    started: Option<Timestamp>,
-    etcd: &Etcd,
-    ordinal: u32,
-) -> ReportState {
-    let (Some(text), Some(started)) = (annotation, started) else {
-        return if annotation.is_some() { ReportState::Stale } else { ReportState::Missing };
-    };
-    let report = match Report::read(text) {
-        Ok(report) => report,
-        Err(why) => return ReportState::Invalid(why),
-    };
-    match report.started.parse::<Timestamp>() {
-        Err(_) => ReportState::Invalid(format!("started {:?} is no time", report.started)),
-        Ok(began) if began < started => ReportState::Stale,
-        Ok(_) if report.name != etcd.member(ordinal) => ReportState::Invalid(format!(
-            "it is about {:?}, and this is {:?}",
-            report.name,
-            etcd.member(ordinal)
-        )),
-        Ok(_) => ReportState::Current(Box::new(report)),
+    /// Explains why it isn't a ready voter.
+    pub(in crate::controller) fn explain_unready(&self) -> String {
+        self.waits_for().unwrap_or_else(|| format!("{} is not ready", self.name))
     }
-}
-
-/// The API server dates the scheduling, and the node the initialization. The later time is right even if one clock lags.
-fn mounted_by(pod: &KubernetesPod) -> Option<Timestamp> {
-    let time = |kind| Some(condition(pod, kind, "True")?.last_transition_time.as_ref()?.0);
-    let initialized = time("Initialized")?;
-    time("PodScheduled").max(Some(initialized))
-}
-
-fn container(pod: &KubernetesPod) -> Option<&ContainerStatus> {
-    let statuses = pod.status.as_ref()?.container_statuses.as_ref()?;
-    statuses.iter().find(|status| status.name == CONTAINER)
-}
-
-/// Returns the earliest time at which the agent of a running container can have started. Runtimes note the start after the
-/// process runs, which may be in a later second.
-fn running_since(status: &ContainerStatus) -> Option<Timestamp> {
-    let noted = status.state.as_ref()?.running.as_ref()?.started_at.as_ref()?.0;
-    let before = status.last_state.as_ref().and_then(|state| state.terminated.as_ref()?.finished_at.as_ref());
-    let earliest = match before {
-        Some(ended) => ended.0.checked_add(SignedDuration::from_secs(1)),
-        None => noted.checked_sub(SignedDuration::from_secs(if status.restart_count == 0 { 10 } else { 0 })),
-    };
-    Some(earliest.map_or(noted, |earliest| earliest.min(noted)))
-}
-
-/// Returns what the scheduler or the kubelet reports as trouble.
-fn trouble(pod: &KubernetesPod) -> Option<String> {
-    if let Some(unscheduled) = condition(pod, "PodScheduled", "False") {
-        return Some(format!("can't be scheduled: {}", unscheduled.message.as_deref().unwrap_or_default()));
-    }
-    let status = pod.status.as_ref()?;
-    let mut all = status.init_container_statuses.iter().chain(&status.container_statuses).flatten();
-    all.find_map(|status| {
-        let waiting = status.state.as_ref()?.waiting.as_ref()?;
-        let (reason, message) = (waiting.reason.as_deref()?, waiting.message.as_deref().unwrap_or_default());
-        // Every pod passes through these.
-        let is_usual = matches!(reason, "PodInitializing" | "ContainerCreating");
-        (!is_usual).then(|| format!("can't start its container {}: {reason}: {message}", status.name))
-    })
 }

@@ -38,7 +38,8 @@ fn entries(list: &Value) -> impl Iterator<Item = (&str, &str)> {
 impl Demand {
     /// Returns that of a pod, or of its template.
     pub(in crate::controller) fn of(pod: &Value) -> Self {
-        let (mut running, mut peak) = (Self::from_iter([("pods", "1")]), Self::default());
+        let mut running = Self::from_iter([("pods", "1")]);
+        let mut peak = Self::default();
         for container in items_of(at(pod, "spec.initContainers")) {
             let with_it = running.clone().merge(&Self::of_container(container), u64::saturating_add);
             peak = peak.merge(&with_it, u64::max);
@@ -46,19 +47,23 @@ impl Demand {
                 running = with_it;
             }
         }
-        let containers = items_of(at(pod, "spec.containers")).iter().map(Self::of_container);
-        containers.fold(running, |sum, one| sum.merge(&one, u64::saturating_add)).merge(&peak, u64::max)
+        for container in items_of(at(pod, "spec.containers")) {
+            running = running.merge(&Self::of_container(container), u64::saturating_add);
+        }
+        running.merge(&peak, u64::max)
     }
 
     /// A container with only a limit requests as much.
     fn of_container(container: &Value) -> Self {
-        let all = [("limits", "limits"), ("requests", "limits"), ("requests", "requests")]
-            .into_iter()
-            .flat_map(|(kind, from)| {
-                entries(at(at(container, "resources"), from))
-                    .map(move |(name, size)| (format!("{kind}.{name}"), size))
-            });
-        all.collect::<Vec<_>>().iter().map(|(name, size)| (name.as_str(), *size)).collect()
+        let mut amounts = BTreeMap::new();
+        for (name, size) in entries(at(container, "resources.limits")) {
+            amounts.insert(format!("limits.{name}"), amount(size));
+            amounts.insert(format!("requests.{name}"), amount(size));
+        }
+        for (name, size) in entries(at(container, "resources.requests")) {
+            amounts.insert(format!("requests.{name}"), amount(size));
+        }
+        Self(amounts)
     }
 
     pub(in crate::controller) fn get(&self, name: &str) -> u64 {
@@ -120,10 +125,10 @@ fn covers(quota: &Value, pod: &Value) -> bool {
         (Some("CrossNamespacePodAffinity"), _) => crosses_namespaces(pod),
         (scope, _) => matches!(scope, Some("NotTerminating" | "NotBestEffort")),
     };
-    items_of(at(quota, "spec.scopes")).iter().all(|scope| matches(scope, &Value::Null))
-        && items_of(at(quota, "spec.scopeSelector.matchExpressions"))
-            .iter()
-            .all(|term| matches(at(term, "scopeName"), term))
+    let scopes = items_of(at(quota, "spec.scopes"));
+    let terms = items_of(at(quota, "spec.scopeSelector.matchExpressions"));
+    scopes.iter().all(|scope| matches(scope, &Value::Null))
+        && terms.iter().all(|term| matches(at(term, "scopeName"), term))
 }
 
 /// Whether a term of a pod's affinity or anti-affinity names other namespaces.
@@ -151,7 +156,8 @@ pub(in crate::controller) struct Rejection {
 impl Rejection {
     /// Reads the API server's message, which is the only form that it has.
     pub(in crate::controller) fn read(error: &str) -> Option<Self> {
-        let (quota, rest) = error.split_once("exceeded quota: ")?.1.split_once(", requested: ")?;
+        let (_, rest) = error.split_once("exceeded quota: ")?;
+        let (quota, rest) = rest.split_once(", requested: ")?;
         let (requested, rest) = rest.split_once(", used: ")?;
         let (used, limited) = rest.split_once(", limited: ")?;
         let [requested, used, limited] = [requested, used, limited]
@@ -194,9 +200,12 @@ pub(in crate::controller) type Trial = Result<Verdict, String>;
 
 /// Writes bytes as a quantity, in the largest unit that is exact.
 pub(in crate::controller) fn quantity(bytes: u64) -> String {
-    let unit =
-        [(30, "Gi"), (20, "Mi"), (10, "Ki")].into_iter().find(|(bits, _)| bytes.trailing_zeros() >= *bits);
-    unit.map_or_else(|| bytes.to_string(), |(bits, name)| format!("{}{name}", bytes >> bits))
+    for (bits, unit) in [(30, "Gi"), (20, "Mi"), (10, "Ki")] {
+        if bytes.trailing_zeros() >= bits {
+            return format!("{}{unit}", bytes >> bits);
+        }
+    }
+    bytes.to_string()
 }
 
 #[cfg(test)]

@@ -16,10 +16,14 @@ impl Inputs {
 
     /// Whether a serving cluster has got a pod within this time which clients may not have found yet.
     pub(in crate::controller) fn has_unfound_pod(&self, within: SignedDuration) -> bool {
-        let serves_since = self.pods.iter().filter_map(|pod| pod.ready_since).min();
-        let is_new = |(created, since)| created > since && self.now.duration_since(created) < within;
-        let mut new = self.pods.iter().filter(|pod| pod.created.zip(serves_since).is_some_and(is_new));
-        !self.installation.platform.reconnect_time.is_zero()
-            && new.any(|pod| !pod.is_ready || self.time_to_reconnect(pod).is_some())
+        if self.installation.platform.reconnect_time.is_zero() {
+            return false;
+        }
+        let Some(serves_since) = self.pods.iter().filter_map(|pod| pod.ready_since).min() else {
+            return false;
+        };
+        let is_new = |created| created > serves_since && self.now.duration_since(created) < within;
+        let mut new = self.pods.iter().filter(|pod| pod.created.is_some_and(is_new));
+        new.any(|pod| !pod.is_ready || self.time_to_reconnect(pod).is_some())
     }
 }

@@ -52,13 +52,7 @@ impl RelatedEtcd {
         budget: Option<&Value>,
         set: Option<&LiveObject>,
     ) -> Self {
-        let can_hold = !etcd.is_terminating && pods.iter().any(|pod| pod.is_ready);
         let names = || etcd.status.members.iter().map(|member| member.name.clone());
-        let is_stopped = |name: &String| {
-            let is_unwanted =
-                |ordinal| ordinal >= etcd.spec.replicas && pods.iter().all(|pod| pod.ordinal != ordinal);
-            etcd.ordinal(name).is_some_and(is_unwanted)
-        };
         let members_if = |holds: fn(&Pod) -> bool| {
             pods.iter().filter(|pod| holds(pod)).map(|pod| etcd.member(pod.ordinal)).collect()
         };
@@ -70,15 +64,30 @@ impl RelatedEtcd {
             is_joiner: etcd.sources() > 0 && !etcd.status.members.is_empty() && !etcd.status.is_true("Left"),
             ids: Some(MemberIds::of(etcd, pods)),
             names: names().collect(),
-            stopped: names().filter(is_stopped).collect(),
+            stopped: names().filter(|name| is_stopped(etcd, pods, name)).collect(),
             etcd: format!("{}/{}", etcd.namespace, etcd.name),
             members: config.map(|config| members(config, pods)).unwrap_or_default(),
             absences: of_other_etcd(etcd, pods, budget, set.map(LiveObject::kept_pods)),
             await_alarm: members_if(Pod::awaits_alarm),
             is_out: (!pods.is_empty() || etcd.spec.replicas == 0) && pods.iter().all(Pod::is_out),
-            hold: budget.map(Hold::of).filter(|hold| can_hold || *hold == Hold::Own && !etcd.is_terminating),
+            hold: budget.and_then(|budget| effective_hold(etcd, pods, budget)),
         }
     }
+}
+
+/// Whether an Etcd neither wants nor has a pod for a member.
+fn is_stopped(etcd: &Etcd, pods: &[Pod], member: &str) -> bool {
+    let Some(ordinal) = etcd.ordinal(member) else { return false };
+    ordinal >= etcd.spec.replicas && pods.iter().all(|pod| pod.ordinal != ordinal)
+}
+
+fn effective_hold(etcd: &Etcd, pods: &[Pod], budget: &Value) -> Option<Hold> {
+    if etcd.is_terminating {
+        return None;
+    }
+    let hold = Hold::of(budget);
+    let has_ready_pod = pods.iter().any(|pod| pod.is_ready);
+    (has_ready_pod || hold == Hold::Own).then_some(hold)
 }
 
 /// Returns those of the candidates that are in an Etcd's cluster, or join it.
@@ -100,9 +109,8 @@ pub(in crate::controller) fn connected(
     let lists = || pods.iter().filter_map(Pod::report).flat_map(|report| &report.members);
     let is_removed = |name: &String| own.has_list() && lists().all(|listed| listed.name != *name);
     for other in &mut candidates {
-        other
-            .absences
-            .retain(|absence| !(other.stopped.contains(&absence.member) && is_removed(&absence.member)));
+        let is_gone = |member: &String| other.stopped.contains(member) && is_removed(member);
+        other.absences.retain(|absence| !is_gone(&absence.member));
         // The other Etcd may not know of one without members in the cluster, which has no vote to take away.
         if !own.has_members() || other.ids.as_ref().is_some_and(|ids| own.is_removed_from(ids)) {
             other.hold = None;

@@ -25,5 +25,9 @@ pub(in crate::controller) fn needs_spare(etcd: &Etcd, operation: &Operation) -> 
 
 /// Returns the ordinal of the further member while it leaves.
 pub(in crate::controller) fn spare_member(etcd: &Etcd) -> Option<u32> {
-    etcd.ordinal(of(etcd).filter(|operation| operation.is_at(&[Stage::Retire]))?.member.as_ref()?)
+    let operation = of(etcd)?;
+    if !operation.is_at(&[Stage::Retire]) {
+        return None;
+    }
+    etcd.ordinal(operation.member.as_ref()?)
 }

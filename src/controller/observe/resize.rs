@@ -40,13 +40,13 @@ type Sizes<'a> = BTreeMap<(&'static str, &'static str), &'a str>;
 
 /// Compares a pod of an earlier revision with the present template of its StatefulSet.
 pub(in crate::controller) fn resize(observed: &Derived, pod: &Pod, set: &Value) -> Resize {
-    let (Some(live), Some(template)) = (&pod.outdated, set.pointer("/spec/template")) else {
+    let Some(live) = &pod.outdated else { return Resize::Impossible };
+    let Some(template) = set.pointer("/spec/template") else { return Resize::Impossible };
+    if pod.is_terminating || observed.failure(ProblemCode::ResizeUnsupported).is_some() {
         return Resize::Impossible;
-    };
-    let is_unsupported = observed.failure(ProblemCode::ResizeUnsupported).is_some();
+    }
     // A kubelet that doesn't say what it has seen can't be followed.
-    let seen = live.pointer("/status/observedGeneration").and_then(Value::as_i64);
-    let Some(seen) = seen.filter(|_| !is_unsupported && !pod.is_terminating) else {
+    let Some(seen) = live.pointer("/status/observedGeneration").and_then(Value::as_i64) else {
         return Resize::Impossible;
     };
     if !differs_in_resources_alone(template, live) {
@@ -58,7 +58,8 @@ pub(in crate::controller) fn resize(observed: &Derived, pod: &Pod, set: &Value) 
         let Some(present) = containers(live).find(|live| live.get("name") == name) else {
             return Resize::Impossible;
         };
-        let (wanted, present) = (sizes(container), sizes(present));
+        let wanted = sizes(container);
+        let present = sizes(present);
         // A request or a limit can't be removed. One that a LimitRange has added would be added again.
         let has_defaults = annotation(live, "kubernetes.io/limit-ranger").is_some();
         if !has_defaults && present.keys().any(|size| !wanted.contains_key(size)) {
@@ -76,8 +77,11 @@ pub(in crate::controller) fn resize(observed: &Derived, pod: &Pod, set: &Value) 
 
 /// Whether the node of a ready pod has still to give it other resources.
 pub(in crate::controller) fn is_being_resized(observed: &Derived, pod: &Pod) -> bool {
-    let set = observed.stateful_set().filter(|_| pod.is_ready && pod.revision == RESIZING);
-    set.is_some_and(|set| matches!(resize(observed, pod, &set.object), Resize::UnderWay(_)))
+    if !pod.is_ready || pod.revision != RESIZING {
+        return false;
+    }
+    let Some(set) = observed.stateful_set() else { return false };
+    matches!(resize(observed, pod, &set.object), Resize::UnderWay(_))
 }
 
 /// Whether the pod has everything else in the template. What the controller doesn't render any more shows in the hash, and what

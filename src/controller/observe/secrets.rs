@@ -27,29 +27,37 @@ pub(in crate::controller) const KEY: &str = "tls.key";
 /// Names the Secrets that a decision depends on. `present` is what the pods have.
 pub(in crate::controller) fn secret_names(etcd: &Etcd, present: Option<&Protection>) -> BTreeSet<String> {
     let desired = etcd.desired();
-    let (wanted, mut names) = (Protection::wanted(etcd), BTreeSet::new());
+    let wanted = Protection::wanted(etcd);
+    let mut names = BTreeSet::new();
     for protection in present.into_iter().chain([&wanted]) {
         for side in Port::ALL.iter().filter_map(|port| protection.side(*port).secrets()) {
             names.extend([&side.ca, &side.server].into_iter().chain(&side.client).cloned());
         }
         if let Some(credentials) = &protection.authentication {
             names.extend([credentials.root.secret.clone(), OwnSecret::TokenKey.name(&etcd.name)]);
-            names.extend(desired.bindings().flat_map(|binding| {
-                binding_of_source(etcd, binding).into_iter().chain([binding.secret(&etcd.name)])
-            }));
+            for binding in desired.bindings() {
+                names.extend(binding_of_source(etcd, binding));
+                names.insert(binding.secret(&etcd.name));
+            }
         }
     }
-    names.extend(Port::ALL.iter().any(|port| desired.has_own_ca(*port)).then(|| desired.ca_secret()));
-    names.extend(
-        (etcd.spec.security.tls.is_some() || etcd.status.binding.is_some())
-            .then(|| OwnSecret::Binding.name(&etcd.name)),
-    );
-    let may_overlap = present
-        .is_some_and(|present| present.clients.certificates != wanted.clients.certificates)
-        || matches!(desired.issuer(Port::Clients), Some((Issuer::CertManager(_), _)));
-    names.extend(may_overlap.then(|| overlapping_cas(etcd).secret));
-    let gateway = desired.issuer(Port::Clients).filter(|_| etcd.spec.etcd.enable_grpc_gateway);
-    names.extend(gateway.map(|(issuer, _)| issuer.secret(&etcd.name, Holder::Gateway.as_ref())));
+    if Port::ALL.iter().any(|port| desired.has_own_ca(*port)) {
+        names.insert(desired.ca_secret());
+    }
+    if etcd.spec.security.tls.is_some() || etcd.status.binding.is_some() {
+        names.insert(OwnSecret::Binding.name(&etcd.name));
+    }
+    let changes_certificates =
+        present.is_some_and(|present| present.clients.certificates != wanted.clients.certificates);
+    let uses_cert_manager = matches!(desired.issuer(Port::Clients), Some((Issuer::CertManager(_), _)));
+    if changes_certificates || uses_cert_manager {
+        names.insert(overlapping_cas(etcd).secret);
+    }
+    if etcd.spec.etcd.enable_grpc_gateway
+        && let Some((issuer, _)) = desired.issuer(Port::Clients)
+    {
+        names.insert(issuer.secret(&etcd.name, Holder::Gateway.as_ref()));
+    }
     let holders = desired.bindings().map(|binding| (Port::Clients, binding.holder()));
     for (port, purpose) in holders.chain([(Port::Peers, Holder::Peer.as_ref().to_owned())]) {
         if let Some((issuer @ Issuer::CertManager(_), _)) = desired.issuer(port) {
@@ -64,10 +72,8 @@ pub(in crate::controller) fn secret_names(etcd: &Etcd, present: Option<&Protecti
 fn matches_no_pod(hosts: &[String], pod: &str) -> bool {
     let service = pod.split_once('.').map_or(pod, |(_, service)| service);
     let is_too_short = |host: &str| host.strip_prefix("*.").is_some_and(|domain| service.starts_with(domain));
-    !hosts.is_empty()
-        && hosts
-            .iter()
-            .all(|host| is_too_short(host) || ["localhost", "127.0.0.1", "::1"].contains(&host.as_str()))
+    let is_loopback = |host: &str| ["localhost", "127.0.0.1", "::1"].contains(&host);
+    !hosts.is_empty() && hosts.iter().all(|host| is_too_short(host) || is_loopback(host))
 }
 
 /// The Secrets of an Etcd.
@@ -115,7 +121,8 @@ impl<'a> Secrets<'a> {
             ),
             flaw => format!("the Secret {name} {flaw}"),
         };
-        let (server, now) = (self.pair(&names.server, names)?, self.inputs.now);
+        let server = self.pair(&names.server, names)?;
+        let now = self.inputs.now;
         for ordinal in 0..config.replicas.max(1) {
             let hosts = match port {
                 Port::Peers => {
@@ -126,11 +133,8 @@ impl<'a> Secrets<'a> {
             server.check_server(&hosts, now).map_err(|flaw| explained(&names.server, flaw))?;
         }
         let has_peers = config.replicas > 1 || self.inputs.etcd.sources() > 0;
-        if port == Port::Peers
-            && has_peers
-            && !names.skips_san_verification
-            && matches_no_pod(&server.hosts(), &config.host(0))
-        {
+        let verifies_names = port == Port::Peers && has_peers && !names.skips_san_verification;
+        if verifies_names && matches_no_pod(&server.hosts(), &config.host(0)) {
             return Err(format!(
                 "the Secret {} has a wildcard certificate that etcd rejects from a peer: add the name of each pod, such as {}",
                 names.server,
@@ -144,10 +148,17 @@ impl<'a> Secrets<'a> {
     /// Says why applications with a binding would reject the certificate of the client port, although the members can use it.
     pub(in crate::controller) fn rejected_by_bindings(self, clients: &Side) -> Option<String> {
         let Inputs { etcd, now, .. } = self.inputs;
-        let names = clients.secrets().filter(|_| etcd.status.binding.is_some())?;
-        let flaw = self.pair(&names.server, names).ok()?.check_server(&[binding_host(etcd)], *now).err()?;
-        matches!(flaw, Flaw::OtherNames(_))
-            .then(|| format!("the Secret {} {flaw}, the host in the bindings: add that name", names.server))
+        let names = clients.secrets()?;
+        if etcd.status.binding.is_some()
+            && let Ok(server) = self.pair(&names.server, names)
+            && let Err(flaw @ Flaw::OtherNames(_)) = server.check_server(&[binding_host(etcd)], *now)
+        {
+            return Some(format!(
+                "the Secret {} {flaw}, the host in the bindings: add that name",
+                names.server
+            ));
+        }
+        None
     }
 
     /// Says why JSON requests fail. etcd's gateway calls its own member, with the server's certificate.
@@ -170,10 +181,8 @@ impl<'a> Secrets<'a> {
         other: &SecretNames,
     ) -> Result<(), String> {
         for (own, trusted) in [(one, other), (other, one)] {
-            if self
-                .pair(&own.server, trusted)
-                .is_ok_and(|pair| pair.check_client(self.inputs.now) == Err(Flaw::Untrusted))
-            {
+            let Ok(pair) = self.pair(&own.server, trusted) else { continue };
+            if pair.check_client(self.inputs.now) == Err(Flaw::Untrusted) {
                 return Err(format!(
                     "members wouldn't trust each other while they change over: add the CA of the Secret {} to the Secret {} \
                      first, or switch TLS off in between",
@@ -186,14 +195,12 @@ impl<'a> Secrets<'a> {
 
     /// Whether a member that has read the CAs with these fingerprints rejects the certificate of a port.
     pub(in crate::controller) fn is_distrusted(self, names: &SecretNames, read: &[String]) -> bool {
-        self.pair(&names.server, names).is_ok_and(|pair| {
-            let all = String::from_utf8_lossy(pair.authorities);
-            let (known, new): (Vec<_>, Vec<_>) =
-                fingerprints(&all).partition(|(hash, _)| read.contains(hash));
-            let known = known.into_iter().map(|(_, text)| text).collect::<Vec<_>>().join("\n");
-            let pair = Pair { authorities: known.as_bytes(), ..pair };
-            !new.is_empty() && pair.check_client(self.inputs.now) == Err(Flaw::Untrusted)
-        })
+        let Ok(pair) = self.pair(&names.server, names) else { return false };
+        let all = String::from_utf8_lossy(pair.authorities);
+        let (known, new): (Vec<_>, Vec<_>) = fingerprints(&all).partition(|(hash, _)| read.contains(hash));
+        let known = known.into_iter().map(|(_, text)| text).collect::<Vec<_>>().join("\n");
+        let pair = Pair { authorities: known.as_bytes(), ..pair };
+        !new.is_empty() && pair.check_client(self.inputs.now) == Err(Flaw::Untrusted)
     }
 
     /// Returns a text that changes with the CAs of a port, and with the one that has signed its certificate.
@@ -217,14 +224,13 @@ impl<'a> Secrets<'a> {
             ));
         }
         let Users { application, declared, .. } = wanted_users(&self.inputs.etcd, root)?;
-        let first =
+        let mut revision =
             self.keyed(&[self.password(root)?.as_bytes(), b"\n", self.password(&application)?.as_bytes()])?;
-        declared.iter().try_fold(first, |earlier, user| {
-            self.keyed(&[
-                json!([earlier, user]).to_string().as_bytes(),
-                self.password(&user.password)?.as_bytes(),
-            ])
-        })
+        for user in &declared {
+            let chained = json!([revision, user]).to_string();
+            revision = self.keyed(&[chained.as_bytes(), self.password(&user.password)?.as_bytes()])?;
+        }
+        Ok(revision)
     }
 
     fn password(self, place: &PasswordRef) -> Result<Zeroizing<String>, String> {

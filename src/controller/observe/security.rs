@@ -73,11 +73,13 @@ impl Changeover {
 impl Security {
     /// Whether a port has yet to take a step, or to complete one.
     pub(in crate::controller) fn is_switching(&self, port: Port) -> bool {
-        let (next, wanted) = (self.next.side(port), self.wanted.side(port));
+        let next = self.next.side(port);
+        let wanted = self.wanted.side(port);
         let is_kept = port == Port::Peers && self.keeps_peer_scheme;
-        next.level != next.before
-            || port == Port::Clients && self.changes_client_ca()
-            || !is_kept && (next.level, &next.certificates) != (wanted.level, &wanted.certificates)
+        let is_in_step = next.level != next.before;
+        let changes_ca = port == Port::Clients && self.changes_client_ca();
+        let differs = next.level != wanted.level || next.certificates != wanted.certificates;
+        is_in_step || changes_ca || (differs && !is_kept)
     }
 
     /// Whether a member may still trust the client CA of a former source.
@@ -88,8 +90,10 @@ impl Security {
     /// Whether clients are to use TLS now: all members serve it, and it is wanted or the only scheme.
     pub(in crate::controller) fn clients_use_tls(&self) -> bool {
         let Side { level, before, .. } = self.next.clients;
-        level.max(before) == Level::Tls
-            || level.min(before) == Level::Both && self.wanted.clients.level > Level::Plain
+        let is_required = level.max(before) == Level::Tls;
+        let is_offered = level.min(before) == Level::Both;
+        let is_wanted = self.wanted.clients.level > Level::Plain;
+        is_required || (is_offered && is_wanted)
     }
 
     /// Whether a port has etcd's automatic TLS.

@@ -43,9 +43,10 @@ impl Setback {
 
     /// Quotes the error, once it has lasted.
     pub(in crate::controller) fn explain(&self, now: Timestamp) -> Option<String> {
+        if !self.has_paused || !self.is_recent(now) {
+            return None;
+        }
         let error = &self.problem.message;
-        (self.has_paused && self.is_recent(now)).then(|| {
-            format!("a write keeps failing, and evictions are allowed between its attempts: {error}")
-        })
+        Some(format!("a write keeps failing, and evictions are allowed between its attempts: {error}"))
     }
 }

@@ -22,9 +22,11 @@ pub(in crate::controller) struct SourceSet {
 
 /// Lists the members of the source that the spec no longer lists.
 pub(in crate::controller) fn leaving(etcd: &Etcd) -> Vec<&OwnedSourceMember> {
-    let joined =
-        etcd.status.bootstrap_with_existing_cluster.as_ref().filter(|_| !etcd.status.is_true(SOURCES_LEFT));
-    let members = joined.map_or(&[][..], |snapshot| &snapshot.members);
+    let Some(joined) = &etcd.status.bootstrap_with_existing_cluster else { return Vec::new() };
+    if etcd.status.is_true(SOURCES_LEFT) {
+        return Vec::new();
+    }
+    let members = &joined.members;
     let kept =
         etcd.spec.source().into_iter().flat_map(|source| &source.members).map(|member| member.name.as_str());
     let names = leaving_sources(members.iter().map(|member| member.name.as_str()), kept);
@@ -48,9 +50,9 @@ impl SourceSet {
 
     /// Returns its name and namespace, as kubectl takes them.
     pub(in crate::controller) fn title(&self) -> String {
-        let [name, namespace] =
-            ["metadata.name", "metadata.namespace"].map(|path| at(&self.object, path).as_str());
-        format!("{} -n {}", name.unwrap_or_default(), namespace.unwrap_or_default())
+        let name = at(&self.object, "metadata.name").as_str().unwrap_or_default();
+        let namespace = at(&self.object, "metadata.namespace").as_str().unwrap_or_default();
+        format!("{name} -n {namespace}")
     }
 
     /// Whether its owner lets this Etcd scale it down.

@@ -141,7 +141,10 @@ fn lasting_condition(condition: &OwnedCondition) -> Option<OwnedCondition> {
         "TakenOver" | "VerificationScheduled" => true,
         _ => false,
     };
-    is_lasting.then(|| OwnedCondition {
+    if !is_lasting {
+        return None;
+    }
+    Some(OwnedCondition {
         kind: condition.kind.clone(),
         status: condition.status.clone(),
         reason: condition.reason.clone(),

@@ -36,7 +36,10 @@ impl<'a> Succession<'a> {
 
     /// Returns the new cluster while the record is being replaced.
     pub(in crate::controller) fn cluster_to_record(self) -> Option<ClusterId> {
-        self.operation.cluster_id.as_ref().filter(|_| self.operation.is_at(&[Stage::Switch]))?.parse().ok()
+        if !self.operation.is_at(&[Stage::Switch]) {
+            return None;
+        }
+        self.operation.cluster_id.as_ref()?.parse().ok()
     }
 
     /// Returns the number of pods, unless the spec decides it. A hibernated Etcd wakes up for the operation.
@@ -44,6 +47,6 @@ impl<'a> Succession<'a> {
         if self.is_stopped() {
             return Some(0);
         }
-        self.operation.replicas.filter(|_| etcd.spec.replicas == 0 || self.is_between_clusters())
+        if etcd.spec.replicas == 0 || self.is_between_clusters() { self.operation.replicas } else { None }
     }
 }

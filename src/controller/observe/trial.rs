@@ -17,7 +17,8 @@ use crate::etcd::raw::{at, items_of};
 
 /// Returns the pod that the StatefulSet would create from a template, under a name that no member has.
 pub(in crate::controller) fn trial_pod(etcd: &Etcd, set: &LiveObject, template: &Value) -> Value {
-    let (name, first) = (&etcd.name, etcd.pod_name(0));
+    let name = &etcd.name;
+    let first = etcd.pod_name(0);
     let data = json!({"name": claim_template(etcd), "persistentVolumeClaim": {"claimName": claim_name(etcd, &first)}});
     let volumes: Vec<&Value> = items_of(at(template, "spec.volumes")).iter().chain([&data]).collect();
     let owner = json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "name": name, "uid": set.uid, "controller": true});
@@ -52,16 +53,13 @@ pub(in crate::controller) fn references(value: &Value) -> Vec<Reference<'_>> {
             }
         };
         let name = source.get("secretName").or_else(|| source.get("name")).and_then(Value::as_str);
-        let keys = items_of(at(source, "items"))
-            .iter()
-            .chain([source])
-            .filter_map(|item| item.get("key")?.as_str())
-            .collect();
-        all.extend(name.filter(|_| at(source, "optional") != true).map(|name| Reference {
-            resource,
-            name,
-            keys,
-        }));
+        if let Some(name) = name
+            && at(source, "optional") != true
+        {
+            let items = items_of(at(source, "items")).iter().chain([source]);
+            let keys = items.filter_map(|item| item.get("key")?.as_str()).collect();
+            all.push(Reference { resource, name, keys });
+        }
     }
     all
 }
@@ -104,12 +102,8 @@ impl Inputs {
     /// takes as much.
     pub(in crate::controller) fn check_template(&self, template: &Value) -> Result<(), String> {
         let present = self.template().map(|present| self.estimate(present)).unwrap_or_default();
-        self.check_pods(
-            template,
-            &self.whole_pods(),
-            self.pods.len().max(self.etcd.status.members.len()),
-            &present,
-        )
+        let count = self.pods.len().max(self.etcd.status.members.len());
+        self.check_pods(template, &self.whole_pods(), count, &present)
     }
 
     fn check_pods(
@@ -119,11 +113,10 @@ impl Inputs {
         count: usize,
         granted: &Demand,
     ) -> Result<(), String> {
-        let tried = self
-            .trials
-            .iter()
-            .find(|(tried, _)| tried == template)
-            .filter(|_| Safeguard::TrySuccessor.is_on());
+        if !Safeguard::TrySuccessor.is_on() {
+            return Ok(());
+        }
+        let tried = self.trials.iter().find(|(tried, _)| tried == template);
         let Some((_, trial)) = tried else { return Ok(()) };
         let verdict = trial.as_ref().map_err(String::clone)?;
         let (known, rooms) = match verdict {
@@ -155,8 +148,11 @@ impl Inputs {
         let class =
             |pod: &Value| Some(at(pod, "spec.priorityClassName").clone()).filter(|class| !class.is_null());
         let is_default = self.template().and_then(class).is_none();
-        let default = || self.pods.iter().filter(|_| is_default).find_map(|pod| class(&pod.whole));
-        let spec = json!({"priorityClassName": class(template).or_else(default), "affinity": at(template, "spec.affinity")});
+        let mut expected = class(template);
+        if expected.is_none() && is_default {
+            expected = self.pods.iter().find_map(|pod| class(&pod.whole));
+        }
+        let spec = json!({"priorityClassName": expected, "affinity": at(template, "spec.affinity")});
         rooms(&self.quotas, &json!({"spec": spec}), gone)
     }
 
@@ -165,10 +161,8 @@ impl Inputs {
         let least =
             self.whole_pods().into_iter().map(Demand::of).reduce(|least, one| least.merge(&one, u64::min));
         let present = self.template().map(Demand::of).unwrap_or_default();
-        least
-            .unwrap_or_default()
-            .merge(&present, u64::saturating_sub)
-            .merge(&Demand::of(template), u64::saturating_add)
+        let added = least.unwrap_or_default().merge(&present, u64::saturating_sub);
+        added.merge(&Demand::of(template), u64::saturating_add)
     }
 }
 

@@ -18,13 +18,13 @@ impl Derived {
 
     /// Returns the claim of a pod if it is to be replaced. Without a class in the spec, every class fits.
     pub(in crate::controller) fn claim_to_replace(&self, pod: &str) -> Option<&Claim> {
-        self.claims.get(pod).filter(|claim| {
-            let is_larger =
-                claim.requested().zip(self.wanted_size()).is_some_and(|(size, wanted)| size > wanted);
-            let is_elsewhere =
-                self.wanted_class().is_some_and(|wanted| Some(wanted) != claim.class.as_deref());
-            self.etcd.spec.replace_volumes && (is_larger || is_elsewhere)
-        })
+        if !self.etcd.spec.replace_volumes {
+            return None;
+        }
+        let claim = self.claims.get(pod)?;
+        let is_larger = self.wanted_size().is_some_and(|wanted| claim.requested() > Some(wanted));
+        let is_elsewhere = self.wanted_class().is_some_and(|wanted| Some(wanted) != claim.class.as_deref());
+        (is_larger || is_elsewhere).then_some(claim)
     }
 
     /// Whether a StatefulSet would create claims of another class, or of a size for which `differs` holds.
@@ -33,19 +33,20 @@ impl Derived {
         set: &Value,
         differs: fn(&Quantity, &Quantity) -> bool,
     ) -> bool {
-        let sizes = storage(set).and_then(|size| Quantity::read(&size)).zip(self.wanted_size());
-        storage_class(set) != self.wanted_class()
-            || sizes.is_some_and(|(size, wanted)| differs(&size, &wanted))
+        if storage_class(set) != self.wanted_class() {
+            return true;
+        }
+        let Some(size) = storage(set).and_then(|size| Quantity::read(&size)) else { return false };
+        self.wanted_size().is_some_and(|wanted| differs(&size, &wanted))
     }
 
     /// Whether the spec asks for other volumes than the members have, or would get.
     pub(in crate::controller) fn wants_other_volumes(&self) -> bool {
+        if !self.etcd.spec.replace_volumes || self.target.members == 0 {
+            return false;
+        }
         let mut staying = self.pods.iter().filter(|pod| !self.is_to_leave(pod));
-        self.etcd.spec.replace_volumes
-            && self.target.members > 0
-            && (staying.any(|pod| self.claim_to_replace(&pod.name).is_some())
-                || self
-                    .stateful_set()
-                    .is_some_and(|set| self.creates_other_claims(&set.object, Quantity::gt)))
+        staying.any(|pod| self.claim_to_replace(&pod.name).is_some())
+            || self.stateful_set().is_some_and(|set| self.creates_other_claims(&set.object, Quantity::gt))
     }
 }

@@ -79,26 +79,35 @@ impl Draft {
         for ((proposer, proposal), answer) in proposers.into_iter().zip(proposals).zip(verdict.answers) {
             let answer = answer.map_err(|why| why.after(&proposal.preface));
             // Another attempt doesn't end a stall.
-            match (setback(observed, &proposal).and_then(|setback| setback.explain(observed.now)), &proposer)
-            {
-                (None, _) => {}
-                (Some(_), Proposer::Operation(entered)) => plan.stalled_operations.push(entered.id.clone()),
-                (Some(why), Proposer::Mechanism(mechanism)) => plan.note(*mechanism, Progress::Stalled(why)),
+            let lasting_failure =
+                setback(observed, &proposal).and_then(|setback| setback.explain(observed.now));
+            if let Some(why) = lasting_failure {
+                note_stall(&mut plan, &proposer, why);
             }
             if answer.is_ok() {
                 plan.writes.push(proposal.write);
             }
-            match (proposer, answer) {
-                (Proposer::Mechanism(mechanism), Err(why))
-                    if why.is_stalled() || !plan.progress(mechanism).is_stalled() =>
-                {
-                    plan.note(mechanism, why);
-                }
-                (Proposer::Mechanism(_), _) => {}
-                (Proposer::Operation(entered), answer) => note_stage(&mut plan, *entered, answer),
+            match proposer {
+                Proposer::Mechanism(mechanism) => note_answer(&mut plan, mechanism, answer),
+                Proposer::Operation(entered) => note_stage(&mut plan, *entered, answer),
             }
         }
         plan
+    }
+}
+
+fn note_stall(plan: &mut Plan, proposer: &Proposer, why: String) {
+    match proposer {
+        Proposer::Mechanism(mechanism) => plan.note(*mechanism, Progress::Stalled(why)),
+        Proposer::Operation(entered) => plan.stalled_operations.push(entered.id.clone()),
+    }
+}
+
+/// Lets a mechanism say what it waits for. Only another stall replaces a stall.
+fn note_answer(plan: &mut Plan, mechanism: Mechanism, answer: Result<(), Progress>) {
+    let Err(why) = answer else { return };
+    if why.is_stalled() || !plan.progress(mechanism).is_stalled() {
+        plan.note(mechanism, why);
     }
 }
 
@@ -111,7 +120,9 @@ fn note_stage(plan: &mut Plan, entered: Operation, answer: Result<(), Progress>)
         Ok(()) => *record = entered,
         Err(why) => {
             record.say(&format!("waits: {}", why.message().unwrap_or_default()));
-            plan.stalled_operations.extend(why.is_stalled().then_some(entered.id));
+            if why.is_stalled() {
+                plan.stalled_operations.push(entered.id);
+            }
         }
     }
 }

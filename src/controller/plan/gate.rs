@@ -25,9 +25,9 @@ use super::write::{Need, Write};
 use crate::controller::kind::Kind;
 use crate::controller::observe::absence::{Absence, Cause};
 use crate::controller::observe::attendance::{absences, absences_elsewhere, count_other_voters};
-use crate::controller::observe::membership::{count_voters, dead};
+use crate::controller::observe::membership::{Voters, count_voters, dead};
 use crate::controller::observe::setback::Setback;
-use crate::controller::observe::{CORRUPT, Derived, Inputs};
+use crate::controller::observe::{CORRUPT, Derived, Inputs, Pod};
 use crate::controller::problem::{Problem, ProblemCode};
 use crate::controller::render::{Hold, Rendered};
 use crate::controller::safeguard::Safeguard;
@@ -40,8 +40,10 @@ const RETURNS_WITHIN: SignedDuration = SignedDuration::from_mins(5);
 /// What isn't as rendered yet, each with the error if its write fails.
 type Unmet = BTreeMap<Need, Option<String>>;
 
+/// Says what a write with these needs waits for. An error comes before an update that is under way.
 pub(super) fn unmet(all: &Unmet, needs: &[Need]) -> Option<Progress> {
-    Some(match needs.iter().filter_map(|need| all.get(need)).max()? {
+    let last_error = needs.iter().filter_map(|need| all.get(need)).max()?;
+    Some(match last_error {
         Some(error) => Progress::Stalled(format!("the last change can't be carried out: {error}")),
         None => Progress::Waits("the objects of the Etcd are being updated".to_owned()),
     })
@@ -49,20 +51,21 @@ pub(super) fn unmet(all: &Unmet, needs: &[Need]) -> Option<Progress> {
 
 /// Returns the hold of the Etcd's budget, or `None` if it has no budget of its own.
 fn present_hold(inputs: &Inputs) -> Option<Hold> {
-    Some(Hold::of(&inputs.own_object(Kind::PodDisruptionBudget, &inputs.etcd.name)?.object))
+    let budget = inputs.own_object(Kind::PodDisruptionBudget, &inputs.etcd.name)?;
+    Some(Hold::of(&budget.object))
 }
 
 /// Returns the failures of a proposal's write, if evictions are held back for it.
 pub(super) fn setback<'i>(inputs: &'i Inputs, proposal: &Proposal) -> Option<&'i Setback> {
-    inputs
-        .setback
-        .as_ref()
-        .filter(|setback| proposal.cost.takes_votes() && setback.is_about(proposal.write.code()))
+    if !proposal.cost.takes_votes() {
+        return None;
+    }
+    inputs.setback.as_ref().filter(|setback| setback.is_about(proposal.write.code()))
 }
 
 /// Checks that the voters of others are a quorum without this Etcd's.
 pub(in crate::controller) fn check_other_votes(observed: &Derived) -> Result<(), String> {
-    let Some((remaining, all)) = count_other_voters(observed) else { return Ok(()) };
+    let Some(Voters { available: remaining, all }) = count_other_voters(observed) else { return Ok(()) };
     if remaining >= quorum(all) || !Safeguard::CountOtherVoters.is_on() {
         return Ok(());
     }
@@ -117,53 +120,62 @@ impl<'g> Gate<'g> {
         proposals: &[Proposal],
         rendered: &Result<Vec<Rendered>, Problem>,
     ) -> Verdict {
-        let observed = self.observed;
         let mut answers: Vec<_> = proposals.iter().map(|proposal| self.check(proposal)).collect();
-        let fails = |proposal: &Proposal| {
-            let budget = proposal.cost.takes_votes().then_some(ProblemCode::Sync(Kind::PodDisruptionBudget));
-            proposal.write.code().into_iter().chain(budget).any(|code| observed.failure(code).is_some())
-        };
-        let bearable = proposals.iter().enumerate().filter(|(at, _)| answers.get(*at) == Some(&Ok(())));
+        let bearable = proposals.iter().enumerate().filter(|(index, _)| answers.get(*index) == Some(&Ok(())));
         let may_delete_pod = bearable.clone().any(|(_, proposal)| proposal.replaces.is_some());
-        let first = bearable.min_by_key(|(_, proposal)| (fails(proposal), proposal.priority));
+        let first = bearable.min_by_key(|(_, proposal)| (self.has_failed(proposal), proposal.priority));
 
-        let present = present_hold(observed);
-        let unmet = first.and_then(|(_, proposal)| self.unmet(proposal));
-        let takes_voter = first.is_some_and(|(_, proposal)| proposal.cost.takes_votes());
-        let hold = present.map(|present| match unmet {
-            // An eviction would release a volume with the last data.
-            _ if !observed.irreplaceable_pods().is_empty() => Hold::Own,
-            // The members that an eviction leaves may not reach each other.
-            _ if observed.explain_partition().is_some() => Hold::Own,
-            Some(_) => present,
-            None => self.hold(present, takes_voter),
-        });
-        let budget = hold.filter(|_| hold != present).and_then(|hold| {
-            let mut budget =
-                rendered.iter().flatten().find(|it| it.kind == Kind::PodDisruptionBudget)?.clone();
-            hold.apply(&mut budget, observed.target.pods);
-            Write::apply(observed, &budget)
-        });
+        let present = present_hold(self.observed);
+        let hold = present.map(|present| self.next_hold(present, first.map(|(_, proposal)| proposal)));
+        let changes_hold = hold != present;
+        let budget = match (hold, rendered) {
+            (Some(hold), Ok(rendered)) if changes_hold => self.budget_write(hold, rendered),
+            _ => None,
+        };
 
         if let Some((first, proposal)) = first {
-            let wait = unmet
-                .or_else(|| self.open_budget(proposal, hold != present, rendered.as_ref().err()))
+            let wait = self
+                .unmet(proposal)
+                .or_else(|| self.await_budgets(proposal, changes_hold, rendered.as_ref().err()))
                 .or_else(|| self.await_clients(proposal));
-            let title = proposal.write.at_gate().unwrap_or_default().1;
-            for (at, answer) in answers.iter_mut().enumerate().filter(|(_, answer)| answer.is_ok()) {
-                let other = (at != first).then(|| Progress::Waits(format!("{title} comes first")));
-                *answer = other.or_else(|| wait.clone()).map_or(Ok(()), Err);
+            let title = proposal.write.at_gate().unwrap_or_default().title;
+            for (index, answer) in answers.iter_mut().enumerate().filter(|(_, answer)| answer.is_ok()) {
+                if index != first {
+                    *answer = Err(Progress::Waits(format!("{title} comes first")));
+                } else if let Some(wait) = &wait {
+                    *answer = Err(wait.clone());
+                }
             }
         }
         let holds_evictions = hold.is_some_and(|hold| hold != Hold::None);
         Verdict { answers, budget, holds_evictions, may_delete_pod }
     }
 
+    /// Whether the last attempt has failed: the proposal's own write, or that of the budget which it needs.
+    fn has_failed(&self, proposal: &Proposal) -> bool {
+        let has_failed = |code| self.observed.failure(code).is_some();
+        let lacks_budget =
+            proposal.cost.takes_votes() && has_failed(ProblemCode::Sync(Kind::PodDisruptionBudget));
+        proposal.write.code().is_some_and(has_failed) || lacks_budget
+    }
+
+    /// Returns the write that gives the Etcd's budget this hold.
+    fn budget_write(&self, hold: Hold, rendered: &[Rendered]) -> Option<Write> {
+        let mut budget = rendered.iter().find(|object| object.kind == Kind::PodDisruptionBudget)?.clone();
+        hold.apply(&mut budget, self.observed.target.pods);
+        Write::apply(self.observed, &budget)
+    }
+
     fn unmet(&self, proposal: &Proposal) -> Option<Progress> {
-        let mut needs = proposal.write.at_gate()?.0.to_vec();
+        let mut needs = proposal.write.at_gate()?.needs.to_vec();
+        if !Safeguard::NeededWritesOnly.is_on() {
+            return unmet(self.unmet, &Need::ALL);
+        }
         // A member that doesn't serve, or is about to stop, loses no clients.
-        needs.retain(|need| *need != Need::Addresses || proposal.priority > Priority::Remedy);
-        unmet(self.unmet, if Safeguard::NeededWritesOnly.is_on() { &needs } else { &Need::ALL })
+        if proposal.priority <= Priority::Remedy {
+            needs.retain(|need| *need != Need::Addresses);
+        }
+        unmet(self.unmet, &needs)
     }
 
     /// Names a member that clients must find again before a planned change takes the next one away.
@@ -172,29 +184,32 @@ impl<'g> Gate<'g> {
         // What may proceed although a member is absent removes or replaces that member.
         let is_repair =
             proposal.priority <= Priority::Remedy || !self.absences.is_empty() || observed.has_alarm(CORRUPT);
+        if proposal.cost != Cost::Voter || is_repair {
+            return None;
+        }
         let pod = observed.pods.iter().find(|pod| observed.time_to_reconnect(pod).is_some())?;
         let seconds = observed.installation.platform.reconnect_time.as_secs();
-        (proposal.cost == Cost::Voter && !is_repair)
-            .then(|| Progress::Waits(format!("clients get {seconds} s to connect to {}", pod.name)))
+        Some(Progress::Waits(format!("clients get {seconds} s to connect to {}", pod.name)))
     }
 
     /// Names a budget that has yet to hold evictions back for a proposal.
-    fn open_budget(
+    fn await_budgets(
         &self,
         proposal: &Proposal,
-        is_changing: bool,
-        unrendered: Option<&Problem>,
+        changes_hold: bool,
+        render_problem: Option<&Problem>,
     ) -> Option<Progress> {
         if !proposal.cost.takes_votes() {
             return None;
         }
-        if !is_changing {
-            let etcd = self.open_neighbour()?;
+        if !changes_hold {
+            let etcd = self.neighbour_without_hold()?;
             let why = format!("the Etcd {etcd}, of the same cluster, doesn't hold evictions back yet");
             return Some(Progress::Waits(why));
         }
-        let error = self.observed.failure(ProblemCode::Sync(Kind::PodDisruptionBudget));
-        match error.or_else(|| Some(&unrendered?.message)) {
+        let write_error = self.observed.failure(ProblemCode::Sync(Kind::PodDisruptionBudget));
+        let render_error = render_problem.map(|problem| &problem.message);
+        match write_error.or(render_error) {
             None => Some(Progress::Waits("node drains are being paused".to_owned())),
             Some(_) if proposal.priority == Priority::Succession => None,
             Some(error) => Some(Progress::Stalled(format!("evictions can't be held back: {error}"))),
@@ -207,8 +222,10 @@ impl<'g> Gate<'g> {
             self.observed.check_copies(loss).map_err(Progress::Stalled)?;
         }
         let now = self.observed.now;
-        let pause = setback(self.observed, proposal).filter(|setback| setback.is_pausing(now));
-        if let Some(why) = pause.and_then(|setback| setback.explain(now)) {
+        if let Some(setback) = setback(self.observed, proposal)
+            && setback.is_pausing(now)
+            && let Some(why) = setback.explain(now)
+        {
             return Err(Progress::Stalled(why));
         }
         if proposal.cost == Cost::AllVoters {
@@ -218,38 +235,51 @@ impl<'g> Gate<'g> {
         let wait = if dead(self.observed).is_empty() { Progress::Waits } else { Progress::Stalled };
         self.check_absences(proposal).map_err(wait)?;
         self.check_voters(proposal).map_err(Progress::Stalled)?;
-        match (self.unmet(proposal), &proposal.replaces) {
-            (Some(unmet), _) if unmet.is_stalled() => Err(unmet),
-            (_, Some(pod)) if !self.unmet.contains_key(&Need::Template) => {
-                self.observed.check_deletion(pod).map_err(Progress::Stalled)
-            }
-            _ => Ok(()),
+        if let Some(unmet) = self.unmet(proposal)
+            && unmet.is_stalled()
+        {
+            return Err(unmet);
         }
+        if let Some(pod) = &proposal.replaces
+            && !self.unmet.contains_key(&Need::Template)
+        {
+            self.observed.check_deletion(pod).map_err(Progress::Stalled)?;
+        }
+        Ok(())
     }
 
     /// The error names an absent member.
     fn check_absences(&self, proposal: &Proposal) -> Result<(), String> {
-        let exclusive = self.observed.succession().filter(|succession| succession.is_exclusive());
-        if let Some(succession) = exclusive.filter(|_| proposal.priority != Priority::Succession) {
+        if let Some(succession) = self.observed.succession()
+            && succession.is_exclusive()
+            && proposal.priority != Priority::Succession
+        {
             return Err(format!("{} comes first", succession.operation.title()));
         }
+        match self.absences.iter().find(|absence| self.must_wait_for(proposal, absence)) {
+            Some(absence) => Err(absence.why.clone()),
+            None => Ok(()),
+        }
+    }
+
+    fn must_wait_for(&self, proposal: &Proposal, absence: &Absence) -> bool {
         // A remedy never waits for a member that waits for it.
         let awaits_it =
             |member: &String| proposal.priority == Priority::Remedy && self.await_alarm.contains(member);
         let is_excused = |member: &String| proposal.excused.contains(member) || awaits_it(member);
-        let blocks = |absence: &&Absence| match (proposal.cost, &absence.cause) {
+        match (proposal.cost, &absence.cause) {
             (Cost::Nothing, _) | (Cost::Turn | Cost::AllVoters, Cause::Pod | Cause::SeenBy(_)) => false,
             (_, Cause::Request) => !awaits_it(&absence.member),
             (Cost::Voter, Cause::Pod) => !is_excused(&absence.member),
             (Cost::Voter, Cause::SeenBy(other)) => !is_excused(&absence.member) && !is_excused(other),
-        };
-        self.absences.iter().find(blocks).map_or(Ok(()), |absence| Err(absence.why.clone()))
+        }
     }
 
     /// A member that is stopped for good stays a voter until the others have agreed on its removal.
     fn check_voters(&self, proposal: &Proposal) -> Result<(), String> {
         let Write::StopSource(member, _) = &proposal.write else { return Ok(()) };
-        let (remaining, all) = count_voters(self.observed, Some(member)).unwrap_or_default();
+        let Voters { available: remaining, all } =
+            count_voters(self.observed, Some(member)).unwrap_or_default();
         if remaining >= quorum(all) || !Safeguard::CountVoters.is_on() {
             return Ok(());
         }
@@ -258,48 +288,81 @@ impl<'g> Gate<'g> {
         ))
     }
 
-    /// Returns the hold that the budget should have.
-    fn hold(&self, present: Hold, takes_voter: bool) -> Hold {
-        let own = self.observed.target.pods;
-        let is_alone = own == 1 && self.observed.target.others.all == 0;
-        // A container that restarts would repeat a task until its request is gone.
-        let is_revoking = self.unmet.get(&Need::Requests) == Some(&None);
+    /// Returns the hold that the budget should have, given the proposal that is next.
+    fn next_hold(&self, present: Hold, next: Option<&Proposal>) -> Hold {
+        let observed = self.observed;
+        // An eviction would release a volume with the last data.
+        if !observed.irreplaceable_pods().is_empty() {
+            return Hold::Own;
+        }
+        // The members that an eviction leaves may not reach each other.
+        if observed.explain_partition().is_some() {
+            return Hold::Own;
+        }
+        if next.is_some_and(|proposal| self.unmet(proposal).is_some()) {
+            return present;
+        }
+        let is_alone = observed.target.pods == 1 && observed.target.others.all == 0;
+        if observed.target.pods == 0 || is_alone {
+            return Hold::None;
+        }
+        let takes_voter = next.is_some_and(|proposal| proposal.cost.takes_votes());
+        if takes_voter || self.is_disruption_under_way(present) || observed.has_unfound_pod(RETURNS_WITHIN) {
+            return Hold::Own;
+        }
+        if observed.related_etcds.iter().any(|related| related.hold == Some(Hold::Own)) {
+            return Hold::ForNeighbour;
+        }
+        Hold::None
+    }
+
+    /// Whether an earlier grant still needs evictions to be held back.
+    fn is_disruption_under_way(&self, present: Hold) -> bool {
         // An agent that finds its request later checks for itself that the others are a quorum.
         let requested_since = self.observed.waits.requested_since;
         let is_overdue =
             requested_since.is_some_and(|since| self.observed.now.duration_since(since) >= RETURNS_WITHIN);
-        let is_at_work = self.has_request || present == Hold::Own && (is_revoking || self.expects_return());
-        if own == 0 || is_alone {
-            Hold::None
-        } else if takes_voter || is_at_work && !is_overdue || self.observed.has_unfound_pod(RETURNS_WITHIN) {
-            Hold::Own
-        } else if self.observed.related_etcds.iter().any(|related| related.hold == Some(Hold::Own)) {
-            Hold::ForNeighbour
-        } else {
-            Hold::None
+        if is_overdue {
+            return false;
         }
+        if self.has_request {
+            return true;
+        }
+        // A container that restarts would repeat a task until its request is gone.
+        let is_revoking = self.unmet.get(&Need::Requests) == Some(&None);
+        present == Hold::Own && (is_revoking || self.expects_return())
     }
 
     /// Whether a wanted member has been down for a short time only.
     fn expects_return(&self) -> bool {
         let observed = self.observed;
-        let is_down = |ordinal: &u32| {
-            observed.pod(*ordinal).is_none_or(|pod| {
-                pod.is_terminating || !pod.is_ready || !pod.is_voter() && !pod.serves_without_report()
-            })
-        };
-        (0..observed.target.members).filter(is_down).any(|ordinal| {
-            let name = observed.etcd.member(ordinal);
-            observed.etcd.status.members.iter().filter(|member| member.name == name).any(|member| {
-                member.status == "Ready" || !observed.is_older(&member.last_transition_time, RETURNS_WITHIN)
-            })
+        let mut down =
+            (0..observed.target.members).filter(|ordinal| observed.pod(*ordinal).is_none_or(is_down));
+        down.any(|ordinal| self.has_recently_changed(&observed.etcd.member(ordinal)))
+    }
+
+    /// Whether the status still shows a member that is down as ready, or has only just changed.
+    fn has_recently_changed(&self, name: &str) -> bool {
+        let observed = self.observed;
+        let mut entries = observed.etcd.status.members.iter().filter(|member| member.name == name);
+        entries.any(|member| {
+            member.status == "Ready" || !observed.is_older(&member.last_transition_time, RETURNS_WITHIN)
         })
     }
 
     /// Names another Etcd of the cluster whose budget still allows evictions.
-    fn open_neighbour(&self) -> Option<&str> {
-        let open = self.observed.related_etcds.iter().find(|related| related.hold == Some(Hold::None));
+    fn neighbour_without_hold(&self) -> Option<&str> {
+        let neighbour =
+            self.observed.related_etcds.iter().find(|related| related.hold == Some(Hold::None))?;
         // Only a hold of this Etcd's own budget asks the others for theirs.
-        open.filter(|_| present_hold(self.observed) == Some(Hold::Own)).map(|related| related.etcd.as_str())
+        if present_hold(self.observed) != Some(Hold::Own) {
+            return None;
+        }
+        Some(&neighbour.etcd)
     }
+}
+
+fn is_down(pod: &Pod) -> bool {
+    let may_vote = pod.is_voter() || pod.serves_without_report();
+    pod.is_terminating || !pod.is_ready || !may_vote
 }

@@ -120,7 +120,9 @@ impl Plan {
     /// Notes that something isn't as rendered, perhaps for an error.
     pub(super) fn lack(&mut self, need: Need, error: Option<&String>) {
         let known = self.unmet.entry(need).or_default();
-        *known = known.take().or_else(|| error.cloned());
+        if known.is_none() {
+            *known = error.cloned();
+        }
     }
 
     /// Says what has to be written before something with these needs.

@@ -40,34 +40,49 @@ impl Mechanism {
     }
 }
 
+/// Something that the Etcd waits for.
+struct OpenWait<'a> {
+    kind: Wait,
+    why: &'a str,
+}
+
 impl Plan {
     /// Notes since when the open waits have lasted, and explains the first one that is overdue. With `changes_client_ca`,
     /// clients are being given time to change their certificates.
     pub(in crate::controller) fn time_waits(&mut self, observed: &Derived, changes_client_ca: bool) {
-        let rotates_cas = self.status.active_operations().any(|operation| operation.is_at(&[Stage::Overlap]));
-        let wait_of = |mechanism: Mechanism| match mechanism {
-            Mechanism::Tls | Mechanism::Operation if changes_client_ca || rotates_cas => Wait::Schedule,
-            _ => mechanism.wait(),
-        };
-        // Everything else may have to wait for such a member.
-        let least = if observed.pods.iter().any(works_on_data) { Wait::Data } else { Wait::Step };
-        let of_mechanisms =
-            self.open().filter_map(|(mechanism, progress)| Some((wait_of(mechanism), progress.message()?)));
-        let all = of_mechanisms.chain(why_unready(observed).map(|why| (Wait::Step, why)));
-        let open: Vec<(Wait, &str)> = all.map(|(wait, why)| (wait.max(least), why)).collect();
-
-        let kinds: Vec<Wait> = open.iter().map(|(wait, _)| *wait).collect();
+        let open = self.open_waits(observed, changes_client_ca);
+        let kinds: Vec<Wait> = open.iter().map(|wait| wait.kind).collect();
         let mut waits = observed.waits.next(&kinds, milestone(observed), observed.now);
         if was_overdue_before_restart(observed) {
             waits.expire_shortest();
         }
         waits.note_attempt(self.progress(Mechanism::Return).is_stalled(), observed.now);
         let has_request = absences(observed).iter().any(|absence| absence.cause == Cause::Request);
-        waits.requested_since = has_request.then(|| observed.waits.requested_since.unwrap_or(observed.now));
-        let overdue = open.iter().find(|(wait, _)| waits.is_overdue(*wait, observed.now));
+        let since = observed.waits.requested_since.unwrap_or(observed.now);
+        waits.requested_since = has_request.then_some(since);
+        let overdue = open.iter().find(|wait| waits.is_overdue(wait.kind, observed.now));
         self.overdue =
-            overdue.map(|(wait, why)| format!("no progress for over {:#}: {why}", wait.deadline()));
+            overdue.map(|wait| format!("no progress for over {:#}: {}", wait.kind.deadline(), wait.why));
         self.waits = waits;
+    }
+
+    fn open_waits<'a>(&'a self, observed: &'a Derived, changes_client_ca: bool) -> Vec<OpenWait<'a>> {
+        let rotates_cas = self.status.active_operations().any(|operation| operation.is_at(&[Stage::Overlap]));
+        // Everything else may have to wait for such a member.
+        let least = if observed.pods.iter().any(works_on_data) { Wait::Data } else { Wait::Step };
+        let mut open = Vec::new();
+        for (mechanism, progress) in self.open() {
+            let Some(why) = progress.message() else { continue };
+            let kind = match mechanism {
+                Mechanism::Tls | Mechanism::Operation if changes_client_ca || rotates_cas => Wait::Schedule,
+                _ => mechanism.wait(),
+            };
+            open.push(OpenWait { kind: kind.max(least), why });
+        }
+        if let Some(why) = why_unready(observed) {
+            open.push(OpenWait { kind: least, why });
+        }
+        open
     }
 }
 
@@ -88,9 +103,11 @@ fn why_unready(observed: &Derived) -> Option<&str> {
     }
     let kinds =
         ["Ready", "AllMembersReady", "Writable", "DataVolumesReady", "TLSReady", "AuthenticationReady"];
-    // The mechanism behind a change has its own deadline.
     let mut conditions = kinds.into_iter().filter_map(|kind| status.condition(kind));
-    Some(&conditions.find(|condition| condition.status != "True" && condition.reason != "Changing")?.message)
+    // The mechanism behind a change has its own deadline.
+    let failing =
+        conditions.find(|condition| condition.status != "True" && condition.reason != "Changing")?;
+    Some(&failing.message)
 }
 
 /// The times are lost with the controller's process. That alone must not end a stall.

@@ -137,6 +137,21 @@ impl Need {
         [Self::Template, Self::Configuration, Self::Access, Self::Addresses, Self::Requests];
 }
 
+/// How a write is carried out and reported.
+struct Class {
+    risk: Risk,
+    /// Its code in `status.lastErrors`. A write without a code has a condition for its failure.
+    code: Option<ProblemCode>,
+}
+
+/// What the gate knows about a write that needs a grant.
+#[derive(Default)]
+pub(super) struct GatedWrite {
+    pub(super) needs: &'static [Need],
+    /// What a message calls it.
+    pub(super) title: String,
+}
+
 impl Write {
     pub(in crate::controller) fn restart(pod: &Pod, because: &'static str) -> Self {
         Self::ReplacePod { pod: pod.into(), because }
@@ -153,12 +168,14 @@ impl Write {
     /// Returns the write that an object needs, over the existing one of any owner.
     pub(in crate::controller) fn apply(inputs: &Inputs, wanted: &Rendered) -> Option<Self> {
         let live = inputs.object(wanted.kind, &wanted.name);
-        let stays = live.is_some_and(|live| {
+        if let Some(live) = live {
             // Any other object keeps its effect for as long as a finalizer holds it.
-            live.is_terminating && live.kind == Kind::StatefulSet
-                || inputs.adjustments.is_applied(&wanted.object, &live.object)
-        });
-        (!stays).then(|| Self::Apply {
+            let is_terminating_set = live.is_terminating && live.kind == Kind::StatefulSet;
+            if is_terminating_set || inputs.adjustments.is_applied(&wanted.object, &live.object) {
+                return None;
+            }
+        }
+        Some(Self::Apply {
             kind: wanted.kind,
             name: wanted.name.clone(),
             uid: live.map(|live| live.uid.clone()),
@@ -166,8 +183,7 @@ impl Write {
         })
     }
 
-    /// Returns its risk, and its code in `status.lastErrors`. A write without a code has a condition for its failure.
-    const fn class(&self) -> (Risk, Option<ProblemCode>) {
+    const fn class(&self) -> Class {
         use Risk::{Disruptive, Irreversible, Reversible};
         let (risk, code) = match self {
             Self::AddFinalizer => (Reversible, ProblemCode::Finalizer),
@@ -201,18 +217,18 @@ impl Write {
                 (Disruptive, ProblemCode::Sync(Kind::StatefulSet))
             }
             Self::PutSecret(_) | Self::ApplyCertificate(_) | Self::ApplyJob(..) | Self::DeleteJob(_) => {
-                return (Reversible, None);
+                return Class { risk: Reversible, code: None };
             }
         };
-        (risk, Some(code))
+        Class { risk, code: Some(code) }
     }
 
     pub(in crate::controller) const fn risk(&self) -> Risk {
-        self.class().0
+        self.class().risk
     }
 
     pub(in crate::controller) const fn code(&self) -> Option<ProblemCode> {
-        self.class().1
+        self.class().code
     }
 
     pub(in crate::controller) fn needs_grant(&self) -> bool {
@@ -257,11 +273,11 @@ impl Write {
     }
 
     /// Returns what it waits for at the gate, and what a message calls it. `None` if it needs no grant.
-    pub(super) fn at_gate(&self) -> Option<(&'static [Need], String)> {
+    pub(super) fn at_gate(&self) -> Option<GatedWrite> {
         use Need::{Access, Configuration, Requests, Template};
         // A member that leaves reads the present configuration first.
         const TO_LEAVE: &[Need] = &[Configuration, Access, Requests];
-        Some(match self {
+        let (needs, title): (&[Need], String) = match self {
             Self::ReplacePod { pod, .. } => (&Need::ALL, format!("the restart of {}", pod.name)),
             Self::ResizePod { pod, .. } | Self::MarkRevision(pod, _) => {
                 (&[Template, Requests], format!("the resizing of {}", pod.name))
@@ -302,7 +318,8 @@ impl Write {
             | Self::ApplyCertificate(_)
             | Self::ApplyJob(..)
             | Self::DeleteJob(_) => return None,
-        })
+        };
+        Some(GatedWrite { needs, title })
     }
 }
 

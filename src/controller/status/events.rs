@@ -49,51 +49,62 @@ const TEXT_MAX: usize = 900;
 /// Lists what is new in a status, and the steps that are news.
 pub(in crate::controller) fn events(observed: &Observed, after: &OwnedStatus, plan: &Plan) -> Vec<EtcdEvent> {
     let before = &observed.etcd.status;
-    let conditions = CONDITIONS.iter().filter_map(|kind| condition_changed(before, after, kind));
-    let members = after.members.iter().filter_map(|member| {
-        member_changed(before.members.iter().find(|known| known.name == member.name), member)
-    });
-    let is_gone = |member: &&OwnedMemberStatus| after.members.iter().all(|other| other.name != member.name);
-    let departed = before.members.iter().filter(is_gone).filter(|_| !observed.etcd.is_terminating);
-    let departed = departed.map(|member| departed_event(observed, after, &member.name));
-    let attempt = after.bootstrap_attempt.filter(|_| after.bootstrap_attempt != before.bootstrap_attempt);
-    let attempt = attempt.map(|attempt| {
-        let text = format!(
-            "attempt {attempt} to bootstrap a cluster starts: every member is empty and waits for it"
-        );
-        EtcdEvent::new("BootstrapStarted", "Bootstrap", text)
-    });
-    let errors = after.last_errors.iter().filter(|error| !before.last_errors.contains(error));
-    let errors =
-        errors.map(|error| EtcdEvent::new(&error.code, "Reconcile", error.description.clone()).warning());
-    let operations = after.operations.iter().filter_map(|operation| operation_changed(before, operation));
-    let writes = plan.writes().iter().filter_map(write_taken);
+    let mut all = Vec::new();
+    all.extend(CONDITIONS.iter().filter_map(|kind| condition_changed(before, after, kind)));
+    for member in &after.members {
+        let known = before.members.iter().find(|known| known.name == member.name);
+        all.extend(member_changed(known, member));
+    }
+    for member in &before.members {
+        let is_gone = after.members.iter().all(|other| other.name != member.name);
+        if is_gone && !observed.etcd.is_terminating {
+            all.push(departed_event(observed, after, &member.name));
+        }
+    }
+    all.extend(bootstrap_started(before, after));
+    for error in after.last_errors.iter().filter(|error| !before.last_errors.contains(error)) {
+        all.push(EtcdEvent::new(&error.code, "Reconcile", error.description.clone()).warning());
+    }
+    all.extend(after.operations.iter().filter_map(|operation| operation_changed(before, operation)));
+    all.extend(plan.writes().iter().filter_map(write_taken));
+    all.extend(growth_requested(observed, plan));
+    all.extend(quorum_given_up(observed, plan));
+    all.into_iter().map(EtcdEvent::cut).collect()
+}
+
+fn bootstrap_started(before: &OwnedStatus, after: &OwnedStatus) -> Option<EtcdEvent> {
+    if after.bootstrap_attempt == before.bootstrap_attempt {
+        return None;
+    }
+    let attempt = after.bootstrap_attempt?;
+    let text =
+        format!("attempt {attempt} to bootstrap a cluster starts: every member is empty and waits for it");
+    Some(EtcdEvent::new("BootstrapStarted", "Bootstrap", text))
+}
+
+fn growth_requested(observed: &Observed, plan: &Plan) -> Option<EtcdEvent> {
+    if !plan.is_open(Mechanism::Growth) {
+        return None;
+    }
     // That a claim is tried again is no news.
-    let growth = growth(observed).next.filter(|_| plan.is_open(Mechanism::Growth)).map(|(pod, claim)| {
-        let size = observed.target.storage_capacity.as_text();
-        let text = format!("the volume of {} is to grow from {} to {size}", pod.name, claim.requested);
-        EtcdEvent::new("VolumeGrowthRequested", "Update", text).about(&pod.name)
-    });
+    let (pod, claim) = growth(observed).next?;
+    let size = observed.target.storage_capacity.as_text();
+    let text = format!("the volume of {} is to grow from {} to {size}", pod.name, claim.requested);
+    Some(EtcdEvent::new("VolumeGrowthRequested", "Update", text).about(&pod.name))
+}
+
+fn quorum_given_up(observed: &Observed, plan: &Plan) -> Option<EtcdEvent> {
     // The pods go with the StatefulSet, which is deleted once.
     let deletes_pods = |write: &Write| matches!(write, Write::Delete { kind: Kind::StatefulSet, .. });
-    let orphaned = orphaned_members(observed).filter(|_| plan.writes().iter().any(deletes_pods));
-    let given_up = orphaned.map(|members| {
-        let text = format!(
-            "the quorum is given up: {members} stay in the cluster's list as dead members; if the cluster lives on, remove \
-             each: etcdctl member remove ID"
-        );
-        EtcdEvent::new("QuorumGivenUp", "Leave", text).warning()
-    });
-    let all = conditions
-        .chain(members)
-        .chain(departed)
-        .chain(attempt)
-        .chain(errors)
-        .chain(operations)
-        .chain(writes)
-        .chain(growth)
-        .chain(given_up);
-    all.map(EtcdEvent::cut).collect()
+    if !plan.writes().iter().any(deletes_pods) {
+        return None;
+    }
+    let members = orphaned_members(observed)?;
+    let text = format!(
+        "the quorum is given up: {members} stay in the cluster's list as dead members; if the cluster lives on, remove \
+         each: etcdctl member remove ID"
+    );
+    Some(EtcdEvent::new("QuorumGivenUp", "Leave", text).warning())
 }
 
 impl EtcdEvent {
@@ -146,23 +157,29 @@ fn condition_changed(before: &OwnedStatus, after: &OwnedStatus, kind: &str) -> O
 fn operation_changed(before: &OwnedStatus, operation: &Operation) -> Option<EtcdEvent> {
     let is_known =
         before.operations.iter().any(|known| known.id == operation.id && known.state == operation.state);
-    let state = State::read(&operation.state).filter(|_| !is_known)?;
+    if is_known {
+        return None;
+    }
+    let state = State::read(&operation.state)?;
     EtcdEvent::of_operation(state, format!("{}: {}", operation.title(), operation.message))
 }
 
 fn member_changed(before: Option<&OwnedMemberStatus>, member: &OwnedMemberStatus) -> Option<EtcdEvent> {
-    let (name, id) = (&member.name, member.id.as_deref().unwrap_or_default());
+    let name = &member.name;
+    let id = member.id.as_deref().unwrap_or_default();
     if before.is_none_or(|before| before.id != member.id) {
         // The first report may have an id and no role yet.
-        let text = member.role.as_deref().map_or_else(
-            || format!("{name} has id {id} in the cluster's member list"),
-            |role| format!("{name} is a {} with id {id}", role.to_lowercase()),
-        );
+        let text = match &member.role {
+            Some(role) => format!("{name} is a {} with id {id}", role.to_lowercase()),
+            None => format!("{name} has id {id} in the cluster's member list"),
+        };
         return Some(EtcdEvent::new("MemberAdded", "Join", text).about(name));
     }
     let was_learner = before.is_some_and(|before| before.role.as_deref() == Some(LEARNER));
-    (was_learner && has_vote(member))
-        .then(|| EtcdEvent::new("MemberPromoted", "Join", format!("{name} ({id}) votes")).about(name))
+    if !was_learner || !has_vote(member) {
+        return None;
+    }
+    Some(EtcdEvent::new("MemberPromoted", "Join", format!("{name} ({id}) votes")).about(name))
 }
 
 /// Names the command that deletes the PVC only after a scale-in, while the others serve. When a cluster is replaced, all its members

@@ -34,8 +34,8 @@ pub(super) fn last_errors(observed: &Observed, plan: &Plan) -> Vec<LastError> {
     let before = &observed.etcd.status.last_errors;
     let mut errors = Vec::new();
     for problem in &plan.problems {
-        let (code, description) =
-            (problem.code.to_string(), escaped(&shortened(&problem.message, MESSAGE_MAX)));
+        let code = problem.code.to_string();
+        let description = escaped(&shortened(&problem.message, MESSAGE_MAX));
         let known = before.iter().find(|error| error.code == code && error.description == description);
         let error = known.cloned().unwrap_or_else(|| LastError {
             code,

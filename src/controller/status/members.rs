@@ -15,16 +15,17 @@ pub(super) fn members(observed: &Observed) -> Vec<OwnedMemberStatus> {
     let names = (0..observed.target.pods).map(|ordinal| observed.etcd.member(ordinal));
     let names: BTreeSet<String> =
         names.chain(status.members.iter().map(|member| member.name.clone())).collect();
-    let of = |name: String| {
+    let needed = observed.target.pods;
+    let mut members = Vec::new();
+    for name in names {
+        // One beyond those that are needed has left.
+        if needed > 0 && observed.etcd.ordinal(&name).is_some_and(|ordinal| ordinal >= needed) {
+            continue;
+        }
         let before = status.members.iter().find(|member| member.name == name);
-        member(observed, name, before)
-    };
-    // One beyond those that are needed has left.
-    let is_needed = |name: &String| {
-        let needed = observed.target.pods;
-        needed == 0 || observed.etcd.ordinal(name).is_none_or(|ordinal| ordinal < needed)
-    };
-    names.into_iter().filter(is_needed).filter_map(of).collect()
+        members.extend(member(observed, name, before));
+    }
+    members
 }
 
 fn member(
@@ -35,13 +36,18 @@ fn member(
     let pod = observed.pod_of(&name);
     let report = pod.and_then(Pod::report);
     // A member that somebody removed joins again, but not while its Etcd is being deleted.
-    if pod.is_some_and(|pod| pod.has_left() || observed.etcd.is_terminating && observed.is_outside(pod)) {
+    let is_gone = |pod: &Pod| pod.has_left() || (observed.etcd.is_terminating && observed.is_outside(pod));
+    if pod.is_some_and(is_gone) {
         return None;
     }
-    let ordinal = observed.etcd.ordinal(&name);
-    let listed = || observed.listed_id(ordinal.filter(|_| observed.etcd.is_terminating)?);
-    let id = report.and_then(|report| report.id).or_else(listed).map(|id| id.to_string());
-    let id = id.or_else(|| before.and_then(|before| before.id.clone()));
+    let mut id = report.and_then(|report| report.id);
+    if id.is_none() && observed.etcd.is_terminating {
+        id = observed.etcd.ordinal(&name).and_then(|ordinal| observed.listed_id(ordinal));
+    }
+    let id = match id {
+        Some(id) => Some(id.to_string()),
+        None => before.and_then(|before| before.id.clone()),
+    };
     if id.is_none() && before.is_none() {
         return None;
     }
@@ -59,15 +65,17 @@ fn member(
             ("NotReady", reason.unwrap_or_else(|| "NotReady".to_owned()))
         }
     };
-    let unchanged = before.filter(|before| before.status == status);
+    let last_transition_time = match before {
+        Some(before) if before.status == status => before.last_transition_time.clone(),
+        _ => time(observed.now),
+    };
     Some(OwnedMemberStatus {
         name,
         id,
         role: pod.and_then(|pod| pod.role_among(&observed.pods)).map(|role| role_name(role).to_owned()),
         status: status.to_owned(),
         reason,
-        last_transition_time: unchanged
-            .map_or_else(|| time(observed.now), |before| before.last_transition_time.clone()),
+        last_transition_time,
     })
 }
 

@@ -1,5 +1,7 @@
 //! How the controller fills in `status`.
 //!
+//! This file puts it together. `record_joined_at` writes `joinedAt`, and `is_ready` decides `status.ready`.
+//!
 //! | file | what is in it |
 //! |---|---|
 //! | `conditions` | what is proved, what isn't so, and what can't be seen |
@@ -10,6 +12,7 @@
 //! | `recommendations` | what should be done before it does harm |
 //! | `takeover` | the status while the cluster is etcd-druid's, or changes hands |
 //! | `events` | what is news in a status, as events |
+//! | `reasons`, `explanation` | what each reason means, for `explain` and the manual |
 
 mod conditions;
 mod events;
@@ -61,12 +64,7 @@ pub(super) fn status(observed: &Observed, plan: &Plan) -> OwnedStatus {
     status.members = if observed.is_new { Vec::new() } else { members::members(observed) };
     status.former_clusters = former_clusters(observed, &plan.status);
     status.other_voters = other_voters(observed);
-    status.authentication_revision = authentication_revision(observed, &plan.status.operations);
-    if status.authentication_revision != etcd.status.authentication_revision
-        || status.passwords_changed_at.is_none()
-    {
-        status.passwords_changed_at = status.authentication_revision.as_ref().map(|_| time(observed.now));
-    }
+    record_authentication(observed, &mut status);
     status.recommendations = recommend(observed, &observed.target, &status);
     let peers = &observed.security.next.peers;
     status.peer_url_tls_enabled = (peers.level.min(peers.before) == Level::Tls).then_some(true);
@@ -82,23 +80,53 @@ pub(super) fn status(observed: &Observed, plan: &Plan) -> OwnedStatus {
     let phase = Phase::now(observed, plan, is_joined);
     status.phase = Some(phase.to_string());
     status.health = Some(health(&status, phase).to_owned());
-    status.join = match observed.join() {
-        _ if is_joined => Some("joined".to_owned()),
-        Some(Join::Complete(_)) => Some(format!("{0}/{0} joined", observed.target.pods)),
-        Some(Join::Waits { joined, .. }) => Some(format!("{joined}/{} joined", observed.target.pods)),
-        None => None,
-    };
+    status.join = describe_join(observed, is_joined);
     // Flux reads no condition of an earlier generation.
     if plan.is_applied || status.is_true(STALLED) {
         status.observed_generation = Some(etcd.generation);
     }
-    if status.is_true(BOOTSTRAPPED) && status.bootstrap_with_existing_cluster.is_none() {
-        let joined_at = time(observed.now);
-        let source = etcd.spec.source();
-        status.bootstrap_with_existing_cluster =
-            source.map(|source| OwnedSnapshot { joined_at, members: source.members.clone() });
-    }
+    record_joined_at(observed, &mut status);
+    record_replicas(observed, &mut status);
+    status.ready = Some(is_ready(observed, plan, &status, phase));
+    status
+}
 
+/// Writes `status.bootstrapWithExistingCluster`: `joinedAt` and the source's members. That happens once, when the
+/// condition `BootstrappedWithExistingCluster` turns `True`.
+fn record_joined_at(observed: &Observed, status: &mut OwnedStatus) {
+    if !status.is_true(BOOTSTRAPPED) || status.bootstrap_with_existing_cluster.is_some() {
+        return;
+    }
+    let Some(source) = observed.etcd.spec.source() else { return };
+    let joined_at = time(observed.now);
+    status.bootstrap_with_existing_cluster =
+        Some(OwnedSnapshot { joined_at, members: source.members.clone() });
+}
+
+/// Returns `status.join`.
+fn describe_join(observed: &Observed, is_joined: bool) -> Option<String> {
+    if is_joined {
+        return Some("joined".to_owned());
+    }
+    let wanted = observed.target.pods;
+    Some(match observed.join()? {
+        Join::Complete(_) => format!("{wanted}/{wanted} joined"),
+        Join::Waits { joined, .. } => format!("{joined}/{wanted} joined"),
+    })
+}
+
+/// Writes which users and passwords the cluster has, and since when.
+fn record_authentication(observed: &Observed, status: &mut OwnedStatus) {
+    status.authentication_revision = authentication_revision(observed, &status.operations);
+    let has_changed = status.authentication_revision != observed.etcd.status.authentication_revision;
+    if has_changed || status.passwords_changed_at.is_none() {
+        status.passwords_changed_at = status.authentication_revision.is_some().then(|| time(observed.now));
+    }
+}
+
+/// Writes the fields about the StatefulSet and its pods.
+fn record_replicas(observed: &Observed, status: &mut OwnedStatus) {
+    let etcd = &observed.etcd;
     let set = observed.stateful_set();
     status.replicas = Some(set.and_then(|set| set.replicas()?.try_into().ok()).unwrap_or_default());
     status.current_replicas =
@@ -110,27 +138,27 @@ pub(super) fn status(observed: &Observed, plan: &Plan) -> OwnedStatus {
         kind: "StatefulSet".to_owned(),
         name: etcd.name.clone(),
     });
+}
 
-    let is_current = status.observed_generation == Some(etcd.generation) && !plan.is_open(Mechanism::Objects);
-    let all = ["Ready", "AllMembersReady", "Writable"];
+/// Returns `status.ready`: whether the cluster is healthy, and as the spec wants it.
+fn is_ready(observed: &Observed, plan: &Plan, status: &OwnedStatus, phase: Phase) -> bool {
+    let is_applied =
+        status.observed_generation == Some(observed.etcd.generation) && !plan.is_open(Mechanism::Objects);
+    let is_current = is_applied && status.is_up_to_date();
     // Members can have a quorum a moment before their cluster is recorded.
-    let is_new = phase == Phase::Bootstrapping;
+    let has_cluster = phase != Phase::Bootstrapping && observed.succession().is_none();
+    let serves = ["Ready", "AllMembersReady", "Writable"].iter().all(|kind| status.is_true(kind));
+    is_current && has_cluster && serves && is_secured(observed, status) && !has_endangered_data(status)
+}
+
+/// Whether TLS and authentication are as wanted.
+fn is_secured(observed: &Observed, status: &OwnedStatus) -> bool {
     let holds = |kind| status.condition(kind).is_none() || status.is_true(kind);
     // The users can't change before the source has left, and a move waits for this field before that step.
     let awaits_source = observed.security.authentication == Some(Authentication::Enabled)
         && observed.security.wanted.authentication.is_some()
         && status.condition(AUTHENTICATION_READY).is_some_and(|it| it.reason == "SharedCluster");
-    let is_secured = holds(TLS_READY) && (holds(AUTHENTICATION_READY) || awaits_source);
-    status.ready = Some(
-        is_current
-            && is_secured
-            && !has_endangered_data(&status)
-            && status.is_up_to_date()
-            && !is_new
-            && observed.succession().is_none()
-            && all.iter().all(|kind| status.is_true(kind)),
-    );
-    status
+    holds(TLS_READY) && (holds(AUTHENTICATION_READY) || awaits_source)
 }
 
 /// Returns how the cluster is, in one word.

@@ -34,20 +34,26 @@ impl Phase {
         // A member that fails in a cluster at rest is no update.
         let was_at_rest = Self::of(&observed.etcd.status) == Some(Self::Running);
         let updates = updates(plan).any(|(mechanism, _)| mechanism != Mechanism::Return || !was_at_rest);
-        match () {
-            () if plan.is_open(Mechanism::Deletion) => Self::Deleting,
-            () if observed.succession().is_some() => Self::Restoring,
-            () if plan.is_open(Mechanism::Hibernation) => Self::Hibernating,
-            () if observed.target.pods == 0 && !observed.pods.is_empty() => Self::Hibernating,
-            () if observed.target.pods == 0 => Self::Hibernated,
-            () if observed.is_joining() && !is_joined => Self::Joining,
-            () if plan.is_open(Mechanism::Bootstrap) => Self::Bootstrapping,
-            () if plan.status.active_operations().any(is_maintenance) => Self::Maintaining,
-            () if departure(plan).is_some() || new_members(observed).next().is_some() => Self::Scaling,
-            () if updates || plan.is_open(Mechanism::Objects) || plan.is_open(Mechanism::Authentication) => {
-                Self::Updating
-            }
-            () => Self::Running,
+        if plan.is_open(Mechanism::Deletion) {
+            Self::Deleting
+        } else if observed.succession().is_some() {
+            Self::Restoring
+        } else if plan.is_open(Mechanism::Hibernation) {
+            Self::Hibernating
+        } else if observed.target.pods == 0 {
+            if observed.pods.is_empty() { Self::Hibernated } else { Self::Hibernating }
+        } else if observed.is_joining() && !is_joined {
+            Self::Joining
+        } else if plan.is_open(Mechanism::Bootstrap) {
+            Self::Bootstrapping
+        } else if plan.status.active_operations().any(is_maintenance) {
+            Self::Maintaining
+        } else if departure(plan).is_some() || new_members(observed).next().is_some() {
+            Self::Scaling
+        } else if updates || plan.is_open(Mechanism::Objects) || plan.is_open(Mechanism::Authentication) {
+            Self::Updating
+        } else {
+            Self::Running
         }
     }
 }

@@ -1,6 +1,6 @@
 //! The status of an Etcd that is etcd-druid's, or on its way from or to it.
 
-use super::conditions::{STALLED, check_stalled, written};
+use super::conditions::{STALLED, check_stalled, dated_condition};
 use super::phase::Phase;
 use super::time;
 use crate::controller::change::takeover::{State, TAKEN_OVER};
@@ -24,25 +24,32 @@ pub(super) const fn condition_status(state: State) -> &'static str {
 }
 
 pub(in crate::controller) fn takeover_status(observed: &Derived, plan: &Plan, state: State) -> OwnedStatus {
-    let (before, mut status, phase) = (&observed.etcd.status, plan.status.clone(), takeover_phase(state));
-    let written = |kind, status, message| {
-        written(kind, (status, state.to_string()), message, before.condition(kind), &time(observed.now))
+    let before = &observed.etcd.status;
+    let mut status = plan.status.clone();
+    let phase = takeover_phase(state);
+    let condition = |kind, status, message| {
+        dated_condition(kind, status, state.to_string(), message, before.condition(kind), &time(observed.now))
     };
-    status.phase = phase.map(|phase| phase.to_string()).or(status.phase);
+    if let Some(phase) = phase {
+        status.phase = Some(phase.to_string());
+    }
     if matches!(state, State::InProgress | State::HandingBack) {
         // Nothing keeps the others true meanwhile.
         let message = "the cluster changes hands: see the condition TakenOver";
-        status.conditions = vec![written("Ready", "Unknown", message)];
+        status.conditions = vec![condition("Ready", "Unknown", message)];
         let stalled = check_stalled(observed, plan);
-        status.conditions.extend((stalled.status != "False").then_some(stalled));
+        if stalled.status != "False" {
+            status.conditions.push(stalled);
+        }
         if status.is_true(STALLED) {
             status.observed_generation = Some(observed.etcd.generation);
         }
-        (status.ready, status.health, status.last_errors) =
-            (Some(false), Some("Unknown".to_owned()), Vec::new());
+        status.ready = Some(false);
+        status.health = Some("Unknown".to_owned());
+        status.last_errors = Vec::new();
     }
     let message = plan.progress(Mechanism::Takeover).message().unwrap_or_default();
-    let own = written(TAKEN_OVER, condition_status(state), message);
+    let own = condition(TAKEN_OVER, condition_status(state), message);
     match status.conditions.iter_mut().find(|condition| condition.kind == TAKEN_OVER) {
         Some(present) => *present = own,
         None => status.conditions.push(own),

@@ -6,8 +6,8 @@ use crate::controller::change::growth::growth;
 use crate::controller::change::operation::unusable_requests;
 use crate::controller::change::tls::DORMANT;
 use crate::controller::etcd::Etcd;
-use crate::controller::observe::Observed;
 use crate::controller::observe::security::Security;
+use crate::controller::observe::{Observed, Pod};
 use crate::controller::render::Target;
 use crate::etcd::checks::Quantity;
 use crate::etcd::effects;
@@ -70,20 +70,23 @@ fn references(etcd: &Etcd) -> Vec<String> {
     let credentials = etcd.spec.backup.store.as_ref().and_then(|store| store.secret_ref.as_ref());
     references.push(("spec.backup.store.secretRef".to_owned(), credentials));
     references.push(("spec.etcd.authSecretRef".to_owned(), etcd_spec.auth_secret_ref.as_ref()));
-    let others =
-        references.into_iter().filter_map(|(field, secret)| Some((field, secret?.namespace.as_deref()?)));
-    others
-        .filter(|(_, namespace)| !namespace.is_empty() && *namespace != etcd.namespace)
-        .map(|(reference, namespace)| {
-            format!("{reference}.namespace: pods mount Secrets of their own namespace, not of {namespace:?}")
-        })
-        .collect()
+    let mut found = Vec::new();
+    for (reference, secret) in references {
+        let Some(namespace) = secret.and_then(|secret| secret.namespace.as_deref()) else { continue };
+        if !namespace.is_empty() && namespace != etcd.namespace {
+            found.push(format!(
+                "{reference}.namespace: pods mount Secrets of their own namespace, not of {namespace:?}"
+            ));
+        }
+    }
+    found
 }
 
 /// Lists the fields in which the spec differs from what members are registered with.
 fn frozen(etcd: &Etcd, target: &Target) -> Vec<String> {
     let Some(frozen) = &target.frozen else { return Vec::new() };
-    let (registered, mut found) = (&frozen.config.endpoints, Vec::new());
+    let registered = &frozen.config.endpoints;
+    let mut found = Vec::new();
     let mut add = |field: &str, kept: String| {
         found.push(format!("spec.{field}: stays {kept}, which can't be changed once there are members"));
     };
@@ -106,11 +109,14 @@ fn frozen(etcd: &Etcd, target: &Target) -> Vec<String> {
 pub(super) fn unsupported_security(security: &Security) -> Vec<String> {
     let dormant = "an earlier release ignored it, so it stays without effect until you set spec.security.authentication: {}";
     let shared = "spec.etcd.peerUrlTls: peers keep their scheme while the cluster has members of others";
-    let all = [
-        security.next.is_dormant.then(|| format!("{DORMANT}{dormant}")),
-        security.keeps_peer_scheme.then(|| shared.to_owned()),
-    ];
-    all.into_iter().flatten().collect()
+    let mut found = Vec::new();
+    if security.next.is_dormant {
+        found.push(format!("{DORMANT}{dormant}"));
+    }
+    if security.keeps_peer_scheme {
+        found.push(shared.to_owned());
+    }
+    found
 }
 
 /// Says which volumes don't get the wanted size, and why.
@@ -119,20 +125,32 @@ pub(super) fn unsupported_sizes(observed: &Observed) -> Vec<String> {
     let rejected = growth(observed).rejected.into_iter().map(|(pod, claim, why)| {
         format!("{field}: the volume of {} stays {}: {why}", pod.name, claim.requested)
     });
-    let wanted = Quantity::read(&observed.target.storage_capacity.as_text());
-    let larger = observed.pods.iter().filter(|pod| observed.claim_to_replace(&pod.name).is_none()).filter_map(|pod| {
-        let claim = pod.claim.as_ref().filter(|claim| claim.capacity() >= wanted)?;
-        let is_larger = claim.requested().zip(wanted).is_some_and(|(requested, wanted)| requested > wanted);
-        let (name, requested) = (&pod.name, &claim.requested);
-        is_larger.then(|| match &claim.capacity {
-            Some(capacity) if claim.is_growing() => format!(
-                "{field}: the volume of {name} has {capacity}, and its PVC goes on requesting {requested}, which Kubernetes \
+    let larger = observed.pods.iter().filter_map(|pod| explain_larger_volume(observed, pod));
+    rejected.chain(larger.map(|why| format!("{field}: {why}"))).collect()
+}
+
+/// Says why the PVC of a pod keeps requesting more than is wanted.
+fn explain_larger_volume(observed: &Observed, pod: &Pod) -> Option<String> {
+    if observed.claim_to_replace(&pod.name).is_some() {
+        return None;
+    }
+    let wanted = Quantity::read(&observed.target.storage_capacity.as_text())?;
+    let claim = pod.claim.as_ref()?;
+    let is_larger = claim.capacity()? >= wanted && claim.requested()? > wanted;
+    if !is_larger {
+        return None;
+    }
+    let name = &pod.name;
+    let requested = &claim.requested;
+    Some(match &claim.capacity {
+        Some(capacity) if claim.is_growing() => format!(
+            "the volume of {name} has {capacity}, and its PVC goes on requesting {requested}, which Kubernetes \
                  lets be lowered only to more than {capacity}"
-            ),
-            _ => format!("{field}: the volume of {name} stays {requested}: volumes can't shrink without spec.replaceVolumes"),
-        })
-    });
-    rejected.chain(larger).collect()
+        ),
+        _ => format!(
+            "the volume of {name} stays {requested}: volumes can't shrink without spec.replaceVolumes"
+        ),
+    })
 }
 
 #[cfg(test)]

@@ -21,15 +21,21 @@ pub(super) fn autoscaling(observed: &Observed, plan: &Plan) -> Option<Finding> {
     if let Some(reason) = reasons.first() {
         return Some(finding(*reason, messages.join("; ")));
     }
-    let (scaled, spec) = (plan.status.autoscaling.clone().unwrap_or_default(), &observed.etcd.spec);
-    let storage = [
-        ("quota", scaled.quota, &spec.etcd.quota),
-        ("volumes", scaled.storage_capacity, &spec.storage_capacity),
-    ];
-    let storage = storage.map(|(name, scaled, written)| {
-        (name, wanted.storage.as_ref().map(|_| scaled.unwrap_or_else(|| written.as_text().into_owned())))
-    });
-    let all = storage.into_iter().chain([("cpu", scaled.cpu), ("memory", scaled.memory)]);
-    let all: Vec<String> = all.filter_map(|(name, value)| Some(format!("{name} {}", value?))).collect();
+    let scaled = plan.status.autoscaling.clone().unwrap_or_default();
+    let spec = &observed.etcd.spec;
+    let mut all = Vec::new();
+    if wanted.storage.is_some() {
+        let quota = scaled.quota.unwrap_or_else(|| spec.etcd.quota.as_text().into_owned());
+        let capacity =
+            scaled.storage_capacity.unwrap_or_else(|| spec.storage_capacity.as_text().into_owned());
+        all.push(format!("quota {quota}"));
+        all.push(format!("volumes {capacity}"));
+    }
+    if let Some(cpu) = scaled.cpu {
+        all.push(format!("cpu {cpu}"));
+    }
+    if let Some(memory) = scaled.memory {
+        all.push(format!("memory {memory}"));
+    }
     Some(finding(Reason::WithinBounds, format!("in force: {}", all.join(", "))))
 }

@@ -11,6 +11,7 @@ use crate::controller::render::{Destination, verification_name};
 use crate::controller::safeguard::Safeguard;
 use crate::etcd::OwnedBackup;
 use crate::etcd::checks::{Duration, Schedule};
+use crate::member::BackupReport;
 
 /// How late the newest recoverable moment may be. A backup reports it every five minutes.
 const BACKUP_LATE: SignedDuration = SignedDuration::from_mins(15);
@@ -33,43 +34,56 @@ pub(super) fn backup_ready(observed: &Observed, _: &Plan) -> Option<Finding> {
         Destination::Store(..) if observed.target.pods == 0 => return Some(stopped(observed)),
         Destination::Store(..) => {}
     }
+    Some(check_reports(observed))
+}
+
+/// The time that a backup covers. The one that ends last is the greatest.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Span<'a> {
+    until: Timestamp,
+    from: &'a str,
+}
+
+fn covered_span(report: &BackupReport) -> Option<Span<'_>> {
+    Some(Span { until: report.until.as_ref()?.parse().ok()?, from: report.from.as_deref()? })
+}
+
+fn check_reports(observed: &Observed) -> Finding {
     let reports = || observed.pods.iter().filter_map(|pod| pod.backup.as_ref());
-    let spans = reports().filter_map(|report| report.until.as_ref().zip(report.from.as_deref()));
-    let newest = spans.filter_map(|(until, from)| Some((until.parse::<Timestamp>().ok()?, from))).max();
+    if let Some(notice) = reports().find_map(|report| report.notice()) {
+        return finding(Reason::OtherBackupsFound, notice);
+    }
     let fault = reports().find_map(|report| report.failure());
     let because = fault.map(|fault| format!(": {fault}")).unwrap_or_default();
-    // The report of a pod that isn't ready may be old.
-    let works =
-        |pod: &Pod| pod.is_ready && pod.backup.as_ref().is_some_and(|report| report.failure().is_none());
-    let has_failed = fault.is_some() && !observed.pods.iter().any(works);
-    let due = |until: Timestamp| next_backup(&observed.etcd.spec.backup, until);
-    let is_late = |until: Timestamp| observed.now.duration_since(due(until)) > BACKUP_LATE;
-    Some(match newest {
-        _ if let Some(notice) = reports().find_map(|report| report.notice()) => {
-            finding(Reason::OtherBackupsFound, notice)
-        }
-        Some((until, _)) if is_late(until) => {
-            let message = format!("nothing after {until:.0} can be recovered{because}");
-            finding(Reason::BackupFailed, message)
-        }
-        Some((until, _)) if has_failed => {
-            let message =
-                format!("no member is backed up, and the last reported backup is of {until:.0}{because}");
-            finding(Reason::BackupFailed, message)
-        }
-        Some((until, _)) if !observed.pods.iter().any(works) && Safeguard::PresentEvidence.is_on() => {
-            finding(
-                Reason::NotReported,
-                format!("no member that is ready reports a backup, and the last one is of {until:.0}"),
-            )
-        }
-        Some((until, from)) => {
-            let message = format!("every second from {from} to {until:.0} can be recovered, at least");
-            finding(Reason::BackupSucceeded, message)
-        }
-        None if fault.is_some() => finding(Reason::BackupFailed, format!("no member is backed up{because}")),
-        None => finding(Reason::NotReported, "no member has reported a backup yet"),
-    })
+    let Some(Span { from, until }) = reports().filter_map(covered_span).max() else {
+        return match fault {
+            Some(_) => finding(Reason::BackupFailed, format!("no member is backed up{because}")),
+            None => finding(Reason::NotReported, "no member has reported a backup yet"),
+        };
+    };
+    let due = next_backup(&observed.etcd.spec.backup, until);
+    let works = observed.pods.iter().any(has_working_backup);
+    if observed.now.duration_since(due) > BACKUP_LATE {
+        let message = format!("nothing after {until:.0} can be recovered{because}");
+        finding(Reason::BackupFailed, message)
+    } else if !works && fault.is_some() {
+        let message =
+            format!("no member is backed up, and the last reported backup is of {until:.0}{because}");
+        finding(Reason::BackupFailed, message)
+    } else if !works && Safeguard::PresentEvidence.is_on() {
+        finding(
+            Reason::NotReported,
+            format!("no member that is ready reports a backup, and the last one is of {until:.0}"),
+        )
+    } else {
+        let message = format!("every second from {from} to {until:.0} can be recovered, at least");
+        finding(Reason::BackupSucceeded, message)
+    }
+}
+
+/// The report of a pod that isn't ready may be old.
+fn has_working_backup(pod: &Pod) -> bool {
+    pod.is_ready && pod.backup.as_ref().is_some_and(|report| report.failure().is_none())
 }
 
 pub(super) fn verification_scheduled(observed: &Observed, plan: &Plan) -> Option<Finding> {
@@ -88,7 +102,8 @@ pub(super) fn verification_scheduled(observed: &Observed, plan: &Plan) -> Option
 pub(super) fn backup_verified(observed: &Observed, _: &Plan) -> Option<Finding> {
     let reports = observed.pods.iter().filter_map(|pod| pod.backup.as_ref());
     let times = reports.filter_map(|report| report.verified.as_ref()?.parse::<Timestamp>().ok());
-    let (verified, etcd) = (times.max(), &observed.etcd);
+    let verified = times.max();
+    let etcd = &observed.etcd;
     if let Some(began) = failed_verification(observed).filter(|began| verified < Some(*began)) {
         let message = format!(
             "the verification of {began:.0} has failed: kubectl logs -n {} -l app.kubernetes.io/name={}",
@@ -98,9 +113,10 @@ pub(super) fn backup_verified(observed: &Observed, _: &Plan) -> Option<Finding> 
         return Some(finding(Reason::VerificationFailed, message));
     }
     // A failure stands until the next run has ended.
-    let before =
-        etcd.status.condition("BackupVerified").filter(|before| before.reason == "VerificationFailed");
-    if let Some(before) = before.filter(|_| is_verifying(observed)) {
+    if let Some(before) = etcd.status.condition("BackupVerified")
+        && before.reason == "VerificationFailed"
+        && is_verifying(observed)
+    {
         return Some(finding(Reason::VerificationFailed, &before.message));
     }
     let verified = verified?;

@@ -16,9 +16,11 @@ pub(super) fn all_members_updated(observed: &Observed, plan: &Plan) -> Option<Fi
         let message = format!("there is no StatefulSet {}", observed.etcd.name);
         return Some(finding(Reason::StatefulSetNotFound, message));
     }
+    if observed.etcd.is_terminating {
+        return Some(finding(Reason::NotAllMembersUpdated, "it is being deleted"));
+    }
     let first = updates(plan).map(|(_, progress)| progress).min_by_key(|progress| !progress.is_stalled());
     Some(match (first, plan.progress(Mechanism::Upgrade)) {
-        _ if observed.etcd.is_terminating => finding(Reason::NotAllMembersUpdated, "it is being deleted"),
         (Some(Progress::Waits(why) | Progress::Stalled(why)), _) => {
             finding(Reason::NotAllMembersUpdated, format!("waits: {why}"))
         }
@@ -50,39 +52,45 @@ pub(super) fn stalled(observed: &Derived, plan: &Plan) -> Finding {
         && !observed.etcd.is_terminating
         && observed.target.pods > 0
     {
-        let stalls = plan.open().filter(|(_, progress)| progress.is_stalled());
-        let other = stalls.filter_map(|(_, progress)| progress.message()).find(|why| !why.contains(SEE_PAGE));
+        let other = stall_messages(plan).find(|why| !why.contains(SEE_PAGE));
         let also = other.map(|why| format!(". Also, {why}")).unwrap_or_default();
         return finding(Reason::MembersDisagree, difference + &also);
     }
-    let (etcd, mut stalls) = (&observed.etcd, plan.open().filter(|(_, progress)| progress.is_stalled()));
+    let keeps_failing = plan.waits.keeps_failing();
+    let partition = observed.explain_partition();
+    if let Some(why) = stall_messages(plan).next().or(partition.as_deref()) {
+        let is_lasting = has_outlasted_patience(observed) || keeps_failing || plan.overdue.is_some();
+        return finding(if is_lasting { Reason::NoProgress } else { Reason::Hindered }, why);
+    }
+    if keeps_failing && let Some(attempt) = plan.progress(Mechanism::Return).message() {
+        return finding(Reason::NoProgress, format!("{attempt}, and its last attempts have failed"));
+    }
+    let has_remedy = plan.is_open(Mechanism::Operation) || updates(plan).next().is_some();
+    if !has_remedy && (observed.has_alarm(NOSPACE) || observed.has_alarm(CORRUPT)) {
+        return finding(Reason::NotWritable, "etcd rejects writes: see the condition Writable");
+    }
+    match &plan.overdue {
+        Some(why) => finding(Reason::DeadlineExceeded, why),
+        None => finding(Reason::NotStalled, "nothing hinders the controller"),
+    }
+}
+
+fn stall_messages(plan: &Plan) -> impl Iterator<Item = &str> {
+    let stalls = plan.open().filter(|(_, progress)| progress.is_stalled());
+    stalls.filter_map(|(_, progress)| progress.message())
+}
+
+/// Whether the condition `Stalled` has shown an obstacle for [`PATIENCE`].
+fn has_outlasted_patience(observed: &Derived) -> bool {
+    let etcd = &observed.etcd;
+    let Some(before) = etcd.status.condition(STALLED) else { return false };
     // The patience begins again with a corrected spec.
     let is_corrected =
         etcd.status.observed_generation != Some(etcd.generation) && observed.inventory.is_none();
-    let has_lasted = etcd.status.condition(STALLED).is_some_and(|before| match before.status.as_str() {
+    match before.status.as_str() {
         "Unknown" => observed.is_older(&before.last_transition_time, PATIENCE),
-        status => status == "True" && !is_corrected,
-    });
-    let has_remedy = plan.is_open(Mechanism::Operation) || updates(plan).next().is_some();
-    let keeps_failing = plan.waits.keeps_failing();
-    let partition = observed.explain_partition();
-    match stalls.next().and_then(|(_, progress)| progress.message()).or(partition.as_deref()) {
-        Some(why) => finding(
-            if has_lasted || keeps_failing || plan.overdue.is_some() {
-                Reason::NoProgress
-            } else {
-                Reason::Hindered
-            },
-            why,
-        ),
-        None if keeps_failing && let Some(attempt) = plan.progress(Mechanism::Return).message() => {
-            finding(Reason::NoProgress, format!("{attempt}, and its last attempts have failed"))
-        }
-        None if !has_remedy && [NOSPACE, CORRUPT].iter().any(|alarm| observed.has_alarm(alarm)) => {
-            finding(Reason::NotWritable, "etcd rejects writes: see the condition Writable")
-        }
-        None if let Some(why) = &plan.overdue => finding(Reason::DeadlineExceeded, why),
-        None => finding(Reason::NotStalled, "nothing hinders the controller"),
+        "True" => !is_corrected,
+        _ => false,
     }
 }
 
@@ -95,13 +103,15 @@ pub(super) fn scale_operation_complete(observed: &Observed, plan: &Plan) -> Opti
     if observed.target.pods == 0 {
         return Some(stopped(observed));
     }
-    let (wanted, present) = (observed.target.members, observed.target.pods);
+    let wanted = observed.target.members;
+    let present = observed.target.pods;
     if let Some(next) = plan.progress(Mechanism::Hibernation).message() {
         let is_needed =
             plan.progress(Mechanism::Hibernation).is_stalled() && check_other_votes(observed).is_err();
         return Some(finding(if is_needed { Reason::VotesNeeded } else { Reason::Hibernating }, next));
     }
     let new: Vec<String> = new_members(observed).collect();
+    let is_growing = observed.record.is_some() && !new.is_empty();
     Some(match departure(plan) {
         Some(next) if wanted < present => {
             finding(Reason::ScalingIn, format!("{present} members become {wanted}: {next}"))
@@ -109,7 +119,7 @@ pub(super) fn scale_operation_complete(observed: &Observed, plan: &Plan) -> Opti
         Some(next) => {
             finding(Reason::BootstrapMembersRemoval, format!("members of the source cluster leave: {next}"))
         }
-        None if observed.is_joining() || observed.record.is_some() && !new.is_empty() => {
+        None if observed.is_joining() || is_growing => {
             let joining = if new.is_empty() {
                 "the join is being completed".to_owned()
             } else {

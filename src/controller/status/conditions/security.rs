@@ -8,6 +8,7 @@ use crate::controller::change::operation::{
 use crate::controller::change::tls::failed_handshake;
 use crate::controller::observe::membership::has_quorum;
 use crate::controller::observe::secrets::Secrets;
+use crate::controller::observe::security::Security;
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Mechanism, Plan, Progress};
 use crate::controller::render::protection::Level;
@@ -16,7 +17,7 @@ use crate::etcd::operation::Source;
 use crate::member::Authentication;
 
 /// Returns why a Secret can't be read, written or issued. That is the cause of whatever is wrong with its content.
-fn cause(plan: &Plan) -> Option<&String> {
+fn secrets_error(plan: &Plan) -> Option<&String> {
     if let Progress::Stalled(why) = plan.progress(Mechanism::Secrets) { Some(why) } else { None }
 }
 
@@ -26,54 +27,77 @@ pub(super) fn tls_ready(observed: &Observed, plan: &Plan) -> Option<Finding> {
     if !Port::ALL.into_iter().any(is_used) {
         return None;
     }
-    let fault = security.faults.first().or(security.hazard.as_ref());
+    Some(check_tls(observed, plan))
+}
+
+fn check_tls(observed: &Observed, plan: &Plan) -> Finding {
+    let security = &observed.security;
+    if let Some(why) = secrets_error(plan) {
+        return finding(Reason::InvalidSecret, why);
+    }
+    if let Some(why) = security.faults.first().or(security.hazard.as_ref()) {
+        if plan.is_open(Mechanism::Secrets) {
+            return finding(Reason::Changing, "the certificates are being issued");
+        }
+        return finding(Reason::InvalidSecret, why);
+    }
+    if let Some(why) = failed_handshake(observed) {
+        return finding(Reason::Changing, why);
+    }
+    if let Some(change) = describe_tls_change(security) {
+        return finding(Reason::Changing, change);
+    }
+    if security.keeps_peer_scheme {
+        let peers = describe_port(security, Port::Peers);
+        return finding(Reason::SharedCluster, format!("{peers} while the cluster has members of others"));
+    }
+    if let Some(why) = rejected_certificate(observed) {
+        return finding(Reason::InvalidSecret, why);
+    }
+    if !has_quorum(observed) {
+        return finding(Reason::NotReported, "no quorum shows that it works");
+    }
+    let ports = Port::ALL.map(|port| describe_port(security, port));
+    finding(Reason::AsWanted, ports.join("; "))
+}
+
+fn describe_tls_change(security: &Security) -> Option<String> {
+    if let Some(changeover) = &security.changeover {
+        return Some(changeover.describe());
+    }
+    if security.changes_client_ca() {
+        return Some("the members restart to drop the former CA of clients".to_owned());
+    }
     let switching = Port::ALL.into_iter().filter(|port| security.is_switching(*port));
     let switching: Vec<&str> = switching.map(Port::name).collect();
-    let describe = |port: Port| {
-        let how = match security.next.side(port).level {
-            Level::Plain => "no TLS",
-            Level::Both => "TLS, or none",
-            Level::Tls if security.is_automatic(port) => "automatic TLS, which authenticates no one",
-            Level::Tls => "TLS",
-        };
-        format!("{} use {how}", port.name())
+    if switching.is_empty() {
+        return None;
+    }
+    Some(format!("TLS for {} is being changed, with two rounds of restarts", switching.join(" and ")))
+}
+
+fn describe_port(security: &Security, port: Port) -> String {
+    let how = match security.next.side(port).level {
+        Level::Plain => "no TLS",
+        Level::Both => "TLS, or none",
+        Level::Tls if security.is_automatic(port) => "automatic TLS, which authenticates no one",
+        Level::Tls => "TLS",
     };
-    Some(match (cause(plan), fault) {
-        (None, Some(_)) if plan.is_open(Mechanism::Secrets) => {
-            finding(Reason::Changing, "the certificates are being issued")
+    format!("{} use {how}", port.name())
+}
+
+/// Says who rejects a certificate: applications with a binding, the JSON gateway, or a member.
+fn rejected_certificate(observed: &Observed) -> Option<String> {
+    let clients = &observed.security.next.clients;
+    if let Some(secrets) = Secrets::of(observed) {
+        if let Some(why) = secrets.rejected_by_bindings(clients) {
+            return Some(why);
         }
-        (Some(why), _) | (None, Some(why)) => finding(Reason::InvalidSecret, why),
-        _ if let Some(why) = failed_handshake(observed) => finding(Reason::Changing, why),
-        _ if let Some(changeover) = &security.changeover => finding(Reason::Changing, changeover.describe()),
-        _ if security.changes_client_ca() => {
-            finding(Reason::Changing, "the members restart to drop the former CA of clients")
+        if let Some(why) = secrets.rejected_from_gateway(clients) {
+            return Some(why);
         }
-        (None, None) if !switching.is_empty() => finding(
-            Reason::Changing,
-            format!("TLS for {} is being changed, with two rounds of restarts", switching.join(" and ")),
-        ),
-        (None, None) if security.keeps_peer_scheme => finding(
-            Reason::SharedCluster,
-            format!("{} while the cluster has members of others", describe(Port::Peers)),
-        ),
-        _ if let Some(why) =
-            Secrets::of(observed).and_then(|it| it.rejected_by_bindings(&security.next.clients)) =>
-        {
-            finding(Reason::InvalidSecret, why)
-        }
-        _ if let Some(why) =
-            Secrets::of(observed).and_then(|it| it.rejected_from_gateway(&security.next.clients)) =>
-        {
-            finding(Reason::InvalidSecret, why)
-        }
-        _ if let Some(why) = observed.pods.iter().find_map(Pod::rejected_certificates) => {
-            finding(Reason::InvalidSecret, why)
-        }
-        (None, None) if !has_quorum(observed) => {
-            finding(Reason::NotReported, "no quorum shows that it works")
-        }
-        (None, None) => finding(Reason::AsWanted, Port::ALL.map(describe).join("; ")),
-    })
+    }
+    observed.pods.iter().find_map(Pod::rejected_certificates)
 }
 
 pub(super) fn authentication_ready(observed: &Observed, plan: &Plan) -> Option<Finding> {
@@ -88,52 +112,72 @@ pub(super) fn authentication_ready(observed: &Observed, plan: &Plan) -> Option<F
         );
         return is_denied.then(|| finding(Reason::EnabledByHand, message));
     }
+    if let Some(Err(flaw)) = &security.passwords {
+        return Some(match secrets_error(plan) {
+            Some(why) => finding(Reason::InvalidSecret, why),
+            None if plan.is_open(Mechanism::Secrets) => {
+                finding(Reason::Changing, "the passwords are being generated")
+            }
+            None => finding(Reason::InvalidSecret, flaw),
+        });
+    }
+    Some(if is_denied {
+        finding(Reason::Changing, format!("until a member has restarted with its credentials, its {STOPPED}"))
+    } else if observed.pods.is_empty() {
+        finding(Reason::NotReported, "no member runs")
+    } else if !has_quorum(observed) {
+        finding(Reason::NotReported, "no quorum shows that it works")
+    } else if security.shares_users {
+        check_shared_users(observed)
+    } else {
+        check_own_users(observed, plan)
+    })
+}
+
+/// Checks authentication in a cluster with members of others, where the controller changes nothing.
+fn check_shared_users(observed: &Observed) -> Finding {
+    let security = &observed.security;
+    match (security.authentication, &security.wanted.authentication) {
+        (Some(Authentication::Enabled), Some(_)) => check_logins(observed),
+        (Some(Authentication::Disabled), Some(_)) => finding(
+            Reason::SharedCluster,
+            "authentication is off, and can't be enabled while the cluster has members of others",
+        ),
+        _ => finding(
+            Reason::SharedCluster,
+            "authentication stays as it is while the cluster has members of others",
+        ),
+    }
+}
+
+fn check_own_users(observed: &Observed, plan: &Plan) -> Finding {
+    let security = &observed.security;
     let mut operations = plan.status.operations.iter();
     let last = operations.rfind(|it| it.is_from(Source::Spec) && it.kind == SYNC_AUTHENTICATION);
     let is_pending = pending_authentication(observed).is_some();
     let is_applied = authentication_revision(observed, &plan.status.operations)
         != observed.etcd.status.authentication_revision;
-    Some(match (&security.passwords, cause(plan)) {
-        (Some(Err(_)), None) if plan.is_open(Mechanism::Secrets) => {
-            finding(Reason::Changing, "the passwords are being generated")
-        }
-        (Some(Err(_)), Some(why)) | (Some(Err(why)), None) => finding(Reason::InvalidSecret, why),
-        _ if is_denied => finding(
-            Reason::Changing,
-            format!("until a member has restarted with its credentials, its {STOPPED}"),
-        ),
-        _ if observed.pods.is_empty() => finding(Reason::NotReported, "no member runs"),
-        _ if !has_quorum(observed) => finding(Reason::NotReported, "no quorum shows that it works"),
-        _ if security.shares_users => match (security.authentication, &security.wanted.authentication) {
-            (Some(Authentication::Enabled), Some(_)) => by_logins(observed),
-            (Some(Authentication::Disabled), Some(_)) => finding(
-                Reason::SharedCluster,
-                "authentication is off, and can't be enabled while the cluster has members of others",
-            ),
-            _ => finding(
-                Reason::SharedCluster,
-                "authentication stays as it is while the cluster has members of others",
-            ),
-        },
-        _ if let Some(last) = last.filter(|_| is_pending && !is_applied) => {
-            finding(Reason::Changing, format!("{}: {}", last.kind, last.message))
-        }
-        (Some(Ok(_)), _)
-            if security.authentication == Some(Authentication::Enabled) && (is_applied || !is_pending) =>
-        {
-            by_logins(observed)
-        }
-        (Some(Ok(_)), _) if !is_pending => {
-            finding(Reason::NotReported, "not all members have confirmed yet that it is enabled")
-        }
-        _ => finding(Reason::Changing, "authentication is being changed"),
-    })
+    let is_syncing = is_pending && !is_applied;
+    if is_syncing && let Some(last) = last {
+        return finding(Reason::Changing, format!("{}: {}", last.kind, last.message));
+    }
+    let has_passwords = matches!(security.passwords, Some(Ok(_)));
+    let is_enabled = security.authentication == Some(Authentication::Enabled);
+    if has_passwords && is_enabled && !is_syncing {
+        check_logins(observed)
+    } else if has_passwords && !is_pending {
+        finding(Reason::NotReported, "not all members have confirmed yet that it is enabled")
+    } else {
+        finding(Reason::Changing, "authentication is being changed")
+    }
 }
 
 /// Says whether the passwords work, in a cluster that demands a user and isn't being changed.
-fn by_logins(observed: &Observed) -> Finding {
+fn check_logins(observed: &Observed) -> Finding {
     const FROZEN: &str = "the users stay as they are while the cluster has members of others";
-    let (etcd, security, users) = (&observed.etcd, &observed.security, observed.target.users.as_ref());
+    let etcd = &observed.etcd;
+    let security = &observed.security;
+    let users = observed.target.users.as_ref();
     let user = security.logins.as_ref().and_then(|logins| logins.rejected.as_deref());
     let rejected = users.and_then(|users| users.passwords().find(|(name, _)| user == Some(name)));
     let rejected = rejected.map(|(user, password)| {

@@ -1,0 +1,250 @@
+//! Reads a member's pod and its agent's report, and drops what no longer counts of that report.
+
+use std::collections::BTreeMap;
+
+use jiff::{SignedDuration, Timestamp};
+use k8s_openapi::api::core::v1::{ContainerStatus, Pod as KubernetesPod};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
+use kube::ResourceExt as _;
+use serde::Deserialize as _;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+use super::node::{Placement, condition};
+use super::pod::{HeldPermit, Pod, REVISION, ReportState};
+use crate::controller::etcd::Etcd;
+use crate::controller::observe::claim::Claim;
+use crate::etcd::desired::CONTAINER;
+use crate::member::format::decode;
+use crate::member::stamp::{Stamp, VALID};
+use crate::member::{
+    Action, ActionRequest, BACKUP_REPORT, BOOTSTRAP_PERMIT, EVICTION_REQUEST, EvictionRequest, MEMBER_REPORT,
+    REMOVAL_REQUEST, RemovalRequest, Report, SNAPSHOT_REQUEST, SecurityReport, SnapshotRequest, TASK_REQUEST,
+    Usage, WaitReason, Waiting,
+};
+use crate::util::renamed;
+
+impl ReportState {
+    /// An agent that reports under the former name can't read a permit. Its pod is replaced instead of getting one.
+    fn withhold_bootstrap(&mut self) {
+        if let Self::Current(report) = self
+            && let Some(waiting) = &mut report.waiting
+            && waiting.why == WaitReason::AwaitingBootstrap
+        {
+            waiting.why = WaitReason::Configuration;
+            "its agent is of an earlier release".clone_into(&mut waiting.message);
+        }
+    }
+}
+
+impl Pod {
+    /// Reads a pod of a StatefulSet. Returns nothing for a pod of another owner.
+    pub(crate) fn read(whole: Value, etcd: &Etcd, stateful_set: &str) -> Option<Self> {
+        Self::read_if(whole, etcd, |owner| owner.is_some_and(|owner| owner.uid == stateful_set))
+    }
+
+    /// Reads a pod with the controller's labels. While the StatefulSet is deleted and created again, its pods have the former
+    /// owner, none, or the next.
+    pub(in crate::controller) fn read_labelled(whole: Value, etcd: &Etcd) -> Option<Self> {
+        Self::read_if(whole, etcd, |owner| {
+            owner.is_none_or(|owner| owner.kind == "StatefulSet" && owner.name == etcd.name)
+        })
+    }
+
+    fn read_if(
+        whole: Value,
+        etcd: &Etcd,
+        has_owner: impl Fn(Option<&OwnerReference>) -> bool,
+    ) -> Option<Self> {
+        let pod = &KubernetesPod::deserialize(&whole).ok()?;
+        let metadata = &pod.metadata;
+        let owner = metadata.owner_references.iter().flatten().find(|owner| owner.controller == Some(true));
+        if !has_owner(owner) {
+            return None;
+        }
+        let name = metadata.name.clone()?;
+        let ordinal = name.strip_prefix(&etcd.name)?.strip_prefix('-')?;
+        let ordinal = crate::etcd::ordinal(ordinal).and_then(|ordinal| u32::try_from(ordinal).ok())?;
+        let annotation = |key: &str| renamed::annotation(metadata.annotations.as_ref(), key);
+        let present_report = pod.annotations().get(MEMBER_REPORT);
+        let started = container(pod).and_then(running_since);
+        let mut report_state = report_state(annotation(MEMBER_REPORT), started, etcd, ordinal);
+        if present_report.is_none() {
+            report_state.withhold_bootstrap();
+        }
+        let counting = if matches!(report_state, ReportState::Current(_)) { present_report } else { None };
+        let ready = condition(pod, "Ready", "True");
+        let mut read = Self {
+            name,
+            uid: metadata.uid.clone()?,
+            resource_version: metadata.resource_version.clone()?,
+            ordinal,
+            is_terminating: metadata.deletion_timestamp.is_some(),
+            is_ready: ready.is_some(),
+            is_running: started.is_some(),
+            trouble: trouble(pod),
+            revision: pod.labels().get(REVISION).cloned().unwrap_or_default(),
+            claim: None,
+            mounted_by: mounted_by(pod),
+            outdated: None,
+            permit: annotation(BOOTSTRAP_PERMIT)
+                .map(|text| decode(text).map_or(HeldPermit::Invalid, HeldPermit::Valid)),
+            removal_requested: decoded(annotation(REMOVAL_REQUEST)).map(|it: RemovalRequest| it.member),
+            eviction_requested: decoded(annotation(EVICTION_REQUEST)).map(|it: EvictionRequest| it.member),
+            task_requested: None,
+            comparison_requested: None,
+            real_names: BTreeMap::new(),
+            snapshot_requested: decoded(annotation(SNAPSHOT_REQUEST)).map(|it: SnapshotRequest| it.occasion),
+            created: metadata.creation_timestamp.as_ref().map(|created| created.0),
+            report_state,
+            backup: decoded(annotation(BACKUP_REPORT).filter(|text| text.len() <= Report::BYTES_MAX)),
+            usage: counting.map(|report| Usage::read(report)).unwrap_or_default(),
+            security: counting.map(|report| SecurityReport::read(report)).unwrap_or_default(),
+            stamp: counting.map(|report| Stamp::read(report)).unwrap_or_default(),
+            node: pod.spec.as_ref().and_then(|spec| spec.node_name.clone()),
+            placement: Placement::of(pod),
+            ready_since: ready.and_then(|ready| ready.last_transition_time.as_ref()).map(|time| time.0),
+            whole: whole.into(),
+            // Its webhook writes this on each pod that it may change.
+            has_vertical_autoscaler: pod.annotations().contains_key("vpaObservedContainers"),
+        };
+        read.set_task(decoded(annotation(TASK_REQUEST)));
+        read.use_aliases(etcd);
+        if read.placement == Placement::Lost {
+            read.lose_node(&read.node.clone().unwrap_or_default());
+        }
+        Some(read)
+    }
+
+    pub(in crate::controller) fn set_task(&mut self, mut request: Option<ActionRequest>) {
+        let comparison = request.take_if(|request| request.task == Action::CompareMembers);
+        self.comparison_requested = comparison.map(|request| request.occasion);
+        self.task_requested = request.map(|request| request.occasion);
+    }
+
+    /// Gives the source members in its report the names that they have in the spec.
+    pub(in crate::controller) fn use_aliases(&mut self, etcd: &Etcd) {
+        let ReportState::Current(report) = &mut self.report_state else { return };
+        let recorded =
+            etcd.status.bootstrap_with_existing_cluster.iter().flat_map(|snapshot| &snapshot.members);
+        let sources = recorded.chain(etcd.spec.source().into_iter().flat_map(|source| &source.members));
+        for listed in &mut report.members {
+            let Some(checksums) = self.stamp.peer_checksums.get(&listed.id) else { continue };
+            if let Some(source) = sources.clone().find(|source| source.has_url_among(checksums)) {
+                let real = std::mem::replace(&mut listed.name, source.name.clone());
+                self.real_names.insert(listed.id, real);
+            }
+        }
+    }
+
+    /// Returns how much longer its report counts. `None` if there is none, or it has no time.
+    pub(in crate::controller) fn time_to_expiry(&self, now: Timestamp) -> Option<SignedDuration> {
+        self.report()?;
+        Some(VALID - now.duration_since(self.stamp.time()?))
+    }
+
+    /// Forgets a report that wasn't renewed. That of a pod on a lost node has nothing left that could be outdated.
+    pub(crate) fn expire_report(&mut self, now: Timestamp) {
+        let is_expired = self.time_to_expiry(now).is_some_and(|left| left.is_negative());
+        if is_expired
+            && !self.placement.is_lost(now)
+            && let Some(written) = self.stamp.time()
+        {
+            let why = format!(
+                "its agent hasn't reported since {written}. Check that the pod reaches the API server, and its node's clock: \
+                 kubectl logs {} -c {CONTAINER}",
+                self.name
+            );
+            self.report_state = ReportState::Invalid(why);
+            self.usage = Usage::default();
+        }
+    }
+
+    /// Forgets what a pod on a lost node has said about the cluster. Its etcd may still run there.
+    pub(in crate::controller) fn lose_node(&mut self, node: &str) {
+        self.trouble = Some(format!("is on the node {node}, which doesn't answer"));
+        if let ReportState::Current(report) = &mut self.report_state {
+            report.role = None;
+            report.members.clear();
+            report.alarms.clear();
+            let message = format!("its node {node} doesn't answer");
+            report.waiting = Some(Waiting { why: WaitReason::Unreachable, message, since: String::new() });
+        }
+    }
+
+    /// Gives it the PVC that its spec names, unless that was created after the pod had mounted an earlier one.
+    pub(in crate::controller) fn set_claim(&mut self, claim: Option<Claim>) {
+        self.claim = claim.filter(|claim| self.mounted_by.is_none() || claim.created <= self.mounted_by);
+    }
+}
+
+fn decoded<T: DeserializeOwned>(annotation: Option<&str>) -> Option<T> {
+    decode(annotation?).ok()
+}
+
+fn report_state(
+    annotation: Option<&str>,
+    started: Option<Timestamp>,
+    etcd: &Etcd,
+    ordinal: u32,
+) -> ReportState {
+    let Some(text) = annotation else { return ReportState::Missing };
+    let Some(started) = started else { return ReportState::Stale };
+    let report = match Report::read(text) {
+        Ok(report) => report,
+        Err(why) => return ReportState::Invalid(why),
+    };
+    match report.started.parse::<Timestamp>() {
+        Err(_) => ReportState::Invalid(format!("started {:?} is no time", report.started)),
+        Ok(began) if began < started => ReportState::Stale,
+        Ok(_) if report.name != etcd.member(ordinal) => ReportState::Invalid(format!(
+            "it is about {:?}, and this is {:?}",
+            report.name,
+            etcd.member(ordinal)
+        )),
+        Ok(_) => ReportState::Current(Box::new(report)),
+    }
+}
+
+/// The API server dates the scheduling, and the node the initialization. The later time is right even if one clock lags.
+fn mounted_by(pod: &KubernetesPod) -> Option<Timestamp> {
+    let time = |kind| Some(condition(pod, kind, "True")?.last_transition_time.as_ref()?.0);
+    let initialized = time("Initialized")?;
+    time("PodScheduled").max(Some(initialized))
+}
+
+fn container(pod: &KubernetesPod) -> Option<&ContainerStatus> {
+    let statuses = pod.status.as_ref()?.container_statuses.as_ref()?;
+    statuses.iter().find(|status| status.name == CONTAINER)
+}
+
+/// Returns the earliest time at which the agent of a running container can have started. Runtimes note the start after the
+/// process runs, which may be in a later second.
+fn running_since(status: &ContainerStatus) -> Option<Timestamp> {
+    let noted = status.state.as_ref()?.running.as_ref()?.started_at.as_ref()?.0;
+    let before = status.last_state.as_ref().and_then(|state| state.terminated.as_ref()?.finished_at.as_ref());
+    let earliest = match before {
+        Some(ended) => ended.0.checked_add(SignedDuration::from_secs(1)),
+        None => noted.checked_sub(SignedDuration::from_secs(if status.restart_count == 0 { 10 } else { 0 })),
+    };
+    Some(earliest.map_or(noted, |earliest| earliest.min(noted)))
+}
+
+/// Returns what the scheduler or the kubelet reports as trouble.
+fn trouble(pod: &KubernetesPod) -> Option<String> {
+    if let Some(unscheduled) = condition(pod, "PodScheduled", "False") {
+        return Some(format!("can't be scheduled: {}", unscheduled.message.as_deref().unwrap_or_default()));
+    }
+    let status = pod.status.as_ref()?;
+    let mut all = status.init_container_statuses.iter().chain(&status.container_statuses).flatten();
+    all.find_map(|status| {
+        let waiting = status.state.as_ref()?.waiting.as_ref()?;
+        let reason = waiting.reason.as_deref()?;
+        let message = waiting.message.as_deref().unwrap_or_default();
+        // Every pod passes through these.
+        if matches!(reason, "PodInitializing" | "ContainerCreating") {
+            return None;
+        }
+        Some(format!("can't start its container {}: {reason}: {message}", status.name))
+    })
+}

@@ -1,0 +1,204 @@
+//! The conditions about the health of a cluster: its quorum, its alarms, its members and their volumes.
+#![allow(clippy::unnecessary_wraps, reason = "the checks are rows of one table")]
+
+use std::collections::BTreeSet;
+
+use super::reason::Reason;
+use super::{Finding, finding, stopped};
+use crate::controller::change::bootstrap::incomplete_bootstrap;
+use crate::controller::change::operation::DEFRAGMENTATION;
+use crate::controller::observe::membership::{dead, has_quorum, missing_quorum};
+use crate::controller::observe::{CORRUPT, Observed, Pod, clusters};
+use crate::controller::plan::{Mechanism, Plan};
+use crate::controller::safeguard::Safeguard;
+use crate::etcd::operation::State;
+use crate::member::{Alarm, ClusterId, Volume, WaitReason, quorum};
+
+/// A member is ready only as a voter that answers a linearizable read, so that one ready member proves quorum. A member that
+/// reports otherwise itself proves nothing, even if its node hasn't noticed yet.
+pub(super) fn ready(observed: &Observed, plan: &Plan) -> Option<Finding> {
+    if let Some(succession) = observed.succession().filter(|it| it.is_between_clusters()) {
+        let operation = succession.operation;
+        return Some(finding(Reason::Restoring, format!("{}: {}", operation.title(), operation.message)));
+    }
+    if observed.target.pods == 0 {
+        return Some(stopped(observed));
+    }
+    let ready = observed.pods.iter().filter(|pod| pod.proves_quorum()).count();
+    if ready > 0
+        && !observed.etcd.is_terminating
+        && let Some(voters) = missing_quorum(observed)
+    {
+        let needed = quorum(voters.all);
+        let there = voters.available;
+        let message =
+            format!("quorum needs {needed} voters, and only {there} are available; {}", waits(observed));
+        return Some(finding(Reason::QuorumLost, message));
+    }
+    Some(if ready > 0 {
+        let all = observed.target.pods;
+        let dead = dead_voters(observed);
+        finding(Reason::Quorate, format!("{ready} of {all} members answer linearizable reads{dead}"))
+    } else if !observed.has_members {
+        finding(Reason::NoMembersInStatus, no_cluster_yet(plan))
+    } else if observed.etcd.is_terminating {
+        finding(Reason::Terminating, format!("it is being deleted; {}", waits(observed)))
+    } else if observed.record.is_none() {
+        // A quorum that never was can't be lost.
+        let why = incomplete_bootstrap(observed).unwrap_or_else(|| waits(observed));
+        finding(Reason::NotQuorateYet, format!("no member answers linearizable reads yet; {why}"))
+    } else if observed.reports().next().is_none() {
+        finding(Reason::NotReported, format!("no member reports; {}", waits(observed)))
+    } else if observed.pods.iter().any(Pod::serves_without_report) {
+        finding(Reason::NotReported, format!("the members that are ready don't report; {}", waits(observed)))
+    } else {
+        finding(Reason::QuorumLost, format!("no member answers linearizable reads; {}", waits(observed)))
+    })
+}
+
+/// Names voters of others that don't answer: the cluster survives fewer further failures with them.
+fn dead_voters(observed: &Observed) -> String {
+    let dead: Vec<String> = dead(observed).iter().map(|(id, name)| format!("{name} ({id})")).collect();
+    if dead.is_empty() {
+        return String::new();
+    }
+    format!(
+        "; voters of others that don't answer: {}. Each counts against the quorum: if its data is gone for good, remove it: \
+         etcdctl member remove ID",
+        dead.join(", ")
+    )
+}
+
+/// etcd rejects writes while an alarm is raised, and still answers reads.
+pub(super) fn writable(observed: &Observed, plan: &Plan) -> Option<Finding> {
+    if observed.target.pods == 0 {
+        return Some(stopped(observed));
+    }
+    let voters = observed.pods.iter().filter(|pod| pod.is_voter());
+    let alarms: BTreeSet<&Alarm> = voters.filter_map(Pod::report).flat_map(|report| &report.alarms).collect();
+    let raised = alarms.iter().map(|alarm| format!("{} by member {}", alarm.kind, alarm.member));
+    let raised = raised.collect::<Vec<_>>().join(", ");
+    let name = &observed.etcd.name;
+    let namespace = &observed.etcd.namespace;
+    Some(if alarms.iter().any(|alarm| alarm.kind == CORRUPT) {
+        let message = format!(
+            "etcd rejects writes, since members hold different data: {raised}. Compare them (etcdctl endpoint hashkv \
+             --cluster), and replace the one that differs, which also clears the alarm: etcd-warden replace-member {name} \
+             MEMBER -n {namespace}. If it isn't this Etcd's, replace it by hand, and only then run etcdctl alarm disarm"
+        );
+        finding(Reason::MembersDiffer, message)
+    } else if !alarms.is_empty() {
+        let advice = format!(
+            "Raise spec.etcd.quota; or delete keys, run etcd-warden compact {name} -n {namespace}, and then etcd-warden \
+             defragment {name} -n {namespace}"
+        );
+        let next = match plan.status.latest_operation(DEFRAGMENTATION) {
+            Some(last) if last.is_active() => {
+                format!("The members defragment their databases: {}", last.message)
+            }
+            Some(last) if last.is(State::Succeeded) => {
+                let time = last.ended_at.as_ref().unwrap_or(&last.requested_at);
+                format!("The members were last defragmented at {time}. {advice}")
+            }
+            Some(last) => format!("Defragmentation has failed: {}. {advice}", last.message),
+            None => advice,
+        };
+        let message =
+            format!("etcd rejects writes, since its database has reached the quota: {raised}. {next}");
+        finding(Reason::NoSpace, message)
+    } else if has_quorum(observed) {
+        finding(Reason::NoAlarm, "no alarm is raised, and a quorum answers")
+    } else {
+        finding(Reason::NotQuorate, "no member reports that it answers linearizable reads")
+    })
+}
+
+fn no_cluster_yet(plan: &Plan) -> &str {
+    plan.progress(Mechanism::Bootstrap).message().unwrap_or("no member has an id yet")
+}
+
+/// Lists who waits for what.
+fn waits(observed: &Observed) -> String {
+    let waits = observed.waits(|pod| {
+        if pod.is_ready && pod.is_voter() {
+            return None;
+        }
+        Some(pod.explain_unready())
+    });
+    waits.join("; ")
+}
+
+pub(super) fn all_members_ready(observed: &Observed, plan: &Plan) -> Option<Finding> {
+    let wanted = observed.target.pods;
+    if wanted == 0 {
+        return Some(stopped(observed));
+    }
+    if !observed.has_members && observed.pods.iter().all(|pod| !pod.is_ready) {
+        return Some(finding(Reason::NoMembersInStatus, no_cluster_yet(plan)));
+    }
+    let waits = waits(observed);
+    Some(if !waits.is_empty() {
+        finding(Reason::NotAllMembersReady, waits)
+    } else if let Some(partition) = observed.explain_partition() {
+        finding(Reason::MembersPartitioned, partition)
+    } else {
+        finding(Reason::AllMembersReady, format!("all {wanted} members are ready"))
+    })
+}
+
+/// A container that runs has its volume, and the agent reports what is in it.
+pub(super) fn data_volumes_ready(observed: &Observed, _: &Plan) -> Option<Finding> {
+    let wanted = observed.target.pods;
+    if wanted == 0 {
+        return Some(stopped(observed));
+    }
+    if let Some(why) = observed.explain_deleted_claims() {
+        return Some(finding(Reason::ClaimDeleted, why));
+    }
+    let unreadable = observed.pods.iter().find_map(|pod| match &pod.report()?.volume {
+        Volume::Unreadable(why) => Some(format!("the volume of {}: {why}", pod.name)),
+        Volume::Empty | Volume::Data { .. } => None,
+    });
+    if let Some(unreadable) = unreadable {
+        return Some(finding(Reason::VolumeUnreadable, unreadable));
+    }
+    // Until a new cluster answers, an empty volume looks lost.
+    let is_lost = |pod: &&Pod| {
+        matches!(pod.wait_reason(), Some(WaitReason::DataLost | WaitReason::ForeignData))
+            && observed.succession().is_none()
+    };
+    if Safeguard::PresentEvidence.is_on()
+        && let Some(lost) = observed.pods.iter().find(is_lost)
+    {
+        return Some(finding(Reason::DataLost, lost.waits_for()?));
+    }
+    // Only an etcd that answers shows that the data of a member can be read.
+    let is_proved =
+        |pod: &Pod| pod.role().is_some() || !observed.lists(pod) || !Safeguard::PresentEvidence.is_on();
+    let has_reported =
+        |ordinal: &u32| observed.pod(*ordinal).is_some_and(|pod| pod.report().is_some() && is_proved(pod));
+    let missing = (0..wanted).filter(|ordinal| !has_reported(ordinal));
+    let missing: Vec<String> = missing.map(|ordinal| observed.etcd.pod_name(ordinal)).collect();
+    Some(if missing.is_empty() {
+        finding(Reason::VolumesMounted, format!("all {wanted} volumes are mounted and readable"))
+    } else {
+        finding(Reason::NotReported, format!("no report yet of the volumes of {}", missing.join(", ")))
+    })
+}
+
+pub(super) fn cluster_id_mismatch(observed: &Observed, _: &Plan) -> Option<Finding> {
+    let ids: BTreeSet<ClusterId> = observed.reports().flat_map(clusters).collect();
+    let all: BTreeSet<ClusterId> = ids.iter().copied().chain(observed.cluster()).collect();
+    let named = all.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+    Some(match (ids.len(), all.len()) {
+        (0, _) => finding(Reason::NoClusterIDDetected, "no member reports a cluster"),
+        (_, 1) => finding(
+            Reason::NoClusterIDMismatchDetected,
+            format!("all members that report are in cluster {named}"),
+        ),
+        _ => finding(
+            Reason::MultipleClusterIDsDetected,
+            format!("clusters {named} are reported or recorded: check the members' volumes"),
+        ),
+    })
+}
