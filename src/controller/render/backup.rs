@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use crate::controller::etcd::Etcd;
 use crate::controller::render::container::{DATA, container_security, environment};
 use crate::controller::render::inputs::etcd_container;
-use crate::controller::render::names::{apart, template};
+use crate::controller::render::names::{template, volume_name};
 use crate::controller::render::tls::Mounted;
 use crate::controller::render::{Render, platform, with};
 use crate::etcd::desired::{BACKUP_CONTAINER, Certificates, Container};
@@ -17,7 +17,7 @@ use crate::etcd::raw::{at, items_of};
 use crate::etcd::{Operator, OwnedStore, RESTORE, RESTORE_PREFIX, StoreType};
 use crate::member::security::{TOKEN_DIRECTORY, TOKEN_KEY};
 use crate::member::{RestoreRequest, SNAPSHOT_REQUEST, TlsFiles};
-use crate::util::moment::Moment;
+use crate::util::moment::{Moment, Target};
 
 /// Where the credentials are mounted.
 pub(super) const CREDENTIALS: &str = "/var/etcd/backup-credentials";
@@ -58,10 +58,11 @@ pub(in crate::controller) enum Destination<'a> {
 impl<'a> Destination<'a> {
     /// Returns where an Etcd is backed up. As with etcd-druid, a store without a provider is none.
     pub(in crate::controller) fn of(etcd: &'a Etcd) -> Self {
-        let store = etcd.spec.backup.store.as_ref();
-        let provider =
-            store.and_then(|store| store.provider.as_deref()).filter(|provider| !provider.is_empty());
-        let (Some(store), Some(provider)) = (store, provider) else { return Self::None };
+        let Some(store) = &etcd.spec.backup.store else { return Self::None };
+        let provider = store.provider.as_deref().unwrap_or_default();
+        if provider.is_empty() {
+            return Self::None;
+        }
         match StoreType::of(provider).and_then(scheme) {
             Some(scheme) => Self::Store(store, scheme),
             None => Self::Unsupported(provider),
@@ -141,11 +142,8 @@ impl BackupStore {
             endpoint_url: self.endpoint_url,
             credentials,
             // An agent of an earlier release reads only this spelling.
-            moment: match moment.parse::<Moment>() {
-                Ok(Moment {
-                    target: crate::util::moment::Target::Before(_) | crate::util::moment::Target::Revision(_),
-                    ..
-                }) => moment.replace([':', '='], " "),
+            moment: match moment.parse::<Moment>().map(|parsed| parsed.target) {
+                Ok(Target::Before(_) | Target::Revision(_)) => moment.replace([':', '='], " "),
                 _ => moment.to_owned(),
             },
         }
@@ -176,7 +174,8 @@ pub(super) fn container(render: Render<'_>) -> Option<Value> {
     let Destination::Store(store, scheme) = destination(render) else { return None };
     let spec = &render.etcd.spec;
     let data = json!({"name": template(render.etcd), "mountPath": DATA, "readOnly": true});
-    let requests = json!({"name": apart(render, REQUESTS_VOLUME), "mountPath": REQUESTS, "readOnly": true});
+    let requests =
+        json!({"name": volume_name(render, REQUESTS_VOLUME), "mountPath": REQUESTS, "readOnly": true});
     let tls = Mounted::of_clients(render);
     let mounts = [data, requests].into_iter().chain(tls.iter().map(|secret| secret.mount(render)));
     let mounts = mounts.chain(platform::mounts(render, &spec.backup.volume_mounts));
@@ -193,7 +192,8 @@ pub(super) fn container(render: Render<'_>) -> Option<Value> {
 }
 
 fn arguments(render: Render<'_>, store: &OwnedStore, scheme: &str) -> Vec<String> {
-    let (desired, backup) = (render.etcd.desired(), &render.etcd.spec.backup);
+    let desired = render.etcd.desired();
+    let backup = &render.etcd.spec.backup;
     let endpoints = &render.config.endpoints;
     let endpoint = format!("{}://127.0.0.1:{}", endpoints.client_scheme.name(), endpoints.client_port);
     let mut arguments: Vec<String> = ["backup", "run"].map(str::to_owned).to_vec();
@@ -206,7 +206,8 @@ fn arguments(render: Render<'_>, store: &OwnedStore, scheme: &str) -> Vec<String
     if let Some(names) = render.target.protection.clients.secrets() {
         let TlsFiles { ca, server, client } = TlsFiles::CLIENT;
         let own = if names.client.is_some() { client } else { server };
-        let (name, namespace) = (&render.etcd.name, &render.etcd.namespace);
+        let name = &render.etcd.name;
+        let namespace = &render.etcd.namespace;
         flag("server-name", &format!("$(POD_NAME).{name}-peer.{namespace}.svc"));
         flag("cacert", &format!("{ca}/ca.crt"));
         flag("cert", &format!("{own}/tls.crt"));
@@ -224,14 +225,17 @@ fn arguments(render: Render<'_>, store: &OwnedStore, scheme: &str) -> Vec<String
     if let Some(schedule) = &backup.full_snapshot_schedule {
         flag("full-schedule", schedule);
     }
-    flag(
-        "keep",
-        &desired.snapshot_limit().map_or_else(|| "exponential".to_owned(), |limit| limit.to_string()),
-    );
+    match desired.snapshot_limit() {
+        Some(limit) => flag("keep", &limit.to_string()),
+        None => flag("keep", "exponential"),
+    }
     flag("keep-log", desired.wal_retention(Operator::Warden));
-    let is_automatic = render.target.protection.clients.certificates == Some(Certificates::Automatic);
-    arguments.extend(is_automatic.then(|| "--insecure-skip-tls-verify".to_owned()));
-    arguments.extend(desired.keeps_all_backups().then(|| "--keep-all".to_owned()));
+    if render.target.protection.clients.certificates == Some(Certificates::Automatic) {
+        arguments.push("--insecure-skip-tls-verify".to_owned());
+    }
+    if desired.keeps_all_backups() {
+        arguments.push("--keep-all".to_owned());
+    }
     arguments.extend([
         "--report".to_owned(),
         format!("--requests={REQUESTS}/{REQUEST}"),
@@ -250,11 +254,11 @@ pub(in crate::controller) fn can_restore(stateful_set: &Value) -> bool {
 fn store_mounts(render: Render<'_>, store: &OwnedStore, scheme: &str, prefix: &str) -> Vec<Value> {
     let mut mounts = Vec::new();
     if store.secret_ref.is_some() {
-        let volume = apart(render, CREDENTIALS_VOLUME);
+        let volume = volume_name(render, CREDENTIALS_VOLUME);
         mounts.push(json!({"name": volume, "mountPath": CREDENTIALS, "readOnly": true}));
     }
     if scheme == "file" {
-        let mount = json!({"name": apart(render, DIRECTORY_VOLUME), "mountPath": DIRECTORY});
+        let mount = json!({"name": volume_name(render, DIRECTORY_VOLUME), "mountPath": DIRECTORY});
         // The kubelet creates this directory.
         let path = Some(prefix.trim_matches('/')).filter(|prefix| !prefix.is_empty()).map(Value::from);
         mounts.push(with(mount, "subPath", path));
@@ -268,15 +272,16 @@ pub(super) fn volumes(render: Render<'_>) -> Vec<Value> {
     // The kubelet writes an annotation of the pod into this file as soon as it changes.
     let field = format!("metadata.annotations['{SNAPSHOT_REQUEST}']");
     let items = json!([{"path": REQUEST, "fieldRef": {"fieldPath": field}}]);
-    let mut volumes = vec![json!({"name": apart(render, REQUESTS_VOLUME), "downwardAPI": {"items": items}})];
+    let mut volumes =
+        vec![json!({"name": volume_name(render, REQUESTS_VOLUME), "downwardAPI": {"items": items}})];
     if let Some(secret) = &store.secret_ref {
         let source = json!({"secretName": secret.name, "defaultMode": 0o440, "optional": true});
-        volumes.push(json!({"name": apart(render, CREDENTIALS_VOLUME), "secret": source}));
+        volumes.push(json!({"name": volume_name(render, CREDENTIALS_VOLUME), "secret": source}));
     }
     if scheme == "file" {
         let path = format!("{NODE_DIRECTORY}/{}", store.container.as_deref().unwrap_or_default());
         let source = json!({"path": path, "type": "DirectoryOrCreate"});
-        volumes.push(json!({"name": apart(render, DIRECTORY_VOLUME), "hostPath": source}));
+        volumes.push(json!({"name": volume_name(render, DIRECTORY_VOLUME), "hostPath": source}));
     }
     volumes
 }

@@ -5,7 +5,8 @@ use serde_json::{Value, json};
 use crate::controller::render::{Kind, Part, Render, object, pod_selector, with};
 
 pub(super) fn part(render: Render<'_>) -> Part {
-    let (wanted, endpoints) = (&render.etcd.spec.etcd.client_service, &render.config.endpoints);
+    let wanted = &render.etcd.spec.etcd.client_service;
+    let endpoints = &render.config.endpoints;
     let port = |name: &str, number: u16| json!({"name": name, "protocol": "TCP", "port": number, "targetPort": number});
     let spec = json!({
         "type": "ClusterIP",
@@ -18,7 +19,7 @@ pub(super) fn part(render: Render<'_>) -> Part {
     let content = json!({"spec": with(spec, "trafficDistribution", preference)});
     let name = format!("{}-client", render.etcd.name);
     let mut rendered = Part::new(Kind::Service, name, "etcd-client-service", content).owned();
-    (rendered.labels, rendered.annotations) =
-        (object(json!(wanted.labels)), object(json!(wanted.annotations)));
+    rendered.labels = object(json!(wanted.labels));
+    rendered.annotations = object(json!(wanted.annotations));
     rendered
 }

@@ -22,7 +22,8 @@ use crate::member::{
 const INITIAL_CLUSTER: &str = "initial-cluster";
 
 pub(super) fn part(render: Render<'_>) -> Part {
-    let (mut config, protection) = (render.config.clone(), &render.target.protection);
+    let mut config = render.config.clone();
+    let protection = &render.target.protection;
     config.set_peer_scheme(protection.peers.shared_scheme());
     config.endpoints.client_scheme = protection.clients.shared_scheme();
     let starts = render.target.starts.text();
@@ -61,10 +62,10 @@ pub(in crate::controller) fn config(etcd: &Etcd, target: &Target) -> Result<Conf
         replicas: target.pods,
         endpoints: endpoints(etcd.desired(), target),
         etcd: settings(etcd.desired(), target)?,
-        source: spec
-            .source()
-            .filter(|_| !target.is_joined)
-            .map(|of_spec| source(of_spec, &target.related_members)),
+        source: match spec.source() {
+            Some(of_spec) if !target.is_joined => Some(source(of_spec, &target.related_members)),
+            _ => None,
+        },
         ending: etcd.is_terminating,
         remaining: (target.members < target.pods).then_some(target.members),
         departed: target.departed.clone(),
@@ -73,7 +74,8 @@ pub(in crate::controller) fn config(etcd: &Etcd, target: &Target) -> Result<Conf
 
 /// Returns the endpoints that the spec asks for. Members that are registered keep the hosts and ports of their peer URLs.
 fn endpoints(desired: Desired<'_>, target: &Target) -> Endpoints {
-    let (etcd, protection) = (&desired.spec.etcd, &target.protection);
+    let etcd = &desired.spec.etcd;
+    let protection = &target.protection;
     let scheme = |side: &Side| Scheme::with_tls(side.level > Level::Plain);
     let mut endpoints = Endpoints {
         peer_scheme: scheme(&protection.peers),

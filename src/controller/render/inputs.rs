@@ -70,5 +70,8 @@ pub(in crate::controller) fn source_endpoints(stateful_set: &Value) -> Option<Ve
 pub(in crate::controller) fn current_revision(set: &Value) -> Option<&str> {
     let generation = set.pointer("/metadata/generation")?;
     let observed = set.pointer("/status/observedGeneration")?;
-    set.pointer("/status/updateRevision")?.as_str().filter(|_| generation == observed)
+    if generation != observed {
+        return None;
+    }
+    set.pointer("/status/updateRevision")?.as_str()
 }

@@ -42,23 +42,25 @@ impl LocalStores {
         if self == Self::None {
             return Some("the administrator has forbidden the provider Local (--local-stores=none): use an object store".to_owned());
         }
-        let (mut own, mut foreign) = (Vec::new(), Vec::new());
+        let mut own = Vec::new();
+        let mut foreign = Vec::new();
         for (namespace, name, spec) in sets {
-            match (namespace == etcd.namespace, name == etcd.name) {
-                (true, true) => own.extend(mounted(spec)),
-                (true, false) => {}
-                (false, _) => foreign.extend(mounted(spec)),
+            if namespace != etcd.namespace {
+                foreign.extend(mounted(spec));
+            } else if name == etcd.name {
+                own.extend(mounted(spec));
             }
         }
         let container = store.container.as_deref().unwrap_or_default();
-        let restored =
-            etcd.annotations.get(RESTORE_PREFIX).filter(|_| etcd.annotations.contains_key(RESTORE));
-        let mut wanted =
-            std::iter::once(&store.prefix).chain(restored).map(|prefix| directory(container, prefix));
+        let mut wanted = vec![directory(container, &store.prefix)];
+        if etcd.annotations.contains_key(RESTORE)
+            && let Some(prefix) = etcd.annotations.get(RESTORE_PREFIX)
+        {
+            wanted.push(directory(container, prefix));
+        }
         // What it mounts already stays usable.
-        wanted.find_map(|wanted| {
-            self.check(&wanted, container, &etcd.namespace, &foreign).filter(|_| !own.contains(&wanted))
-        })
+        wanted.retain(|directory| !own.contains(directory));
+        wanted.iter().find_map(|directory| self.check(directory, container, &etcd.namespace, &foreign))
     }
 
     fn check(

@@ -171,9 +171,9 @@ pub(super) fn render_for(
     let parts = PARTS.iter().map(|part| part(render)).chain([stateful_set::part(render)?]);
     let mut all: Vec<Rendered> = parts.map(|part| part.rendered(etcd)).collect();
     // One of the user's own accounts may have the Etcd's name.
-    all.retain(|object| {
-        object.kind != Kind::ServiceAccount || installation.platform.own_account(etcd).is_none()
-    });
+    if installation.platform.own_account(etcd).is_some() {
+        all.retain(|object| object.kind != Kind::ServiceAccount);
+    }
     Ok(all)
 }
 
@@ -237,7 +237,8 @@ pub(super) fn with(mut object: Value, name: &str, field: Option<Value>) -> Value
 
 impl Part {
     fn new(kind: Kind, name: impl Into<String>, component: &'static str, content: Value) -> Self {
-        let (labels, annotations) = (Map::new(), Map::new());
+        let labels = Map::new();
+        let annotations = Map::new();
         Self { kind, name: name.into(), component, owned: false, labels, annotations, content }
     }
 

@@ -15,6 +15,6 @@ pub fn claim_name(etcd: &Etcd, pod: &str) -> String {
 
 /// Returns the name of one of our own volumes. It differs from the name of the claim template, which the user can
 /// choose freely.
-pub(super) fn apart(render: Render<'_>, name: &str) -> String {
+pub(super) fn volume_name(render: Render<'_>, name: &str) -> String {
     if template(render.etcd) == name { format!("{name}-volume") } else { name.to_owned() }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use super::names::apart;
+use super::names::volume_name;
 use super::{Render, with};
 use crate::controller::etcd::Etcd;
 use crate::etcd::allowances::Allowances;
@@ -37,7 +37,10 @@ fn name(entry: &Value) -> &str {
 impl Platform {
     /// Returns the `ServiceAccount` that the spec names, if that is allowed.
     pub(in crate::controller) fn own_account<'a>(&self, etcd: &'a Etcd) -> Option<&'a str> {
-        etcd.desired().account().filter(|_| self.refuse_account(etcd).is_none())
+        if self.refuse_account(etcd).is_some() {
+            return None;
+        }
+        etcd.desired().account()
     }
 
     fn refuse_account(&self, etcd: &Etcd) -> Option<Phrase> {
@@ -58,7 +61,8 @@ pub(super) fn account(render: Render<'_>) -> &str {
 
 /// Adds to a pod's spec on which nodes it runs, and how they pull its images.
 pub(super) fn placed(render: Render<'_>, pod: Value) -> Value {
-    let (spec, installation) = (&render.etcd.spec, render.installation);
+    let spec = &render.etcd.spec;
+    let installation = render.installation;
     let mut nodes = spec.scheduling_constraints.node_selector.clone();
     nodes.extend(installation.architecture.clone().map(|name| ("kubernetes.io/arch".to_owned(), name)));
     let mut secrets = render.etcd.desired().pull_secrets();
@@ -96,7 +100,9 @@ pub(super) fn mounts<'a>(render: Render<'_>, wanted: impl IntoIterator<Item = &'
 fn renamed(render: Render<'_>, entry: Value) -> Value {
     /// Longer ones wouldn't be labels with the prefix and a suffix.
     const LONGEST: usize = 50;
-    let own = Some(name(&entry)).filter(|own| own.len() <= LONGEST);
-    let own = own.map_or_else(|| format!("{:.16}", sha256(name(&entry).as_bytes())), str::to_owned);
-    with(entry, "name", Some(apart(render, &format!("extra-{own}")).into()))
+    let mut own = name(&entry).to_owned();
+    if own.len() > LONGEST {
+        own = format!("{:.16}", sha256(own.as_bytes()));
+    }
+    with(entry, "name", Some(volume_name(render, &format!("extra-{own}")).into()))
 }

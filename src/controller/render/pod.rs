@@ -7,8 +7,8 @@ use crate::controller::render::container::{container_security, environment};
 use crate::controller::render::inputs::SERVICE_ENDPOINTS;
 use crate::controller::render::volumes::{PROGRAM_DIRECTORY, mounts, program_mount, volumes};
 use crate::controller::render::{Render, RenderError, backup, platform, pod_selector, tuning, with};
+use crate::etcd::METRICS_PORT;
 use crate::etcd::desired::{CONTAINER, COPY_AGENT, default_resources};
-use crate::etcd::{METRICS_PORT, OwnedBootstrap};
 
 /// User and group of members that don't run as root. As in etcd-druid, this is the user `nonroot` of distroless
 /// images.
@@ -33,19 +33,16 @@ pub(super) fn spec(render: Render<'_>) -> Result<Value, RenderError> {
         "containers": std::iter::once(container(render)?).chain(backup::container(render)).collect::<Vec<_>>(),
         "volumes": volumes(render),
     });
-    let is_free = render.target.spreads && constraints.topology_spread_constraints.is_empty();
-    let spread = || is_free.then(|| default_affinity(&render.etcd.name));
-    let optional = [
-        ("affinity", constraints.affinity.as_ref().map(|affinity| json!(affinity)).or_else(spread)),
-        ("priorityClassName", wanted.priority_class_name.as_ref().map(|class| json!(class))),
-        (
-            "topologySpreadConstraints",
-            Some(json!(constraints.topology_spread_constraints)).filter(|list| *list != json!([])),
-        ),
-    ];
-    Ok(optional
-        .into_iter()
-        .fold(platform::placed(render, spec), |spec, (name, value)| with(spec, name, value)))
+    let spread = &constraints.topology_spread_constraints;
+    let affinity = match &constraints.affinity {
+        Some(affinity) => Some(json!(affinity)),
+        None if render.target.spreads && spread.is_empty() => Some(default_affinity(&render.etcd.name)),
+        None => None,
+    };
+    let spec = platform::placed(render, spec);
+    let spec = with(spec, "affinity", affinity);
+    let spec = with(spec, "priorityClassName", wanted.priority_class_name.as_ref().map(|class| json!(class)));
+    Ok(with(spec, "topologySpreadConstraints", (!spread.is_empty()).then(|| json!(spread))))
 }
 
 /// Prefers different nodes, and then different zones. It keeps no pod from being scheduled.
@@ -93,10 +90,8 @@ pub(super) fn copy(render: Render<'_>) -> Value {
 fn init_resources(render: Render<'_>) -> Value {
     let sizing = render.etcd.desired().init_sizing();
     let sized = |(name, default): (&'static str, &str)| {
-        (
-            name,
-            render.installation.platform.init_resources.get(name).map_or(default, String::as_str).to_owned(),
-        )
+        let configured = render.installation.platform.init_resources.get(name);
+        (name, configured.map_or(default, String::as_str).to_owned())
     };
     let limits =
         [("cpu", "200m"), ("memory", "256Mi"), ("ephemeral-storage", "256Mi")].map(sized).into_iter();
@@ -111,35 +106,42 @@ fn init_resources(render: Render<'_>) -> Value {
 
 /// Returns the image of etcd.
 pub(super) fn image(render: Render<'_>) -> Result<&str, RenderError> {
-    render
-        .target
-        .image
-        .as_deref()
-        .or_else(|| render.installation.settings.image(render.etcd))
-        .ok_or(RenderError::NoImage)
+    match &render.target.image {
+        Some(held_back) => Ok(held_back),
+        None => render.installation.settings.image(render.etcd).ok_or(RenderError::NoImage),
+    }
 }
 
 fn container(render: Render<'_>) -> Result<Value, RenderError> {
-    let (wanted, image) = (&render.etcd.spec.etcd, image(render)?);
+    let wanted = &render.etcd.spec.etcd;
+    let image = image(render)?;
     let check = &render.etcd.spec.health_check;
-    let (program, endpoints) = (format!("{PROGRAM_DIRECTORY}/etcd-warden"), service_endpoints(render));
-    let command = [&program, "agent", "--etcd-name", &render.etcd.name, SERVICE_ENDPOINTS, &endpoints]
-        .map(str::to_owned);
+    let program = format!("{PROGRAM_DIRECTORY}/etcd-warden");
+    let endpoints = service_endpoints(render);
+    let command = [&program, "agent", "--etcd-name", &render.etcd.name, SERVICE_ENDPOINTS, &endpoints];
+    let mut command = Vec::from(command.map(str::to_owned));
+    command.extend(render.target.protection.flags());
+    command.extend(tuning::flags(render));
+    let readiness = Probe {
+        period_seconds: check.period_seconds,
+        timeout_seconds: check.timeout_seconds,
+        failures: check.failure_threshold,
+    };
     Ok(json!({
         "name": CONTAINER,
         "image": image,
         "imagePullPolicy": "IfNotPresent",
-        "command": command.into_iter().chain(render.target.protection.flags()).chain(tuning::flags(render)).collect::<Vec<_>>(),
+        "command": command,
         "env": environment(backup::of_restore(render, &render.etcd.spec.backup.env).iter().chain(&wanted.env)),
         "ports": ports(render),
         "resources": resources(render),
         "securityContext": container_security(render.etcd.spec.run_as_root),
         // The agent answers both probes, not etcd: an alarm or a long snapshot is no reason to restart the container.
-        "readinessProbe": probe("/readyz", [check.period_seconds, check.timeout_seconds, check.failure_threshold]),
+        "readinessProbe": readiness.at("/readyz"),
         // The agent listens once it has read its configuration. An unavailable API server delays that, while etcd may
         // be running already.
-        "startupProbe": probe("/livez", [1, 5, 3600]),
-        "livenessProbe": probe("/livez", [10, 5, 6]),
+        "startupProbe": Probe { period_seconds: 1, timeout_seconds: 5, failures: 3600 }.at("/livez"),
+        "livenessProbe": Probe { period_seconds: 10, timeout_seconds: 5, failures: 6 }.at("/livez"),
         "volumeMounts": mounts(render),
     }))
 }
@@ -163,21 +165,34 @@ fn ports(render: Render<'_>) -> Vec<Value> {
 
 const READINESS: &str = "readiness";
 
-fn probe(path: &str, numbers: [u32; 3]) -> Value {
-    // The API server would replace 0 by a default of its own.
-    let [period, timeout, failures] = numbers.map(|number| number.max(1));
-    json!({
-        "httpGet": {"path": path, "port": READINESS, "scheme": "HTTP"},
-        "periodSeconds": period, "timeoutSeconds": timeout, "failureThreshold": failures,
-    })
+struct Probe {
+    period_seconds: u32,
+    timeout_seconds: u32,
+    failures: u32,
+}
+
+impl Probe {
+    fn at(self, path: &str) -> Value {
+        // The API server would replace 0 by a default of its own.
+        json!({
+            "httpGet": {"path": path, "port": READINESS, "scheme": "HTTP"},
+            "periodSeconds": self.period_seconds.max(1),
+            "timeoutSeconds": self.timeout_seconds.max(1),
+            "failureThreshold": self.failures.max(1),
+        })
+    }
 }
 
 /// Lists the client endpoints: first the client Service of this Etcd, then those of the cluster that it joins.
 fn service_endpoints(render: Render<'_>) -> String {
-    let (etcd, endpoints) = (render.etcd, &render.config.endpoints);
+    let etcd = render.etcd;
+    let endpoints = &render.config.endpoints;
     let own = format!("{}://{}-client:{}", endpoints.client_scheme.name(), etcd.name, endpoints.client_port);
-    let wanted =
-        || etcd.spec.source().map(|OwnedBootstrap { client_endpoints, .. }| client_endpoints.clone());
-    let source = render.target.source_endpoints.clone().or_else(wanted).unwrap_or_default();
-    std::iter::once(own).chain(source).collect::<Vec<_>>().join(",")
+    let mut all = vec![own];
+    if let Some(kept) = &render.target.source_endpoints {
+        all.extend_from_slice(kept);
+    } else if let Some(source) = etcd.spec.source() {
+        all.extend_from_slice(&source.client_endpoints);
+    }
+    all.join(",")
 }

@@ -78,7 +78,7 @@ pub(crate) fn root_password(etcd: &Etcd) -> Option<PasswordRef> {
     let has_certificate = etcd.desired().issuer(Port::Clients).is_some()
         && etcd.status.condition("TLSReady").is_some_and(|tls| !tls.is_bad());
     let is_needed = !has_certificate && etcd.status.condition("AuthenticationReady").is_some();
-    wanted_root_password(etcd).filter(|_| is_needed)
+    if is_needed { wanted_root_password(etcd) } else { None }
 }
 
 /// Returns where root's password is, if the spec wants authentication.
@@ -95,10 +95,11 @@ pub(crate) fn client_secrets(etcd: &Etcd, pod: &Value) -> Option<[PasswordRef; 3
     let mounted = Side::of_pods(Scheme::Https, TlsFiles::CLIENT, pod, ca_key);
     let names = mounted.secrets().or_else(|| wanted.clients.secrets())?;
     let own = names.client.as_ref().unwrap_or(&names.server);
-    Some(
-        [(&names.ca, &*names.ca_key), (own, "tls.crt"), (own, "tls.key")]
-            .map(|(secret, key)| PasswordRef::new(secret, key)),
-    )
+    Some([
+        PasswordRef::new(&names.ca, names.ca_key.as_str()),
+        PasswordRef::new(own, "tls.crt"),
+        PasswordRef::new(own, "tls.key"),
+    ])
 }
 
 /// Returns where the former and the new CA of the client port are while they overlap.
@@ -131,28 +132,31 @@ impl Side {
 
     /// Reads the Secrets of a port from a pod. The CA is in `ca_key`, unless its volume selects a key.
     fn of_pods(scheme: Scheme, files: TlsFiles, pod: &Value, ca_key: &str) -> Self {
-        // Finds a Secret by its mount path, since the name of its volume can differ.
-        let secret = |path: &str| {
-            let mount = items_of(&etcd_container(pod)["volumeMounts"])
-                .iter()
-                .find(|mount| mount["mountPath"] == path)?;
-            named(at(pod, "spec.volumes"), mount["name"].as_str()?).get("secret")
-        };
-        let name = |path| Some(secret(path)?.get("secretName")?.as_str()?.to_owned());
-        let names = name(files.ca).zip(name(files.server)).map(|(ca, server)| SecretNames {
-            ca,
-            ca_key: secret(files.ca)
-                .and_then(|ca| ca.pointer("/items/0/key")?.as_str())
-                .unwrap_or(ca_key)
-                .to_owned(),
-            server,
-            client: name(files.client).filter(|_| files.client != files.server),
-            skips_san_verification: false,
-        });
-        let level = if scheme == Scheme::Https { Level::Tls } else { Level::Plain };
-        let certificates = names.filter(|_| level == Level::Tls).map(Certificates::Secrets);
-        Self { level, before: level, certificates, ..Self::default() }
+        if scheme != Scheme::Https {
+            return Self::default();
+        }
+        let certificates = mounted_secrets(files, pod, ca_key).map(Certificates::Secrets);
+        Self { level: Level::Tls, before: Level::Tls, certificates, ..Self::default() }
     }
+}
+
+fn mounted_secrets(files: TlsFiles, pod: &Value, ca_key: &str) -> Option<SecretNames> {
+    let name = |path| Some(secret_volume(pod, path)?.get("secretName")?.as_str()?.to_owned());
+    let selected_key = secret_volume(pod, files.ca)?.pointer("/items/0/key").and_then(Value::as_str);
+    Some(SecretNames {
+        ca: name(files.ca)?,
+        ca_key: selected_key.unwrap_or(ca_key).to_owned(),
+        server: name(files.server)?,
+        client: if files.client == files.server { None } else { name(files.client) },
+        skips_san_verification: false,
+    })
+}
+
+/// Finds a Secret by its mount path, since the name of its volume can differ.
+fn secret_volume<'p>(pod: &'p Value, path: &str) -> Option<&'p Value> {
+    let mounts = items_of(&etcd_container(pod)["volumeMounts"]);
+    let mount = mounts.iter().find(|mount| mount["mountPath"] == path)?;
+    named(at(pod, "spec.volumes"), mount["name"].as_str()?).get("secret")
 }
 
 impl Protection {
@@ -200,12 +204,11 @@ impl Protection {
     pub(in crate::controller) fn hash(&self) -> Option<String> {
         let sides = [&self.peers, &self.clients];
         let is_plain = sides.iter().all(|side| side.level == Level::Plain) && self.authentication.is_none();
-        (!is_plain).then(|| {
-            hash(&json!([
-                sides.map(|side| json!([side.level, side.certificates, side.revision])),
-                self.authentication
-            ]))
-        })
+        if is_plain {
+            return None;
+        }
+        let sides = sides.map(|side| json!([side.level, side.certificates, side.revision]));
+        Some(hash(&json!([sides, self.authentication])))
     }
 
     pub(in crate::controller) const fn side(&self, port: Port) -> &Side {
@@ -218,11 +221,14 @@ impl Protection {
     /// Returns the agent's flags.
     pub(super) fn flags(&self) -> Vec<String> {
         let mut flags = Vec::new();
-        for (port, side) in Port::ALL.map(|port| (port.name(), self.side(port))) {
-            flags.extend((side.level == Level::Both).then(|| format!("--plain={port}")));
-            flags.extend(
-                (side.certificates == Some(Certificates::Automatic)).then(|| format!("--auto-tls={port}")),
-            );
+        for port in Port::ALL {
+            let side = self.side(port);
+            if side.level == Level::Both {
+                flags.push(format!("--plain={}", port.name()));
+            }
+            if side.certificates == Some(Certificates::Automatic) {
+                flags.push(format!("--auto-tls={}", port.name()));
+            }
         }
         if let Some(Credentials { root, .. }) = &self.authentication {
             flags.extend([

@@ -42,8 +42,9 @@ pub(super) fn part(render: Render<'_>) -> Result<Part, RenderError> {
 }
 
 fn pod_template(render: Render<'_>) -> Result<Value, RenderError> {
-    let (mut labels, mut annotations, spec) =
-        (render.etcd.desired().pod_labels(), pod_annotations(render), pod::spec(render)?);
+    let mut labels = render.etcd.desired().pod_labels();
+    let mut annotations = pod_annotations(render);
+    let spec = pod::spec(render)?;
     let mut lasting = spec.clone();
     let containers = lasting.get_mut("containers").and_then(Value::as_array_mut);
     for resources in containers.into_iter().flatten().filter_map(|container| container.get_mut("resources")) {

@@ -93,7 +93,8 @@ impl Target {
 
     /// Sets the number of members, and of pods.
     pub(in crate::controller) const fn resize(&mut self, members: u32) {
-        (self.members, self.pods) = (members, members);
+        self.members = members;
+        self.pods = members;
     }
 }
 

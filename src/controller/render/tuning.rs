@@ -19,16 +19,26 @@ pub(in crate::controller) fn settings_of_pod(pod: &Value) -> Settings {
 pub(super) fn flags(render: Render<'_>) -> Vec<String> {
     let desired = render.etcd.desired();
     let mut all = desired.settings();
-    for (name, time) in [HEARTBEAT, ELECTION].into_iter().zip(render.target.times.into_iter().flatten()) {
-        all.insert(name.to_owned(), time.into());
+    if let Some([heartbeat, election]) = render.target.times {
+        all.insert(HEARTBEAT.to_owned(), heartbeat.into());
+        all.insert(ELECTION.to_owned(), election.into());
     }
-    let all =
-        all.iter().filter_map(|(name, value)| Some(format!("{SETTING}{name}={}", settings::text(value)?)));
+    let mut flags = Vec::new();
+    for (name, value) in &all {
+        if let Some(text) = settings::text(value) {
+            flags.push(format!("{SETTING}{name}={text}"));
+        }
+    }
     let check = &render.etcd.spec.health_check;
-    let is_longer = check.timeout_seconds > OwnedHealthCheck::default().timeout_seconds;
+    if check.timeout_seconds > OwnedHealthCheck::default().timeout_seconds {
+        flags.push(format!("--health-timeout={}", check.timeout_seconds));
+    }
     let lifetime = desired.token_seconds();
-    all.chain(is_longer.then(|| format!("--health-timeout={}", check.timeout_seconds)))
-        .chain((lifetime != TOKEN_SECONDS).then(|| format!("--token-lifetime={lifetime}")))
-        .chain(check.write_check.then(|| "--write-check".to_owned()))
-        .collect()
+    if lifetime != TOKEN_SECONDS {
+        flags.push(format!("--token-lifetime={lifetime}"));
+    }
+    if check.write_check {
+        flags.push("--write-check".to_owned());
+    }
+    flags
 }

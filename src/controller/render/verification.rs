@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::backup::{CREDENTIALS, CREDENTIALS_VOLUME, backup_store, has_local_store, volumes};
 use super::config_map::config;
 use super::container::container_security;
-use super::names::apart;
+use super::names::volume_name;
 use super::pod::{copy, image, pod_security, resources};
 use super::target::Target;
 use super::volumes::{PROGRAM_DIRECTORY, program_mount};
@@ -52,11 +52,11 @@ fn cron_job(render: Render<'_>, schedule: &str) -> Result<Value, String> {
     let schedule =
         schedule.ok_or("spec.backup.verificationSchedule is never due: write one such as \"0 3 * * *\"")?;
     // Whatever selects the members must not select its pods.
-    let labels = json!({NAME: verification_name(&etcd.name), COMPONENT: "backup-verification"});
-    let labels = PASSED_ON
-        .iter()
-        .fold(labels, |all, name| with(all, name, etcd.spec.labels.get(*name).map(|value| json!(value))));
-    let annotations = Some(json!(etcd.spec.annotations)).filter(|_| !etcd.spec.annotations.is_empty());
+    let mut labels = json!({NAME: verification_name(&etcd.name), COMPONENT: "backup-verification"});
+    for name in PASSED_ON {
+        labels = with(labels, name, etcd.spec.labels.get(name).map(|value| json!(value)));
+    }
+    let annotations = (!etcd.spec.annotations.is_empty()).then(|| json!(etcd.spec.annotations));
     let metadata = with(json!({"labels": labels}), "annotations", annotations);
     Ok(json!({
         "apiVersion": "batch/v1", "kind": "CronJob",
@@ -77,25 +77,27 @@ fn cron_job(render: Render<'_>, schedule: &str) -> Result<Value, String> {
 }
 
 fn pod(render: Render<'_>) -> Result<Value, String> {
-    let (spec, store) = (&render.etcd.spec, backup_store(render.etcd)?);
+    let spec = &render.etcd.spec;
+    let store = backup_store(render.etcd)?;
     if has_local_store(render.etcd) {
         return Err("a Local store is on the members' nodes: run etcd-warden backup verify there".to_owned());
     }
-    let (program, credentials) = (program_mount(render), apart(render, CREDENTIALS_VOLUME));
+    let program = program_mount(render);
+    let credentials = volume_name(render, CREDENTIALS_VOLUME);
     let mut command = vec![
         format!("{PROGRAM_DIRECTORY}/etcd-warden"),
         "backup".into(),
         "verify".into(),
         format!("--scratch-dir={SCRATCH}"),
     ];
-    command.extend(store.secret.as_ref().map(|_| format!("--credentials={CREDENTIALS}")));
+    let mut mounts = vec![program.clone(), json!({"name": "scratch", "mountPath": SCRATCH})];
+    if store.secret.is_some() {
+        command.push(format!("--credentials={CREDENTIALS}"));
+        mounts.push(json!({"name": credentials, "mountPath": CREDENTIALS, "readOnly": true}));
+    }
     command.extend(store.endpoint_url.map(|url| format!("--endpoint-url={url}")));
     command.push(store.url);
-    let secret =
-        store.secret.map(|_| json!({"name": credentials, "mountPath": CREDENTIALS, "readOnly": true}));
-    let mounts =
-        [program.clone(), json!({"name": "scratch", "mountPath": SCRATCH})].into_iter().chain(secret);
-    let mounts = mounts.chain(platform::mounts(render, &spec.backup.volume_mounts));
+    mounts.extend(platform::mounts(render, &spec.backup.volume_mounts));
     let own =
         [json!({"name": program.get("name"), "emptyDir": {}}), json!({"name": "scratch", "emptyDir": {}})];
     let secret = volumes(render)
@@ -108,7 +110,7 @@ fn pod(render: Render<'_>) -> Result<Value, String> {
         "containers": [{
             "name": "verify", "image": image(render).map_err(|error| error.to_string())?, "imagePullPolicy": "IfNotPresent",
             "command": command, "env": variables(&spec.backup.env), "resources": resources(render),
-            "securityContext": container_security(spec.run_as_root), "volumeMounts": mounts.collect::<Vec<_>>(),
+            "securityContext": container_security(spec.run_as_root), "volumeMounts": mounts,
         }],
         "volumes": own.into_iter().chain(secret).chain(platform::volumes(render)).collect::<Vec<_>>(),
     });

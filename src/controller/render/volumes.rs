@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::controller::render::container::DATA;
-use crate::controller::render::names::{apart, template};
+use crate::controller::render::names::{template, volume_name};
 use crate::controller::render::tls::{Mounted, copies};
 use crate::controller::render::{Render, backup, platform, with};
 
@@ -14,12 +14,12 @@ pub(crate) const PROGRAM_DIRECTORY: &str = "/warden";
 
 /// Returns the volumes of a pod, except for its persistent volume claim.
 pub(super) fn volumes(render: Render<'_>) -> Vec<Value> {
-    let program = json!({"name": apart(render, PROGRAM), "emptyDir": {}});
+    let program = json!({"name": volume_name(render, PROGRAM), "emptyDir": {}});
     let secrets = Mounted::all(render);
     let secrets = secrets.iter().map(|secret| secret.volume(render));
     std::iter::once(program)
         .chain(secrets)
-        .chain(copies(render).map(|(volume, _)| volume))
+        .chain(copies(render).map(|copies| copies.volume))
         .chain(backup::volumes(render))
         .chain(platform::volumes(render))
         .collect()
@@ -29,7 +29,7 @@ pub(super) fn volumes(render: Render<'_>) -> Vec<Value> {
 pub(super) fn mounts(render: Render<'_>) -> Vec<Value> {
     let own = [
         json!({"name": template(render.etcd), "mountPath": DATA}),
-        json!({"name": apart(render, PROGRAM), "mountPath": PROGRAM_DIRECTORY, "readOnly": true}),
+        json!({"name": volume_name(render, PROGRAM), "mountPath": PROGRAM_DIRECTORY, "readOnly": true}),
     ];
     let secrets = Mounted::all(render);
     let secrets = secrets.iter().map(|secret| secret.mount(render));
@@ -38,7 +38,7 @@ pub(super) fn mounts(render: Render<'_>) -> Vec<Value> {
         backup::of_restore(render, &spec.backup.volume_mounts).iter().chain(&spec.etcd.volume_mounts);
     own.into_iter()
         .chain(secrets)
-        .chain(copies(render).map(|(_, mount)| mount))
+        .chain(copies(render).map(|copies| copies.mount))
         .chain(backup::restore_mounts(render))
         .chain(platform::mounts(render, further))
         .collect()
@@ -46,7 +46,7 @@ pub(super) fn mounts(render: Render<'_>) -> Vec<Value> {
 
 /// Returns the mount of the init container that copies the agent.
 pub(super) fn program_mount(render: Render<'_>) -> Value {
-    json!({"name": apart(render, PROGRAM), "mountPath": PROGRAM_DIRECTORY})
+    json!({"name": volume_name(render, PROGRAM), "mountPath": PROGRAM_DIRECTORY})
 }
 
 /// Returns the volume claim template. The API server rejects any change to an existing one, so its size and class are kept.
