@@ -53,11 +53,18 @@ pub(super) struct Outcome {
     pub(super) progress: Vec<(Mechanism, Progress)>,
     /// The highest of all that is written.
     pub(super) risk: Risk,
-    /// The templates that the decision counts on without a trial, each with its pod. It isn't carried out before they are tried.
-    pub(super) untried: Vec<(Value, Value)>,
+    /// The templates that the decision counts on without a trial. It isn't carried out before they are tried.
+    pub(super) untried: Vec<Untried>,
     /// When time alone may change the decision.
     pub(super) again: Duration,
     pub(super) waits: Waits,
+}
+
+/// A pod template, with the pod for its dry run.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Untried {
+    pub(super) template: Value,
+    pub(super) pod: Value,
 }
 
 /// Decides what is to be done about an Etcd.
@@ -86,7 +93,8 @@ pub(super) fn decide(inputs: Inputs) -> Outcome {
     if !first.is_empty() {
         plan = plan.replaced_by(first);
     }
-    let (events, again) = (events(&observed, &status, &plan), again(&observed, &plan, &status));
+    let events = events(&observed, &status, &plan);
+    let again = requeue_after(&observed, &plan, &status);
     let stops_pods = observed.held_pods() == Some(0) && !observed.pods.is_empty();
     let least =
         if observed.security.is_changed || stops_pods { Risk::Irreversible } else { Risk::Reversible };
@@ -107,11 +115,12 @@ fn decide_takeover(derived: &Derived) -> Option<Outcome> {
         plan.time_waits(derived, false);
     }
     let status = takeover_status(derived, &plan, state);
-    let news = status
-        .condition(takeover::TAKEN_OVER)
-        .filter(|now| derived.etcd.status.condition(&now.kind) != Some(now));
-    let events =
-        Vec::from_iter(news.map(|news| EtcdEvent::new(&news.reason, "Takeover", news.message.clone())));
+    let mut events = Vec::new();
+    if let Some(condition) = status.condition(takeover::TAKEN_OVER)
+        && derived.etcd.status.condition(takeover::TAKEN_OVER) != Some(condition)
+    {
+        events.push(EtcdEvent::new(&condition.reason, "Takeover", condition.message.clone()));
+    }
     if takeover_phase(state).is_none() && events.is_empty() {
         return None;
     }
@@ -135,17 +144,16 @@ fn decide_takeover(derived: &Derived) -> Option<Outcome> {
 impl Outcome {
     fn of(etcd: Etcd, plan: Plan, status: OwnedStatus, risk: Risk, again: Duration) -> Self {
         let progress = plan.open().map(|(mechanism, progress)| (mechanism, progress.clone())).collect();
-        let (events, untried) = Default::default();
         let waits = plan.waits.clone();
         Self {
             etcd,
             status,
             record: None,
             writes: plan.into_writes(),
-            events,
+            events: Vec::new(),
             progress,
             risk,
-            untried,
+            untried: Vec::new(),
             again,
             waits,
         }
@@ -166,7 +174,7 @@ pub(super) fn moves_on(before: &OwnedStatus, after: &OwnedStatus) -> bool {
 }
 
 /// Templates are tried before one changes, before a pod may be deleted, and to explain a missing pod.
-fn untried(observed: &Derived, next: Option<&Value>, plan: &Plan, risk: Risk) -> Vec<(Value, Value)> {
+fn untried(observed: &Derived, next: Option<&Value>, plan: &Plan, risk: Risk) -> Vec<Untried> {
     let is_needed = if observed.etcd.is_terminating {
         // A deletion changes the template and replaces pods only to let members leave.
         let applies = |write: &Write| matches!(write, Write::Apply { kind: Kind::StatefulSet, .. });
@@ -174,18 +182,27 @@ fn untried(observed: &Derived, next: Option<&Value>, plan: &Plan, risk: Risk) ->
     } else {
         // A takeover writes the template itself, and an operation may stop all members.
         let is_at_work = plan.is_open(Mechanism::Takeover) || plan.is_open(Mechanism::Operation);
-        next.is_some() || plan.may_delete_pod || risk > Risk::Reversible && is_at_work || lacks_pod(observed)
+        let takes_risk = is_at_work && risk > Risk::Reversible;
+        next.is_some() || plan.may_delete_pod || takes_risk || lacks_pod(observed)
     };
-    let Some(set) = observed.stateful_set().filter(|_| is_needed) else { return Vec::new() };
+    if !is_needed {
+        return Vec::new();
+    }
+    let Some(set) = observed.stateful_set() else { return Vec::new() };
     let all = next.into_iter().chain(observed.template());
     let untried = all.filter(|template| observed.trials.iter().all(|(tried, _)| tried != *template));
-    untried.map(|template| (template.clone(), trial_pod(&observed.etcd, set, template))).collect()
+    untried
+        .map(|template| Untried { template: template.clone(), pod: trial_pod(&observed.etcd, set, template) })
+        .collect()
 }
 
 /// Whether a pod is missing. In a new Etcd, that counts only once its StatefulSet has failed to create it for a while.
 fn lacks_pod(observed: &Derived) -> bool {
     if observed.missing_pod().is_none() {
         return false;
+    }
+    if observed.has_members {
+        return true;
     }
     let status = observed
         .stateful_set()
@@ -194,10 +211,11 @@ fn lacks_pod(observed: &Derived) -> bool {
     let is_short = observed.revision().is_some() && created < observed.target.pods;
     let is_late =
         |ready: &OwnedCondition| observed.is_older(&ready.last_transition_time, SignedDuration::from_mins(1));
-    observed.has_members || is_short && observed.etcd.status.condition("Ready").is_some_and(is_late)
+    is_short && observed.etcd.status.condition("Ready").is_some_and(is_late)
 }
 
-fn again(observed: &Observed, plan: &Plan, status: &OwnedStatus) -> Duration {
+/// Returns when the Etcd is reconciled again, unless a watch brings a change before.
+fn requeue_after(observed: &Observed, plan: &Plan, status: &OwnedStatus) -> Duration {
     let of_mechanisms = plan.open().map(|(mechanism, progress)| match mechanism {
         Mechanism::Bootstrap | Mechanism::Return | Mechanism::Rollout if !observed.has_members => STARTING,
         Mechanism::Upgrade => TURN,
@@ -206,26 +224,26 @@ fn again(observed: &Observed, plan: &Plan, status: &OwnedStatus) -> Duration {
         Mechanism::Verification => IDLE,
         _ => WAITING,
     });
-    let mut secured = [TLS_READY, AUTHENTICATION_READY].into_iter().filter_map(|kind| status.condition(kind));
-    let others = [
-        (plan.writes().iter().any(|write| !matches!(write, Write::GrowVolume { .. })), SOON),
-        // Another Etcd that joins the same cluster changes nothing that belongs to this one.
-        (observed.is_joining(), SOON),
-        (!observed.broken_links().is_empty(), SOON),
-        (secured.any(OwnedCondition::is_bad), SOON),
-        (plan.holds_evictions || is_verifying(observed) || !plan.problems.is_empty(), WAITING),
-        (status.condition("AllMembersReady").is_some_and(OwnedCondition::is_bad), WAITING),
-    ];
-    let others = others.into_iter().filter_map(|(applies, time)| applies.then_some(time));
-    let reconnected = observed
-        .pods
-        .iter()
-        .filter(|_| plan.holds_evictions)
-        .filter_map(|pod| observed.time_to_reconnect(pod));
+    let mut times: Vec<Duration> = of_mechanisms.collect();
+    let is_bad = |kind| status.condition(kind).is_some_and(OwnedCondition::is_bad);
+
+    let has_written = plan.writes().iter().any(|write| !matches!(write, Write::GrowVolume { .. }));
+    let lacks_security = is_bad(TLS_READY) || is_bad(AUTHENTICATION_READY);
+    // Another Etcd that joins the same cluster changes nothing that belongs to this one.
+    if observed.is_joining() || has_written || lacks_security || !observed.broken_links().is_empty() {
+        times.push(SOON);
+    }
+    let has_trouble = !plan.problems.is_empty() || is_bad("AllMembersReady");
+    if has_trouble || plan.holds_evictions || is_verifying(observed) {
+        times.push(WAITING);
+    }
+    if plan.holds_evictions {
+        times.extend(observed.pods.iter().filter_map(|pod| observed.time_to_reconnect(pod)));
+    }
+
     let expiries = observed.pods.iter().filter_map(|pod| pod.time_to_expiry(observed.now)?.try_into().ok());
-    let expired = expiries
-        .chain(plan.waits.time_to_deadline(observed.now))
-        .chain(time_to_renewal(observed))
-        .map(|left: Duration| left + AT_WORK);
-    of_mechanisms.chain(others).chain(reconnected).chain(expired).fold(IDLE, Duration::min)
+    let deadlines =
+        expiries.chain(plan.waits.time_to_deadline(observed.now)).chain(time_to_renewal(observed));
+    times.extend(deadlines.map(|left: Duration| left + AT_WORK));
+    times.into_iter().fold(IDLE, Duration::min)
 }

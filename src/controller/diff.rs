@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::render::{RETENTION, annotation, hash};
 use crate::etcd::annotations::PREFIX;
 use crate::etcd::checks::Quantity;
-use crate::etcd::raw::at;
+use crate::etcd::raw::{at, items_of};
 
 /// Annotation with the hash of what was applied last.
 const APPLIED: &str = "etcd-warden.dev/applied";
@@ -60,7 +60,8 @@ pub(super) struct Adjustments(BTreeMap<String, Vec<Difference>>);
 impl Adjustments {
     /// Notes the answer to an apply. Returns a warning if it differs in a new way, and an error if it can't be accepted.
     pub(super) fn note(&mut self, wanted: &Value, answer: &Value) -> Result<Option<String>, String> {
-        let (title, found) = (title(wanted), differences(wanted, answer));
+        let title = title(wanted);
+        let found = differences(wanted, answer);
         let before = self.0.remove(&title);
         if let Some(path) = found.iter().find(|it| it.is_essential()).map(Difference::path) {
             return Err(format!(
@@ -80,10 +81,11 @@ impl Adjustments {
 
     /// Whether this object was applied last, and hasn't changed since.
     pub(super) fn is_applied(&self, wanted: &Value, existing: &Value) -> bool {
-        annotation(existing, APPLIED) == Some(&hash(wanted)) && {
-            let found = differences(wanted, existing);
-            found.is_empty() || self.0.get(&title(wanted)) == Some(&found)
+        if annotation(existing, APPLIED) != Some(&hash(wanted)) {
+            return false;
         }
+        let found = differences(wanted, existing);
+        found.is_empty() || self.0.get(&title(wanted)) == Some(&found)
     }
 }
 
@@ -119,19 +121,10 @@ fn compare(wanted: &Value, existing: &Value, keys: &[&str], found: &mut Vec<Diff
             }
         }
         // Objects may be in any order, scalars may not.
-        (Value::Array(wanted), Value::Array(all))
+        (Value::Array(wanted), Value::Array(_))
             if wanted.first().is_some_and(Value::is_object) && !is_whole =>
         {
-            for (index, wanted) in
-                wanted.iter().enumerate().filter(|(_, wanted)| !all.iter().any(|one| contains(one, wanted)))
-            {
-                let index = index.to_string();
-                let keys = [keys, &[index.as_str()]].concat();
-                match all.iter().find(|one| wanted.get("name").is_some_and(|name| one["name"] == *name)) {
-                    Some(namesake) => compare(wanted, namesake, &keys, found),
-                    None => found.push(Difference::at(&keys, existing)),
-                }
-            }
+            compare_in_any_order(wanted, existing, keys, found);
         }
         (Value::Array(wanted), Value::Array(all))
             if wanted.len() == all.len()
@@ -140,7 +133,24 @@ fn compare(wanted: &Value, existing: &Value, keys: &[&str], found: &mut Vec<Diff
         (Value::Array(wanted), Value::Null) if wanted.is_empty() => {}
         (Value::String(wanted), Value::Null) if wanted.is_empty() => {}
         (Value::String(wanted), Value::String(existing)) if same_quantity(wanted, existing) => {}
-        _ => found.extend((wanted != existing).then(|| Difference::at(keys, existing))),
+        _ if wanted == existing => {}
+        _ => found.push(Difference::at(keys, existing)),
+    }
+}
+
+/// Compares each wanted object that a list lacks with the entry of the same name.
+fn compare_in_any_order(wanted: &[Value], existing: &Value, keys: &[&str], found: &mut Vec<Difference>) {
+    let all = items_of(existing);
+    for (index, wanted) in wanted.iter().enumerate() {
+        if all.iter().any(|one| contains(one, wanted)) {
+            continue;
+        }
+        let index = index.to_string();
+        let keys = [keys, &[index.as_str()]].concat();
+        match all.iter().find(|one| wanted.get("name").is_some_and(|name| one["name"] == *name)) {
+            Some(namesake) => compare(wanted, namesake, &keys, found),
+            None => found.push(Difference::at(&keys, existing)),
+        }
     }
 }
 

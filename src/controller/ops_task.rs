@@ -179,16 +179,14 @@ impl OpsTask {
             );
             return self.report(&self.unrecorded("ERR_COPIED_TASK", message), now);
         }
-        match operations {
-            Some(operations) => {
-                self.report(operations.iter().find(|operation| operation.id == self.uid)?, now)
-            }
-            None => self.report(&self.without_etcd(), now),
-        }
+        let Some(operations) = operations else { return self.report(&self.without_etcd(), now) };
+        let operation = operations.iter().find(|operation| operation.id == self.uid)?;
+        self.report(operation, now)
     }
 
     fn without_etcd(&self) -> Operation {
-        let (name, namespace) = (&self.spec.etcd_name, &self.namespace);
+        let name = &self.spec.etcd_name;
+        let namespace = &self.namespace;
         let message = if name.is_empty() {
             "spec.etcdName is missing: name an Etcd of this namespace".to_owned()
         } else {
@@ -223,7 +221,8 @@ impl OpsTask {
         if !is_new && self.message() == operation.message {
             return None;
         }
-        let (now, description) = (format!("{now:.0}"), operation.message.clone());
+        let now = format!("{now:.0}");
+        let description = operation.message.clone();
         let error = |code: &String| {
             vec![LastError { code: code.clone(), description: description.clone(), observed_at: now.clone() }]
         };

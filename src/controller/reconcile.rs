@@ -8,7 +8,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use serde_json::Value;
 
-use super::decide::Outcome;
+use super::decide::{Outcome, Untried};
 use super::diff::Adjustments;
 use super::etcd::Etcd;
 use super::observe::Inputs;
@@ -52,7 +52,7 @@ pub(super) trait Environment {
 /// Why a write has failed.
 pub(super) enum WriteError {
     /// The object has changed since it was read. The next reconciliation sees how.
-    Outrun,
+    Conflict,
     Failed(String),
     /// The API server will never accept it.
     Unsupported(String),
@@ -87,7 +87,7 @@ pub(super) async fn reconcile<E: Environment>(
     let now = inputs.now;
     let mut outcome = environment.decide(memory.recall(inputs));
     let mut trials = Vec::new();
-    for (template, pod) in std::mem::take(&mut outcome.untried) {
+    for Untried { template, pod } in std::mem::take(&mut outcome.untried) {
         trials.push((template, environment.try_pod(&pod).await));
     }
     // One voter is taken away at a time, in all Etcds of a cluster: the next reconciliation sees what became of it.
@@ -101,8 +101,8 @@ pub(super) async fn reconcile<E: Environment>(
         }
         let Some(inputs) = environment.read(true).await? else { return Ok(Again::Never) };
         outcome = environment.decide(Inputs { trials: trials.clone(), ..memory.recall(inputs) });
-        is_provisional =
-            outcome.risk == Risk::Disruptive && !lock.as_ref().is_some_and(|lock| environment.covers(lock));
+        let is_locked = lock.as_ref().is_some_and(|lock| environment.covers(lock));
+        is_provisional = outcome.risk == Risk::Disruptive && !is_locked;
     }
     if !outcome.untried.is_empty() {
         return Ok(Again::After(Duration::ZERO));
@@ -138,7 +138,9 @@ async fn carry_out<E: Environment>(
 ) -> Result<(), E::Error> {
     let Outcome { etcd, status, writes, events, .. } = outcome;
     let unkept = if *status == etcd.status { None } else { environment.write_status(etcd, status).await? };
-    (memory.failures, memory.secrets_fault, memory.verification_fault) = (Vec::from_iter(unkept), None, None);
+    memory.failures = Vec::from_iter(unkept);
+    memory.secrets_fault = None;
+    memory.verification_fault = None;
     environment.publish(etcd, events).await;
     let mut is_recorded = true;
     if let Some(record) = &outcome.record
@@ -156,12 +158,12 @@ async fn carry_out<E: Environment>(
         if skips_secrets && is_about_secrets(write) {
             continue;
         }
-        match environment.write(etcd, write).await.and_then(|answer| memory.accept(write, answer.as_ref())) {
+        let answer = environment.write(etcd, write).await;
+        match answer.and_then(|answer| memory.accept(write, answer.as_ref())) {
             Ok(None) => {}
             Ok(Some(warning)) => {
-                environment
-                    .publish(etcd, &[EtcdEvent::new("ObjectAdjusted", "Reconcile", warning).warning().cut()])
-                    .await;
+                let event = EtcdEvent::new("ObjectAdjusted", "Reconcile", warning).warning().cut();
+                environment.publish(etcd, &[event]).await;
             }
             Err(error) => {
                 skips_secrets |= is_about_secrets(write);
@@ -201,25 +203,23 @@ impl Memory {
     /// Notes the answer to an apply. Returns a warning if it differs from what was applied.
     fn accept(&mut self, write: &Write, answer: Option<&Value>) -> Result<Option<String>, WriteError> {
         self.setback.take_if(|setback| write.needs_grant() && setback.is_about(write.code()));
-        match (write, answer) {
-            (
-                Write::Apply { object, .. }
-                | Write::Hibernate { object, .. }
-                | Write::ApplyCertificate(object)
-                | Write::ApplyJob(object, _),
-                Some(answer),
-            ) => self.adjustments.note(object, answer).map_err(WriteError::Failed),
+        let Some(answer) = answer else { return Ok(None) };
+        match write {
+            Write::Apply { object, .. }
+            | Write::Hibernate { object, .. }
+            | Write::ApplyCertificate(object)
+            | Write::ApplyJob(object, _) => self.adjustments.note(object, answer).map_err(WriteError::Failed),
             _ => Ok(None),
         }
     }
 
     fn note(&mut self, write: &Write, error: WriteError, now: Timestamp) {
-        match (error, write.code()) {
-            (WriteError::Outrun, _) => {}
-            (WriteError::Unsupported(why), Some(ProblemCode::ResizePod)) => {
+        match error {
+            WriteError::Conflict => {}
+            WriteError::Unsupported(why) if write.code() == Some(ProblemCode::ResizePod) => {
                 self.failures.push(Problem::new(ProblemCode::ResizeUnsupported, why));
             }
-            (WriteError::Failed(why) | WriteError::Unsupported(why), code) => match code {
+            WriteError::Failed(why) | WriteError::Unsupported(why) => match write.code() {
                 Some(code) => {
                     let problem = Problem::new(code, why);
                     if write.needs_grant() {

@@ -45,9 +45,14 @@ pub(super) enum Listing {
     Complete,
 }
 
+struct Stored {
+    json: Arc<str>,
+    keys: Box<[Key]>,
+}
+
 #[derive(Default)]
 struct Content {
-    objects: HashMap<Name, (Arc<str>, Box<[Key]>)>,
+    objects: HashMap<Name, Stored>,
     index: HashMap<Key, BTreeSet<Name>>,
     /// The objects that the lists under way have yet to bring.
     unconfirmed: HashSet<Name>,
@@ -72,7 +77,8 @@ impl Cache {
             Event::Apply(object) | Event::InitApply(object) => {
                 object.metadata.managed_fields = None;
                 // What was read can be written.
-                let (text, keys) = (serde_json::to_string(object).unwrap_or_default(), (self.keys)(object));
+                let text = serde_json::to_string(object).unwrap_or_default();
+                let keys = (self.keys)(object);
                 self.content().insert(name_of(object), text.into(), keys);
             }
             Event::Delete(object) => self.content().remove(&name_of(object)),
@@ -100,7 +106,8 @@ impl Cache {
     }
 
     pub(super) fn get<T: DeserializeOwned>(&self, namespace: &str, name: &str) -> Option<T> {
-        let text = Arc::clone(&self.content().objects.get(&(namespace.to_owned(), name.to_owned()))?.0);
+        let name = (namespace.to_owned(), name.to_owned());
+        let text = Arc::clone(&self.content().objects.get(&name)?.json);
         serde_json::from_str(&text).ok()
     }
 
@@ -137,7 +144,7 @@ impl Content {
             self.unconfirmed.extract_if(|(namespace, _)| extent.contains(namespace)).collect();
         let mut gone = Vec::new();
         for name in names {
-            gone.extend(self.objects.get(&name).and_then(|(text, _)| serde_json::from_str(text).ok()));
+            gone.extend(self.objects.get(&name).and_then(|stored| serde_json::from_str(&stored.json).ok()));
             self.remove(&name);
         }
         gone
@@ -148,13 +155,15 @@ impl Content {
         for key in &keys {
             self.index.entry(key.clone()).or_default().insert(name.clone());
         }
-        self.objects.insert(name, (text, keys.into()));
+        self.objects.insert(name, Stored { json: text, keys: keys.into() });
     }
 
     fn remove(&mut self, name: &Name) {
         self.unconfirmed.remove(name);
-        for key in self.objects.remove(name).into_iter().flat_map(|(_, keys)| keys) {
-            if self.index.get_mut(&key).is_some_and(|names| names.remove(name) && names.is_empty()) {
+        let Some(stored) = self.objects.remove(name) else { return };
+        for key in stored.keys {
+            let Some(names) = self.index.get_mut(&key) else { continue };
+            if names.remove(name) && names.is_empty() {
                 self.index.remove(&key);
             }
         }

@@ -23,21 +23,35 @@ pub fn etcds() -> ApiResource {
 }
 
 impl Resource {
-    /// Returns its description for the client, and its name in errors.
-    pub(super) fn describe(self) -> (ApiResource, &'static str) {
+    /// Returns its description for the client.
+    pub(super) fn api_resource(self) -> ApiResource {
         match self {
-            Self::Object(kind) => (kind.api_resource(), kind.resource()),
-            Self::Pod => (ApiResource::erase::<Pod>(&()), "pods"),
-            Self::Claim => (ApiResource::erase::<PersistentVolumeClaim>(&()), "persistentvolumeclaims"),
-            Self::Secret => (ApiResource::erase::<Secret>(&()), "secrets"),
-            Self::Quota => (ApiResource::erase::<ResourceQuota>(&()), "resourcequotas"),
-            Self::Job => (ApiResource::erase::<CronJob>(&()), "cronjobs.batch"),
-            Self::Certificate => (
-                ApiResource::from_gvk(&GroupVersionKind::gvk("cert-manager.io", "v1", "Certificate")),
-                "certificates.cert-manager.io",
-            ),
-            Self::Etcd => (etcds(), DEFINITION),
-            Self::Task => (ops_tasks(), TASKS),
+            Self::Object(kind) => kind.api_resource(),
+            Self::Pod => ApiResource::erase::<Pod>(&()),
+            Self::Claim => ApiResource::erase::<PersistentVolumeClaim>(&()),
+            Self::Secret => ApiResource::erase::<Secret>(&()),
+            Self::Quota => ApiResource::erase::<ResourceQuota>(&()),
+            Self::Job => ApiResource::erase::<CronJob>(&()),
+            Self::Certificate => {
+                ApiResource::from_gvk(&GroupVersionKind::gvk("cert-manager.io", "v1", "Certificate"))
+            }
+            Self::Etcd => etcds(),
+            Self::Task => ops_tasks(),
+        }
+    }
+
+    /// Returns its name in errors.
+    pub(super) const fn name(self) -> &'static str {
+        match self {
+            Self::Object(kind) => kind.resource(),
+            Self::Pod => "pods",
+            Self::Claim => "persistentvolumeclaims",
+            Self::Secret => "secrets",
+            Self::Quota => "resourcequotas",
+            Self::Job => "cronjobs.batch",
+            Self::Certificate => "certificates.cert-manager.io",
+            Self::Etcd => DEFINITION,
+            Self::Task => TASKS,
         }
     }
 
@@ -46,7 +60,7 @@ impl Resource {
     where
         K: kube::Resource<DynamicType = ApiResource, Scope = DynamicResourceScope>,
     {
-        let (resource, _) = self.describe();
+        let resource = self.api_resource();
         match extent {
             Extent::All => Api::all_with(client.clone(), &resource),
             Extent::Namespace(namespace) => Api::namespaced_with(client.clone(), namespace, &resource),
@@ -67,11 +81,9 @@ impl Namespaced<'_> {
         resource: Resource,
         name: &str,
     ) -> (Api<DynamicObject>, Target) {
-        let (resource, title) = resource.describe();
-        (
-            Api::namespaced_with(self.client.clone(), self.namespace, &resource),
-            Target::in_namespace(verb, title, self.namespace, name),
-        )
+        let api = Api::namespaced_with(self.client.clone(), self.namespace, &resource.api_resource());
+        let target = Target::in_namespace(verb, resource.name(), self.namespace, name);
+        (api, target)
     }
 
     pub(super) async fn get(

@@ -50,8 +50,15 @@ impl Collector<'_> {
         inputs.awaited_source = self.awaited_source(&inputs).await?;
         self.secrets(&mut inputs).await?;
         self.platform(&mut inputs).await?;
-        let (etcd, tasks) = (&inputs.etcd, &self.watches.ops_tasks);
-        inputs.last_reports = self.watches.last_reports.of(&etcd.key());
+        inputs.last_reports = self.watches.last_reports.of(&inputs.etcd.key());
+        self.verification(&mut inputs).await;
+        inputs.tasks = self.tasks(&inputs.etcd);
+        Ok(Inputs { now: Timestamp::now(), ..inputs })
+    }
+
+    /// Reads the `CronJob` that verifies backups, if the Etcd wants one or has had one.
+    async fn verification(&self, inputs: &mut Inputs) {
+        let etcd = &inputs.etcd;
         if etcd.spec.backup.verification_schedule.is_some()
             || etcd.status.condition(VERIFICATION_SCHEDULED).is_some()
         {
@@ -60,12 +67,14 @@ impl Collector<'_> {
                 Err(error) => inputs.verification_fault = Some(error.to_string()),
             }
         }
-        let own = Key::Etcd(etcd.key());
-        inputs.tasks = self
-            .watches
-            .sees_tasks(&etcd.namespace)
-            .then(|| tasks.find(&own).iter().map(OpsTask::read).collect());
-        Ok(Inputs { now: Timestamp::now(), ..inputs })
+    }
+
+    fn tasks(&self, etcd: &Etcd) -> Option<Vec<OpsTask>> {
+        if !self.watches.sees_tasks(&etcd.namespace) {
+            return None;
+        }
+        let tasks = self.watches.ops_tasks.find(&Key::Etcd(etcd.key()));
+        Some(tasks.iter().map(OpsTask::read).collect())
     }
 
     /// Reads an object that no cache of labelled objects has.
@@ -106,8 +115,9 @@ impl Collector<'_> {
         // What is missing during a change is about to be created, and isn't worth another watch.
         let is_settled = inputs.etcd.has_finalizer() && !inputs.etcd.status.is_true("Reconciling");
         for (kind, name) in names(&inputs.etcd.name) {
-            let found = match self.watches.object(kind, self.api.namespace, &name).filter(|_| !self.is_fresh)
-            {
+            let cached =
+                if self.is_fresh { None } else { self.watches.object(kind, self.api.namespace, &name) };
+            let found = match cached {
                 None if is_settled => self.look_up(Resource::Object(kind), self.api.namespace, name).await?,
                 None => self.api.get(Resource::Object(kind), &name).await?,
                 known => known,
@@ -152,7 +162,9 @@ impl Collector<'_> {
         }
         for ordinal in ordinals {
             let pod = etcd.pod_name(ordinal);
-            inputs.claims.extend(self.claim(etcd, &pod).await?.map(|claim| (pod, claim)));
+            if let Some(claim) = self.claim(etcd, &pod).await? {
+                inputs.claims.insert(pod, claim);
+            }
         }
         for pod in &mut inputs.pods {
             pod.set_claim(inputs.claims.get(&pod.name).cloned());
@@ -180,20 +192,23 @@ impl Collector<'_> {
                 continue;
             }
             let api = Namespaced { client: self.api.client, namespace: &namespace };
-            let set =
-                self.unless_denied(&namespace, api.get(Resource::Object(Kind::StatefulSet), &name).await)?;
-            inputs.source_sets.extend(set.map(|set| SourceSet {
-                member: member.name.clone(),
-                ordinal,
-                object: json!(set),
-            }));
+            let found = api.get(Resource::Object(Kind::StatefulSet), &name).await;
+            if let Some(set) = self.unless_denied(&namespace, found)? {
+                inputs.source_sets.push(SourceSet {
+                    member: member.name.clone(),
+                    ordinal,
+                    object: json!(set),
+                });
+            }
         }
         let own: BTreeSet<ClusterId> =
             inputs.reports().flat_map(clusters).chain(inputs.recorded_cluster()).collect();
         let names = self.watches.related_names(&inputs.etcd, &own);
         let mut candidates = Vec::new();
         for name in &names {
-            candidates.extend(self.unless_denied(&name.0, self.related_etcd(name).await)?);
+            let (namespace, _) = name;
+            let found = self.related_etcd(name).await;
+            candidates.extend(self.unless_denied(namespace, found)?);
         }
         inputs.related_etcds = connected(&inputs.etcd, &inputs.pods, candidates);
         self.watches.related.note(&inputs.etcd.key(), &names);
@@ -201,7 +216,8 @@ impl Collector<'_> {
     }
 
     async fn related_etcd(&self, name: &Name) -> Result<Option<RelatedEtcd>, CallError> {
-        if !self.watches.sees(&name.0) {
+        let (namespace, _) = name;
+        if !self.watches.sees(namespace) {
             return Ok(None);
         }
         let current = if self.is_fresh { self.current(name).await? } else { self.watches.current(name) };
@@ -220,7 +236,9 @@ impl Collector<'_> {
             return Ok(claims);
         };
         for pod in pods.iter().filter_map(|pod| at(pod, "metadata.name").as_str()) {
-            claims.extend(self.claim(&etcd, pod).await?.map(|claim| (pod.to_owned(), claim)));
+            if let Some(claim) = self.claim(&etcd, pod).await? {
+                claims.insert(pod.to_owned(), claim);
+            }
         }
         Ok(claims)
     }
@@ -228,12 +246,15 @@ impl Collector<'_> {
     /// Says why no pod is created yet for a join. An Etcd that has a volume doesn't wait: the source may need its members for a quorum.
     async fn awaited_source(&self, inputs: &Inputs) -> Result<Option<String>, CallError> {
         let etcd = &inputs.etcd;
-        let source = etcd.spec.source().filter(|_| inputs.stateful_set().is_none());
-        let mut places = source.into_iter().flat_map(|source| &source.members).filter_map(place);
+        let Some(source) = etcd.spec.source() else { return Ok(None) };
+        if inputs.stateful_set().is_some() {
+            return Ok(None);
+        }
+        let mut places = source.members.iter().filter_map(place);
         let why = places.find_map(|(namespace, name, _)| {
             let source = Etcd::read(&self.watches.etcds.get(&namespace, &name)?).ok()?;
             // etcd-druid enables no authentication.
-            why_not_joinable(&source).filter(|_| !may_concern(&source))
+            if may_concern(&source) { None } else { why_not_joinable(&source) }
         });
         let Some(why) = why else { return Ok(None) };
         let claim = self.api.get(Resource::Claim, &claim_name(etcd, &etcd.pod_name(0))).await?;
@@ -250,13 +271,15 @@ impl Collector<'_> {
 
     /// Without the permission for Secrets, everything else still works.
     async fn secrets(&self, inputs: &mut Inputs) -> Result<(), CallError> {
-        let (etcd, set) = (&inputs.etcd, inputs.stateful_set().map(|set| &set.object));
+        let etcd = &inputs.etcd;
+        let set = inputs.stateful_set().map(|set| &set.object);
         let config = inputs.object(Kind::ConfigMap, &Config::name(&etcd.name));
         let present = config.and_then(|config| Some(Frozen::of(&config.object, set).ok()?.protection));
         let get = |name| self.look_up(Resource::Secret, &etcd.namespace, name);
         match tokio::try_join!(read_secrets(etcd, present.as_ref(), get), self.certificates(etcd)) {
             Ok((secrets, certificates)) => {
-                (inputs.secrets, inputs.certificates) = (Some(secrets), certificates);
+                inputs.secrets = Some(secrets);
+                inputs.certificates = certificates;
             }
             Err(error) if error.is_forbidden() && inputs.inventory.is_none() => {
                 inputs.secrets_fault = Some(error.to_string());
@@ -277,14 +300,16 @@ impl Collector<'_> {
 
     /// Reads what the namespace and the administrator allow.
     async fn platform(&self, inputs: &mut Inputs) -> Result<(), CallError> {
-        let (etcd, platform) = (&inputs.etcd, &inputs.installation.platform);
+        let etcd = &inputs.etcd;
+        let platform = &inputs.installation.platform;
         inputs.namespace_ends = (etcd.is_terminating || self.is_fresh) && self.namespace_ends().await;
         inputs.definition_ends = etcd.is_terminating && self.definition_ends().await?;
-        if let Some(account) = platform.own_account(etcd).filter(|_| !etcd.is_terminating) {
-            inputs.lacks_account = self
-                .look_up(Resource::Object(Kind::ServiceAccount), &etcd.namespace, account.to_owned())
-                .await?
-                .is_none();
+        if !etcd.is_terminating
+            && let Some(account) = platform.own_account(etcd)
+        {
+            let accounts = Resource::Object(Kind::ServiceAccount);
+            let found = self.look_up(accounts, &etcd.namespace, account.to_owned()).await?;
+            inputs.lacks_account = found.is_none();
         }
         if self.is_fresh || etcd.spec.autoscaling.compute.is_some() {
             let listed = if self.is_fresh {

@@ -25,31 +25,44 @@ pub(super) struct Sample {
     pub(super) newest_backup: Option<i64>,
 }
 
-/// A value, with the label that it has next to namespace and name.
-type Series = (Option<(&'static str, &'static str)>, i64);
+struct Series {
+    /// The label that it has next to namespace and name.
+    label: Option<(&'static str, &'static str)>,
+    value: i64,
+}
 
-/// A metric, its help text, and its series for one Etcd.
-type Row = (&'static str, &'static str, fn(&Sample) -> Vec<Series>);
+struct Gauge {
+    name: &'static str,
+    help: &'static str,
+    /// Returns its series for one Etcd.
+    series: fn(&Sample) -> Vec<Series>,
+}
 
-const GAUGES: [Row; 3] = [
-    (
-        "etcd_warden_etcd_phase",
-        "1 for the phase that an Etcd is in, by the labels namespace, etcd and phase.",
-        |it| vec![(Some(("phase", it.phase)), 1)],
-    ),
-    (
-        "etcd_warden_etcd_problem",
-        "Whether an Etcd counts in the metric etcd_warden_etcds_PROBLEM, by the labels namespace, etcd and problem.",
-        |it| {
-            it.problems.iter().map(|(problem, has)| (Some(("problem", *problem)), i64::from(*has))).collect()
-        },
-    ),
-    (
-        "etcd_warden_etcd_backup_timestamp_seconds",
-        "Time of the newest backup that the pods of an Etcd with a store report, or 0. They report every five minutes.",
-        |it| it.newest_backup.map(|time| (None, time)).into_iter().collect(),
-    ),
+const GAUGES: [Gauge; 3] = [
+    Gauge {
+        name: "etcd_warden_etcd_phase",
+        help: "1 for the phase that an Etcd is in, by the labels namespace, etcd and phase.",
+        series: |sample| vec![Series { label: Some(("phase", sample.phase)), value: 1 }],
+    },
+    Gauge {
+        name: "etcd_warden_etcd_problem",
+        help: "Whether an Etcd counts in the metric etcd_warden_etcds_PROBLEM, by the labels namespace, etcd and problem.",
+        series: problem_series,
+    },
+    Gauge {
+        name: "etcd_warden_etcd_backup_timestamp_seconds",
+        help: "Time of the newest backup that the pods of an Etcd with a store report, or 0. They report every five minutes.",
+        series: |sample| Vec::from_iter(sample.newest_backup.map(|value| Series { label: None, value })),
+    },
 ];
+
+fn problem_series(sample: &Sample) -> Vec<Series> {
+    let mut all = Vec::new();
+    for &(problem, is_present) in &sample.problems {
+        all.push(Series { label: Some(("problem", problem)), value: i64::from(is_present) });
+    }
+    all
+}
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct EtcdMetrics(Arc<ArcSwap<Vec<Sample>>>);
@@ -63,15 +76,13 @@ impl EtcdMetrics {
 impl Collector for EtcdMetrics {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let samples = self.0.load_full();
-        for (name, help, series) in GAUGES {
+        for Gauge { name, help, series } in GAUGES {
             let mut metric = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
             for sample in samples.iter() {
                 let (namespace, etcd) = &sample.name;
-                for (label, value) in series(sample) {
-                    let labels: Vec<_> = [("namespace", namespace.as_str()), ("etcd", etcd)]
-                        .into_iter()
-                        .chain(label)
-                        .collect();
+                for Series { label, value } in series(sample) {
+                    let mut labels = vec![("namespace", namespace.as_str()), ("etcd", etcd)];
+                    labels.extend(label);
                     metric.encode_family(&labels)?.encode_gauge(&value)?;
                 }
             }

@@ -51,7 +51,7 @@ impl Feed {
             return event;
         }
         if self.cache.listing(&self.watcher.extent) == Listing::Complete {
-            self.health.watched(self.watcher.resource.describe().1, &self.watcher.extent);
+            self.health.watched(self.watcher.resource.name(), &self.watcher.extent);
         }
         self.watcher.next().await
     }
@@ -61,7 +61,7 @@ impl Feed {
         let gone = self.cache.apply(extent, &mut event);
         // The beginning of a list proves nothing.
         if !matches!(event, Event::Init) {
-            self.health.watched(resource.describe().1, extent);
+            self.health.watched(resource.name(), extent);
         }
         match event {
             Event::Apply(object) | Event::InitApply(object) => vec![(Change::Stored, object)],
@@ -71,7 +71,7 @@ impl Feed {
     }
 
     fn fail(&mut self, error: &CallError) -> Vec<(Change, DynamicObject)> {
-        let (_, resource) = self.watcher.resource.describe();
+        let resource = self.watcher.resource.name();
         let extent = &self.watcher.extent;
         if let Some(namespace) = extent.namespace()
             && error.is_forbidden()

@@ -24,7 +24,10 @@ pub(super) fn own_sources(etcd: &Etcd) -> impl Iterator<Item = Key> {
 }
 
 pub(super) fn source(url: &str) -> Key {
-    Key::Source(MemberUrl::read(url).place().map_or_else(|| url.to_owned(), |place| format!("{place:?}")))
+    match MemberUrl::read(url).place() {
+        Some(place) => Key::Source(format!("{place:?}")),
+        None => Key::Source(url.to_owned()),
+    }
 }
 
 pub(super) fn recorded_cluster(map: &DynamicObject) -> Vec<Key> {

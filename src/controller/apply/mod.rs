@@ -16,7 +16,7 @@
 //! | `ops_tasks` | the status and the expiry of `EtcdOpsTasks` |
 //! | `recorder` | events, of which the API server counts repeats |
 //! | `unreadable` | reports a spec that can't be parsed in the object's own status |
-//! | `health`, `phase_metrics` | what the controller reports of itself, and of the Etcds |
+//! | `health`, `phase_metrics`, `etcd_metrics` | what the controller reports of itself, of all Etcds, and of each |
 
 mod cache;
 mod client;

@@ -42,7 +42,7 @@ impl Reconciler {
                 let task = OpsTask::read(&object);
                 if !failed.contains_key(&task.uid)
                     && let Err(error) = self.update_task(&object, &task).await
-                    && !is_outrun(&error)
+                    && !is_outdated(&error)
                 {
                     tracing::warn!(%namespace, %name, %error, "EtcdOpsTask: it is tried again soon");
                     failed.insert(task.uid.clone(), Instant::now());
@@ -52,8 +52,11 @@ impl Reconciler {
     }
 
     async fn update_task(&self, object: &DynamicObject, task: &OpsTask) -> Result<(), ReconcileError> {
-        let etcd =
-            task.is_active().then(|| self.watches.etcds.get(&task.namespace, &task.spec.etcd_name)).flatten();
+        let etcd = if task.is_active() {
+            self.watches.etcds.get(&task.namespace, &task.spec.etcd_name)
+        } else {
+            None
+        };
         let etcd = etcd.map(|etcd| Etcd::read(&etcd)).transpose()?;
         let operations = etcd.as_ref().map(|etcd| &etcd.status.operations[..]);
         let api = Namespaced { client: &self.client, namespace: &task.namespace };
@@ -64,12 +67,8 @@ impl Reconciler {
                     resource_version: task.resource_version.clone(),
                     ..any_version(&task.name, &task.uid)
                 };
-                api.merge(
-                    Resource::Task,
-                    &seen,
-                    json!({"metadata": {"annotations": {HANDLED_AS: task.uid}}}),
-                )
-                .await?;
+                let patch = json!({"metadata": {"annotations": {HANDLED_AS: task.uid}}});
+                api.merge(Resource::Task, &seen, patch).await?;
             }
             return Ok(());
         };
@@ -79,13 +78,9 @@ impl Reconciler {
                 let version = json!({"uid": task.uid, "resourceVersion": task.resource_version});
                 api.patch_status(Resource::Task, &task.name, json!({"metadata": version, "status": status}))
                     .await?;
-                let state = status
-                    .state
-                    .as_deref()
-                    .and_then(State::read)
-                    .filter(|state| task.state() != Some(*state));
-                if let Some(event) =
-                    state.and_then(|state| EtcdEvent::of_operation(state, status.message().to_owned()))
+                if let Some(state) = status.state.as_deref().and_then(State::read)
+                    && task.state() != Some(state)
+                    && let Some(event) = EtcdEvent::of_operation(state, status.message().to_owned())
                 {
                     self.recorder.publish_about(&object.object_ref(&ops_tasks()), &event, None).await;
                 }
@@ -100,6 +95,6 @@ impl Reconciler {
 }
 
 /// Whether the object has changed or gone meanwhile. The watch brings that.
-fn is_outrun(error: &ReconcileError) -> bool {
+fn is_outdated(error: &ReconcileError) -> bool {
     matches!(error, ReconcileError::Call(error) if error.is_conflict() || error.is_not_found())
 }

@@ -29,55 +29,59 @@ struct PhaseLabels {
     phase: &'static str,
 }
 
-/// A number of Etcds: its metric, the help text, and whether an Etcd counts.
-type Row = (&'static str, &'static str, fn(&DynamicObject) -> bool);
+/// A metric with a number of Etcds.
+struct Count {
+    name: &'static str,
+    help: &'static str,
+    includes: fn(&DynamicObject) -> bool,
+}
 
-const COUNTS: [Row; 8] = [
-    (
-        "etcd_warden_etcds_without_quorum",
-        "Etcds that have lost their quorum, or none of whose members reports",
-        is_without_quorum,
-    ),
-    (
-        "etcd_warden_etcds_not_writable",
-        "Etcds whose condition Writable is False: an etcd alarm is raised",
-        |etcd| has_condition(etcd, "Writable", "False"),
-    ),
-    (
-        "etcd_warden_etcds_incomplete",
-        "Etcds whose condition AllMembersReady is False: a member doesn't answer",
-        |etcd| has_condition(etcd, "AllMembersReady", "False"),
-    ),
-    (
-        "etcd_warden_etcds_not_backed_up",
-        "Etcds whose condition BackupReady is False: their newest moments can't be recovered",
-        |etcd| has_condition(etcd, "BackupReady", "False"),
-    ),
-    (
-        "etcd_warden_etcds_backup_not_verified",
-        "Etcds whose condition BackupVerified is False: their last verification has failed, or is over eight days old",
-        |etcd| has_condition(etcd, "BackupVerified", "False"),
-    ),
-    (
-        "etcd_warden_etcds_autoscaling_limited",
-        "Etcds whose condition Autoscaling is False: they need more than autoscaling can give them",
-        |etcd| has_condition(etcd, AUTOSCALING, "False"),
-    ),
-    (
-        "etcd_warden_etcds_upgrade_stalled",
-        "Etcds with a member that hasn't returned from an upgrade of etcd-warden, for which all others wait",
-        super::upgrades::is_stalled,
-    ),
-    (
-        "etcd_warden_etcds_with_deleted_pvc",
-        "Etcds with a PVC that is deleted under a running member: its data is lost when the pod ends",
-        has_deleted_claim,
-    ),
+const COUNTS: [Count; 8] = [
+    Count {
+        name: "etcd_warden_etcds_without_quorum",
+        help: "Etcds that have lost their quorum, or none of whose members reports",
+        includes: is_without_quorum,
+    },
+    Count {
+        name: "etcd_warden_etcds_not_writable",
+        help: "Etcds whose condition Writable is False: an etcd alarm is raised",
+        includes: |etcd| has_condition(etcd, "Writable", "False"),
+    },
+    Count {
+        name: "etcd_warden_etcds_incomplete",
+        help: "Etcds whose condition AllMembersReady is False: a member doesn't answer",
+        includes: |etcd| has_condition(etcd, "AllMembersReady", "False"),
+    },
+    Count {
+        name: "etcd_warden_etcds_not_backed_up",
+        help: "Etcds whose condition BackupReady is False: their newest moments can't be recovered",
+        includes: |etcd| has_condition(etcd, "BackupReady", "False"),
+    },
+    Count {
+        name: "etcd_warden_etcds_backup_not_verified",
+        help: "Etcds whose condition BackupVerified is False: their last verification has failed, or is over eight days old",
+        includes: |etcd| has_condition(etcd, "BackupVerified", "False"),
+    },
+    Count {
+        name: "etcd_warden_etcds_autoscaling_limited",
+        help: "Etcds whose condition Autoscaling is False: they need more than autoscaling can give them",
+        includes: |etcd| has_condition(etcd, AUTOSCALING, "False"),
+    },
+    Count {
+        name: "etcd_warden_etcds_upgrade_stalled",
+        help: "Etcds with a member that hasn't returned from an upgrade of etcd-warden, for which all others wait",
+        includes: super::upgrades::is_stalled,
+    },
+    Count {
+        name: "etcd_warden_etcds_with_deleted_pvc",
+        help: "Etcds with a PVC that is deleted under a running member: its data is lost when the pod ends",
+        includes: has_deleted_claim,
+    },
 ];
 
 /// Returns the sets that an Etcd is counted in.
 pub(super) fn keys(etcd: &DynamicObject) -> Vec<Key> {
-    let counts = COUNTS.iter().filter(|(.., counts)| counts(etcd)).map(|(name, ..)| *name);
+    let counts = COUNTS.iter().filter(|count| (count.includes)(etcd)).map(|count| count.name);
     let has_store = etcd.data.pointer("/spec/backup/store").map(|_| HAS_STORE);
     counts.chain(has_store).chain([phase(etcd)]).map(Key::Set).collect()
 }
@@ -102,7 +106,7 @@ impl Default for PhaseMetrics {
 impl PhaseMetrics {
     pub(super) fn register(&self, registry: &mut Registry) {
         registry.register("etcd_warden_etcds", "Etcds in each phase of their status", self.etcds.clone());
-        for ((name, help, _), count) in COUNTS.iter().zip(&self.counts) {
+        for (Count { name, help, .. }, count) in COUNTS.iter().zip(&self.counts) {
             registry.register(*name, *help, count.clone());
         }
         registry.register_collector(Box::new(self.each.clone()));
@@ -127,7 +131,7 @@ impl PhaseMetrics {
         for name in Phase::VARIANTS.iter().copied().chain([NONE]) {
             self.etcds.get_or_create(&PhaseLabels { phase: name }).set(gauge(size_of(&Key::Set(name))));
         }
-        for ((name, ..), count) in COUNTS.iter().zip(&self.counts) {
+        for (Count { name, .. }, count) in COUNTS.iter().zip(&self.counts) {
             count.set(gauge(size_of(&Key::Set(name))));
         }
     }
@@ -135,8 +139,9 @@ impl PhaseMetrics {
 
 /// Describes each Etcd by the sets that it is in.
 fn sample(etcds: &Cache, pods: &Cache) -> Vec<Sample> {
-    let problems = COUNTS
-        .map(|(name, ..)| (name.trim_start_matches("etcd_warden_etcds_"), etcds.names(&Key::Set(name))));
+    let problems = COUNTS.map(|Count { name, .. }| {
+        (name.trim_start_matches("etcd_warden_etcds_"), etcds.names(&Key::Set(name)))
+    });
     let with_store = etcds.names(&Key::Set(HAS_STORE));
     let mut samples = Vec::new();
     for phase in Phase::VARIANTS.iter().copied().chain([NONE]) {
@@ -168,7 +173,8 @@ fn has_deleted_claim(etcd: &DynamicObject) -> bool {
 /// cluster is only being created, hibernated or deleted.
 fn is_without_quorum(etcd: &DynamicObject) -> bool {
     let has_cluster = matches!(phase(etcd), "Running" | "Scaling" | "Updating" | "Maintaining");
-    has_condition(etcd, "Ready", "False") || has_cluster && has_condition(etcd, "Ready", "Unknown")
+    let is_silent = has_cluster && has_condition(etcd, "Ready", "Unknown");
+    has_condition(etcd, "Ready", "False") || is_silent
 }
 
 fn has_condition(etcd: &DynamicObject, kind: &str, status: &str) -> bool {

@@ -79,19 +79,28 @@ impl Reconciler {
         health: Arc<Health>,
         watches: Watches,
     ) -> Self {
-        let (memory, locks, upgrades) = Default::default();
-        Self { client, installation, recorder, health, watches, memory, locks, upgrades }
+        Self {
+            client,
+            installation,
+            recorder,
+            health,
+            watches,
+            memory: Mutex::default(),
+            locks: Locks::default(),
+            upgrades: Turns::default(),
+        }
     }
 
     /// Reconciles one Etcd.
     pub(super) async fn reconcile(&self, named: &DynamicObject) -> Result<Action, ReconcileError> {
         self.watches.are_ready().await;
         let name = name_of(named);
-        if !self.watches.sees(&name.0) {
+        let (namespace, _) = &name;
+        if !self.watches.sees(namespace) {
             return Ok(Action::requeue(UNLISTED));
         }
         let mut memory = self.remember(&name, |_, memory| memory.clone());
-        let api = Namespaced { client: &self.client, namespace: &name.0 };
+        let api = Namespaced { client: &self.client, namespace };
         let mut session =
             Session { reconciler: self, api, name: &name, scope: Scope::new(), is_released: false };
         let again = reconcile(&mut session, &mut memory).await;
@@ -107,7 +116,9 @@ impl Reconciler {
             Again::After(time) if !session.is_released => {
                 self.health.metrics.reconciles.inc();
                 // A failure in other words must not end the backoff.
-                self.remember(&name, |backoff, _| (!time.is_zero()).then(|| backoff.succeeded()));
+                if !time.is_zero() {
+                    self.remember(&name, |backoff, _| backoff.succeeded());
+                }
                 Ok(Action::requeue(if lookups.must_poll(&name) { time.min(POLL) } else { time }))
             }
             Again::After(_) | Again::Never => {
@@ -171,7 +182,8 @@ impl Environment for Session<'_> {
     type Lock = Lock;
 
     async fn read(&mut self, is_fresh: bool) -> Result<Option<Inputs>, ReconcileError> {
-        let (Reconciler { watches, installation, .. }, (namespace, name)) = (self.reconciler, self.name);
+        let Reconciler { watches, installation, .. } = self.reconciler;
+        let (namespace, name) = self.name;
         let found = if is_fresh {
             self.api.get(Resource::Etcd, name).await?
         } else {
@@ -182,18 +194,15 @@ impl Environment for Session<'_> {
             Ok(etcd) => etcd,
             Err(error) => return Err(Box::pin(self.reconciler.report_unreadable(&object, error)).await),
         };
-        Ok(Some(
-            Box::pin(
-                Collector { api: self.api, watches, etcd: self.name, is_fresh }.collect(etcd, installation),
-            )
-            .await?,
-        ))
+        let collector = Collector { api: self.api, watches, etcd: self.name, is_fresh };
+        let inputs = Box::pin(collector.collect(etcd, installation)).await?;
+        Ok(Some(inputs))
     }
 
     fn decide(&mut self, mut inputs: Inputs) -> Outcome {
         let Reconciler { upgrades, watches, installation, .. } = self.reconciler;
         let is_queued = Turn::of(inputs.etcd.status.upgrade.as_ref()) == Some(Turn::Waiting);
-        if let Some(most) = installation.concurrent_upgrades.filter(|_| is_queued) {
+        if is_queued && let Some(most) = installation.concurrent_upgrades {
             inputs.upgrade_waits = upgrades.take(&watches.etcds, self.name.clone(), most).err();
         }
         self.scope.extend(scope(&inputs));
@@ -226,9 +235,11 @@ impl Environment for Session<'_> {
         if stored.bootstrap_attempt != status.bootstrap_attempt {
             return Err(ReconcileError::OldDefinition);
         }
+        if stored.operations.len() == status.operations.len() {
+            return Ok(None);
+        }
         let message = "status.operations was not kept, without which no operation begins: install the CRD of this version (etcd-warden crd)";
-        Ok((stored.operations.len() != status.operations.len())
-            .then(|| Problem::new(ProblemCode::CreateOpsTask, message)))
+        Ok(Some(Problem::new(ProblemCode::CreateOpsTask, message)))
     }
 
     async fn publish(&mut self, etcd: &Etcd, events: &[EtcdEvent]) {
@@ -246,7 +257,7 @@ impl Environment for Session<'_> {
         let is_apply = matches!(write, Write::Apply { .. } | Write::ApplyJob(..));
         answer.map_err(|error| {
             if error.is_conflict() && !is_apply {
-                WriteError::Outrun
+                WriteError::Conflict
             } else if error.is_final() || error.is_infeasible() {
                 WriteError::Unsupported(error.to_string())
             } else {

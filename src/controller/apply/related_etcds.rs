@@ -27,9 +27,8 @@ impl Watches {
     pub(super) fn related_names(&self, etcd: &Etcd, own: &BTreeSet<ClusterId>) -> BTreeSet<Name> {
         let mut names = BTreeSet::new();
         for key in own.iter().map(|cluster| Key::Cluster(cluster.to_string())) {
-            names.extend(
-                self.pods.find(&key).iter().chain(&self.find(Kind::ConfigMap, &key)).filter_map(belongs_to),
-            );
+            names.extend(self.pods.find(&key).iter().filter_map(belongs_to));
+            names.extend(self.find(Kind::ConfigMap, &key).iter().filter_map(belongs_to));
         }
         names.extend(own_sources(etcd).flat_map(|place| self.etcds.names(&place)));
         names.remove(&etcd.key());
@@ -37,8 +36,9 @@ impl Watches {
     }
 
     pub(super) fn current(&self, etcd: &Name) -> Current {
-        let budget = self.object(Kind::PodDisruptionBudget, &etcd.0, &etcd.1);
-        let set = self.object(Kind::StatefulSet, &etcd.0, &etcd.1);
+        let (namespace, name) = etcd;
+        let budget = self.object(Kind::PodDisruptionBudget, namespace, name);
+        let set = self.object(Kind::StatefulSet, namespace, name);
         Current { budget, set, pods: self.pods.find(&Key::Etcd(etcd.clone())) }
     }
 

@@ -28,7 +28,8 @@ use crate::util::renamed::former_annotation;
 
 /// How often, and how far apart, the controller checks whether a StatefulSet has let go of its pods. If that takes longer, a
 /// later reconciliation creates the new one.
-const ORPHANED: (u32, Duration) = (50, Duration::from_millis(200));
+const ORPHAN_CHECKS: u32 = 50;
+const ORPHAN_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Returns the patch that removes annotations, also under their former names.
 fn revoked(names: &[&'static str]) -> Value {
@@ -74,10 +75,10 @@ impl Namespaced<'_> {
                 let job = any_version(&verification_name(&etcd.name), uid);
                 self.delete(Resource::Job, &job, DeleteParams::background()).await
             }
-            Write::RecordCluster(cluster) => self
-                .create(Resource::Object(Kind::ConfigMap), &record_object(etcd, *cluster), false)
-                .await
-                .map(drop),
+            Write::RecordCluster(cluster) => {
+                let record = record_object(etcd, *cluster);
+                self.create(Resource::Object(Kind::ConfigMap), &record, false).await.map(drop)
+            }
             Write::RecordStatus { uid, text } => {
                 let map = any_version(&Config::name(&etcd.name), uid);
                 let patch = json!({"metadata": {"annotations": {STATUS_RECORD: text}}});
@@ -155,7 +156,8 @@ impl Namespaced<'_> {
         let resource = Resource::Object(kind);
         let applied = self.apply(resource, object, uid).await;
         let rejection = applied.as_ref().err().and_then(CallError::answer).unwrap_or_default();
-        if uid.is_none() || !rejection.contains(".ports[") || !rejection.contains("Duplicate value") {
+        let has_duplicate_port = rejection.contains(".ports[") && rejection.contains("Duplicate value");
+        if uid.is_none() || !has_duplicate_port {
             return applied;
         }
         let name = at(object, "metadata.name").as_str().unwrap_or_default();
@@ -191,8 +193,8 @@ impl Namespaced<'_> {
         let sets = Resource::Object(Kind::StatefulSet);
         self.delete(sets, &any_version(&etcd.name, uid), DeleteParams::orphan()).await?;
         let Some(successor) = successor else { return Ok(()) };
-        for _ in 0..ORPHANED.0 {
-            sleep(ORPHANED.1).await;
+        for _ in 0..ORPHAN_CHECKS {
+            sleep(ORPHAN_CHECK_INTERVAL).await;
             if self.get(sets, &etcd.name).await?.is_none() {
                 return self.apply(sets, successor, None).await.map(drop);
             }
@@ -219,16 +221,16 @@ fn replacing_ports(kind: Kind, object: &Value) -> Value {
 
 /// Returns the fields of the status that differ, as a merge patch.
 fn changed(before: &OwnedStatus, after: &OwnedStatus) -> Map<String, Value> {
-    let (before, Value::Object(after)) = (json!(before), json!(after)) else { return Map::new() };
+    let before = json!(before);
+    let Value::Object(after) = json!(after) else { return Map::new() };
     let differ = after.into_iter().filter(|(key, value)| before.get(key) != Some(value));
     differ.map(|(key, value)| (key.clone(), replacing(before.get(&key), value))).collect()
 }
 
 /// Returns the patch that replaces a value. Only a field that is to go is `null` in it.
 fn replacing(before: Option<&Value>, after: Value) -> Value {
-    let (Some(Value::Object(before)), Value::Object(fields)) = (before, &after) else {
-        return without_nulls(after);
-    };
+    let Some(Value::Object(before)) = before else { return without_nulls(after) };
+    let Value::Object(fields) = &after else { return without_nulls(after) };
     let stays_absent =
         |key: &str, value: &Value| value.is_null() && before.get(key).is_none_or(Value::is_null);
     let written = fields.iter().filter(|(key, value)| !stays_absent(key, value));

@@ -68,12 +68,11 @@ fn replaced(data: &BTreeMap<String, ByteString>) -> Value {
 
 fn read(secret: KubernetesSecret) -> Secret {
     let mut labels = secret.metadata.labels.unwrap_or_default();
+    let is_ours = labels.get(MANAGED_BY).is_some_and(|manager| manager == MANAGER);
     Secret {
         name: secret.metadata.name.unwrap_or_default(),
         version: secret.metadata.resource_version,
-        etcd: labels
-            .remove(PART_OF)
-            .filter(|_| labels.get(MANAGED_BY).is_some_and(|manager| manager == MANAGER)),
+        etcd: if is_ours { labels.remove(PART_OF) } else { None },
         kind: secret.type_.unwrap_or_default(),
         data: secret.data.into_iter().flatten().map(|(key, value)| (key, value.0.into())).collect(),
     }

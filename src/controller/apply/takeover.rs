@@ -23,9 +23,9 @@ impl Namespaced<'_> {
     /// Reads what exists for an Etcd, of any manager. etcd-druid is looked for in `extents`.
     pub(super) async fn inventory(self, inputs: &mut Inputs, extents: &[Extent]) -> Result<(), CallError> {
         for (kind, name) in object_names(&inputs.etcd.name) {
-            inputs.objects.extend(
-                self.get(Resource::Object(kind), &name).await?.map(|object| LiveObject::read(kind, object)),
-            );
+            if let Some(object) = self.get(Resource::Object(kind), &name).await? {
+                inputs.objects.push(LiveObject::read(kind, object));
+            }
         }
         let own = format!("{PART_OF}={}", inputs.etcd.name);
         inputs.inventory = Some(Inventory {

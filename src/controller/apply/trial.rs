@@ -12,12 +12,12 @@ impl Namespaced<'_> {
     /// A check for which the controller has no permission is left out.
     pub(super) async fn try_pod(self, pod: &Value) -> Trial {
         for Reference { resource, name, keys } in references(at(pod, "spec")) {
-            let title = format!("the {} {name}", resource.describe().0.kind);
+            let title = format!("the {} {name}", resource.api_resource().kind);
             let found = match self.get(resource, name).await {
+                Ok(Some(found)) => found,
+                Ok(None) => return Err(format!("{title} doesn't exist")),
                 Err(error) if error.is_forbidden() => continue,
-                found => found
-                    .map_err(|error| error.to_string())?
-                    .ok_or_else(|| format!("{title} doesn't exist"))?,
+                Err(error) => return Err(error.to_string()),
             };
             let lacks = |key: &&str| {
                 ["data", "binaryData"].iter().all(|part| at(&found.data, part).get(key).is_none())
@@ -34,9 +34,10 @@ impl Namespaced<'_> {
             }
             Err(error) => {
                 let answer = error.answer().ok_or_else(|| error.to_string())?;
-                Rejection::read(answer)
-                    .map(Verdict::OverQuota)
-                    .ok_or_else(|| format!("in a dry run, {answer}"))
+                match Rejection::read(answer) {
+                    Some(rejection) => Ok(Verdict::OverQuota(rejection)),
+                    None => Err(format!("in a dry run, {answer}")),
+                }
             }
         }
     }

@@ -33,9 +33,9 @@ impl Reconciler {
     }
 
     async fn write_unreadable(&self, object: &DynamicObject, message: &str) -> Result<(), ReconcileError> {
-        let of = |text: &Option<String>| text.clone().unwrap_or_default();
-        let metadata = &object.metadata;
-        let (namespace, name, uid) = (of(&metadata.namespace), of(&metadata.name), of(&metadata.uid));
+        let namespace = object.metadata.namespace.clone().unwrap_or_default();
+        let name = object.metadata.name.clone().unwrap_or_default();
+        let uid = object.metadata.uid.clone().unwrap_or_default();
         let code = ProblemCode::Unreadable.to_string();
         let error = json!({"code": code, "description": message, "observedAt": time(Timestamp::now())});
         let patch = json!({"metadata": {"uid": uid}, "status": {"lastErrors": [error]}});

@@ -70,7 +70,7 @@ impl Watcher {
                 self.backoff.succeeded();
             }
             self.resumes_at = Instant::now() + self.backoff.failed();
-            watch_failed(error, self.resource.describe().1, self.extent.namespace())
+            watch_failed(error, self.resource.name(), self.extent.namespace())
         })
     }
 

@@ -99,9 +99,8 @@ type ByEtcd = HashMap<Name, BTreeMap<String, SeenStarts>>;
 impl LastReports {
     fn note(&self, pod: &DynamicObject) -> Option<()> {
         let metadata = &pod.metadata;
-        let report =
-            Report::read(crate::util::renamed::annotation(metadata.annotations.as_ref(), MEMBER_REPORT)?)
-                .ok()?;
+        let text = crate::util::renamed::annotation(metadata.annotations.as_ref(), MEMBER_REPORT)?;
+        let report = Report::read(text).ok()?;
         self.all().entry(belongs_to(pod)?).or_default().insert(metadata.name.clone()?, report.seen()?);
         Some(())
     }
@@ -179,23 +178,10 @@ pub(super) fn start(client: &Client, health: &Arc<Health>, namespaces: &Namespac
     // Each namespace has its own list, so the store only follows single changes.
     names.apply_watcher_event(&Event::InitDone);
     let reader = names.as_reader();
-    let of_etcds = |etcd: &DynamicObject| {
-        [phase_metrics::keys(etcd), index::sources(etcd), upgrades::keys(etcd)].concat()
-    };
-    let looked_up = Arc::clone(&lookups);
-    let note = move |change, etcd: &DynamicObject| {
-        let (namespace, name) = name_of(etcd);
-        let bare = DynamicObject::new(&name, &etcds()).within(&namespace);
-        if change == Change::Stored {
-            names.apply_watcher_event(&Event::Apply(bare));
-        } else {
-            names.apply_watcher_event(&Event::Delete(bare));
-            looked_up.forget(&(namespace, name));
-        }
-    };
-    let (etcds, changes) = all.watch(Resource::Etcd, of_etcds, |etcd| Some(name_of(etcd)), note);
+    let (etcds, changes) = watch_etcds(&all, names, Arc::clone(&lookups));
     streams.push(changes);
-    let (mut objects, related) = (BTreeMap::new(), RelatedEtcds::default());
+    let mut objects = BTreeMap::new();
+    let related = RelatedEtcds::default();
     for kind in Kind::ALL {
         let keys: Keys = match kind {
             Kind::ConfigMap => index::recorded_cluster,
@@ -207,17 +193,7 @@ pub(super) fn start(client: &Client, health: &Arc<Health>, namespaces: &Namespac
         streams.push(if kind == Kind::PodDisruptionBudget { related.follow(changes) } else { changes });
     }
     let last_reports = LastReports::default();
-    let noted = last_reports.clone();
-    let note = move |change, pod: &DynamicObject| {
-        if change == Change::Deleted {
-            // A pod that never reported has nothing to remember.
-            let _ = noted.note(pod);
-        }
-    };
-    let of_pods = |pod: &DynamicObject| {
-        belongs_to(pod).map(Key::Etcd).into_iter().chain(index::reported_clusters(pod)).collect()
-    };
-    let (pods, changes) = ours.watch(Resource::Pod, of_pods, belongs_to, note);
+    let (pods, changes) = watch_pods(&ours, last_reports.clone());
     streams.push(changes);
     let (claims, changes) = ours.watch(Resource::Claim, |_| Vec::new(), belongs_to, ignore);
     streams.push(changes);
@@ -225,22 +201,56 @@ pub(super) fn start(client: &Client, health: &Arc<Health>, namespaces: &Namespac
         |task: &DynamicObject| etcd_of_task(task).map(Key::Etcd).into_iter().chain([ALL_TASKS]).collect();
     let (ops_tasks, changes) = all.watch(Resource::Task, of_tasks, etcd_of_task, ignore);
     streams.push(changes);
-    (
-        Watches {
-            etcds,
-            names: reader,
-            objects,
-            pods,
-            claims,
-            last_reports,
-            ops_tasks,
-            related,
-            lookups,
-            namespaces: namespaces.clone(),
-            ready: OnceCell::new(),
-        },
-        select_all(streams).boxed(),
-    )
+    let watches = Watches {
+        etcds,
+        names: reader,
+        objects,
+        pods,
+        claims,
+        last_reports,
+        ops_tasks,
+        related,
+        lookups,
+        namespaces: namespaces.clone(),
+        ready: OnceCell::new(),
+    };
+    (watches, select_all(streams).boxed())
+}
+
+/// Watches the Etcds, keeps their `names` up to date, and drops the lookups of one that is gone.
+fn watch_etcds(
+    source: &Source<'_>,
+    mut names: Writer<DynamicObject>,
+    lookups: Arc<Lookups>,
+) -> (Arc<Cache>, Changes) {
+    let keys = |etcd: &DynamicObject| {
+        [phase_metrics::keys(etcd), index::sources(etcd), upgrades::keys(etcd)].concat()
+    };
+    let note = move |change, etcd: &DynamicObject| {
+        let (namespace, name) = name_of(etcd);
+        let bare = DynamicObject::new(&name, &etcds()).within(&namespace);
+        if change == Change::Stored {
+            names.apply_watcher_event(&Event::Apply(bare));
+        } else {
+            names.apply_watcher_event(&Event::Delete(bare));
+            lookups.forget(&(namespace, name));
+        }
+    };
+    source.watch(Resource::Etcd, keys, |etcd| Some(name_of(etcd)), note)
+}
+
+/// Watches the pods, and keeps the last report of one that is deleted.
+fn watch_pods(source: &Source<'_>, last_reports: LastReports) -> (Arc<Cache>, Changes) {
+    let keys = |pod: &DynamicObject| {
+        belongs_to(pod).map(Key::Etcd).into_iter().chain(index::reported_clusters(pod)).collect()
+    };
+    let note = move |change, pod: &DynamicObject| {
+        if change == Change::Deleted {
+            // A pod that never reported has nothing to remember.
+            let _ = last_reports.note(pod);
+        }
+    };
+    source.watch(Resource::Pod, keys, belongs_to, note)
 }
 
 fn host_path(set: &DynamicObject) -> Vec<Key> {

@@ -83,13 +83,12 @@ pub fn reconcile(facts: &Facts<'_>, more: &MoreFacts) -> Reconciliation {
     let budget = budget.or_else(|| Some(&facts.object(Kind::PodDisruptionBudget, &facts.etcd.name)?.object));
     let has_deadline = budget.is_some_and(|budget| Hold::of(budget) != Hold::None)
         || status.active_operations().next().is_some();
-    let (steps, requests, volumes, secrets) = Default::default();
     let mut all = Reconciliation {
-        decision: Decision { status, steps, events },
-        requests,
-        volumes,
+        decision: Decision { status, steps: Vec::new(), events },
+        requests: Vec::new(),
+        volumes: Vec::new(),
         has_deadline,
-        secrets,
+        secrets: Vec::new(),
         risk,
     };
     for write in writes {

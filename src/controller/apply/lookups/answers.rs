@@ -84,7 +84,9 @@ impl Answers {
     /// Makes an Etcd a reader. Returns the ticket for a request, and the answer if there is one.
     pub(super) fn ask(&mut self, etcd: &Name, question: &Question) -> (Ticket, Option<Arc<Answer>>) {
         let entry = self.entries.entry(question.clone()).or_default();
-        if self.asked.entry(etcd.clone()).or_default().insert(question.clone(), true).is_none() {
+        let asked = self.asked.entry(etcd.clone()).or_default();
+        let is_new_reader = asked.insert(question.clone(), true).is_none();
+        if is_new_reader {
             entry.readers.push(etcd.clone());
         }
         self.last_ticket.0 += 1;
@@ -102,7 +104,8 @@ impl Answers {
 
     /// Notes the version of an object, which is `None` if it is gone. Returns the Etcds that read it.
     pub(super) fn observe(&mut self, resource: Resource, name: Name, version: Option<&str>) -> Vec<Name> {
-        if let Some(list) = self.entries.get_mut(&Question::list(resource, name.0.clone())) {
+        let (namespace, _) = &name;
+        if let Some(list) = self.entries.get_mut(&Question::list(resource, namespace.clone())) {
             list.expire();
         }
         let entry = self.entries.get_mut(&Question::object(resource, name));

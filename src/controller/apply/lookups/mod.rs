@@ -85,7 +85,8 @@ impl Lookups {
 
     /// Looks up all objects in an Etcd's namespace. Their changes don't wake it, since other workloads cause them.
     pub(super) async fn list(&self, etcd: &Name, resource: Resource) -> Result<Vec<Value>, CallError> {
-        self.ask(etcd, Question::list(resource, etcd.0.clone())).await
+        let (namespace, _) = etcd;
+        self.ask(etcd, Question::list(resource, namespace.clone())).await
     }
 
     /// Notes what a fresh read has found, so that no later lookup returns something older.
@@ -110,8 +111,9 @@ impl Lookups {
 
     /// Whether an Etcd has Secrets whose changes no watch brings.
     pub(super) fn must_poll(&self, etcd: &Name) -> bool {
+        let (namespace, _) = etcd;
         let state = self.state();
-        let trust = state.watches.get(&(Resource::Secret, self.namespaces.extent_of(&etcd.0)));
+        let trust = state.watches.get(&(Resource::Secret, self.namespaces.extent_of(namespace)));
         trust != Some(&Trust::Watched) && state.answers.is_reader(etcd, Resource::Secret)
     }
 
@@ -127,7 +129,7 @@ impl Lookups {
             }
         };
         serde_json::from_str(&answer.json)
-            .map_err(|_| Target::all("get", question.resource.describe().1).odd("the answer can't be parsed"))
+            .map_err(|_| Target::all("get", question.resource.name()).odd("the answer can't be parsed"))
     }
 
     async fn request(&self, Question { resource, namespace, name }: &Question) -> Result<Answer, CallError> {

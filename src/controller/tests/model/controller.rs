@@ -207,7 +207,7 @@ impl Environment for Controller {
     async fn write(&mut self, etcd: &Etcd, write: &Write) -> Result<Option<Value>, WriteError> {
         pause().await;
         self.world.borrow_mut().admit(write)?;
-        self.world.borrow_mut().take(self.site, etcd, write).ok_or(WriteError::Outrun)?;
+        self.world.borrow_mut().take(self.site, etcd, write).ok_or(WriteError::Conflict)?;
         if matches!(write, Write::DeleteClaim { .. } | Write::OrphanPods { .. }) {
             pause().await;
             self.world.borrow_mut().admit(write)?;
