@@ -5,7 +5,7 @@ use super::known::{Known, REVIEW};
 use crate::etcd::Path;
 use crate::rules::{Finding, REVIEW_TYPO, warning};
 use crate::text::phrase::plain;
-use crate::tree::Tree;
+use crate::util::tree::Tree;
 
 /// Most unknown fields that are examined in a review. Each takes a search in all known ones.
 const UNKNOWN_MAX: usize = 100;
@@ -32,8 +32,10 @@ struct Search {
 
 impl Search {
     fn visit(&mut self, value: &Tree<'_>, known: &'static Known, path: &Path<'_>) {
+        if known.fields.is_empty() {
+            return;
+        }
         match value {
-            _ if known.fields.is_empty() => {}
             Tree::List(items) => {
                 for (index, item) in items.iter().enumerate() {
                     self.visit(item, known, &Path::Index(path, index));
@@ -105,7 +107,10 @@ fn advise_longer_name(name: &str, siblings: &Known) -> Option<String> {
     };
     let meant: Vec<String> =
         siblings.fields.keys().filter(has_word).map(|known| format!("\"{known}\"")).collect();
-    (!meant.is_empty()).then(|| format!("write {}", meant.join(" or ")))
+    if meant.is_empty() {
+        return None;
+    }
+    Some(format!("write {}", meant.join(" or ")))
 }
 
 /// Names the nearest places of a field, if they are at most `levels_max` levels up and down from its parents.
