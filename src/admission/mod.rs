@@ -16,7 +16,7 @@
 //! | `validate`, `stored`, `bare`, `typed` | run the rules, also for a Scale, and warn of mistakes in the review itself |
 //! | `answer`, `hint` | the response |
 //! | `record`, `manifest`, `reinvocation` | the audit record, and which call writes it |
-//! | `scan`, `replay`, `compose` | validate stored Etcds and audit records |
+//! | `scan`, `replay`, `replay_diff`, `compose` | validate stored Etcds and audit records |
 //! | `outcome` | the adapter for users of the library |
 
 mod about;

@@ -17,7 +17,7 @@
 //! | `pairs` | finds the requests that only `/mutate` has seen |
 //! | `window` | sorts records by time, as far as bounded memory allows |
 //! | `tally`, `timeline` | count by name and over time, in bounded memory |
-//! | `summary` | statistics about many records |
+//! | `summary`, `counter` | statistics about many records |
 //!
 //! Only `series` and `log` touch files.
 

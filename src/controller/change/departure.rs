@@ -4,6 +4,7 @@
 use std::cmp::Reverse;
 
 use crate::controller::observe::membership::{is_own, listed};
+use crate::controller::observe::node::how_to_fence;
 use crate::controller::observe::source_set::leaving;
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Cost, Draft, Mechanism, Priority, Progress, Proposal, Write};
@@ -32,6 +33,11 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
     }
     if !evictions.is_empty() {
         return evict(observed, draft, &evictions);
+    }
+    // Its agent may still add a member, and will never report that it doesn't.
+    let mut unwanted = observed.pods.iter().filter(|pod| observed.is_to_leave(pod) && pod.may_join());
+    if let Some(node) = unwanted.find_map(|pod| observed.lost_node(pod)) {
+        return Progress::Stalled(how_to_fence([node]));
     }
     let staying: Vec<&Pod> =
         observed.pods.iter().filter(|pod| observed.is_to_leave(pod) && !observed.is_outside(pod)).collect();
@@ -77,7 +83,7 @@ pub(super) fn evictions(observed: &Observed) -> Option<Vec<Eviction>> {
 }
 
 /// Returns a member of this Etcd that isn't wanted any more, if its pod is missing or not ready.
-fn stranded(observed: &Observed, config: &Config, ordinal: u32) -> Option<Eviction> {
+pub(super) fn stranded(observed: &Observed, config: &Config, ordinal: u32) -> Option<Eviction> {
     let pod = observed.pod(ordinal);
     let name = observed.etcd.member(ordinal);
     if pod.is_some_and(|pod| pod.is_ready || observed.is_outside(pod)) {

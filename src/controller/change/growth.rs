@@ -37,11 +37,14 @@ pub(in crate::controller) fn growth(observed: &Observed) -> GrowthPlan<'_> {
     // A request that was too large for the storage is corrected, too.
     let (requested, wrong): (Vec<_>, Vec<_>) =
         too_small.partition(|(_, claim)| claim.requested() == Some(wanted));
-    let holds_up = |claim: &Claim| {
+    let holds_up = |pod: &Pod, claim: &Claim| {
+        if observed.is_stranded(pod) || pod.has_failing_disk() {
+            return false;
+        }
         let since = claim.awaits_node.unwrap_or(observed.now);
         claim.fault.is_some() || observed.now.duration_since(since) < HOLDS_UP
     };
-    let waits = requested.iter().find(|(_, claim)| holds_up(claim)).map(|(pod, claim)| {
+    let waits = requested.iter().find(|(pod, claim)| holds_up(pod, claim)).map(|(pod, claim)| {
         let why = claim.fault.as_ref().map(|fault| format!(": {fault}")).unwrap_or_default();
         format!("the volume of {} grows to {}{why}", pod.name, claim.requested)
     });

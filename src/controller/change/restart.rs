@@ -74,9 +74,12 @@ pub(super) fn propose(observed: &Derived, pod: &Pod, write: Write, priority: Pri
 
 /// Whether only the links of this member are broken. A new pod may repair them, and the others are a quorum meanwhile.
 fn is_cut_off(observed: &Derived, pod: &Pod) -> bool {
-    let has_several_others = pod.report().is_some_and(|report| report.members.len() > 2);
+    let Some(report) = pod.report() else { return false };
+    let links = observed.broken_links();
+    let mut unhealthy = report.members.iter().filter(|member| member.unhealthy);
+    let sees_dead_voter = unhealthy.any(|member| links.iter().all(|link| link.to != member.name));
     let is_isolated =
-        has_several_others && observed.is_in_every_broken_link(&observed.etcd.member(pod.ordinal));
+        report.members.len() > 2 && !sees_dead_voter && observed.is_in_every_broken_link(&report.name);
     is_isolated || reaches_no_other(observed, pod)
 }
 

@@ -64,8 +64,9 @@ fn find_remedy(observed: &Observed, ordinal: u32) -> Option<String> {
     }
     let is_lost = |pod: &&Pod| Cause::of(observed, pod) == Cause::NodeOrDisk;
     let has_data = pod.report().is_some_and(|report| matches!(report.volume, Volume::Data { .. }));
-    if !is_lost(&pod) && !has_data {
-        // A new volume would be no larger.
+    // A new volume is no larger, so it only helps if the member's own data takes the room.
+    let frees_room = has_data && pod.usage.lacks_room;
+    if !is_lost(&pod) && !frees_room {
         return None;
     }
     let new_volume = "If its volume stays unusable, give the member a new one";
@@ -73,7 +74,7 @@ fn find_remedy(observed: &Observed, ordinal: u32) -> Option<String> {
         return Some(format!("{new_volume}: {}", command_to_replace(etcd, &etcd.member(ordinal))));
     }
     // No member of this Etcd can remove it, so it replaces itself on an empty volume.
-    if observed.related_etcds.iter().any(|related| !related.serving.is_empty()) {
+    if have_others_a_lasting_quorum(observed) {
         return Some(format!("{new_volume}: {}", command_to_delete(etcd, &pod.name, pod.placement)));
     }
     let members = etcd.status.members.len();
@@ -90,6 +91,16 @@ fn find_remedy(observed: &Observed, ordinal: u32) -> Option<String> {
     } else {
         "No other volume has the data. If it stays unusable, see docs/recover.md".to_owned()
     })
+}
+
+/// Whether the members of other Etcds that serve from lasting volumes are a quorum of all voters.
+fn have_others_a_lasting_quorum(observed: &Observed) -> bool {
+    let mut lasting = 0;
+    for related in &observed.related_etcds {
+        lasting += related.serving.iter().filter(|member| !related.endangered.contains(member)).count();
+    }
+    let status = &observed.etcd.status;
+    lasting >= quorum(status.members.len() + status.other_voters.len().max(lasting))
 }
 
 /// Whether the Etcd has a store, and every member of its cluster reports that its volume has become empty.

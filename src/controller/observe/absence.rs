@@ -43,6 +43,7 @@ pub(super) fn of_other_etcd(
     let wanted = if etcd.is_terminating { 0 } else { etcd.spec.replicas };
     let mut all = requested(etcd, pods, wanted, &|pod| pod.ordinal >= wanted && pod.has_left());
     all.extend(evicted(etcd, pods, budget));
+    all.extend(pods.iter().filter(|pod| pod.proves_quorum()).flat_map(|pod| unreached_by(etcd, pod)));
     for absence in &mut all {
         absence.why = format!("in {title}, {}", absence.why);
     }
@@ -58,6 +59,19 @@ pub(super) fn of_other_etcd(
         if !votes && !pod.is_some_and(Pod::is_out) {
             let why = format!("{} of {title}, is not ready", member.name);
             all.push(Absence::new(member.name.clone(), Cause::Pod, why));
+        }
+    }
+    all
+}
+
+/// Lists the other voters that a pod finds unhealthy, or can't reach.
+fn unreached_by(etcd: &Etcd, pod: &Pod) -> Vec<Absence> {
+    let Some(report) = pod.report() else { return Vec::new() };
+    let mut all = Vec::new();
+    for other in report.members.iter().filter(|member| Some(member.id) != report.id) {
+        if other.unhealthy || pod.stamp.unreached_since.contains_key(&other.id) {
+            let why = format!("{} can't reach {}", pod.name, other.name);
+            all.push(Absence::new(other.name.clone(), Cause::SeenBy(etcd.member(pod.ordinal)), why));
         }
     }
     all

@@ -295,8 +295,8 @@ impl<'g> Gate<'g> {
         if !observed.irreplaceable_pods().is_empty() {
             return Hold::Own;
         }
-        // The members that an eviction leaves may not reach each other.
-        if observed.explain_partition().is_some() {
+        // The members that an eviction leaves may not reach each other. A restart of one of them proves nothing yet.
+        if observed.broken_links().iter().any(|link| link.is_confirmed || present == Hold::Own) {
             return Hold::Own;
         }
         if next.is_some_and(|proposal| self.unmet(proposal).is_some()) {

@@ -17,6 +17,7 @@ mod operations;
 mod ops_task;
 mod recommendations;
 mod released;
+mod repairs;
 mod rollout;
 mod security;
 mod status;

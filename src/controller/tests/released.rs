@@ -156,7 +156,7 @@ fn each_kind_of_request_is_stored_and_read_whole() {
 
 #[test]
 fn reports_keep_results_security_and_usage() {
-    for stored in read_stored("reports.jsonl") {
+    for stored in ["reports.jsonl", "fault-reports.jsonl"].into_iter().flat_map(read_stored) {
         let text = stored.to_string();
         let report = Report::read(&text).unwrap();
         let written = report

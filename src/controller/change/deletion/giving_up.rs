@@ -41,6 +41,15 @@ pub(super) fn give_up_after_a_while(observed: &Observed, writes: Vec<Write>) -> 
 /// Names what helps if the cluster that was joined doesn't let a member go: it may be gone for good. For any other reason to
 /// wait, this would be the wrong advice.
 pub(super) fn advice_to_give_up(observed: &Observed, leaving: &Pod) -> String {
+    if !observed.namespace_ends
+        && observed.is_broken(leaving)
+        && let Some(id) = observed.member_id(leaving.ordinal)
+    {
+        return advise_to_give_up_if(
+            observed,
+            &format!("it won't return, and you have run etcdctl member remove {id}"),
+        );
+    }
     if observed.namespace_ends || !leaving.wait_reason().is_some_and(WaitReason::is_about_the_cluster) {
         return String::new();
     }

@@ -3,11 +3,12 @@
 use super::giving_up::{advice_to_give_up, may_be_given_up};
 use super::joins::{stop_joins, unrecorded_member};
 use super::{DeletionPlan, create_pods, is_combined, stays, writes_for};
-use crate::controller::change::departure::{Blocked, next_to_leave, propose_removal};
+use crate::controller::change::departure::{Blocked, next_to_leave, propose_removal, stranded};
 use crate::controller::change::restart::{is_down, needs_repair, propose};
 use crate::controller::kind::Kind;
 use crate::controller::observe::{Observed, Pod};
-use crate::controller::plan::{Plan, Priority, Write};
+use crate::controller::plan::{Cost, Plan, Priority, Proposal, Write};
+use crate::member::EvictionRequest;
 
 /// Plans what comes next while members have to leave; nothing once none has to.
 pub(super) fn let_members_leave(observed: &Observed, plan: &mut Plan) -> Option<DeletionPlan> {
@@ -33,7 +34,32 @@ pub(super) fn let_members_leave(observed: &Observed, plan: &mut Plan) -> Option<
     if let Some(repair) = repair_pods(observed, plan, &staying) {
         return Some(repair);
     }
+    if let Some(eviction) = evict_broken(observed, plan, &staying) {
+        return Some(eviction);
+    }
     Some(request_removal(observed, plan, &staying))
+}
+
+/// Has a serving member remove one that has lost its node or its disk, and so can't leave by itself.
+fn evict_broken(observed: &Observed, plan: &mut Plan, staying: &[&Pod]) -> Option<DeletionPlan> {
+    let broken = staying.iter().filter(|pod| pod.has_failing_disk() || observed.is_stranded(pod));
+    let config = observed.config()?;
+    let request = broken.clone().find_map(|pod| stranded(observed, &config, pod.ordinal))?.request;
+    let EvictionRequest { name, member, .. } = request.clone();
+    let mut serving = staying.iter().filter(|pod| pod.proves_quorum() && !pod.is_leaving());
+    if let Some(asked) = serving.clone().find(|pod| pod.eviction_requested == Some(member)) {
+        return Some(DeletionPlan::Waits(format!("{} is removing {name}", asked.name)));
+    }
+    // A member's report has the result of one such request only.
+    if let Some(remover) = serving.find(|pod| pod.eviction_requested.is_none()) {
+        let write = Write::RequestEviction((*remover).into(), request);
+        let mut proposal = Proposal::new(write, Cost::Voter, Priority::Departure);
+        proposal.excused = broken.map(|pod| observed.etcd.member(pod.ordinal)).collect();
+        if plan.pass(observed, proposal).is_ok() {
+            return Some(DeletionPlan::RequestRemoval(format!("{} is asked to remove {name}", remover.name)));
+        }
+    }
+    None
 }
 
 /// Lists the members that are in the cluster and have no pod that could take them out.

@@ -195,8 +195,11 @@ pub(super) fn follow_task(
             return Some(Next::Note(new));
         }
     }
-    let is_at_work = observed.pods.iter().any(|pod| pod.open_task() == Some(occasion));
-    is_at_work.then(|| Next::Waits(describe_work(observed, operation, stage)))
+    let pod = observed.pods.iter().find(|pod| pod.open_task() == Some(occasion))?;
+    if observed.lost_node(pod).is_some() || pod.has_failing_disk() {
+        return Some(Next::Failed(Fault::new(MEMBER_FAILED, pod.waits_for().unwrap_or_default())));
+    }
+    Some(Next::Waits(describe_work(observed, operation, stage)))
 }
 
 fn describe_work(observed: &Observed, operation: &Operation, stage: Stage) -> String {

@@ -88,7 +88,7 @@ impl Kind for ReplaceMember {
         let is_late =
             operation.deadline.as_ref().is_some_and(|time| observed.is_older(time, REMOVED_WITHIN - timeout));
         let is_listed = seen_in_cluster(observed).all(|list| list.iter().any(|member| member.id == id));
-        is_late && is_listed && !is_removed(observed, ordinal, id)
+        is_late && has_quorum(observed) && is_listed && !is_removed(observed, ordinal, id)
     }
 
     fn next(&self, observed: &Observed, operation: &Operation, _: &[Operation]) -> Next {
@@ -125,6 +125,21 @@ impl ReplaceMember {
         let Some(id) = observed.member_id(ordinal) else {
             return Next::Waits(why_no_voter(observed, &self.member));
         };
+        // An earlier operation has removed it.
+        if self.delete_volume
+            && observed.is_evicted(id)
+            && let Some(pod) = observed.pod(ordinal)
+            && observed.is_broken(pod)
+        {
+            let mut stage = Entry::new(
+                Stage::Remove,
+                Some(self.member.clone()),
+                format!("{} is out of the cluster", self.member),
+            );
+            stage.removes = Some(id);
+            stage.deletes = pod.claim_uid().cloned();
+            return Next::Enter(stage, None);
+        }
         if let Some(next) = self.before_removal(observed, operation, id) {
             return next;
         }
@@ -218,11 +233,8 @@ impl ReplaceMember {
             && let Some(pod) = own
             && pod.is_unresponsive()
         {
-            let message = format!(
-                "{name} can't leave the cluster by itself. Repair it, or give it a new volume: {} ({})",
-                command_to_replace(&observed.etcd, name),
-                pod.waits_for().unwrap_or_default()
-            );
+            let message =
+                format!("{name} can't leave the cluster by itself: {}", why_no_voter(observed, name));
             return Next::Failed(Fault::new(NOT_READY, message));
         }
         let is_asked = |pod: &&Pod| {
@@ -263,8 +275,9 @@ impl ReplaceMember {
         }
         // The removal of a dead voter costs no vote. No member could join while a second dead one stays.
         let is_dead = own.is_some_and(|pod| observed.is_broken(pod))
+            && has_quorum(observed)
             && seen_in_cluster(observed)
-                .any(|list| list.iter().all(|listed| listed.id != id || listed.unhealthy));
+                .all(|list| list.iter().all(|listed| listed.id != id || listed.unhealthy));
         let proposal = Proposal {
             excused: vec![name.clone()],
             replaces: own.filter(|pod| gets_volume && pod.is_ready).map(|pod| pod.name.clone()),

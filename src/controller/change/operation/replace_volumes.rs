@@ -274,7 +274,8 @@ fn move_member(observed: &Observed, operation: &Operation, stage: Stage) -> Opti
     if let Some(pod) = pod.filter(is_former)
         && let Some(claim) = &pod.claim
     {
-        let write = Some(Write::DeleteClaim { claim: claim.into(), pod: Some(pod.into()), by_force: false });
+        let by_force = observed.lost_node(pod).is_some();
+        let write = Some(Write::DeleteClaim { claim: claim.into(), pod: Some(pod.into()), by_force });
         let message = format!("{member} is out of the cluster, and its PVC is deleted");
         return Some(Next::Enter(joins(message), write));
     }

@@ -221,7 +221,9 @@ pub(in crate::controller) fn unusable_requests(
 ) -> impl Iterator<Item = String> {
     let times = [request_time(etcd, DEFRAGMENT), request_time(etcd, RESTART)].into_iter().flatten();
     let member = etcd.annotations.get(LEAD).and_then(|text| text.split(' ').next());
-    let has_left = member.is_some_and(|member| departed.contains_key(member));
+    let has_left = member
+        .and_then(|member| etcd.ordinal(member))
+        .is_some_and(|ordinal| departed.contains_key(&etcd.pod_name(ordinal)));
     let lead = if has_left { None } else { lead_requested(etcd).and_then(Result::err) };
     times.filter_map(Result::err).chain(lead)
 }

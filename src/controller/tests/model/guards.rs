@@ -145,10 +145,10 @@ fn without_a_safeguard_of_the_controller_a_promise_is_broken() {
                 "the repair waits",
             ),
             Safeguard::SkipUnresponsive => {
-                find_in_repair(guard, Obstacle::ReadOnlyDisk, REPLACE, "the repair waits")
+                find_in_repair(guard, Obstacle::ReadOnlyDisk, REPLACE, "the repair waits");
             }
             Safeguard::CountLinks => {
-                find_in_repair(guard, Obstacle::BrokenLink, Change::Drain, "can't reach each other")
+                find_in_repair(guard, Obstacle::BrokenLink, Change::Drain, "can't reach each other");
             }
             Safeguard::RecallStatus => find(BOOTSTRAP, [RESTORE, Change::LoseStatus], "doesn't succeed"),
             Safeguard::KeepDeletedClaims

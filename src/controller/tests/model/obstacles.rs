@@ -171,11 +171,11 @@ impl Obstacle {
             Self::BrokenLink => site.link_broken_since = None,
             Self::ReadOnlyDisk => {
                 Change::Task("replaceMember", r#"{"member": "main-1", "deleteVolume": true}"#)
-                    .happen(world, 0)
+                    .happen(world, 0);
             }
             Self::LostNode | Self::EvictedFromLostNode => {
                 Change::Task("replaceMember", r#"{"member": "main-2", "deleteVolume": true}"#)
-                    .happen(world, 0)
+                    .happen(world, 0);
             }
             Self::PasswordByHand => SYNC.happen(world, 0),
             Self::DeadSource => world.run("source-1", "source-1"),

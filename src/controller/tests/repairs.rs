@@ -1,0 +1,317 @@
+//! Tests that repairs work while something else is broken, and cost neither the quorum nor data.
+
+use super::*;
+use crate::controller::observe::node::Placement;
+use crate::member::Eviction;
+
+const EARLIER: &str = "2026-11-29T20:05:00Z";
+
+/// Returns an Etcd whose members are the first of these voters.
+fn among(replicas: u32, voters: &[&str]) -> World {
+    let mut world = World::running(&json!({"replicas": replicas}));
+    world.record("9");
+    for pod in &mut world.pods {
+        pod.created = Some("2026-11-29T20:00:00Z".parse().unwrap());
+        of(pod).members = list(voters);
+    }
+    assert_eq!(world.settle(), []);
+    world
+}
+
+fn five() -> World {
+    among(5, &["main-0", "main-1", "main-2", "main-3", "main-4"])
+}
+
+/// Stops a pod's kubelet. Its etcd may still vote.
+fn silence_node(world: &mut World, at: usize) {
+    let pod = &mut world.pods[at];
+    pod.is_ready = false;
+    pod.node = Some(format!("node-{at}"));
+    pod.placement = Placement::Lost;
+}
+
+fn list_as_unhealthy(world: &mut World, at: usize) {
+    for pod in &mut world.pods {
+        of(pod).members[at].unhealthy = true;
+    }
+}
+
+fn lose_node(world: &mut World, at: usize) {
+    silence_node(world, at);
+    list_as_unhealthy(world, at);
+}
+
+fn stop_etcd(world: &mut World, at: usize, why: WaitReason) {
+    let pod = &mut world.pods[at];
+    pod.is_ready = false;
+    of(pod).role = None;
+    of(pod).waiting = waits(why);
+    list_as_unhealthy(world, at);
+}
+
+fn break_link(world: &mut World, from: usize, to: u64) {
+    world.pods[from].stamp.unreached_since.insert(MemberId(to), EARLIER.to_owned());
+}
+
+fn outdate(world: &mut World, at: usize) {
+    world.pods[at].revision = "main-old".to_owned();
+}
+
+fn request_new_volume(world: &mut World, at: usize) {
+    let pod = world.pods[at].clone();
+    world.request("new", &json!({"replaceMember": {"member": pod.name, "deleteVolume": true}}));
+    world.claims.insert(pod.name, pod.claim.unwrap());
+}
+
+/// Lets the member that is asked remove another one.
+fn carry_out_eviction(world: &mut World) {
+    let writes = world.settle();
+    let [Write::RequestEviction(asked, request)] = &writes[..] else { panic!("{writes:?}") };
+    for pod in world.pods.iter_mut().filter(|pod| pod.is_ready) {
+        of(pod).members.retain(|member| member.id != request.member);
+        if pod.name == asked.name {
+            pod.eviction_requested = Some(request.member);
+            of(pod).eviction = Some(Eviction { member: request.member, waiting: None });
+        }
+    }
+}
+
+fn restarts(world: &mut World, name: &str) -> bool {
+    world.settle().iter().any(|write| matches!(write, Write::ReplacePod { pod, .. } if pod.name == name))
+}
+
+fn evicts(world: &mut World) -> bool {
+    world.settle().iter().any(|write| matches!(write, Write::RequestEviction(..)))
+}
+
+fn deletes_by_force(world: &mut World) -> bool {
+    world.settle().iter().any(|write| matches!(write, Write::DeleteClaim { by_force: true, .. }))
+}
+
+#[test]
+fn broken_link_excuses_no_dead_voter() {
+    let mut world = among(1, &["main-0", "old-0", "old-1", "old-2"]);
+    break_link(&mut world, 0, 1);
+    outdate(&mut world, 0);
+    assert!(restarts(&mut world.clone(), "main-0"));
+    list_as_unhealthy(&mut world, 2);
+    assert!(!restarts(&mut world, "main-0"), "two of four voters would be left");
+}
+
+#[test]
+fn restart_waits_for_the_links_of_another_etcd() {
+    let mut other = among(2, &["main-0", "main-1", "old-0"]);
+    break_link(&mut other, 0, 1);
+    assert_eq!(other.settle(), []);
+    other.etcd.namespace = "other".to_owned();
+    let budget = other.budget().clone();
+
+    let mut world = among(1, &["main-0", "old-0", "old-1"]);
+    world.related_etcds = vec![RelatedEtcd::new(&other.etcd, None, &other.pods, Some(&budget), None)];
+    outdate(&mut world, 0);
+    assert!(!restarts(&mut world, "main-0"), "the two other voters can't reach each other");
+}
+
+#[test]
+fn only_an_end_of_a_broken_link_restarts() {
+    for (at, may_restart) in [(0, false), (1, true), (2, true)] {
+        let mut world = at_rest(&three());
+        break_link(&mut world, 1, 2);
+        outdate(&mut world, at);
+        assert_eq!(restarts(&mut world, &format!("main-{at}")), may_restart, "{at}");
+    }
+}
+
+#[test]
+fn evictions_wait_while_a_restarted_end_stays_cut_off() {
+    let mut world = at_rest(&three());
+    break_link(&mut world, 1, 2);
+    assert_eq!(world.settle(), []);
+    assert_eq!(world.budget()["spec"]["minAvailable"], 3);
+    world.pods[2].created = Some(world.now);
+    world.pods[2].ready_since = Some(world.now);
+    world.pass(35);
+    assert_eq!(world.settle(), []);
+    assert_eq!(world.budget()["spec"]["minAvailable"], 3, "a waiting drain would take the leader");
+}
+
+#[test]
+fn new_pod_that_is_not_found_yet_is_no_partition() {
+    let mut world = at_rest(&three());
+    break_link(&mut world, 1, 2);
+    world.pods[2].ready_since = Some(world.now);
+    world.pass(30);
+    assert_eq!(world.condition("AllMembersReady").1, "AllMembersReady");
+    world.pass(15);
+    assert_eq!(world.condition("AllMembersReady").1, "MembersPartitioned");
+}
+
+#[test]
+fn pvc_deletion_is_not_advised_for_a_needed_voter() {
+    let mut world = among(1, &["main-0", "old-0"]);
+    // old-0 serves only because etcd still runs on the silent node.
+    silence_node(&mut world, 0);
+    world.related_etcds =
+        vec![RelatedEtcd { serving: ["old-0".to_owned()].into(), ..RelatedEtcd::default() }];
+    let message = world.condition("Stalled").2;
+    assert!(!message.contains("kubectl delete pvc"), "{message}");
+}
+
+#[test]
+fn pvc_deletion_is_not_advised_for_the_last_lasting_copy() {
+    let mut world = among(1, &["main-0", "old-0", "old-1"]);
+    silence_node(&mut world, 0);
+    let others = || ["old-0", "old-1"].map(str::to_owned);
+    world.related_etcds =
+        vec![RelatedEtcd { serving: others().into(), endangered: others().into(), ..RelatedEtcd::default() }];
+    let message = world.condition("Stalled").2;
+    assert!(!message.contains("kubectl delete pvc"), "{message}");
+}
+
+#[test]
+fn new_volume_is_not_advised_for_a_low_quota() {
+    let mut world = at_rest(&three());
+    world.uses(&json!({"databaseBytes": 9_u64 << 30}));
+    stop_etcd(&mut world, 2, WaitReason::Space);
+    of(&mut world.pods[2]).waiting.as_mut().unwrap().message = "raise it in spec.etcd.quota".to_owned();
+    let message = world.condition("Stalled").2;
+    assert!(message.contains("spec.etcd.quota") && !message.contains("--delete-volume"), "{message}");
+}
+
+#[test]
+fn voter_that_the_leader_reaches_is_not_removed_as_dead() {
+    let mut world = at_rest(&three());
+    silence_node(&mut world, 2);
+    of(&mut world.pods[1]).members[2].unhealthy = true;
+    world.pods[1].is_terminating = true;
+    request_new_volume(&mut world, 2);
+    assert!(!evicts(&mut world), "one of two voters would be left");
+}
+
+#[test]
+fn only_a_dead_voter_is_removed_while_another_is_down() {
+    for (at, is_removed) in [(4, true), (2, false)] {
+        let mut world = five();
+        lose_node(&mut world, 3);
+        lose_node(&mut world, 4);
+        request_new_volume(&mut world, at);
+        assert_eq!(evicts(&mut world), is_removed, "{at}");
+    }
+}
+
+#[test]
+fn pod_on_a_lost_node_lets_only_a_stopped_member_restart() {
+    let mut world = at_rest(&three());
+    lose_node(&mut world, 2);
+    world.pods[2].is_terminating = true;
+    outdate(&mut world, 1);
+    assert!(!restarts(&mut world, "main-1"));
+    stop_etcd(&mut world, 1, WaitReason::EtcdCrashLooping);
+    assert!(restarts(&mut world, "main-1"));
+}
+
+#[test]
+fn full_disk_on_a_deleted_pvc_keeps_its_pod() {
+    let mut world = among(1, &["main-0"]);
+    stop_etcd(&mut world, 0, WaitReason::Space);
+    outdate(&mut world, 0);
+    assert!(restarts(&mut world.clone(), "main-0"));
+    world.pods[0].claim.as_mut().unwrap().is_deleted = true;
+    assert!(!restarts(&mut world, "main-0"));
+}
+
+#[test]
+fn unanswered_request_frees_evictions_but_no_restart() {
+    let mut world = at_rest(&three());
+    world.etcd.spec.replicas = 2;
+    assert!(matches!(&world.settle()[..], [Write::RequestRemoval(..)]));
+    world.pods[2].removal_requested = Some(MemberId(2));
+    outdate(&mut world, 1);
+    for (seconds, least) in [(0, 3), (299, 3), (2, 2)] {
+        world.pass(seconds);
+        world.waits = world.reconcile().waits;
+        assert!(!restarts(&mut world, "main-1"));
+        assert_eq!(world.budget()["spec"]["minAvailable"], least);
+    }
+    world.pods[2].report_state = ReportState::Invalid("it has expired".to_owned());
+    assert!(!restarts(&mut world, "main-1"));
+}
+
+#[test]
+fn replacement_is_cancelled_only_while_its_member_is_listed() {
+    for (has_left, state) in [(false, "Cancelled"), (true, "InProgress")] {
+        let mut world = at_rest(&three());
+        world.request("a", &json!({"replaceMember": {"member": "main-1"}}));
+        assert!(matches!(&world.settle()[..], [Write::RequestRemoval(..)]));
+        world.pods[1].removal_requested = Some(MemberId(1));
+        world.tasks = Some(Vec::new());
+        world.pass(119);
+        world.settle();
+        assert_eq!(world.operation("a").0, "InProgress");
+        if has_left {
+            of(&mut world.pods[0]).members.remove(1);
+        }
+        world.pass(2);
+        world.settle();
+        assert_eq!(world.operation("a").0, state);
+    }
+}
+
+#[test]
+fn member_without_room_discards_only_while_others_serve() {
+    let mut world = at_rest(&three());
+    stop_etcd(&mut world, 0, WaitReason::Space);
+    world.request("a", &json!({"discard": {}}));
+    assert!(matches!(&world.clone().settle()[..], [Write::RequestTask(pod, _)] if pod.name == "main-0"));
+    world.pods.iter_mut().for_each(|pod| pod.is_ready = false);
+    assert_eq!(world.settle(), []);
+}
+
+#[test]
+fn move_to_a_new_volume_ends_a_pod_on_a_lost_node() {
+    let mut world = at_rest(&three());
+    world.pods[2].claim.as_mut().unwrap().is_deleted = true;
+    lose_node(&mut world, 2);
+    world.request("a", &json!({"rescueVolumes": {}}));
+    carry_out_eviction(&mut world);
+    assert!(deletes_by_force(&mut world), "{:?}", world.operation("a"));
+}
+
+#[test]
+fn advised_replacement_goes_on_after_an_earlier_removal() {
+    let mut world = at_rest(&three());
+    lose_node(&mut world, 2);
+    world.request("a", &json!({"replaceMember": {"member": "main-2", "newVolume": true}}));
+    carry_out_eviction(&mut world);
+    assert_eq!(world.settle(), []);
+    assert!(world.condition("Stalled").2.contains("--delete-volume"));
+    request_new_volume(&mut world, 2);
+    assert!(deletes_by_force(&mut world), "{:?}", world.operation("new"));
+}
+
+#[test]
+fn full_disk_grows_although_a_lost_volume_does_not() {
+    let mut world = at_rest(&three());
+    lose_node(&mut world, 1);
+    stop_etcd(&mut world, 2, WaitReason::Space);
+    world.pods[1].claim.as_mut().unwrap().capacity = Some("8Gi".to_owned());
+    let full = world.pods[2].claim.as_mut().unwrap();
+    full.requested = "8Gi".to_owned();
+    full.capacity = Some("8Gi".to_owned());
+    world.pass(3600);
+    let writes = world.settle();
+    assert!(writes.iter().any(|write| matches!(write, Write::GrowVolume { ordinal: 2, .. })), "{writes:?}");
+}
+
+#[test]
+fn deleted_joiner_has_a_way_past_a_lost_node() {
+    let mut world = World::running(&joining());
+    world.record("9");
+    world.settle();
+    world.etcd.is_terminating = true;
+    world.make();
+    lose_node(&mut world, 2);
+    let is_removed = evicts(&mut world);
+    let message = world.condition("Stalled").2;
+    assert!(is_removed || message.contains("etcdctl member remove"), "{message}");
+}
