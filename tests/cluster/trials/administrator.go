@@ -151,9 +151,6 @@ func (a *administrator) followCommands(hindered object) bool {
 	if hindered.is("Stalled") || a.faults.includePermanent() && a.faults.areNoticeable() {
 		messages = append(messages, a.messages())
 	}
-	if a.isDestroyed.Load() && a.shouldHaveData() && strings.Contains(obstacleOf(hindered), "restore a backup") {
-		messages = append(messages, "etcd-warden restore main")
-	}
 	// Before Stalled is True, a command may fail because the obstacle has just cleared, so one attempt is kept for later.
 	limit := 2
 	if hindered.is("Stalled") {

@@ -93,6 +93,7 @@ func (t *trial) checkLinks() {
 		}
 		if !within(staleTime, func() bool { return !t.isGreen() }) {
 			t.fail(greenLinks, "green for %s, although %v can't reach each other", staleTime, f.members)
+			return
 		}
 	}
 }
