@@ -156,6 +156,15 @@ impl Child {
         self.lines.lock().unwrap_or_else(PoisonError::into_inner).rejected()
     }
 
+    /// Returns what to add to a message about a missing quorum if packets to a peer are lost. Otherwise it is empty.
+    pub(in crate::agent) fn network_hint(&self) -> &'static str {
+        if self.lines.lock().unwrap_or_else(PoisonError::into_inner).has_peer_timeouts() {
+            "; connections to a peer time out: check its node, and the network"
+        } else {
+            ""
+        }
+    }
+
     /// Returns the last host name that etcd couldn't resolve.
     pub(crate) fn unresolved(&self) -> Option<String> {
         self.lines.lock().unwrap_or_else(PoisonError::into_inner).unresolved()

@@ -1,6 +1,7 @@
 //! The last lines of etcd's log, and which of them explains its end. The last one seldom does.
 
 use std::collections::VecDeque;
+use std::time::{Duration, Instant};
 
 use crate::member::WaitReason;
 
@@ -11,6 +12,8 @@ use crate::text::tail;
 const KEPT: usize = 50;
 /// Maximum length of a line that is kept, in bytes.
 const LINE_MAX: usize = 4096;
+/// etcd logs a peer that stays unreachable at least every 30 s.
+const LOGGED_AGAIN: Duration = Duration::from_secs(40);
 
 /// The last lines of etcd's output, which arrives in pieces.
 #[derive(Debug, Default)]
@@ -21,6 +24,8 @@ pub struct Lines {
     part: Vec<u8>,
     /// The first line about a crash, or about the member's removal. What follows it may be longer than all that is kept.
     crash: Option<String>,
+    /// When a connection to a peer has last timed out.
+    peer_timeout: Option<Instant>,
 }
 
 const REMOVED: &str = "permanently removed from the cluster";
@@ -104,6 +109,9 @@ impl Lines {
         if line.starts_with("panic: ") || line.starts_with("fatal error: ") || line.contains(REMOVED) {
             self.crash.get_or_insert_with(|| line.clone());
         }
+        if line.contains("i/o timeout") && line.contains("remote-peer-id") {
+            self.peer_timeout = Some(Instant::now());
+        }
         self.whole.push_back(line);
         if self.whole.len() > KEPT {
             self.whole.pop_front();
@@ -124,6 +132,10 @@ impl Lines {
     pub fn rejected(&self) -> Option<String> {
         let rejected = |line: &&String| line.contains("rejected connection on peer endpoint");
         self.whole.iter().rev().find(rejected).map(|line| short(line))
+    }
+
+    pub(super) fn has_peer_timeouts(&self) -> bool {
+        self.peer_timeout.is_some_and(|time| time.elapsed() < LOGGED_AGAIN)
     }
 
     /// Returns the last host name that etcd couldn't resolve.

@@ -144,7 +144,7 @@ fn explain_no_answer(facts: &Facts, run: &Run, fault: &str) -> Blocked {
     let message = format!("etcd has been started, and does not answer yet: {fault}");
     match not_reached(&unreached, run.child.rejected().as_deref()) {
         Some(blocked) => Blocked::new(blocked.why, format!("{message}; {}", blocked.message)),
-        None => Blocked::new(WaitReason::CatchingUp, message),
+        None => Blocked::new(WaitReason::CatchingUp, message + run.child.network_hint()),
     }
 }
 

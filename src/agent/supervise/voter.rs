@@ -69,7 +69,10 @@ impl Agent {
         }
         // The first check waits for an election. Later ones would only delay the requests that recover the cluster.
         if status.leader == 0 && run.is_without_quorum {
-            let blocked = Blocked::new(WaitReason::Unhealthy, format!("{NO_QUORUM}: it knows no leader"));
+            let blocked = Blocked::new(
+                WaitReason::Unhealthy,
+                format!("{NO_QUORUM}: it knows no leader{}", run.child.network_hint()),
+            );
             self.report_wait(Some(&blocked)).await;
             return Ok(Outcome::Again(BUSY / 2));
         }

@@ -5,7 +5,7 @@ use super::watch::watch;
 use crate::cli::Failure;
 use crate::cli::which::EtcdArgs;
 use crate::controller::Etcd;
-use crate::controller::operation::check_cancellable;
+use crate::controller::operation::{awaits_effect, check_cancellable};
 use crate::etcd::Operation;
 use crate::etcd::operation::State;
 use crate::remote::operations::{with_all_operations, withdraw};
@@ -24,7 +24,9 @@ pub(super) async fn cancel(etcd: &EtcdArgs, which: Option<&str>, wait: &WaitArgs
     let operation = choose(&etcd, which)?;
     let title = escaped(&operation.title());
     let too_late = |why: String| Failure::Failed(format!("{title} can't be cancelled: {}", escaped(&why)));
-    check_cancellable(operation).map_err(too_late)?;
+    if wait.no_wait || !awaits_effect(operation) {
+        check_cancellable(operation).map_err(too_late)?;
+    }
     withdraw(&named, operation).await?.map_err(too_late)?;
     if wait.no_wait {
         wait.say(&format!("the request for {title} is taken back\n"))?;

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::claim::Claim;
 use super::deadline::Waits;
-use super::node::{Placement, how_to_fence};
+use super::node::{Placement, blames_spec, how_to_fence};
 use super::object::LiveObject;
 use super::pod::Pod;
 use super::quota::Trial;
@@ -166,7 +166,9 @@ impl Inputs {
     /// Whether a pod is on a lost node, or finds no node for the volume that it has.
     pub(in crate::controller) fn is_stranded(&self, pod: &Pod) -> bool {
         let has_volume = pod.claim.as_ref().is_some_and(|claim| claim.capacity.is_some());
-        let finds_no_node = pod.placement == Placement::Unschedulable && has_volume;
+        let finds_no_node = pod.placement == Placement::Unschedulable
+            && has_volume
+            && !pod.trouble.as_deref().is_some_and(blames_spec);
         self.lost_node(pod).is_some() || finds_no_node
     }
 

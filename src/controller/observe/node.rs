@@ -46,6 +46,14 @@ pub(super) fn condition<'p>(pod: &'p KubernetesPod, kind: &str, status: &str) ->
     pod.status.as_ref()?.conditions.iter().flatten().find(|it| it.type_ == kind && it.status == status)
 }
 
+/// Whether the scheduler's message names the pod's constraints or requests, and neither its volume nor a node that is down. A new
+/// volume wouldn't help then.
+pub(super) fn blames_spec(message: &str) -> bool {
+    let has_any = |words: &[&str]| words.iter().any(|word| message.contains(word));
+    has_any(&["node affinity/selector", "Insufficient"])
+        && !has_any(&["volume", "Volume", "node.kubernetes.io/"])
+}
+
 /// Says how the pods of lost nodes are removed.
 pub(crate) fn how_to_fence<'a>(nodes: impl IntoIterator<Item = &'a str>) -> String {
     let nodes = nodes.into_iter().collect::<Vec<_>>().join(" ");

@@ -238,6 +238,12 @@ fn trouble(pod: &KubernetesPod) -> Option<String> {
     let status = pod.status.as_ref()?;
     let mut all = status.init_container_statuses.iter().chain(&status.container_statuses).flatten();
     all.find_map(|status| {
+        if status.name == CONTAINER && is_out_of_memory(status) {
+            return Some(
+                "was killed for lack of memory (OOMKilled): raise spec.etcd.resources.limits.memory"
+                    .to_owned(),
+            );
+        }
         let waiting = status.state.as_ref()?.waiting.as_ref()?;
         let reason = waiting.reason.as_deref()?;
         let message = waiting.message.as_deref().unwrap_or_default();
@@ -247,4 +253,11 @@ fn trouble(pod: &KubernetesPod) -> Option<String> {
         }
         Some(format!("can't start its container {}: {reason}: {message}", status.name))
     })
+}
+
+/// Whether a container is down because the kernel has killed it. With cgroup v2, the agent is killed together with etcd.
+fn is_out_of_memory(status: &ContainerStatus) -> bool {
+    let Some(state) = &status.state else { return false };
+    let last_exit = state.terminated.as_ref().or_else(|| status.last_state.as_ref()?.terminated.as_ref());
+    state.running.is_none() && last_exit.is_some_and(|exit| exit.reason.as_deref() == Some("OOMKilled"))
 }

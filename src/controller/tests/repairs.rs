@@ -315,3 +315,19 @@ fn deleted_joiner_has_a_way_past_a_lost_node() {
     let message = world.condition("Stalled").2;
     assert!(is_removed || message.contains("etcdctl member remove"), "{message}");
 }
+
+#[test]
+fn new_volume_is_not_advised_for_a_wrong_node_selector() {
+    let selector = "1 node(s) didn't match Pod's node affinity/selector";
+    for (others, is_advised) in
+        [("2 Insufficient cpu", false), ("2 node(s) had volume node affinity conflict", true)]
+    {
+        let mut world = at_rest(&three());
+        let pod = &mut world.pods[2];
+        pod.is_ready = false;
+        pod.report_state = ReportState::Missing;
+        pod.placement = Placement::Unschedulable;
+        pod.trouble = Some(format!("can't be scheduled: 0/3 nodes are available: {selector}, {others}."));
+        assert_eq!(json!(world.decide().status).to_string().contains("--delete-volume"), is_advised);
+    }
+}

@@ -27,6 +27,24 @@ fn target(config: &mut Config, target: Target, required: bool) {
 }
 
 #[tokio::test]
+#[allow(deprecated, reason = "only a server in this process has a stopped clock")]
+async fn other_decisions_are_written_before_the_answer_too() {
+    use etcd_warden::admission::{Audited, Enforcement};
+    let _clock = StoppedClock::new();
+    let rules = etcd_warden::server::Rules::new(etcd_warden::rules::Settings::default(), Audited::All);
+    for (enforcement, path, review, decision) in [
+        (Enforcement::Deny, "/mutate", rejected(), "found"),
+        (Enforcement::Deny, "/validate", accepted(), "allowed"),
+        (Enforcement::Warn, "/validate", rejected(), "warned"),
+    ] {
+        let rules = etcd_warden::server::Rules { enforcement, ..rules.clone() };
+        let server = start(|config| config.validate = std::sync::Arc::new(rules));
+        connect(server.addresses.https, &server.ca).await.post(path, &review).await.unwrap();
+        assert_eq!(records(&server.audit())[0]["decision"], decision);
+    }
+}
+
+#[tokio::test]
 async fn only_rejections_are_written_before_the_answer() {
     let clock = StoppedClock::new();
     let server = start(|_| {});

@@ -187,8 +187,10 @@ pub(super) fn has_discarded(status: &OwnedStatus, cluster: &str) -> bool {
 /// Checks that an operation can still be cancelled. The error says why not.
 pub(crate) fn check_cancellable(operation: &Operation) -> Result<(), String> {
     let Ok(kind) = Request::of(operation).read() else { return Ok(()) };
-    match kind.committed(operation) {
-        Some(why) if !kind.awaits_effect(operation) => Err(why),
-        _ => Ok(()),
-    }
+    kind.committed(operation).map_or(Ok(()), Err)
+}
+
+/// Whether the step that forbids a cancellation may still come to nothing. The controller then cancels after all.
+pub(crate) fn awaits_effect(operation: &Operation) -> bool {
+    Request::of(operation).read().is_ok_and(|kind| kind.awaits_effect(operation))
 }
