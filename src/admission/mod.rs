@@ -61,4 +61,4 @@ pub(crate) use scan::{Neighbours, Scanned};
 pub(crate) use settings::ReviewSettings;
 pub use settings::{Audited, Enforcement};
 pub use stored::{Asked, Lookup, Stored};
-pub(crate) use validate::{check_review, validate_write};
+pub(crate) use validate::{Unchecked, check_review, validate_write};

@@ -74,7 +74,7 @@ pub(super) fn record(mut about: About<'_>, decided: DecidedReview<'_>, levels: &
     if manifest_bytes.is_some() {
         manifest = None;
     } else {
-        before = objects.before.filter(|before| !is_long(before, about.body));
+        before = objects.before.filter(|before| !exceeds_record_size(before, about.body));
     }
 
     let is_or_would_be_rejected = is_invalid && decision != Decision::Found;
@@ -134,7 +134,7 @@ impl<'a> Objects<'a> {
         let mut before = None;
         let mut manifest = match new {
             Some(new) => {
-                let new = patched(new, patch);
+                let new = apply_patch(new, patch);
                 before = old.map(|old| audit::differences(&new, &old));
                 Some(new)
             }
@@ -167,7 +167,7 @@ impl<'a> Objects<'a> {
 }
 
 /// Returns the object that `/mutate` has validated.
-fn patched<'a>(manifest: Tree<'a>, patch: &[PatchOperation]) -> Tree<'a> {
+fn apply_patch<'a>(manifest: Tree<'a>, patch: &[PatchOperation]) -> Tree<'a> {
     if patch.is_empty() {
         return manifest;
     }
@@ -178,7 +178,7 @@ fn patched<'a>(manifest: Tree<'a>, patch: &[PatchOperation]) -> Tree<'a> {
 }
 
 /// Whether the stored values that differ from the new ones are too large for a record.
-fn is_long(before: &[Before], body: &str) -> bool {
+fn exceeds_record_size(before: &[Before], body: &str) -> bool {
     // They are never much longer than the body. Checking its length first avoids serializing them for nearly every
     // record.
     body.len() > RECORDED_BYTES && serde_json::to_vec(before).is_ok_and(|text| text.len() > RECORDED_BYTES)

@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::answer::rejecting_rules;
 use super::compose::EtcdRequest;
 use super::settings::ReviewSettings;
-use super::validate::check_review;
+use super::validate::{Unchecked, check_review};
 use crate::audit::query::{Entry, Evidence};
 use crate::audit::{Decision, RecordedLevels, restored};
 use crate::etcd::raw::at;
@@ -77,7 +77,7 @@ pub fn decided(entry: &Entry) -> Replayed {
     recorded_decision(entry, &RecordedLevels::default())
 }
 
-/// Returns the same without the rules that had the level `warn`.
+/// Returns the recorded decision without the rules that had the level `warn`.
 pub(crate) fn recorded_decision(entry: &Entry, levels: &RecordedLevels) -> Replayed {
     let rejects = |rule: &&str| levels.get(*rule).is_none_or(|level| level != Level::Warn.word());
     let rules: Vec<String> = entry.rules().into_iter().filter(rejects).map(str::to_owned).collect();
@@ -113,9 +113,9 @@ pub(crate) fn decide_again(
         Err(missing) => return Ok(Replayed::NotValidated(missing)),
     };
     let found = match check_review(body.to_string().as_bytes(), settings, None) {
-        Ok(Ok(found)) => found,
-        Ok(Err(_)) => return Ok(Replayed::NotValidated(Missing::Rule)),
-        Err(_) => return Ok(Replayed::NotValidated(Missing::Manifest)),
+        Ok(found) => found,
+        Err(Unchecked::Rejected(_)) => return Ok(Replayed::NotValidated(Missing::Rule)),
+        Err(Unchecked::NoReview(_)) => return Ok(Replayed::NotValidated(Missing::Manifest)),
     };
     let levels = settings.levels.in_namespace(&entry.object.namespace);
     let then: Places<'_> = entry.violations.iter().map(|found| (&*found.rule, &*found.field)).collect();

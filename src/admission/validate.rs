@@ -13,14 +13,21 @@ use crate::audit::Stage;
 use crate::etcd::{LEAVE_FINALIZER, Operator};
 use crate::rules::{self, Finding, Findings, View};
 
-/// Returns what `/validate` finds in a review, or why it rejects the review without a rule.
+/// Why the rules have not run on a body.
+pub(crate) enum Unchecked {
+    NoReview(NoReview),
+    /// The review is rejected without a rule.
+    Rejected(Rejection),
+}
+
+/// Returns what `/validate` finds in a review.
 pub(crate) fn check_review(
     body: &[u8],
     settings: &ReviewSettings,
     stored: Option<&dyn Stored>,
-) -> Result<Result<Findings, Rejection>, NoReview> {
-    let (request, mut about) = About::read(Stage::Validate, body)?;
-    Ok(validate(request, &mut about, settings, stored))
+) -> Result<Findings, Unchecked> {
+    let (request, mut about) = About::read(Stage::Validate, body).map_err(Unchecked::NoReview)?;
+    validate(request, &mut about, settings, stored).map_err(Unchecked::Rejected)
 }
 
 /// Mutates the object at `/mutate`, and validates the request.

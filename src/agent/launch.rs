@@ -63,7 +63,7 @@ impl Agent {
                 return Ok(Blocked::new(WaitReason::Configuration, message).into());
             }
         };
-        self.context.local.set_switching(facts.config.endpoints.peer_scheme != self.peer_scheme);
+        self.context.local.set_switching(facts.config.endpoints.peer_scheme != self.wanted_peer_scheme);
         self.context.local.runs(Some((&facts.config, facts.ordinal)));
         let run = Run {
             child,

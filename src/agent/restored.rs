@@ -62,8 +62,7 @@ impl Agent {
 fn count_voters(members: &[PeerMember], config: &Config) -> Voters {
     let mut voters = Vec::new();
     for voter in members.iter().filter(|member| !member.learner) {
-        let ordinal = voter.name.rsplit('-').next().and_then(|number| number.parse().ok());
-        match ordinal.filter(|ordinal| config.member(*ordinal) == voter.name) {
+        match config.ordinal_of(&voter.name) {
             // The snapshot is from before the Etcd was scaled in.
             Some(ordinal) if ordinal >= config.replicas => {}
             ordinal => voters.push((voter.id, ordinal.is_some() || voter.name.is_empty())),

@@ -25,7 +25,7 @@ use crate::member::{MemberId, Scheme, WaitReason};
 pub(super) const SOONEST: Duration = Duration::from_millis(250);
 
 /// Longest time between two checks of an etcd that is not a settled voter.
-pub(super) const BUSY: Duration = Duration::from_secs(1);
+pub(super) const BUSY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// What an agent works with.
 pub struct Context {
@@ -72,7 +72,7 @@ pub struct Agent {
     pub(super) claim: OnceLock<Option<String>>,
     pub(super) volume_task: VolumeTask,
     /// The scheme that the member is to be registered with.
-    pub(super) peer_scheme: Scheme,
+    pub(super) wanted_peer_scheme: Scheme,
     /// The further settings of etcd. They come with the pod, so that a wrong one reaches one member only.
     pub(super) settings: Settings,
     pub(super) withdrawal: Option<Withdrawal>,
@@ -161,7 +161,7 @@ impl Agent {
             log_end: None,
             claim: OnceLock::new(),
             volume_task: VolumeTask::default(),
-            peer_scheme: Scheme::Http,
+            wanted_peer_scheme: Scheme::Http,
             settings: Settings::new(),
             withdrawal: None,
         }

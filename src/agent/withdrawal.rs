@@ -10,7 +10,7 @@ use tokio::time::{sleep, timeout};
 use crate::agent::decide::entry::is_sibling;
 use crate::agent::decide::facts::{Facts, Live};
 use crate::agent::report::api::OwnPod;
-use crate::agent::state::{Agent, BUSY, Outcome, Withdrawal};
+use crate::agent::state::{Agent, BUSY_INTERVAL, Outcome, Withdrawal};
 use crate::member::{Action, ActionRequest, Config, DRAIN_SECONDS, MemberId, Task};
 use crate::pb::etcdserverpb::StatusResponse;
 
@@ -47,7 +47,7 @@ impl Agent {
         if restarts {
             return Some(Outcome::Stop);
         }
-        next.is_some().then_some(Outcome::Again(BUSY))
+        next.is_some().then_some(Outcome::Again(BUSY_INTERVAL))
     }
 
     /// Returns the next stage of a withdrawal, or `None` if the member has to keep its clients.
@@ -84,7 +84,7 @@ impl Agent {
     }
 
     async fn drain_time(&self) -> Duration {
-        let seconds = timeout(BUSY, self.context.api.drain_seconds()).await;
+        let seconds = timeout(BUSY_INTERVAL, self.context.api.drain_seconds()).await;
         Duration::from_secs(seconds.ok().flatten().unwrap_or(DRAIN_SECONDS))
     }
 

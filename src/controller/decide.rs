@@ -112,7 +112,8 @@ pub(super) fn decide(inputs: Inputs) -> Outcome {
 fn decide_takeover(derived: &Derived) -> Option<Outcome> {
     let (state, mut plan) = takeover::next(derived)?;
     if matches!(state, State::InProgress | State::HandingBack) {
-        plan.time_waits(derived, false);
+        let changes_client_ca = false;
+        plan.time_waits(derived, changes_client_ca);
     }
     let status = takeover_status(derived, &plan, state);
     let mut events = Vec::new();

@@ -5,7 +5,7 @@ use serde::de::IgnoredAny;
 use super::Validated;
 use super::locate::locate;
 use super::select::described;
-use crate::admission::{ReviewSettings, check_review};
+use crate::admission::{ReviewSettings, Unchecked, check_review};
 use crate::diagnostics::{Finding, Level};
 use crate::manifest::Part;
 use crate::rules::{NOT_VALIDATED, REVIEW_INCOMPLETE, REVIEW_TYPO};
@@ -14,9 +14,9 @@ use crate::text::phrase::Mistake;
 /// Returns what the server would find in a review.
 pub(super) fn validated(settings: &ReviewSettings, part: Part<'_>) -> Validated {
     let found = match check_review(body(part).as_bytes(), settings, None) {
-        Ok(Ok(found)) => found,
-        Ok(Err(rejection)) => return not_validated(part, &rejection.why),
-        Err(no_review) => return not_validated(part, &no_review.explain()),
+        Ok(found) => found,
+        Err(Unchecked::Rejected(rejection)) => return not_validated(part, &rejection.why),
+        Err(Unchecked::NoReview(no_review)) => return not_validated(part, &no_review.explain()),
     };
     let object = object(part).unwrap_or(part);
     let namespace = part.field("request").and_then(|request| request.text_of("namespace"));

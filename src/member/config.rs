@@ -199,6 +199,12 @@ impl Config {
         format!("{}-{ordinal}", self.owner.name)
     }
 
+    /// Returns the ordinal of a member, or `None` if the name isn't one of this Etcd's.
+    pub(crate) fn ordinal_of(&self, member: &str) -> Option<u32> {
+        let ordinal: u32 = member.rsplit('-').next()?.parse().ok()?;
+        (self.member(ordinal) == member).then_some(ordinal)
+    }
+
     /// Returns the name of the member with this ordinal, as etcd knows it.
     pub fn member(&self, ordinal: u32) -> String {
         match &self.owner.member_name_prefix {

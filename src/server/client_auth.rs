@@ -17,7 +17,7 @@ use rustls::{
 
 use super::direct_trust::verify_directly;
 use crate::pki;
-use crate::util::crypto::is_about_form;
+use crate::util::crypto::is_unsupported_certificate;
 
 /// Verifies the certificate chain with rustls, then the names. Both happen during the handshake, so a rejected client
 /// can't send a request.
@@ -69,8 +69,10 @@ impl ClientCertVerifier for NamedClients {
             Some(chain) => chain.verify_client_cert(end_entity, intermediates, now),
             None => Err(CertificateError::UnknownIssuer.into()),
         };
+        // Clusters have certificates that Go accepts and rustls doesn't: of version 1, with a critical extension, of a CA,
+        // or listed in the CA file themselves. Only those get a second check, so that their API servers can connect.
         let verified = match chained {
-            Err(error) if is_about_form(&error) || self.trusted.contains(end_entity) => {
+            Err(error) if is_unsupported_certificate(&error) || self.trusted.contains(end_entity) => {
                 verify_directly(end_entity, &self.trusted, now)
                     .map_err(|distrust| CertificateError::Other(OtherError(Arc::new(distrust))))?;
                 ClientCertVerified::assertion()
@@ -89,8 +91,9 @@ impl ClientCertVerifier for NamedClients {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
+        // rustls parses the certificate again for its key. If it doesn't support the certificate, the key is read here.
         match verify_tls12_signature(message, certificate, signature, &self.algorithms) {
-            Err(error) if is_about_form(&error) => {}
+            Err(error) if is_unsupported_certificate(&error) => {}
             verified => return verified,
         }
         let parsed = pki::parse(certificate).ok_or(CertificateError::BadEncoding)?;

@@ -34,7 +34,7 @@ pub(crate) fn load_key(key: &PrivateKeyDer<'_>) -> Result<Arc<dyn SigningKey>, r
 }
 
 /// Whether rustls rejects a certificate only for its form: version 1, a critical extension, or being a CA.
-pub(crate) fn is_about_form(error: &impl Error) -> bool {
+pub(crate) fn is_unsupported_certificate(error: &impl Error) -> bool {
     // rustls passes these errors of its parser on without a type.
     let causes = causes(error);
     ["UnsupportedCertVersion", "UnsupportedCriticalExtension", "CaUsedAsEndEntity"]
@@ -45,7 +45,7 @@ pub(crate) fn is_about_form(error: &impl Error) -> bool {
 /// Configures a client, whose own certificate may have a form that rustls can't parse.
 pub(crate) fn with_any_version<T, E: Error>(configure: impl Fn() -> Result<T, E>) -> Result<T, E> {
     match configure() {
-        Err(error) if is_about_form(&error) => {
+        Err(error) if is_unsupported_certificate(&error) => {
             HIDES_PUBLIC_KEYS.set(true);
             let configured = configure();
             HIDES_PUBLIC_KEYS.set(false);

@@ -58,8 +58,7 @@ fn adds_with_quorum(live: &Live) -> bool {
 /// healthy, and the member without data counts against that: each would wait for the other. For the same reason, a
 /// quorum is enough even if etcd needs all voters for the add: another voter may have lost its data, too.
 pub fn blocker_of_replacement(facts: &Facts, live: &Live, own: &Member) -> Option<Blocked> {
-    let mut others = live.clone();
-    others.members.retain(|member| member.id != own.id);
+    let others = without_member(live, own.id);
     if others.voters().next().is_none() {
         let message = "it is the cluster's only voter, and its data is lost: restore a backup; or delete the Etcd and create it again, to start empty";
         return Some(Blocked::new(WaitReason::DataLost, message));
@@ -68,7 +67,15 @@ pub fn blocker_of_replacement(facts: &Facts, live: &Live, own: &Member) -> Optio
         let message = format!("its name or one of its URLs is also that of {}", other.title());
         return Some(Blocked::new(WaitReason::Collision, message));
     }
-    alarm(live).or_else(|| too_few(live, Some(own.id), SETTLED, true))
+    let quorum_suffices = true;
+    alarm(live).or_else(|| too_few(live, Some(own.id), SETTLED, quorum_suffices))
+}
+
+/// Returns the cluster as it would be after a member's removal.
+fn without_member(live: &Live, id: MemberId) -> Live {
+    let mut rest = live.clone();
+    rest.members.retain(|member| member.id != id);
+    rest
 }
 
 fn alarm(live: &Live) -> Option<Blocked> {
@@ -91,13 +98,18 @@ fn other_learner(learner: &Member) -> Blocked {
 }
 
 /// Returns why too few voters are healthy for an add, or `None` if enough are. Counts voters as etcd does before it
-/// adds a member: it needs a quorum of the larger cluster if it is `lenient`, and otherwise all.
-fn too_few(live: &Live, without: Option<MemberId>, healthy_for: Duration, lenient: bool) -> Option<Blocked> {
+/// adds a member: it needs a quorum of the larger cluster if `quorum_suffices`, and otherwise all.
+fn too_few(
+    live: &Live,
+    without: Option<MemberId>,
+    healthy_for: Duration,
+    quorum_suffices: bool,
+) -> Option<Blocked> {
     let voters: Vec<&Member> =
         live.members.iter().filter(|member| !member.learner && Some(member.id) != without).collect();
     let needed = match voters.len() {
         0 | 1 => voters.len(),
-        number if lenient => quorum(number + 1),
+        number if quorum_suffices => quorum(number + 1),
         number => number,
     };
     let is_healthy = |voter: &Member| voter.healthy_for.is_some_and(|time| time >= healthy_for);

@@ -8,22 +8,29 @@ use crate::member::{MemberId, WaitReason};
 
 pub(super) fn leave(facts: &Facts) -> Option<Step> {
     if let Some(MembershipState::Left { id, .. }) = facts.own_record().map(|record| &record.membership) {
-        return Some(left(facts, *id));
+        return Some(after_leaving(facts, *id));
     }
     let request = facts.controller_view()?.removal_request.as_ref()?;
-    let Some((member, _)) = ids_in_log(facts) else {
-        let in_list = facts.live().and_then(|live| entry::own(facts, live)).map(|member| member.id);
-        let is_own = [facts.recorded_id(), in_list].contains(&Some(request.member));
-        return is_own.then_some(Step::Leave(request.member));
-    };
+    match ids_in_log(facts) {
+        Some((member, _)) if member == request.member => follow_request_with_log(facts, member),
+        Some(_) => None,
+        None => follow_request_without_log(facts, request.member),
+    }
+}
+
+fn follow_request_without_log(facts: &Facts, requested: MemberId) -> Option<Step> {
+    let in_list = facts.live().and_then(|live| entry::own(facts, live)).map(|member| member.id);
+    let is_own = [facts.recorded_id(), in_list].contains(&Some(requested));
+    is_own.then_some(Step::Leave(requested))
+}
+
+fn follow_request_with_log(facts: &Facts, member: MemberId) -> Option<Step> {
     if is_member_of_another_etcd(facts, member) {
         return None;
     }
     // A cluster that doesn't answer may have no quorum without this very member. So it runs until the others can do without it.
-    if member != request.member || facts.live().is_none() {
-        return None;
-    }
-    Some(leave_with_data(facts, member))
+    let cluster_answers = facts.live().is_some();
+    cluster_answers.then(|| leave_with_data(facts, member))
 }
 
 /// Whether the volume is that of another Etcd, whose member the cluster still has. The controller takes the id in a removal
@@ -46,28 +53,33 @@ fn leave_with_data(facts: &Facts, member: MemberId) -> Step {
 
 /// Decides for a member that has left its cluster: it stays down. If it is wanted again, or if a new Etcd of the same name
 /// got its `PersistentVolumeClaim`, the pod starts over once the member list shows that the member is gone.
-fn left(facts: &Facts, id: MemberId) -> Step {
+fn after_leaving(facts: &Facts, id: MemberId) -> Step {
     let is_of_this_etcd = facts.own_record().is_some_and(|record| record.etcd == facts.config.owner.uid);
-    if is_of_this_etcd && !facts.config.wants(facts.ordinal) {
+    if !is_of_this_etcd {
+        return after_leaving_earlier_etcd(facts, id);
+    }
+    if !facts.config.wants(facts.ordinal) {
         return wait(WaitReason::Removed, format!("member {id} left the cluster, and stays down"));
     }
-    let may_join = is_of_this_etcd || facts.config.source.is_some();
-    if may_join {
-        match &facts.cluster {
-            Err(unseen) => return wait(unseen.why, unseen.message.clone()),
-            Ok(live) if !live.lists(id) => return Step::Forget,
-            Ok(_) => {}
-        }
-    }
-    if is_of_this_etcd {
-        return wait(WaitReason::Removed, format!("member {id} left the cluster, whose list still has it"));
-    }
+    forget_once_unlisted(facts, id, format!("member {id} left the cluster, whose list still has it"))
+}
+
+fn after_leaving_earlier_etcd(facts: &Facts, id: MemberId) -> Step {
     let message = format!(
         "{} is that of member {id}, which left its cluster with an earlier Etcd of this name: if nobody needs its \
          data, delete the PVC and the pod",
         claim(facts)
     );
-    wait(WaitReason::Removed, message)
+    let may_join = facts.config.source.is_some();
+    if may_join { forget_once_unlisted(facts, id, message) } else { wait(WaitReason::Removed, message) }
+}
+
+fn forget_once_unlisted(facts: &Facts, id: MemberId, message_while_listed: String) -> Step {
+    match &facts.cluster {
+        Err(unseen) => wait(unseen.why, unseen.message.clone()),
+        Ok(live) if live.lists(id) => wait(WaitReason::Removed, message_while_listed),
+        Ok(_) => Step::Forget,
+    }
 }
 
 /// Sets aside a log with the id of a removed entry. etcd was started for the entry that was added last, but took the id
@@ -96,17 +108,18 @@ pub(super) fn removed_as_planned(facts: &Facts) -> Option<Step> {
 /// still has it as a learner. If it started instead, the old request could still take effect afterwards.
 pub(super) fn removal_without_answer(facts: &Facts) -> Option<Step> {
     let (member, live) = own_cluster(facts)?;
-    let gives_up =
+    let is_removing_itself =
         matches!(facts.own_record()?.membership, MembershipState::Rejoining { id, .. } if id == member);
-    (gives_up && live.member(member)?.learner).then_some(Step::RemoveOwn(member))
+    (is_removing_itself && live.member(member)?.learner).then_some(Step::RemoveOwn(member))
 }
 
 pub(super) fn removed_itself(facts: &Facts) -> Option<Step> {
     let (member, live) = own_cluster(facts)?;
     let record = facts.own_record()?;
-    let gives_up = matches!(record.membership, MembershipState::Rejoining { id, .. } if id == member);
-    let gave_up = gives_up || record.given_up == Some(member);
-    (gave_up && !live.lists(member)).then_some(Step::SetAside)
+    let is_removing_itself =
+        matches!(record.membership, MembershipState::Rejoining { id, .. } if id == member);
+    let is_own_removal = is_removing_itself || record.given_up == Some(member);
+    (is_own_removal && !live.lists(member)).then_some(Step::SetAside)
 }
 
 pub(super) fn removed_by_somebody(facts: &Facts) -> Option<Step> {

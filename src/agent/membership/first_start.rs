@@ -9,6 +9,7 @@ use crate::member::{BootstrapPermit, WaitReason};
 
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::{Data, Facts};
+use crate::agent::membership::restore::Recovery;
 use crate::agent::membership::{preflight, reach};
 use crate::agent::process::settings::{StartMode, initial_cluster};
 pub use crate::agent::state::FirstStart;
@@ -47,8 +48,8 @@ impl Agent {
         }
         let recovered = if let Some(request) = &permit.restore {
             match self.recover(facts, &permit, request, shutdown).await? {
-                Ok(recovered) => Some(recovered),
-                Err(next) => return Ok(next),
+                Recovery::Ready(recovered) => Some(recovered),
+                Recovery::NotYet(next) => return Ok(next),
             }
         } else {
             self.context.volume.end_recovery()?;

@@ -22,6 +22,15 @@ const TURN: Duration = Duration::from_millis(300);
 /// Number of times in a row that a learner's etcd may end before its data is copied again.
 const EARLY_EXITS_MAX: u32 = 3;
 
+/// What has become of a learner whose join has failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::agent) enum Removal {
+    /// It is removed, or may be: the next observation shows it.
+    Presumed,
+    /// It is no learner in the member list, or the request has failed.
+    NotDone,
+}
+
 impl Agent {
     /// Adds this member as a learner, after the checks that etcd itself would do too late.
     pub(in crate::agent) async fn add(&mut self, facts: &Facts, seen: Option<Seen>) -> io::Result<Next> {
@@ -143,28 +152,27 @@ impl Agent {
         useless
     }
 
-    /// Removes a learner whose join has failed. Returns true if it is removed, or may be: the next observation shows
-    /// it.
+    /// Removes a learner whose join has failed.
     pub(in crate::agent) async fn give_up(
         &self,
         record: &mut Record,
         id: MemberId,
         seen: &Seen,
-    ) -> io::Result<bool> {
+    ) -> io::Result<Removal> {
         if !seen.live.is_learner(id) {
-            return Ok(false);
+            return Ok(Removal::NotDone);
         }
         let file = self.context.volume.record();
         record.membership = MembershipState::Rejoining { id, cluster: seen.live.cluster };
         file.write(record)?;
         match seen.remove(id).await {
-            Ok(()) => Ok(true),
-            Err(fault) if matches!(fault.kind, Kind::NotFound | Kind::Unknown) => Ok(true),
+            Ok(()) => Ok(Removal::Presumed),
+            Err(fault) if matches!(fault.kind, Kind::NotFound | Kind::Unknown) => Ok(Removal::Presumed),
             Err(fault) => {
                 tracing::warn!(member = %id, %fault, "can't be taken out");
                 record.membership = MembershipState::Running { id, cluster: seen.live.cluster };
                 file.write(record)?;
-                Ok(false)
+                Ok(Removal::NotDone)
             }
         }
     }

@@ -15,21 +15,21 @@ use crate::etcd_client::{Endpoint, Fault, Kind, List};
 use crate::member::{ClusterId, Config, MemberId, Scheme};
 
 /// Returns the scheme of the pod's own URL among those of its entry.
-fn registered(facts: &Facts, urls: &[String]) -> Option<Scheme> {
+fn scheme_of_own_url(facts: &Facts, urls: &[String]) -> Option<Scheme> {
     let own = places(facts.config.peer_urls(facts.ordinal).get(..1)?);
     urls.iter().find(|url| places(std::slice::from_ref(url)) == own).map(|url| Scheme::of(url))
 }
 
 /// Returns the member's scheme in the list of a running cluster.
-fn listed(facts: &Facts, live: &Live) -> Option<Scheme> {
+fn scheme_in_member_list(facts: &Facts, live: &Live) -> Option<Scheme> {
     let entry = live.members.iter().find(|member| is_of(&facts.config, facts.ordinal, member))?;
-    registered(facts, &entry.peer_urls)
+    scheme_of_own_url(facts, &entry.peer_urls)
 }
 
 /// Returns the scheme that the member is known by: in the member list, or else when etcd last ran on its data.
-fn known(facts: &Facts) -> Option<Scheme> {
+fn last_known_scheme(facts: &Facts) -> Option<Scheme> {
     if let Some(live) = facts.live()
-        && let Some(scheme) = listed(facts, live)
+        && let Some(scheme) = scheme_in_member_list(facts, live)
     {
         return Some(scheme);
     }
@@ -44,32 +44,32 @@ impl Agent {
     /// Notes the scheme that this pod is to have.
     pub(in crate::agent) fn want_peer_scheme(&mut self, config: &Config) {
         let is_plain = self.context.mounted.modes.peers.is_plain;
-        self.peer_scheme = if is_plain { Scheme::Http } else { config.endpoints.peer_scheme };
+        self.wanted_peer_scheme = if is_plain { Scheme::Http } else { config.endpoints.peer_scheme };
     }
 
     /// Gives the configuration the scheme that etcd must start with.
     pub(in crate::agent) fn choose_peer_scheme(&mut self, facts: &mut Facts) {
         self.want_peer_scheme(&facts.config);
-        let known = known(facts).filter(|scheme| self.can_listen(*scheme));
-        facts.config.set_peer_scheme(known.unwrap_or(self.peer_scheme));
+        let usable = last_known_scheme(facts).filter(|scheme| self.can_listen(*scheme));
+        facts.config.set_peer_scheme(usable.unwrap_or(self.wanted_peer_scheme));
     }
 
     fn can_listen(&self, scheme: Scheme) -> bool {
         scheme == Scheme::Http || self.context.mounted.has_peer_tls()
     }
 
-    /// Registers a voter with the wanted scheme. Returns whether etcd must restart with that.
+    /// Registers a voter with the wanted scheme. etcd's listener only follows with a restart.
     pub(in crate::agent) async fn register_peer_scheme(
         &self,
         facts: &Facts,
         own: MemberId,
         endpoint: &Endpoint,
         list: &List,
-    ) -> Result<bool, Fault> {
-        let wanted = self.peer_scheme;
+    ) -> Result<(), Fault> {
+        let wanted = self.wanted_peer_scheme;
         let entry = list.members.iter().find(|member| member.id == own.0);
         if let Some(entry) = entry
-            && registered(facts, &entry.peer_urls).is_some_and(|scheme| scheme != wanted)
+            && scheme_of_own_url(facts, &entry.peer_urls).is_some_and(|scheme| scheme != wanted)
         {
             if wanted == Scheme::Https {
                 self.check_switched_peers(list).await?;
@@ -77,7 +77,7 @@ impl Agent {
             endpoint.update(own, entry.peer_urls.iter().map(|url| wanted.applied_to(url)).collect()).await?;
             tracing::info!(scheme = wanted.name(), "registered the peer URL with another scheme");
         }
-        Ok(facts.config.endpoints.peer_scheme != wanted)
+        Ok(())
     }
 
     /// Fails if the TLS handshake fails with a member that has switched to `https`. An evicted member gets the new template
@@ -103,7 +103,8 @@ impl Agent {
         cluster: Option<ClusterId>,
     ) -> bool {
         let Ok(seen) = self.observer.observe().await else { return false };
-        Some(seen.live.cluster) == cluster && listed(facts, &seen.live) == Some(self.peer_scheme)
+        Some(seen.live.cluster) == cluster
+            && scheme_in_member_list(facts, &seen.live) == Some(self.wanted_peer_scheme)
     }
 
     /// Says what the spec lacks for the cluster in a member's data, if that has no quorum: its Etcd may have been created again.
@@ -113,10 +114,7 @@ impl Agent {
         members: &[PeerMember],
     ) -> Option<String> {
         let voters = members.iter().filter(|member| !member.learner);
-        let ordinal = |name: &str| {
-            name.rsplit('-').next()?.parse::<u32>().ok().filter(|ordinal| config.member(*ordinal) == name)
-        };
-        let last = voters.clone().filter_map(|voter| ordinal(&voter.name)).max();
+        let last = voters.clone().filter_map(|voter| config.ordinal_of(&voter.name)).max();
         let names: BTreeSet<&str> = voters.clone().map(|voter| voter.name.as_str()).collect();
         if let Some(last) = last.filter(|last| *last >= config.replicas) {
             let names = Vec::from_iter(names).join(", ");
@@ -137,9 +135,9 @@ impl Agent {
 
     /// Returns the scheme that an etcd without a quorum has in its member list, if its listener has yet to get it.
     pub(in crate::agent) fn missed_scheme(&self, facts: &Facts, members: &[PeerMember]) -> Option<Scheme> {
-        let scheme = members.iter().find_map(|member| registered(facts, &member.peer_urls))?;
+        let scheme = members.iter().find_map(|member| scheme_of_own_url(facts, &member.peer_urls))?;
         // The list of a running cluster is newer than this member's own.
-        let is_current = scheme == self.peer_scheme || facts.live().is_none();
+        let is_current = scheme == self.wanted_peer_scheme || facts.live().is_none();
         let is_missed = scheme != facts.config.endpoints.peer_scheme;
         (is_missed && is_current && self.can_listen(scheme)).then_some(scheme)
     }
@@ -160,11 +158,11 @@ mod tests {
         };
         (facts.record, facts.cluster) = (RecordState::Record(Box::new(before)), Ok(live(Vec::new())));
         facts.config.set_peer_scheme(Scheme::Https);
-        assert_eq!(known(&facts), None);
+        assert_eq!(last_known_scheme(&facts), None);
         facts.data = Data::Log { member: id, cluster: CLUSTER };
-        assert_eq!(known(&facts), Some(Scheme::Http));
+        assert_eq!(last_known_scheme(&facts), Some(Scheme::Http));
         facts.cluster =
             Ok(live(vec![voter(7, "main-0", &["http://a:1", "https://main-0.main-peer.shop.svc:2380"])]));
-        assert_eq!(known(&facts), Some(Scheme::Https));
+        assert_eq!(last_known_scheme(&facts), Some(Scheme::Https));
     }
 }

@@ -27,19 +27,27 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(5);
 /// Time before another attempt. Each one reads the whole backup.
 const RETRY_AFTER: Duration = Duration::from_secs(10);
 
+/// How far the recovery of a backup is.
+pub(super) enum Recovery {
+    /// This data directory was complete before the agent decided, so etcd may start with it.
+    Ready(PathBuf),
+    /// etcd must not start yet, and the agent does this instead.
+    NotYet(Next),
+}
+
 impl Agent {
-    /// Recovers a backup in the volume, next to the data directory. Returns the recovered data directory, or what to do
-    /// next. The permit isn't used up by it, so that the controller can still give another one.
+    /// Recovers a backup in the volume, next to the data directory.
+    /// The permit isn't used up by it, so that the controller can still give another one.
     pub(super) async fn recover(
         &mut self,
         facts: &Facts,
         permit: &BootstrapPermit,
         request: &RestoreRequest,
         shutdown: &CancellationToken,
-    ) -> io::Result<Result<PathBuf, Next>> {
+    ) -> io::Result<Recovery> {
         let recovered = self.context.volume.recovered(permit);
         if recovered.exists() {
-            return Ok(Ok(recovered));
+            return Ok(Recovery::Ready(recovered));
         }
         let scratch = self.context.volume.scratch()?;
         let member = restored_member(facts, permit);
@@ -49,7 +57,7 @@ impl Agent {
             tokio::select! {
                 done = &mut work => break done,
                 () = sleep(REPORT_INTERVAL) => {}
-                () = shutdown.cancelled() => return Ok(Err(Next::End)),
+                () = shutdown.cancelled() => return Ok(Recovery::NotYet(Next::End)),
             }
             let step = match *now.borrow() {
                 Some(progress) => progress.to_string(),
@@ -63,11 +71,14 @@ impl Agent {
             // again before it uses the permit.
             Ok(directory) => {
                 std::fs::rename(directory, &recovered)?;
-                Ok(Err(Next::Now))
+                Ok(Recovery::NotYet(Next::Now))
             }
             Err(fault) => {
                 let message = format!("can't recover {} from {}: {fault}", request.moment, request.store);
-                Ok(Err(Next::Pause(Blocked::new(WaitReason::RestoreFailed, message), RETRY_AFTER)))
+                Ok(Recovery::NotYet(Next::Pause(
+                    Blocked::new(WaitReason::RestoreFailed, message),
+                    RETRY_AFTER,
+                )))
             }
         }
     }
@@ -104,7 +115,8 @@ pub(in crate::agent) async fn recover_backup(
     let location = Location { endpoint: request.endpoint_url.clone(), ..request.store.parse()? };
     let credentials = request.credentials.as_deref().map(|path| Credentials::read(Path::new(path)));
     let store = Store::open(location, &credentials.transpose()?.unwrap_or_default())?;
-    let prepared = Prepared::read(&store, request.moment.parse()?, false).await?;
+    let only_of_druid = false;
+    let prepared = Prepared::read(&store, request.moment.parse()?, only_of_druid).await?;
     let outcome = prepared.recover(&store, tools, scratch, progress).await?;
     if outcome.lacks_v2 {
         tracing::warn!("{V2_WARNING}");

@@ -105,7 +105,7 @@ impl Child {
     pub(in crate::agent) fn start_hiding(
         binary: &Binary,
         file: &Path,
-        hidden: &'static [&str],
+        hidden_levels: &'static [&str],
     ) -> io::Result<Self> {
         let mut process = command(&binary.path)
             .arg("--config-file")
@@ -120,8 +120,8 @@ impl Child {
         let lines = Arc::new(Mutex::new(Lines::default()));
         let closed = CancellationToken::new();
         let readers = [
-            forward_output(process.stdout.take(), Arc::clone(&lines), hidden, closed.clone()),
-            forward_output(process.stderr.take(), Arc::clone(&lines), hidden, closed.clone()),
+            forward_output(process.stdout.take(), Arc::clone(&lines), hidden_levels, closed.clone()),
+            forward_output(process.stderr.take(), Arc::clone(&lines), hidden_levels, closed.clone()),
         ];
         Ok(Self { process, lines, readers, closed })
     }
@@ -225,38 +225,60 @@ fn command(path: &Path) -> Command {
 fn forward_output(
     from: Option<impl AsyncRead + Unpin + Send + 'static>,
     lines: Arc<Mutex<Lines>>,
-    hidden: &'static [&str],
+    hidden_levels: &'static [&str],
     closed: CancellationToken,
 ) -> JoinHandle<()> {
     tokio::spawn(async move {
         let Some(mut from) = from else { return };
         let mut buffer = vec![0; 8192];
-        let mut hides = None;
+        let mut filter = LevelFilter { hidden_levels, position: Position::LineStart };
         while let Ok(length @ 1..) = from.read(&mut buffer).await {
             let bytes = buffer.get(..length).unwrap_or_default();
             lines.lock().unwrap_or_else(PoisonError::into_inner).feed(bytes);
             // An output that can't be written must neither end nor block a member.
-            telemetry::write(&shown(bytes, hidden, &mut hides));
+            telemetry::write(&filter.apply(bytes));
         }
         closed.cancel();
     })
 }
 
-/// Removes the lines of hidden levels from a piece of output. `hides` is what was decided about a line that goes on.
-fn shown(bytes: &[u8], hidden: &[&str], hides: &mut Option<bool>) -> Vec<u8> {
-    let is_hidden = |line: &[u8]| {
-        let level = line.strip_prefix(br#"{"level":""#).unwrap_or_default();
-        hidden.iter().any(|hidden| level.starts_with(hidden.as_bytes()))
-    };
-    let mut shown = Vec::new();
-    for part in bytes.split_inclusive(|byte| *byte == b'\n') {
-        let is_hidden = hides.unwrap_or_else(|| is_hidden(part));
-        *hides = (!part.ends_with(b"\n")).then_some(is_hidden);
-        if !is_hidden {
-            shown.extend_from_slice(part);
+/// Removes the lines of some levels from output that arrives in pieces.
+struct LevelFilter<'a> {
+    hidden_levels: &'a [&'a str],
+    position: Position,
+}
+
+/// Where the last piece of output ended. Only the start of a line shows its level.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Position {
+    LineStart,
+    InShownLine,
+    InHiddenLine,
+}
+
+impl LevelFilter<'_> {
+    /// Returns what is passed on of the next piece.
+    fn apply(&mut self, bytes: &[u8]) -> Vec<u8> {
+        let mut output = Vec::new();
+        for part in bytes.split_inclusive(|byte| *byte == b'\n') {
+            if self.position == Position::LineStart {
+                self.position =
+                    if self.has_hidden_level(part) { Position::InHiddenLine } else { Position::InShownLine };
+            }
+            if self.position == Position::InShownLine {
+                output.extend_from_slice(part);
+            }
+            if part.ends_with(b"\n") {
+                self.position = Position::LineStart;
+            }
         }
+        output
     }
-    shown
+
+    fn has_hidden_level(&self, line: &[u8]) -> bool {
+        let level = line.strip_prefix(br#"{"level":""#).unwrap_or_default();
+        self.hidden_levels.iter().any(|hidden| level.starts_with(hidden.as_bytes()))
+    }
 }
 
 #[cfg(test)]

@@ -32,6 +32,14 @@ pub struct Reporter {
     renewed: Instant,
 }
 
+/// What the API server must check before it stores a report.
+#[derive(Clone, Copy)]
+enum Precondition<'a> {
+    None,
+    /// The pod is still as it was read.
+    Unchanged(&'a OwnPod),
+}
+
 /// Time between two writes that differ only in the message of a wait. Endpoints that fail in turn must not cause a
 /// write each time.
 const REWORDED: Duration = Duration::from_secs(30);
@@ -181,13 +189,13 @@ impl Reporter {
         let has_same_parts = self.security == self.written_security
             && self.stamp == self.written_stamp
             && !self.usage.is_news(&self.written_usage);
-        let Some((written, at)) = &self.written else { return self.write_over(None).await };
+        let Some((written, at)) = &self.written else { return self.write_at_once().await };
         if !has_same_parts || is_news(written, &self.report, at.elapsed()) {
-            return self.write_over(None).await;
+            return self.write_at_once().await;
         }
         if self.renewed.elapsed() >= RENEWED.unsigned_abs() {
             // With newer numbers, the controller would write, too.
-            self.send(written, &self.written_usage, None).await?;
+            self.send(written, &self.written_usage, Precondition::None).await?;
             self.renewed = Instant::now();
         }
         Ok(())
@@ -195,7 +203,7 @@ impl Reporter {
 
     /// Writes the report in any case. Even if only the message of a wait has changed, it would soon be replaced.
     pub async fn write_at_once(&mut self) -> Result<(), ApiFault> {
-        self.write_over(None).await
+        self.write_if(Precondition::None).await
     }
 
     /// Marks the bootstrap permit with this token as used. The write fails if the pod has changed since it was read.
@@ -203,23 +211,32 @@ impl Reporter {
     pub async fn take(&mut self, pod: &OwnPod, token: &str) -> Result<(), ApiFault> {
         let new = Report { used_permit: Some(token.to_owned()), waiting: None, ..self.report.clone() };
         let before = std::mem::replace(&mut self.report, new);
-        let written = self.write_over(Some(pod)).await;
+        let written = self.write_if(Precondition::Unchanged(pod)).await;
         if written.is_err() {
             self.report = before;
         }
         written
     }
 
-    async fn send(&self, report: &Report, usage: &Usage, pod: Option<&OwnPod>) -> Result<(), ApiFault> {
+    async fn send(
+        &self,
+        report: &Report,
+        usage: &Usage,
+        precondition: Precondition<'_>,
+    ) -> Result<(), ApiFault> {
         let stamp = Stamp { written: Some(now()), ..self.stamp.clone() };
         let annotation = report.annotation_with(&self.security, usage, &stamp).map_err(ApiFault::TooLong)?;
+        let pod = match precondition {
+            Precondition::None => None,
+            Precondition::Unchanged(pod) => Some(pod),
+        };
         self.api.report(&annotation, pod).await
     }
 
-    async fn write_over(&mut self, pod: Option<&OwnPod>) -> Result<(), ApiFault> {
+    async fn write_if(&mut self, precondition: Precondition<'_>) -> Result<(), ApiFault> {
         // A write without an answer may have been stored.
         self.written = None;
-        self.send(&self.report, &self.usage, pod).await?;
+        self.send(&self.report, &self.usage, precondition).await?;
         self.renewed = Instant::now();
         self.written = Some((self.report.clone(), self.renewed));
         self.written_stamp.clone_from(&self.stamp);
@@ -231,29 +248,34 @@ impl Reporter {
 
 /// Whether a report has changed enough to be written, `since` after the last one.
 fn is_news(written: &Report, report: &Report, since: Duration) -> bool {
-    let mut reworded = report.clone();
-    if let Some(new) = &mut reworded.waiting
+    !written.says_the_same_as(&without_deferred_changes(written, report, since))
+}
+
+/// Returns the report with the written values in place of those whose change isn't due yet.
+fn without_deferred_changes(written: &Report, report: &Report, since: Duration) -> Report {
+    let mut due = report.clone();
+    if let Some(new) = &mut due.waiting
         && let Some(old) = &written.waiting
         && new.why == old.why
         && since < REWORDED
     {
         new.message.clone_from(&old.message);
     }
-    if let Some(new) = &mut reworded.progress
+    if let Some(new) = &mut due.progress
         && let Some(old) = written.progress
         && since < MOVED
     {
         *new = old;
     }
-    let new = reworded.committed.unwrap_or_default();
+    let new = due.committed.unwrap_or_default();
     let old = written.committed.unwrap_or_default();
     let lacks_voter = report.members.iter().any(|member| member.unhealthy);
     let time = if lacks_voter { COMMITTED_WITH_FEWER } else { COMMITTED };
     let more = if lacks_voter { 1 } else { COMMITTED_MORE };
     if since < time || new < old.saturating_add(more) {
-        reworded.committed = written.committed;
+        due.committed = written.committed;
     }
-    !written.says_the_same_as(&reworded)
+    due
 }
 
 fn revision(status: &StatusResponse) -> u64 {

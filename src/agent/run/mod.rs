@@ -20,7 +20,7 @@ use crate::agent::report::api::OwnPod;
 pub use crate::agent::state::{Agent, Context};
 use crate::agent::state::{Decision, FirstStart, Next, Observation, SOONEST, pace};
 use crate::agent::volume::record::MembershipState;
-use crate::agent::volume::succession::{held, next_move};
+use crate::agent::volume::succession::{cluster_in_volume, next_move};
 use crate::member::{MemberId, WaitReason};
 
 /// Longest time between two observations while a member waits. Each one sends requests to the API server and the
@@ -142,7 +142,7 @@ impl Agent {
     async fn follow_succession(&mut self, facts: &Facts, pod: Option<&OwnPod>) -> io::Result<Option<Next>> {
         let recorded = facts.controller_view().and_then(|view| view.formed);
         if let Some(recorded) = recorded {
-            let holds_another = held(facts).is_some_and(|held| held != recorded);
+            let holds_another = cluster_in_volume(facts).is_some_and(|held| held != recorded);
             let former =
                 if holds_another { self.context.api.former_clusters().await } else { Ok(Vec::new()) };
             let former = match former {
@@ -153,11 +153,12 @@ impl Agent {
             if let Some(next) = next_move(facts, &former, is_prepared) {
                 tracing::info!(?next, cluster = %recorded, "a new cluster has succeeded the former one");
                 self.log_end = None;
-                self.context.volume.make(next)?;
+                self.context.volume.carry_out(next)?;
                 return Ok(Some(Next::Now));
             }
         }
-        let stays_down = self.work_on_volume(facts, pod, false).await;
+        let etcd_runs = false;
+        let stays_down = self.work_on_volume(facts, pod, etcd_runs).await;
         if !stays_down {
             return Ok(None);
         }

@@ -3,13 +3,14 @@
 use std::io;
 use std::time::Instant;
 
+use super::requests::Departure;
 use super::usage::quota_used;
 use super::{NO_QUORUM, REACHED_WITHIN, Run};
 use crate::agent::background::Running;
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::{Data, Facts};
 use crate::agent::etcd::peer;
-use crate::agent::state::{Agent, BUSY, Outcome};
+use crate::agent::state::{Agent, BUSY_INTERVAL, Outcome};
 use crate::agent::volume::record::{MembershipState, Record, RecordState};
 use crate::etcd_client::Kind;
 use crate::member::{Authentication, Role, Scheme, WaitReason};
@@ -22,12 +23,13 @@ impl Agent {
         {
             let message = format!("etcd doesn't answer while it is at work on the task {task}");
             self.report_wait(Some(&Blocked::new(WaitReason::Unhealthy, message))).await;
-            return Ok(Outcome::Again(BUSY));
+            return Ok(Outcome::Again(BUSY_INTERVAL));
         }
         // If the API server doesn't answer, there is no request to carry out.
         let (pod, status) = tokio::join!(self.context.api.own_pod(), self.context.local.status());
         let pod = pod.ok();
-        let must_stop = self.work_on_volume(facts, pod.as_ref(), true).await;
+        let etcd_runs = true;
+        let must_stop = self.work_on_volume(facts, pod.as_ref(), etcd_runs).await;
         if must_stop {
             return Ok(Outcome::Stop);
         }
@@ -57,7 +59,7 @@ impl Agent {
                 return Ok(self.supervise_without_user().await);
             }
             Some(Err(fault)) => return self.supervise_starting(facts, run, &fault.to_string()).await,
-            None => return Ok(Outcome::Again(BUSY)),
+            None => return Ok(Outcome::Again(BUSY_INTERVAL)),
         };
         let committed = run.applied.note(status.raft_applied_index, Instant::now());
         if let Some(reporter) = &mut self.reporter {
@@ -72,7 +74,7 @@ impl Agent {
         {
             return Ok(outcome);
         }
-        if self.leave_on_request(facts, &mut run.record, &status, pod.as_ref()).await? {
+        if self.leave_on_request(facts, &mut run.record, &status, pod.as_ref()).await? == Departure::Left {
             self.set_withdrawal(None);
             return Ok(Outcome::Stop);
         }
@@ -84,12 +86,12 @@ impl Agent {
 
     /// Compares the member list of an etcd that has no leader with its listener, and with the spec.
     async fn check_own_list(&mut self, facts: &Facts, run: &mut Run) -> io::Result<Option<Outcome>> {
-        let is_switching = facts.config.endpoints.peer_scheme != self.peer_scheme;
+        let is_switching = facts.config.endpoints.peer_scheme != self.wanted_peer_scheme;
         if is_switching
             && run.started.elapsed() > REACHED_WITHIN
             && self.has_registered_peer_scheme(facts, run.record.membership.cluster()).await
         {
-            return self.restart_with_peer_scheme(&mut run.record, self.peer_scheme).map(Some);
+            return self.restart_with_peer_scheme(&mut run.record, self.wanted_peer_scheme).map(Some);
         }
         // Otherwise the list has fitted when etcd started, and a question would only delay the requests that recover the cluster.
         let is_unproved =
@@ -111,7 +113,7 @@ impl Agent {
             return Ok(None);
         };
         self.report_wait(Some(&Blocked::new(WaitReason::Unhealthy, format!("{NO_QUORUM}: {why}")))).await;
-        Ok(Some(Outcome::Again(BUSY)))
+        Ok(Some(Outcome::Again(BUSY_INTERVAL)))
     }
 
     /// Whether etcd was started without the API server, as a member of a cluster that another one has succeeded.
@@ -176,7 +178,7 @@ impl Agent {
                     reporter.role(Some(Role::Learner));
                 }
                 self.report_wait(Some(&blocked)).await;
-                Outcome::Again(BUSY)
+                Outcome::Again(BUSY_INTERVAL)
             }
             Ok(role) => {
                 let list = self.context.local.list_without_user().await;
@@ -185,7 +187,7 @@ impl Agent {
             Err(fault) => {
                 let message = format!("etcd demands a user, and doesn't tell how it is without one: {fault}");
                 self.report_wait(Some(&Blocked::new(WaitReason::Authentication, message))).await;
-                Outcome::Again(BUSY)
+                Outcome::Again(BUSY_INTERVAL)
             }
         }
     }

@@ -7,9 +7,10 @@ use super::{PROMOTION, REACHED_WITHIN, RESOLVED_WITHIN, Run};
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::{Facts, Live};
 use crate::agent::etcd::observe::Seen;
+use crate::agent::membership::join::Removal;
 use crate::agent::membership::promotion::{View, blocker_of_data, not_reached};
 use crate::agent::membership::stall::Stage;
-use crate::agent::state::{Agent, BUSY, Outcome, pace};
+use crate::agent::state::{Agent, BUSY_INTERVAL, Outcome, pace};
 use crate::etcd_client::Kind;
 use crate::member::comparison::{Comparison, Verdict};
 use crate::member::{MemberId, Role, WaitReason};
@@ -40,12 +41,12 @@ impl Agent {
         if let Some(id) = failed_join(run, stage)
             && let Ok(seen) = &cluster
             && let Some(blocked) = &blocked
-            && self.give_up(&mut run.record, id, seen).await?
+            && self.give_up(&mut run.record, id, seen).await? == Removal::Presumed
         {
             return Ok(Outcome::Failed(explain_failed_join(blocked, id)));
         }
         self.report_wait(blocked.as_ref()).await;
-        Ok(Outcome::Again(pace(run.started.elapsed(), BUSY)))
+        Ok(Outcome::Again(pace(run.started.elapsed(), BUSY_INTERVAL)))
     }
 
     /// Promotes the learner, or returns why it can't be promoted yet. The next check shows the result, as etcd itself
@@ -114,7 +115,7 @@ impl Agent {
         let stage = Stage::Behind { received: self.context.volume.received(), applied: 0 };
         if let Some(id) = failed_join(run, stage)
             && let Ok(seen) = self.observer.observe().await
-            && self.give_up(&mut run.record, id, &seen).await?
+            && self.give_up(&mut run.record, id, &seen).await? == Removal::Presumed
         {
             return Ok(Outcome::Failed(explain_failed_join(&blocked, id)));
         }
@@ -122,7 +123,7 @@ impl Agent {
             reporter.role(None);
         }
         self.report_wait(Some(&blocked)).await;
-        Ok(Outcome::Again(pace(run.started.elapsed(), BUSY)))
+        Ok(Outcome::Again(pace(run.started.elapsed(), BUSY_INTERVAL)))
     }
 }
 

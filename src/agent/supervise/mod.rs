@@ -34,13 +34,13 @@ use crate::agent::membership::promotion::PromotionCheck;
 use crate::agent::membership::stall::Stall;
 use crate::agent::process::child::Child;
 use crate::agent::report::meter::Meter;
-use crate::agent::state::{Agent, BUSY, Next, Outcome};
+use crate::agent::state::{Agent, BUSY_INTERVAL, Next, Outcome};
 use crate::agent::volume::record::Record;
 use crate::agent::volume::v2_store::Watched;
 use crate::member::MemberId;
 
 /// Time between two checks of a settled voter.
-const SETTLED: Duration = Duration::from_secs(10);
+const SETTLED_INTERVAL: Duration = Duration::from_secs(10);
 /// Time limit for etcd's own shutdown, within the pod's 60 s together with the handover and the drain time.
 const GRACE: Duration = Duration::from_secs(18);
 /// How long a requested promotion may still take effect, whatever etcd answered. This is longer than etcd itself waits
@@ -107,7 +107,7 @@ impl Agent {
             let closed = run.child.output_closed();
             let exit = async {
                 closed.await;
-                sleep(BUSY).await;
+                sleep(BUSY_INTERVAL).await;
             };
             let check = async {
                 if let Some((request, done)) = finished {
@@ -124,7 +124,7 @@ impl Agent {
             // If only the record can't be written, etcd keeps running.
             let outcome = outcome.unwrap_or_else(|error| {
                 tracing::warn!(%error, "the volume's record can't be written");
-                Outcome::Again(BUSY)
+                Outcome::Again(BUSY_INTERVAL)
             });
             wait = match outcome {
                 Outcome::Again(wait) => wait,
@@ -147,7 +147,7 @@ impl Agent {
     /// Waits before the next check. For a settled voter, returns early if it stops serving.
     async fn wait_for_next_check(&self, wait: Duration) {
         const BETWEEN_CHECKS: Duration = Duration::from_secs(2);
-        if wait < SETTLED {
+        if wait < SETTLED_INTERVAL {
             return sleep(wait).await;
         }
         let until = Instant::now() + wait;

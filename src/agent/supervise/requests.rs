@@ -13,27 +13,35 @@ use crate::agent::volume::record::{MembershipState, Record};
 use crate::member::{Action, Config, Eviction, EvictionRequest, MemberId};
 use crate::pb::etcdserverpb::StatusResponse;
 
+/// Whether this member has left its cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Departure {
+    Left,
+    /// There is no request, or it has to wait.
+    Stays,
+}
+
 impl Agent {
-    /// Removes the member if the controller has requested it. Returns whether the member has left the cluster.
+    /// Removes the member if the controller has requested it.
     pub(super) async fn leave_on_request(
         &mut self,
         facts: &Facts,
         record: &mut Record,
         status: &StatusResponse,
         pod: Option<&OwnPod>,
-    ) -> io::Result<bool> {
+    ) -> io::Result<Departure> {
         let Some(own) = status.header.as_ref().map(|header| MemberId(header.member_id)) else {
-            return Ok(false);
+            return Ok(Departure::Stays);
         };
         if pod.and_then(OwnPod::removal_request).is_none_or(|request| request.member != own) {
-            return Ok(false);
+            return Ok(Departure::Stays);
         }
         let seen = match self.observer.observe().await {
             Ok(seen) => seen,
             Err(unseen) => {
                 self.report_wait(Some(&Blocked::new(unseen.why, format!("is to leave; {}", unseen.message))))
                     .await;
-                return Ok(false);
+                return Ok(Departure::Stays);
             }
         };
         if status.leader == own.0 {
@@ -44,11 +52,11 @@ impl Agent {
                 record.membership = MembershipState::Left { id: own, cluster: seen.live.cluster };
                 self.context.volume.record().write(record)?;
                 tracing::info!(member = %own, etcd = %facts.config.owner.name, "left the cluster");
-                Ok(true)
+                Ok(Departure::Left)
             }
             Err(blocked) => {
                 self.report_wait(Some(&blocked)).await;
-                Ok(false)
+                Ok(Departure::Stays)
             }
         }
     }

@@ -3,12 +3,12 @@
 use std::io;
 use std::time::Duration;
 
-use super::{NO_QUORUM, RESOLVED_WITHIN, Run, SETTLED};
+use super::{NO_QUORUM, RESOLVED_WITHIN, Run, SETTLED_INTERVAL};
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::Facts;
 use crate::agent::membership::handshake::find_unreached;
 use crate::agent::report::api::OwnPod;
-use crate::agent::state::{Agent, BUSY, Outcome};
+use crate::agent::state::{Agent, BUSY_INTERVAL, Outcome};
 use crate::etcd_client::{Fault, Kind, List};
 use crate::member::{MemberId, Role, Scheme, WaitReason};
 use crate::pb::etcdserverpb::StatusResponse;
@@ -36,7 +36,7 @@ impl Agent {
         {
             run.task = self.begin_task(facts, request, status).await;
             if run.task.is_some() {
-                return Ok(Outcome::Again(BUSY));
+                return Ok(Outcome::Again(BUSY_INTERVAL));
             }
         }
         let outcome = self.check_voter(facts, run, status).await?;
@@ -47,10 +47,10 @@ impl Agent {
             || self.volume_task.is_running();
         let is_still_open = self.awaits_authentication() && run.started.elapsed() < ENABLED_WITHIN;
         if is_still_open && matches!(outcome, Outcome::Again(_)) {
-            return Ok(Outcome::Again(BUSY / 4));
+            return Ok(Outcome::Again(BUSY_INTERVAL / 4));
         }
         if is_busy {
-            return Ok(Outcome::Again(BUSY));
+            return Ok(Outcome::Again(BUSY_INTERVAL));
         }
         Ok(outcome)
     }
@@ -74,12 +74,12 @@ impl Agent {
                 format!("{NO_QUORUM}: it knows no leader{}", run.child.network_hint()),
             );
             self.report_wait(Some(&blocked)).await;
-            return Ok(Outcome::Again(BUSY / 2));
+            return Ok(Outcome::Again(BUSY_INTERVAL / 2));
         }
         let endpoint = match self.context.local.endpoint() {
             Some(Ok(endpoint)) => endpoint,
             Some(Err(fault)) => return Ok(self.report_voter(role, Err(fault)).await),
-            None => return Ok(Outcome::Again(BUSY)),
+            None => return Ok(Outcome::Again(BUSY_INTERVAL)),
         };
         let list = match endpoint.list(status.version.parse().ok()).await {
             Ok(list) => Ok(list),
@@ -88,45 +88,45 @@ impl Agent {
             Err(fault) => Err(fault),
         };
         run.is_without_quorum = list.is_err();
-        let mut awaits_handshake = false;
-        if let Ok(list) = &list {
-            self.check_authentication(&endpoint, &mut run.logins).await;
-            match self.register_peer_scheme(facts, own, &endpoint, list).await {
-                Ok(false) => {}
-                Ok(true) => {
-                    if role == Role::Leader {
-                        self.hand_over(own, &facts.config).await;
-                    }
-                    return self.restart_with_peer_scheme(&mut run.record, self.peer_scheme);
-                }
-                Err(fault) => {
-                    let message =
-                        format!("its peer URL can't get the scheme {}: {fault}", self.peer_scheme.name());
-                    self.report_wait(Some(&Blocked::new(fault.why(), message))).await;
-                    return Ok(Outcome::Again(BUSY));
-                }
-            }
-            if let Ok(alarms) = endpoint.alarms().await
-                && let Some(reporter) = &mut self.reporter
-            {
-                reporter.report().alarms = alarms;
-            }
-            if self.peer_scheme == Scheme::Https
-                && let Some(reporter) = &mut self.reporter
-            {
-                reporter.security().handshake =
-                    run.handshakes.check(&self.context.mounted, &run.child, own, list).await;
-                awaits_handshake =
-                    reporter.security().handshake.is_some() && run.started.elapsed() < RESOLVED_WITHIN;
-            }
+        let list = match list {
+            Ok(list) => list,
+            Err(fault) => return Ok(self.report_voter(role, Err(fault)).await),
+        };
+        self.check_authentication(&endpoint, &mut run.logins).await;
+        if let Err(fault) = self.register_peer_scheme(facts, own, &endpoint, &list).await {
+            let message =
+                format!("its peer URL can't get the scheme {}: {fault}", self.wanted_peer_scheme.name());
+            self.report_wait(Some(&Blocked::new(fault.why(), message))).await;
+            return Ok(Outcome::Again(BUSY_INTERVAL));
         }
-        let outcome = self.report_voter(role, list).await;
-        Ok(if awaits_handshake { Outcome::Again(BUSY) } else { outcome })
+        let needs_restart = facts.config.endpoints.peer_scheme != self.wanted_peer_scheme;
+        if needs_restart {
+            if role == Role::Leader {
+                self.hand_over(own, &facts.config).await;
+            }
+            return self.restart_with_peer_scheme(&mut run.record, self.wanted_peer_scheme);
+        }
+        if let Ok(alarms) = endpoint.alarms().await
+            && let Some(reporter) = &mut self.reporter
+        {
+            reporter.report().alarms = alarms;
+        }
+        let mut awaits_handshake = false;
+        if self.wanted_peer_scheme == Scheme::Https
+            && let Some(reporter) = &mut self.reporter
+        {
+            reporter.security().handshake =
+                run.handshakes.check(&self.context.mounted, &run.child, own, &list).await;
+            awaits_handshake =
+                reporter.security().handshake.is_some() && run.started.elapsed() < RESOLVED_WITHIN;
+        }
+        let outcome = self.report_voter(role, Ok(list)).await;
+        Ok(if awaits_handshake { Outcome::Again(BUSY_INTERVAL) } else { outcome })
     }
 
     /// Reports a voter with the members of its cluster, or with the reason why there is no member list.
     pub(super) async fn report_voter(&mut self, role: Role, list: Result<List, Fault>) -> Outcome {
-        let Some(reporter) = &mut self.reporter else { return Outcome::Again(BUSY) };
+        let Some(reporter) = &mut self.reporter else { return Outcome::Again(BUSY_INTERVAL) };
         reporter.role(Some(role));
         let blocked = match list {
             Ok(list) => {
@@ -141,6 +141,6 @@ impl Agent {
             Err(fault) => Some(Blocked::new(WaitReason::Unhealthy, format!("{NO_QUORUM}: {fault}"))),
         };
         self.report_wait(blocked.as_ref()).await;
-        Outcome::Again(if blocked.is_some() { BUSY } else { SETTLED })
+        Outcome::Again(if blocked.is_some() { BUSY_INTERVAL } else { SETTLED_INTERVAL })
     }
 }

@@ -17,20 +17,28 @@ pub(super) async fn enable(
     application: PasswordRef,
 ) -> Done {
     let wanted = Users { revision: String::new(), root, application, declared: Vec::new() };
-    apply(&own, &api, &wanted, false).await
+    apply(&own, &api, &wanted, Unwanted::Keep).await
 }
 
 pub(super) async fn sync(own: Endpoint, api: ApiServer, revision: String) -> Done {
     let wanted = api.users().await?;
     let wanted =
         wanted.filter(|wanted| wanted.revision == revision).ok_or("the wanted users have changed again")?;
-    apply(&own, &api, &wanted, true).await
+    apply(&own, &api, &wanted, Unwanted::Remove).await
 }
 
-async fn apply(own: &Endpoint, api: &ApiServer, wanted: &Users, removes: bool) -> Done {
+/// What happens to the users and roles that are no longer wanted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Unwanted {
+    Keep,
+    Remove,
+}
+
+async fn apply(own: &Endpoint, api: &ApiServer, wanted: &Users, leftovers: Unwanted) -> Done {
     own.wait_until_passwords_can_be_set().await?;
     let present = Present { users: own.list_users().await?, roles: own.list_roles().await? };
-    let mut steps = if removes { present.removals(api.etcd(), wanted) } else { Vec::new() };
+    let mut steps =
+        if leftovers == Unwanted::Remove { present.removals(api.etcd(), wanted) } else { Vec::new() };
     steps.extend(present.additions(api.etcd(), wanted));
     let mut result = "the users have the passwords in their Secrets";
     for step in steps {

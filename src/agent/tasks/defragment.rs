@@ -25,8 +25,9 @@ impl Agent {
     /// Whether a defragmentation would take place, and keep the member's clients waiting.
     pub(in crate::agent) fn would_pause_clients(&self, status: &StatusResponse) -> bool {
         let used = status.db_size_in_use;
+        let is_full = false;
         used >= NOTICEABLE
-            && is_worthwhile(status.db_size, used, false)
+            && is_worthwhile(status.db_size, used, is_full)
             && self.context.volume.free().is_ok_and(|free| free >= used.unsigned_abs())
     }
 
@@ -67,24 +68,20 @@ impl Agent {
         Ok(work.boxed())
     }
 
+    /// Ends the alarms about full databases once all have room again, and adds that to the result `done`.
     pub(super) async fn after_defragmentation(&mut self, facts: &Facts, done: String) -> Done {
-        let is_disarmed = self.disarm(facts.config.etcd.quota_bytes).await?;
-        Ok(if is_disarmed { format!("{done}; the cluster accepts writes again") } else { done })
-    }
-
-    /// Ends the alarms about full databases once all have room again. Returns whether there were any.
-    async fn disarm(&mut self, quota: u64) -> Result<bool, Failure> {
+        let quota = facts.config.etcd.quota_bytes;
         let endpoint = self.own_etcd()?;
         let alarms = endpoint.alarms().await?;
         let full: Vec<MemberId> =
             alarms.iter().filter(|alarm| alarm.kind == "NOSPACE").map(|alarm| alarm.member).collect();
         if full.is_empty() || !have_room(&self.observe_cluster().await?, quota) {
-            return Ok(false);
+            return Ok(done);
         }
         for member in full {
             endpoint.disarm_no_space(member).await?;
         }
-        Ok(true)
+        Ok(format!("{done}; the cluster accepts writes again"))
     }
 }
 

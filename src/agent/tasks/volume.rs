@@ -80,15 +80,20 @@ impl Agent {
             Action::Inspect { cluster } => blocking(move || inspect(&volume, cluster)),
             Action::Discard { cluster } => blocking(move || discard(&volume, cluster)),
             Action::Prepare(new) => {
-                let mut facts = facts.clone();
-                // The member may be in the middle of a switch to another scheme.
-                let has_tls = new.permit.initial_cluster.contains("=https:");
-                facts.config.set_peer_scheme(Scheme::with_tls(has_tls));
+                let facts = with_peer_scheme_of(&new.permit.initial_cluster, facts);
                 async move { prepare(&volume, &facts, &new).await }.boxed()
             }
             other => blocking(move || Err(format!("the task {} needs etcd", other.kind()).into())),
         }
     }
+}
+
+/// Returns the facts with the peer scheme of a new cluster. The member may be in the middle of a switch to another one.
+fn with_peer_scheme_of(initial_cluster: &str, facts: &Facts) -> Facts {
+    let has_tls = initial_cluster.contains("=https:");
+    let mut in_new_cluster = facts.clone();
+    in_new_cluster.config.set_peer_scheme(Scheme::with_tls(has_tls));
+    in_new_cluster
 }
 
 fn blocking(work: impl FnOnce() -> Done + Send + 'static) -> Work {

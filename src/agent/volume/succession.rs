@@ -33,7 +33,7 @@ pub enum Move {
 const UNKNOWN: ClusterId = ClusterId(0);
 
 /// Returns the cluster that the volume's member belongs to, by its log or else by its record.
-pub(in crate::agent) fn held(facts: &Facts) -> Option<ClusterId> {
+pub(in crate::agent) fn cluster_in_volume(facts: &Facts) -> Option<ClusterId> {
     match facts.data {
         Data::Log { cluster, .. } => Some(cluster),
         Data::None | Data::Half | Data::Unreadable(_) => facts.record()?.membership.cluster(),
@@ -45,7 +45,7 @@ pub(in crate::agent) fn held(facts: &Facts) -> Option<ClusterId> {
 pub fn next_move(facts: &Facts, former: &[ClusterId], is_prepared: bool) -> Option<Move> {
     let recorded = facts.controller_view()?.formed?;
     let has_no_data = facts.data == Data::None;
-    match held(facts) {
+    match cluster_in_volume(facts) {
         // The record is moved before the data.
         Some(held) if held == recorded => (is_prepared && has_no_data).then_some(Move::Adopt(recorded)),
         Some(held) if former.contains(&held) => Some(Move::Retire(held)),
@@ -65,7 +65,7 @@ impl Volume {
     }
 
     /// Makes a move. If it is interrupted, the same one is decided again.
-    pub(in crate::agent) fn make(&self, next: Move) -> io::Result<()> {
+    pub(in crate::agent) fn carry_out(&self, next: Move) -> io::Result<()> {
         match next {
             Move::Retire(cluster) => {
                 let former = self.former(cluster);
@@ -147,11 +147,11 @@ mod tests {
                 fs::create_dir(volume.former(old).root()).unwrap();
                 fs::rename(volume.data(), volume.former(old).data()).unwrap();
             }
-            volume.make(Move::Retire(old)).unwrap();
+            volume.carry_out(Move::Retire(old)).unwrap();
             if is_interrupted {
                 fs::rename(volume.prepared(new).record().path(), volume.record().path()).unwrap();
             }
-            volume.make(Move::Adopt(new)).unwrap();
+            volume.carry_out(Move::Adopt(new)).unwrap();
             assert_eq!(
                 (whose(&volume), whose(&volume.former(old))),
                 (["new", "new"].map(String::from), ["old", "old"].map(String::from))
@@ -167,7 +167,7 @@ mod tests {
         let volume = Volume::new(root.path());
         for text in ["first", "second"] {
             fill(&volume, text);
-            volume.make(Move::Retire(old)).unwrap();
+            volume.carry_out(Move::Retire(old)).unwrap();
         }
         let mut kept: Vec<String> =
             volume.discardable(old).unwrap().iter().flat_map(|path| whose(&Volume::new(path))).collect();

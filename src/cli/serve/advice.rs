@@ -41,7 +41,7 @@ impl Server {
     /// Returns `None` if no rule gets to see the review.
     fn find(&self, review: &Value) -> Option<Findings> {
         let stored = self.stored.as_ref().map(|etcds| etcds as &dyn Stored);
-        check_review(review.to_string().as_bytes(), &self.settings, stored).ok()?.ok()
+        check_review(review.to_string().as_bytes(), &self.settings, stored).ok()
     }
 }
 

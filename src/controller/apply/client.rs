@@ -103,16 +103,28 @@ impl Namespaced<'_> {
         Ok(listed.items.iter().map(|object| json!(object)).collect())
     }
 
-    pub(super) async fn create(
+    pub(super) async fn create(self, resource: Resource, object: &Value) -> Result<DynamicObject, CallError> {
+        self.post(resource, object, PostParams { dry_run: false, field_manager: None }).await
+    }
+
+    pub(super) async fn create_as_dry_run(
         self,
         resource: Resource,
         object: &Value,
-        dry_run: bool,
+    ) -> Result<DynamicObject, CallError> {
+        self.post(resource, object, PostParams { dry_run: true, field_manager: None }).await
+    }
+
+    async fn post(
+        self,
+        resource: Resource,
+        object: &Value,
+        params: PostParams,
     ) -> Result<DynamicObject, CallError> {
         let (api, target) = self.request("create", resource, name(object));
         let object =
             DynamicObject::deserialize(object).map_err(|error| target.clone().odd(error.to_string()))?;
-        target.call(api.create(&PostParams { dry_run, field_manager: None }, &object)).await
+        target.call(api.create(&params, &object)).await
     }
 
     /// Applies an existing object by its UID, and a new one without force: another owner's object that was created in between

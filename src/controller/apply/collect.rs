@@ -327,7 +327,7 @@ impl Collector<'_> {
         let sets = sets.iter().filter_map(|set| {
             Some((set.metadata.namespace.as_deref()?, set.metadata.name.as_deref()?, set.data.get("spec")?))
         });
-        inputs.refused_store = platform.allowances.local_stores.refuse(etcd, sets);
+        inputs.refused_store = platform.allowances.local_stores.why_refused(etcd, sets);
         Ok(())
     }
 

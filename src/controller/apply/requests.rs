@@ -77,7 +77,7 @@ impl Namespaced<'_> {
             }
             Write::RecordCluster(cluster) => {
                 let record = record_object(etcd, *cluster);
-                self.create(Resource::Object(Kind::ConfigMap), &record, false).await.map(drop)
+                self.create(Resource::Object(Kind::ConfigMap), &record).await.map(drop)
             }
             Write::RecordStatus { uid, text } => {
                 let map = any_version(&Config::name(&etcd.name), uid);
@@ -85,7 +85,7 @@ impl Namespaced<'_> {
                 self.merge(Resource::Object(Kind::ConfigMap), &map, patch).await
             }
             Write::CreateOpsTask(name) => {
-                self.create(Resource::Task, &json!(full_snapshot(etcd, name)), false).await.map(drop)
+                self.create(Resource::Task, &json!(full_snapshot(etcd, name))).await.map(drop)
             }
             Write::ReplacePod { pod, .. } => self.delete(Resource::Pod, pod, DeleteParams::default()).await,
             Write::ResizePod { pod, containers } => self.resize_pod(pod, containers).await,

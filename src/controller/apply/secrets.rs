@@ -51,7 +51,7 @@ impl Namespaced<'_> {
         } else {
             let metadata = json!({"name": secret.name, "labels": common_labels(&etcd.name)});
             let new = json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "type": secret.kind, "data": data});
-            self.create(Resource::Secret, &new, false).await?;
+            self.create(Resource::Secret, &new).await?;
         }
         tracing::info!(namespace = %etcd.namespace, name = %etcd.name, secret = %secret.name, "wrote a Secret");
         Ok(())

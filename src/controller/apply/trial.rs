@@ -26,7 +26,7 @@ impl Namespaced<'_> {
                 return Err(format!("{title} has no key {key}"));
             }
         }
-        match self.create(Resource::Pod, pod, true).await {
+        match self.create_as_dry_run(Resource::Pod, pod).await {
             Ok(admitted) => Ok(Verdict::Admitted(admitted.data)),
             Err(error) if error.is_forbidden() => {
                 tracing::warn!(%error, "pods are replaced without a dry run");

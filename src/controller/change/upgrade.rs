@@ -60,7 +60,12 @@ fn copy_resources(kept: &mut Value, rendered: &Value) {
 
 /// Whether the members wait for their turn to restart.
 pub(super) fn awaits_turn(upgrade: Option<&Upgrade>) -> bool {
-    Turn::of(upgrade.filter(|upgrade| upgrade.revision.is_some())) == Some(Turn::Waiting)
+    Turn::of(upgrade) == Some(Turn::Waiting) && upgrade.is_some_and(is_only_reason_to_restart)
+}
+
+/// The status has a `revision` only while the restart can wait.
+fn is_only_reason_to_restart(upgrade: &Upgrade) -> bool {
+    upgrade.revision.is_some()
 }
 
 pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
@@ -69,7 +74,7 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     let stall = restarts.into_iter().find(|progress| progress.is_stalled());
     let stall = stall.and_then(Progress::message).map(str::to_owned);
     let Some(upgrade) = &mut plan.status.upgrade else { return Progress::Done };
-    // An Etcd that can't restart a member leaves its turn to others.
+    // An Etcd that can't restart a member leaves its turn to others: turns are limited, so it would block their upgrades.
     if let Some(why) = stall
         && Safeguard::ReturnTurn.is_on()
         && Turn::of(Some(upgrade)) == Some(Turn::Running)
@@ -100,33 +105,49 @@ fn upgrade(observed: &Derived, rendered: &[Rendered]) -> Option<Upgrade> {
     let Some(wanted) = observed.stateful_set().and(wanted) else {
         return before.cloned();
     };
-    let is_pending = has_former_agent(observed);
-    let is_current = |pod: &Pod| observed.is_current(pod);
-    let is_back = |pod: &Pod| is_current(pod) && pod.proves_quorum() && !pod.is_terminating;
-    let mut left =
-        (0..observed.target.pods).filter(|ordinal| !observed.pod(*ordinal).is_some_and(is_back)).peekable();
     if observed.target.pods == 0 || etcd.is_terminating {
         return None;
     }
-    let is_under_way = is_pending || (before.is_some() && left.peek().is_some());
+    let has_unfinished_member = (0..observed.target.pods).any(|ordinal| !has_returned(observed, ordinal));
+    let is_under_way = has_former_agent(observed) || (before.is_some() && has_unfinished_member);
     if !is_under_way {
         return None;
     }
     let revision = revision(observed, at(&wanted.object, "spec.template"));
-    let revision = Some(revision).filter(|revision| can_wait(observed, revision));
-    let restarted = left.filter(|ordinal| !is_pending && observed.pod(*ordinal).is_none_or(is_current));
-    let restarted: Vec<String> = restarted.map(|ordinal| etcd.member(ordinal)).collect();
-    let has_turn = revision.is_none() || matches!(Turn::of(before), Some(Turn::Running | Turn::Stalled));
-    let (turn, message) = next_turn(observed, &restarted, has_turn);
+    let is_urgent = !can_wait(observed, &revision);
+    let has_turn = is_urgent || matches!(Turn::of(before), Some(Turn::Running | Turn::Stalled));
+    let (turn, message) = next_turn(observed, has_turn);
+    let revision = if is_urgent { None } else { Some(revision) };
     Some(Upgrade { state: turn.to_string(), message, generation: etcd.generation, revision })
 }
 
-/// Returns the next state with its message. `restarted` are the members that have yet to return.
-fn next_turn(observed: &Derived, restarted: &[String], has_turn: bool) -> (Turn, String) {
+/// Whether a member runs with the present template, and has a quorum.
+fn has_returned(observed: &Derived, ordinal: u32) -> bool {
+    observed
+        .pod(ordinal)
+        .is_some_and(|pod| observed.is_current(pod) && pod.proves_quorum() && !pod.is_terminating)
+}
+
+/// Returns the members whose former pod is gone, and that have yet to return with the new agent.
+fn restarting_members(observed: &Derived) -> Vec<String> {
+    if has_former_agent(observed) {
+        return Vec::new();
+    }
+    (0..observed.target.pods)
+        .filter(|ordinal| !has_returned(observed, *ordinal))
+        .filter(|ordinal| observed.pod(*ordinal).is_none_or(|pod| observed.is_current(pod)))
+        .map(|ordinal| observed.etcd.member(ordinal))
+        .collect()
+}
+
+/// Returns the next state with its message.
+fn next_turn(observed: &Derived, has_turn: bool) -> (Turn, String) {
+    let restarting = restarting_members(observed);
     let mut absences = absences(observed).into_iter().chain(absences_elsewhere(observed));
-    if has_turn && let Some(member) = restarted.iter().find(|member| is_overdue(observed, member)) {
+    if has_turn && let Some(member) = restarting.iter().find(|member| is_overdue(observed, member)) {
         return (Turn::Stalled, format!("{member} hasn't returned, and no other Etcd begins its upgrade"));
     }
+    // An absent member holds up the restarts, so a turn would be wasted. During a turn, short absences are expected.
     if Safeguard::ReturnTurn.is_on()
         && let Some(obstacle) = absences.find(|absence| !has_turn || is_overdue(observed, &absence.member))
     {
@@ -150,12 +171,23 @@ fn why_no_turn(observed: &Derived) -> Option<String> {
 
 /// Identifies the agent, and all else in a template that needs a restart.
 fn revision(observed: &Derived, template: &Value) -> String {
+    // `POD_HASH` leaves out what can change in a running pod, so that such a change doesn't skip the queue.
     let pod_hash = match annotation(template, POD_HASH) {
         Some(lasting) if Safeguard::UpgradeInTurn.is_on() => lasting.to_owned(),
         _ => hash(template),
     };
     let agent = sha256(observed.installation.settings.agent_image.as_bytes());
     format!("{agent:.8}/{pod_hash:.16}")
+}
+
+/// Returns the part of a revision that identifies the agent.
+fn agent_of(revision: &str) -> &str {
+    revision.split('/').next().unwrap_or_default()
+}
+
+/// Whether two revisions show a change of the template. The templates of two agents can't be compared.
+fn shows_template_change(before: &str, now: &str) -> bool {
+    agent_of(before) == agent_of(now) && before != now
 }
 
 /// Whether the members have no other reason to restart. A broken cluster may need the new agent.
@@ -169,12 +201,11 @@ fn can_wait(observed: &Derived, revision: &str) -> bool {
                 && status.is_true("Ready")
         }
         Some(before) => {
-            // The templates of two agents can't be compared.
-            let is_same =
-                |known: &String| known == revision || known.split('/').next() != revision.split('/').next();
+            // A restart that was urgent stays so.
+            let Some(recorded) = &before.revision else { return false };
             let is_correction = Turn::of(Some(before)) == Some(Turn::Stalled) && has_former_agent(observed);
             before.generation == etcd.generation
-                && before.revision.as_ref().is_some_and(is_same)
+                && !shows_template_change(recorded, revision)
                 && !is_correction
         }
     };

@@ -33,7 +33,7 @@ fn mounted(spec: &Value) -> Vec<Directory> {
 
 impl LocalStores {
     /// Returns why an Etcd must not mount its store. `sets` has namespace, name and spec of each StatefulSet.
-    pub(in crate::controller) fn refuse<'s>(
+    pub(in crate::controller) fn why_refused<'s>(
         self,
         etcd: &Etcd,
         sets: impl Iterator<Item = (&'s str, &'s str, &'s Value)>,
@@ -112,7 +112,7 @@ mod tests {
             .iter()
             .zip(&specs)
             .map(|(etcd, spec)| (etcd.namespace.as_str(), etcd.name.as_str(), spec));
-        mode.refuse(etcd, sets).is_some()
+        mode.why_refused(etcd, sets).is_some()
     }
 
     #[test]

@@ -48,7 +48,8 @@ fn pod_template(render: Render<'_>) -> Result<Value, RenderError> {
     let mut lasting = spec.clone();
     let containers = lasting.get_mut("containers").and_then(Value::as_array_mut);
     for resources in containers.into_iter().flatten().filter_map(|container| container.get_mut("resources")) {
-        keep_sizes(resources, false);
+        let resizable = false;
+        keep_sizes(resources, resizable);
     }
     let hash = hash(&json!([labels, annotations, lasting]));
     annotations.insert(POD_HASH.to_owned(), hash.into());

@@ -79,12 +79,7 @@ impl Switch<'_> {
 
     /// Checks that a member could start again with its present certificates.
     fn check_restart(&self, side: &Side) -> Result<(), String> {
-        let mut present = side.clone();
-        // On the way back to plain, etcd doesn't compare a peer's address with its certificate.
-        if let Some(Certificates::Secrets(names)) = &mut present.certificates {
-            names.skips_san_verification |= present.level == Level::Both;
-        }
-        self.check(&present)
+        self.check(&as_verified_by_etcd(side))
     }
 
     fn revision_of_cas(&self, side: &Side) -> Option<String> {
@@ -98,6 +93,16 @@ impl Switch<'_> {
         let has_begun = observed.etcd.status.bootstrap_attempt.is_some() || observed.is_joining();
         observed.target.frozen.is_some() && observed.cluster().is_none() && has_begun
     }
+}
+
+/// Returns a side with the checks that etcd applies. On the way back to plain, it doesn't compare a peer's address with its
+/// certificate.
+fn as_verified_by_etcd(side: &Side) -> Side {
+    let mut effective = side.clone();
+    if let Some(Certificates::Secrets(names)) = &mut effective.certificates {
+        names.skips_san_verification |= side.level == Level::Both;
+    }
+    effective
 }
 
 impl Security {
