@@ -126,6 +126,12 @@ impl Derived {
                 format!("the PVCs {} are deleted, and their data is lost when their pods end", all.join(", "))
             }
         };
+        if self.pods.iter().all(|pod| pod.runs_no_etcd() || pod.trouble.is_some()) {
+            let steps = "etcd-warden explain docs/deleted-pvc.md#no-member-can-start";
+            return Some(format!(
+                "{fact}. If no member can start in its present pod, retain the volume: {steps}"
+            ));
+        }
         let name = &self.etcd.name;
         let step = if !has_quorum(self) {
             format!(

@@ -68,7 +68,7 @@ func (a *administrator) intervene() bool {
 	}
 	a.readStatus()
 	a.hasSeenStall = hindered.is("Stalled")
-	hasActed := a.repairNamedFault() || a.correctMistakes(hindered) || a.followCommands(hindered)
+	hasActed := a.repairNamedFault() || a.correctMistakes(hindered) || a.retainVolumes(hindered) || a.followCommands(hindered)
 	if hasActed {
 		a.since = clock()
 		a.lookedAt = clock() + stableTime/2

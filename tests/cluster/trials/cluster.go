@@ -103,7 +103,7 @@ func (t *trial) awaitBackup() {
 	// The member that uploads may lag a little.
 	time.Sleep(2 * time.Second)
 	check(send("POST", tasks.path(t.namespace), parse(`{apiVersion: druid.gardener.cloud/v1alpha1, kind: EtcdOpsTask,
-		metadata: {name: upload}, spec: {etcdName: main, config: {onDemandSnapshot: {type: delta}}}}`)))
+		metadata: {name: upload}, spec: {etcdName: main, config: {onDemandSnapshot: {type: delta, timeoutSecondsDelta: 300}}}}`)))
 	t.await("the WAL is uploaded", func() bool {
 		task, _ := get(tasks.path(t.namespace, "upload"))
 		return task.text("status.state") == "Succeeded" && t.isGreen()

@@ -81,6 +81,9 @@ func (t *trial) makeDiskReadOnly(random *rand.Rand) error {
 	}) {
 		return errors.New("the volume stays in use")
 	}
+	// Only the file system is read-only. A container would inherit that flag of the mount, and keep it after the repair.
+	check(remountDisk(folder, "bind,rw"))
+	signal(processesOf(pods.named(t.namespace, pod.name()), "all"), syscall.SIGKILL)
 	t.harmed.Store(pod.name(), true)
 	f := &fault{name: "read-only disk", members: []string{pod.name()}, duration: pickDuration(random), cause: readOnlyCause}
 	f.undo = func() {

@@ -29,7 +29,7 @@ func keepProvisioning() {
 			}
 		}
 		for _, pv := range pvs.all("") {
-			if pv.text("status.phase") == "Released" && !pv.isTerminating() {
+			if pv.text("status.phase") == "Released" && !pv.isTerminating() && pv.text("spec.persistentVolumeReclaimPolicy") != "Retain" {
 				removeDisk(pv.text("spec.hostPath.path"))
 				send("DELETE", pvs.path("", pv.name()), nil)
 			}

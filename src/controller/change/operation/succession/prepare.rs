@@ -9,6 +9,7 @@ use crate::controller::change::operation::kind::{
     Entry, MEMBER_FAILED, NOT_READY, Next, follow_task, why_no_voter,
 };
 use crate::controller::observe::copies::Loss;
+use crate::controller::observe::node::command_to_delete;
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Cost, Priority, Proposal, Write};
 use crate::etcd::Operation;
@@ -74,9 +75,7 @@ pub(super) fn prepare(
         (Some(member), _) => {
             observed.pod_of(member).ok_or_else(|| Next::Waits(why_no_voter(observed, member)))?
         }
-        (None, Origin::Backup(_)) => {
-            least_needed(observed).ok_or_else(|| Next::Waits("no member reports".to_owned()))?
-        }
+        (None, Origin::Backup(_)) => least_needed(observed).ok_or_else(|| why_none_can_restore(observed))?,
         (None, Origin::Volumes { cluster, needed }) => newest(observed, operation, *cluster, *needed)?,
     };
     ask_to_prepare(observed, operation, pod, origin)
@@ -128,6 +127,19 @@ fn present_cluster(observed: &Observed) -> Result<ClusterId, Fault> {
 
 fn can_work(pod: &Pod) -> bool {
     !pod.is_terminating && pod.report().is_some()
+}
+
+/// A backup is recovered on a member's volume. Only a person may give up the last ones with the present data.
+fn why_none_can_restore(observed: &Observed) -> Next {
+    let is_lost = |pod: &Pod| observed.is_stranded(pod) || pod.has_failing_disk();
+    match observed.pods.first() {
+        Some(pod) if observed.pods.iter().all(is_lost) => Next::Stalled(format!(
+            "no member has a usable volume ({}). To give up the data on that volume: {}",
+            pod.waits_for().unwrap_or_default(),
+            command_to_delete(&observed.etcd, &pod.name, pod.placement)
+        )),
+        _ => Next::Waits("no member reports".to_owned()),
+    }
 }
 
 /// Returns the pod that the present cluster can best do without.
