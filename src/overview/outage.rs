@@ -165,11 +165,16 @@ impl Summary {
 
     /// Returns the section of the manual with all steps.
     fn page(&self, outage: &OwnedCondition) -> Option<String> {
+        let steps_for = |reason: &str| explanations().find(|it| it.id == reason)?.steps;
+        // The steps for any other outage may end the pod that keeps the volume.
+        if let Some(deleted) = self.conditions.iter().find(|it| it.reason == "ClaimDeleted") {
+            return steps_for(&deleted.reason);
+        }
         let disaster =
             DISASTERS.iter().find(|(kind, _)| self.recommendations.iter().any(|it| it.kind == *kind));
         match disaster {
             Some((_, page)) => Some((*page).to_owned()),
-            None => explanations().find(|it| it.id == outage.reason)?.steps,
+            None => steps_for(&outage.reason),
         }
     }
 }

@@ -136,7 +136,7 @@ impl Pod {
     }
 
     /// Whether a member's data exists only as long as this pod does.
-    pub(super) fn keeps_deleted_claim(&self) -> bool {
+    pub(in crate::controller) fn keeps_deleted_claim(&self) -> bool {
         let stays = !self.is_terminating && self.placement != Placement::Unschedulable;
         let is_empty =
             self.report().is_some_and(|report| report.volume == Volume::Empty && report.role.is_none());

@@ -141,7 +141,13 @@ fn quorum_lost(facts: Facts<'_>) -> Option<Advice> {
         return None;
     }
     let which = format!("{} -n {}", facts.etcd.name, facts.etcd.namespace);
-    let (action, command) = if lost.len() < voters {
+    let (action, command) = if facts.pods.iter().any(Pod::keeps_deleted_claim) {
+        // `recover` and `restore` refuse to end such a pod.
+        (
+            "first secure the data of the deleted PVC",
+            "explain docs/deleted-pvc.md#without-a-quorum".to_owned(),
+        )
+    } else if lost.len() < voters {
         ("go on from a surviving member", format!("recover {which}"))
     } else if backup_store(facts.etcd).is_ok() {
         ("restore a backup", format!("restore {which}"))

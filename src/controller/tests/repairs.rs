@@ -331,3 +331,19 @@ fn new_volume_is_not_advised_for_a_wrong_node_selector() {
         assert_eq!(json!(world.decide().status).to_string().contains("--delete-volume"), is_advised);
     }
 }
+
+#[test]
+fn recovery_is_not_recommended_while_a_deleted_pvc_prevents_it() {
+    for (is_deleted, command) in [(false, "recover main"), (true, "explain docs/deleted-pvc.md")] {
+        let mut world = among(3, &["main-0", "main-1", "main-2"]);
+        stop_etcd(&mut world, 0, WaitReason::Unhealthy);
+        stop_etcd(&mut world, 1, WaitReason::DataLost);
+        stop_etcd(&mut world, 2, WaitReason::DataLost);
+        world.pods[0].mounted_by = world.pods[0].created;
+        world.pods[0].claim.as_mut().unwrap().is_deleted = is_deleted;
+        world.settle();
+        let recommendations = &world.etcd.status.recommendations;
+        let advice = recommendations.iter().find(|it| it.kind == "QuorumLost").unwrap();
+        assert!(advice.command.contains(command), "{advice:?}");
+    }
+}

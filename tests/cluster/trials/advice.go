@@ -39,7 +39,7 @@ func parseAdvice(message string) (alternatives [][][]string) {
 			line = line[:end[2]]
 		}
 		message = message[start[0]+len(line):]
-		if placeholder.MatchString(line) {
+		if placeholder.MatchString(line) || strings.HasSuffix(line, " uses that") {
 			continue
 		}
 		var words []string

@@ -2,9 +2,9 @@ package main
 
 import "strings"
 
-// retainVolumes follows the manual's steps for deleted PVCs whose members can't start, if Stalled names them.
+// retainVolumes follows the manual's steps for deleted PVCs without a quorum, if a message names them.
 func (a *administrator) retainVolumes(hindered object) bool {
-	if !strings.Contains(obstacleOf(hindered), "deleted-pvc.md#no-member-can-start") {
+	if hindered.is("Ready") || !strings.Contains(a.messages(), "explain docs/deleted-pvc.md") {
 		return false
 	}
 	// A volume has no PVC in between.

@@ -38,7 +38,7 @@ async fn other_decisions_are_written_before_the_answer_too() {
         (Enforcement::Warn, "/validate", rejected(), "warned"),
     ] {
         let rules = etcd_warden::server::Rules { enforcement, ..rules.clone() };
-        let server = start(|config| config.validate = std::sync::Arc::new(rules));
+        let server = start(|config| config.validate = Arc::new(rules));
         connect(server.addresses.https, &server.ca).await.post(path, &review).await.unwrap();
         assert_eq!(records(&server.audit())[0]["decision"], decision);
     }

@@ -31,8 +31,10 @@ pub(super) fn ready(observed: &Observed, plan: &Plan) -> Option<Finding> {
     {
         let needed = quorum(voters.all);
         let there = voters.available;
+        let waits = waits(observed);
+        let separator = if waits.is_empty() { "" } else { "; " };
         let message =
-            format!("quorum needs {needed} voters, and only {there} are available; {}", waits(observed));
+            format!("quorum needs {needed} voters, and only {there} are available{separator}{waits}");
         return Some(finding(Reason::QuorumLost, message));
     }
     Some(if ready > 0 {
