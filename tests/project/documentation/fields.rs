@@ -1,6 +1,6 @@
 //! Generates the reference of the resource's fields from its definition.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
 use etcd_warden::controller::status::why_ignored;
@@ -60,14 +60,20 @@ fn type_name(schema: &Value) -> String {
     }
 }
 
+fn note_on_support(path: &str) -> Option<String> {
+    why_ignored(path).map(|why| format!("**Not supported by the controller:** {why}."))
+}
+
 fn row(section: &str, name: &str, schema: &Value, documented: &BTreeSet<String>) -> String {
     let path = format!("{section}.{name}");
     let below = [path.clone(), format!("{path}[]")].into_iter().find(|path| documented.contains(path));
     let field = below.map_or_else(|| format!("`{name}`"), |below| format!("[`{name}`](#{})", anchor(&below)));
     let description = schema["description"].as_str().unwrap_or_default();
     let description = markdown(description.split(" Default: ").next().unwrap_or_default());
-    let ignored = why_ignored(&path).map(|why| format!(" **Not supported by the controller:** {why}."));
-    let description = description + &ignored.unwrap_or_default();
+    let description = match note_on_support(&path) {
+        Some(note) if note_on_support(section).is_none() => format!("{description} {note}"),
+        _ => description,
+    };
     let kind = if is_reference(name) { "reference to a Secret".to_owned() } else { type_name(schema) };
     let default = schema.get("default").map(|default| format!(" Default: `{default}`.")).unwrap_or_default();
     let rules: Vec<String> = rules(&path)
@@ -101,12 +107,20 @@ fn fields_are_documented() {
     assert!(found.len() > 10, "{}", found.len());
     let documented: BTreeSet<String> = found.iter().map(|section| section.path.clone()).collect();
     let mut text = String::new();
+    let mut first_with_rows = BTreeMap::new();
     for Section { path, properties } in &found {
-        let _ = write!(text, "## `{path}`\n\n| field | meaning |\n|---|---|\n");
-        for (name, schema) in *properties {
-            text.push_str(&row(path, name, schema, &documented));
+        let _ = write!(text, "## `{path}`\n\n");
+        if let Some(note) = note_on_support(path) {
+            let _ = write!(text, "{note}\n\n");
         }
-        text.push('\n');
+        let rows: String =
+            properties.iter().map(|(name, schema)| row(path, name, schema, &documented)).collect();
+        let first = *first_with_rows.entry(rows.clone()).or_insert(path);
+        if first == path {
+            let _ = writeln!(text, "| field | meaning |\n|---|---|\n{rows}");
+        } else {
+            let _ = write!(text, "Has the fields of [`{first}`](#{}).\n\n", anchor(first));
+        }
     }
     check_part("docs/fields.md", "fields", &text);
 }
