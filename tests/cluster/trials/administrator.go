@@ -34,10 +34,16 @@ func obstacleOf(etcd object) string {
 	return stalled.text("message")
 }
 
+// isLeftBehind reports whether an Etcd only misses the members that a running migration has removed. The migration must still end in time.
+func (a *administrator) isLeftBehind(etcd object) bool {
+	scaling := etcds.named(a.namespace, "main").condition("ScaleOperationComplete")
+	return etcd.name() == a.source && scaling["reason"] == "BootstrapMembersRemoval" && strings.HasSuffix(obstacleOf(etcd), "[Removed]")
+}
+
 // stableObstacle returns an Etcd whose obstacle hasn't changed for a while, or nil. It prefers one that names a command.
 func (a *administrator) stableObstacle() (hindered object) {
 	for _, etcd := range etcds.all(a.namespace) {
-		if obstacleOf(etcd) != "" && len(parseAdvice(obstacleOf(hindered))) == 0 {
+		if obstacleOf(etcd) != "" && !a.isLeftBehind(etcd) && len(parseAdvice(obstacleOf(hindered))) == 0 {
 			hindered = etcd
 		}
 	}
