@@ -103,6 +103,7 @@ fn head(summary: &Summary) -> Vec<Line> {
         _ if is_false(MEMBERS_AGREE) => ", but members have different data",
         _ if has_reason(PARTITIONED) => ", but members can't reach each other",
         "Running" if is_false("Writable") => ", but rejects writes",
+        "Running" if is_false("AllMembersReady") => ", but not all members are ready",
         _ => "",
     };
     let title = format!("Etcd {}/{}: {phase}{join}{outage}", summary.namespace, summary.name);

@@ -46,7 +46,7 @@ pub(super) fn unreachable(facts: &Facts) -> Option<Step> {
     let empty = |sibling: &Sibling| sibling.volume == Some(Volume::Empty);
     let all = view.siblings.len() + 1 == usize::try_from(facts.config.replicas).unwrap_or(usize::MAX);
     if facts.config.source.is_none() && all && view.siblings.iter().all(empty) {
-        let message = "every member of this Etcd has lost its data. Unless an Etcd that joined its cluster still has it, \
+        let message = "every member of this Etcd has lost its data. Unless a retained PV or a joined Etcd still has it, \
                        restore a backup; or delete the Etcd and create it again, to start empty";
         return Some(wait(WaitReason::DataLost, message));
     }

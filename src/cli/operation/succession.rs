@@ -42,6 +42,12 @@ pub(super) async fn request(
     request: &Request,
     warning: &str,
 ) -> Result<(), Failure> {
+    // A dry run doesn't reach the controller, which refuses this.
+    if flags.common.dry_run
+        && let Some(deleted) = etcd.status.conditions.iter().find(|it| it.reason == "ClaimDeleted")
+    {
+        return Err(failure_of(&[format!("the cluster can't be replaced, since {}", deleted.message)]));
+    }
     submit_confirmed(named, etcd, flags, request, warning).await?;
     if flags.common.dry_run || flags.common.wait.no_wait {
         return Ok(());

@@ -135,7 +135,7 @@ impl Derived {
         let name = &self.etcd.name;
         let step = if !has_quorum(self) {
             format!(
-                "Without a quorum, no member can copy it. Save it now: etcd-warden backup save {name} {name}.db"
+                "Without a quorum, no member can copy it: see docs/deleted-pvc.md. Save it now: etcd-warden backup save {name} {name}.db"
             )
         } else if self.etcd.spec.replicas == 0 {
             let pods = self.target.pods;

@@ -61,7 +61,7 @@ fn explain_wait(reason: WaitReason) -> Explanation {
         WaitReason::EtcdCrashLooping => (MEMBER,
             "etcd keeps exiting, and the agent starts it again at growing intervals. The message quotes the end of the container log."),
         WaitReason::Configuration => (MEMBER,
-            "The image has no `etcd` in its `PATH`, a Secret lacks a key, or the volume can't be written or is still in use. If your storage ignores `fsGroup`, set `spec.runAsRoot: true`."),
+            "The image has no `etcd` in its `PATH`, a Secret lacks a key, or the volume can't be written or is still in use. Replace a read-only disk. If your storage ignores `fsGroup`, set `spec.runAsRoot: true`."),
         WaitReason::ApiServer => ("",
             "The agent can't read its configuration or write its report. Check the API server, NetworkPolicies and the pod's ServiceAccount. A running etcd continues, and a member with data starts after 10 s."),
         WaitReason::Restoring => ("replace-cluster.md",

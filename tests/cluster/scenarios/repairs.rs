@@ -8,7 +8,7 @@ use super::operations::refused;
 use super::surroundings::until_hindered;
 use super::upkeep::asked;
 use crate::harness::{
-    Container, Etcd, IMAGE_3_6, Installed, Namespace, Volume, Writer, eventually, secure, spec,
+    Container, Etcd, IMAGE_3_6, Installed, Namespace, Shell, Volume, Writer, eventually, secure, spec,
 };
 
 const SOON: Duration = Duration::from_mins(3);
@@ -47,6 +47,7 @@ fn member_on_a_read_only_disk_gets_a_new_volume() {
     let refusal = refused(&main, &["replace-member", "main", "main-2", "--yes", "--timeout=1m"]);
     assert!(refusal.contains("--delete-volume"), "{refusal}");
     until_hindered(&main, "--delete-volume");
+    assert!(!main.shown().contains("main: Running\n"));
     asked(&main, &["replace-member", "main", "main-2", "--yes", "--delete-volume", "--timeout=3m"]);
     main.until_ready();
     writer.nothing_is_lost_by(&main, 2);
@@ -149,4 +150,26 @@ fn replacement_that_no_agent_has_begun_can_be_cancelled() {
     silent.reconnect();
     asked(&main, &["lead", "main", "main-2"]);
     assert_eq!(main.members(0), members);
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn last_copy_on_a_deleted_pvc_is_retained_and_recovered() {
+    let shop = Installed::with_controller().namespace();
+    let main = Etcd::create(&shop, "main", &spec(3, IMAGE_3_6));
+    main.until_ready();
+    main.etcdctl(0, &["put", "kept", "yes"]).ok();
+    shop.kubectl(&["delete", "pvc", "--all", "--wait=false"]).ok();
+    shop.kubectl(&["delete", "pod", "main-1", "main-2", "--grace-period=1"]).ok();
+    assert_one_screen(&main, "all steps: etcd-warden explain docs/deleted-pvc.md");
+    let refusal = refused(&main, &["recover", "main", "--dry-run"]);
+    assert!(refusal.contains("main-main-0"), "{refusal}");
+
+    let bound = "for _ in {1..120}; do [[ $(kubectl get pvc main-main-0 -n shop) = *Bound* ]] && break; sleep 1; done";
+    let steps = [Shell::block("No member can start", 0), bound, Shell::block("No member can start", 1)];
+    Shell::new(&shop, IMAGE_3_6).run(&steps.join("\n")).ok();
+    until_hindered(&main, "etcd-warden recover main");
+    asked(&main, &["recover", "main", "--yes", "--timeout=4m"]);
+    main.until_ready();
+    assert_eq!(main.get(2, "kept"), "yes");
 }

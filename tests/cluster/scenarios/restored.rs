@@ -154,7 +154,7 @@ fn orphaned_objects_are_adopted_and_empty_volumes_stay_red() {
     lose_namespace(&shop, &backup);
     shop.bed.kubectl(&["delete", "pv", "--all"]).ok();
     restore(&shop, &without_volumes(&backup));
-    main.until("DataVolumesReady", "False", "every member of this Etcd has lost its data. Unless an Etcd that joined its cluster still has it, restore a backup");
+    main.until("DataVolumesReady", "False", "every member of this Etcd has lost its data. Unless a retained PV or a joined Etcd still has it, restore a backup");
     assert_eq!(
         (main.condition("Ready").0.as_str(), &main.object()["status"]["ready"]),
         ("False", &json!(false))

@@ -72,7 +72,7 @@ fn swapped_and_lost_volumes_are_told_and_no_second_cluster_is_formed() {
     main.restart_pods(&[0, 1, 2]);
     for ordinal in 0..3 {
         let text = format!(
-            "main-{ordinal}: every member of this Etcd has lost its data. Unless an Etcd that joined its cluster still has it, restore a backup"
+            "main-{ordinal}: every member of this Etcd has lost its data. Unless a retained PV or a joined Etcd still has it, restore a backup"
         );
         main.until("Ready", "False", &text);
     }
@@ -132,7 +132,7 @@ fn a_lost_cluster_is_restored_from_a_snapshot_as_documented() {
         Volume::of(&main, ordinal).empty();
     }
     main.restart_pods(&[0, 1, 2]);
-    main.until("Ready", "False", "every member of this Etcd has lost its data. Unless an Etcd that joined its cluster still has it, restore a backup");
+    main.until("Ready", "False", "every member of this Etcd has lost its data. Unless a retained PV or a joined Etcd still has it, restore a backup");
 
     shop.apply(&documented(&shop, &snapshot)[1]);
     eventually(SOON, "it is restored", || {
