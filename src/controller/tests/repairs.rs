@@ -347,3 +347,20 @@ fn recovery_is_not_recommended_while_a_deleted_pvc_prevents_it() {
         assert!(advice.command.contains(command), "{advice:?}");
     }
 }
+
+#[test]
+fn refusal_names_a_new_volume_before_the_kubelet_notices_the_failing_disk() {
+    let mut world = among(3, &["main-0", "main-1", "main-2"]);
+    world.request("same", &json!({"replaceMember": {"member": "main-2"}}));
+    let writes = world.settle();
+    let [Write::RequestRemoval(_, request)] = &writes[..] else { panic!("{writes:?}") };
+    stop_etcd(&mut world, 2, WaitReason::Configuration);
+    let pod = &mut world.pods[2];
+    pod.removal_requested = Some(request.member);
+    pod.is_ready = true;
+    pod.stamp.disk_fails = true;
+    of(pod).volume = Volume::Unreadable("Read-only file system".to_owned());
+    world.settle();
+    let message = &world.etcd.status.operations[0].message;
+    assert!(message.contains("by itself") && message.contains("--delete-volume"), "{message}");
+}

@@ -229,7 +229,8 @@ pub(super) fn why_no_voter(observed: &Observed, member: &str) -> String {
             command_to_replace(&observed.etcd, member),
             pod.waits_for().unwrap_or_default()
         ),
-        Some(pod) if pod.has_failing_disk() => format!(
+        // The kubelet may not have noticed it yet.
+        Some(pod) if pod.stamp.disk_fails && pod.role().is_none() => format!(
             "if the volume of {member} stays unusable, run {} ({})",
             command_to_replace(&observed.etcd, member),
             pod.waits_for().unwrap_or_default()
