@@ -511,7 +511,8 @@ impl Shop {
 
     /// Runs the bed's etcdctl against a member.
     pub fn etcdctl(&self, endpoint: &str, arguments: &[&str]) -> String {
-        let output = self.try_etcdctl(endpoint, arguments);
+        // This flag also limits the login, by default to 2 s.
+        let output = self.try_etcdctl(endpoint, &[&["--dial-timeout=20s"], arguments].concat());
         assert!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
         String::from_utf8(output.stdout).unwrap()
     }
