@@ -113,6 +113,27 @@ fn have_room(seen: &Seen, quota: u64) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::agent::testing::{live, others};
+
+    #[test]
+    fn member_pauses_only_if_the_others_are_a_quorum() {
+        // The first member is this one. `v` is a healthy voter, `-` an unhealthy one, and `l` a learner.
+        let pauses = |roles: &str| {
+            let members = (0..).zip(roles.chars()).map(|(number, role)| {
+                let mut member = others(number);
+                member.learner = role == 'l';
+                member.healthy_for.take_if(|_| role == '-');
+                member
+            });
+            can_pause(&live(members.collect()), others(0).id)
+        };
+        for roles in ["v", "vv", "vvv", "-vv", "vvvv-"] {
+            assert!(pauses(roles), "{roles}");
+        }
+        for roles in ["vv-", "vv-l", "vvv-", "vvv--"] {
+            assert!(!pauses(roles), "{roles}");
+        }
+    }
 
     #[test]
     fn defragmentation_needs_something_to_gain() {
