@@ -32,6 +32,9 @@ pub(super) async fn cancel(etcd: &EtcdArgs, which: Option<&str>, wait: &WaitArgs
         wait.say(&format!("the request for {title} is taken back\n"))?;
         return wait.conclude(&named, operation.task.as_deref(), &operation.state, &operation.message);
     }
+    if awaits_effect(operation) {
+        wait.say("waiting to see whether the member has left already; this can take two minutes\n")?;
+    }
     match watch(&named, &etcd, |other| other.id == operation.id, None, wait).await? {
         (State::Cancelled, message) => {
             wait.say(&format!("{title} is cancelled\n"))?;

@@ -145,7 +145,8 @@ fn replacement_that_no_agent_has_begun_can_be_cancelled() {
     silent.cut_from_api_server();
     asked(&main, &["replace-member", "main", "main-2", "--yes", "--no-wait"]);
     eventually(SOON, "it is asked", || main.object()["status"]["operations"][0]["stage"] == "Remove");
-    assert!(asked(&main, &["cancel", "main"]).contains("is cancelled"));
+    let said = asked(&main, &["cancel", "main"]);
+    assert!(said.contains("two minutes") && said.contains("is cancelled"), "{said}");
     eventually(SOON, "evictions are allowed", || main.may_evict(0));
     silent.reconnect();
     asked(&main, &["lead", "main", "main-2"]);
