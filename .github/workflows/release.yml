@@ -23,7 +23,7 @@ jobs:
       with:
         persist-credentials: false
     - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
-    - run: sudo apt-get update && sudo apt-get install -y buildah skopeo gcc-aarch64-linux-gnu libc6-dev-arm64-cross
+    - run: sudo apt-get update && sudo apt-get install -y --no-remove buildah skopeo gcc-aarch64-linux-gnu libc6-dev-arm64-cross
     - name: Rehearse
       if: github.ref_type != 'tag'
       run: manifests/release --rehearse "ghcr.io/${GITHUB_REPOSITORY,,}"
@@ -37,7 +37,7 @@ jobs:
         manifests/release --push "ghcr.io/${GITHUB_REPOSITORY,,}"
         files=target/releases/${GITHUB_REF_NAME#v}
         gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes-file "$files/release-notes.md" "$files"/*
-    - uses: actions/upload-artifact@v4
+    - uses: actions/upload-artifact@v6
       with:
         name: release
         path: target/releases/

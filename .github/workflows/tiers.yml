@@ -33,10 +33,9 @@ jobs:
         persist-credentials: false
         # The upgrade scenarios build earlier commits.
         fetch-depth: 0
-    - name: Make room for builds, and for the test beds' containerd and network
+    - name: Make room for builds, and for the test beds' network
       run: |
         sudo rm -rf /usr/local/lib/android /usr/share/dotnet
-        sudo apt-get remove -y containerd.io
         sudo iptables -P FORWARD ACCEPT
     - run: rustup toolchain install 1.95 --profile minimal --component clippy,rustfmt && rustup default 1.95
     - if: contains(matrix.tiers, 'fuzz')
@@ -57,11 +56,11 @@ jobs:
       with:
         go-version: "1.26"
         cache: false
-    - uses: mamba-org/setup-micromamba@v2
+    - uses: mamba-org/setup-micromamba@v3
     - uses: Swatinem/rust-cache@v2
       with:
         key: ${{ matrix.tiers }}
-    - uses: actions/cache@v4
+    - uses: actions/cache@v5
       with:
         path: ~/.cache/etcd-warden
         key: parts-${{ matrix.tiers }}-${{ hashFiles('tests/cluster/modules/**', 'tests/cluster/lib/**', 'tests/scripts/**') }}

@@ -17,24 +17,59 @@ apt_get() {
   done
 }
 
-absent_packages() { # absent_packages DEBIAN_PACKAGE…
-  local package
-  for package; do
-    [[ $(dpkg-query -W -f '${Status}' "$package" 2>/dev/null) == *' ok installed' ]] || echo "$package"
-  done
+apt_install() { # apt_install DEBIAN_PACKAGE…
+  apt_get install --no-remove --no-install-recommends "$@" || {
+    echo "can't install $*, and no package was removed: install their programs yourself" >&2
+    return 1
+  }
 }
 
+# Whether the programs of a Debian package are there, from any origin. Docker's containerd.io has those of two packages.
+is_provided() { # is_provided DEBIAN_PACKAGE
+  case $1 in
+  containerd) type -P containerd && type -P ctr ;;
+  iproute2) type -P ip ;;
+  postgresql) compgen -G '/usr/lib/postgresql/*/bin/initdb' ;;
+  conntrack | iptables | openssl | runc) type -P "$1" ;;
+  *) false ;;
+  esac >/dev/null || [[ $(dpkg-query -W -f '${Status}' "$1" 2>/dev/null) == *' ok installed' ]]
+}
+
+absent_packages() { # absent_packages DEBIAN_PACKAGE…
+  local package
+  for package; do is_provided "$package" || echo "$package"; done
+}
+
+has_service() { systemctl cat "$1.service" >/dev/null 2>&1; }
+
 install_packages() { # install_packages DEBIAN_PACKAGE…
-  local absent
+  local absent package without_service=''
   read -ra absent <<<"$(absent_packages "$@" | xargs)"
   ((${#absent[@]})) || return 0
   if ((EUID != 0)) || ! command -v apt-get >/dev/null; then
-    echo "packages are missing: install them (Debian: sudo apt-get install ${absent[*]})" >&2
+    echo "packages are missing: install them (Debian: sudo apt-get install --no-remove ${absent[*]})" >&2
     return 1
   fi
+  for package in "${absent[@]}"; do has_service "$package" || without_service+=" $package"; done
+
   echo "installing the Debian packages ${absent[*]}" >&2
-  apt_get update && apt_get install --no-install-recommends "${absent[@]}"
+  apt_get update || return 1
+  apt_install "${absent[@]}" || return 1
+
+  # Debian starts the server of a new package, now and at each boot. Tests start their own.
+  for package in $without_service; do
+    ! has_service "$package" || systemctl disable --now "$package.service" || true
+  done
 }
+
+# For a package that would replace another one, or change this machine's configuration.
+unpack_package() ( # unpack_package DEBIAN_PACKAGE DIRECTORY
+  echo "unpacking the Debian package $1 in $2" >&2
+  cd "$2" && apt_get update && apt_get download "$1" && dpkg-deb --extract "$1"_*.deb .
+)
+
+# In an unprivileged container, even root can't.
+can_create_namespaces() { unshare --cgroup --net --mount --pid --fork --mount-proc true 2>/dev/null; }
 
 require_program() { # require_program PROGRAM DEBIAN_PACKAGE…
   command -v "$1" >/dev/null || install_packages "${@:2}"

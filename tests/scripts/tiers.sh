@@ -8,7 +8,7 @@ basic      |          | git curl openssl      | every               | all that c
 lints      |          |                       |                     | rustfmt, clippy, features of dependencies
 cases      |          | git curl openssl      | every               | the tests of basic with all their cases, except the model
 model      |          |                       | unit tests          | the searches of the model, and more random changes
-scripts    |          | go npm                |                     | shellcheck, actionlint, eslint, the JSON Schema in kubeconform
+scripts    |          | go npm apt-get        |                     | shellcheck, actionlint, eslint, the JSON Schema in kubeconform
 backup     | etcd     | Linux go npm          | backup              | backups of real etcd to S3, Azure and GCS emulators
 agent      | etcd     | Linux root go         | agent               | agents with real etcd, and faults
 sources    | extras   | Linux root go ip curl | agent               | moves of random sources, and joins under compaction
@@ -43,7 +43,13 @@ check_needs() { # check_needs TIER
   for need in cargo $(column_of "$1" needs); do
     case $need in
     Linux) [ "$(uname)" = Linux ] || missing+=', Linux' ;;
-    root) ((EUID == 0)) || missing+=", root (sudo -E env \"PATH=\$PATH\" tests/run $arguments)" ;;
+    root)
+      if ((EUID != 0)); then
+        missing+=", root (sudo -E env \"PATH=\$PATH\" tests/run $arguments)"
+      elif ! can_create_namespaces; then
+        missing+=', the permission to create namespaces (a virtual machine, or a privileged container)'
+      fi
+      ;;
     nightly) cargo +nightly --version >/dev/null 2>&1 || missing+=', nightly Rust (rustup toolchain install nightly)' ;;
     data) [ -d "${ETCD_WARDEN_DRUID_DATA:-}" ] || missing+=", etcd-druid's files in ETCD_WARDEN_DRUID_DATA (see CONTRIBUTING.md)" ;;
     *) command -v "$need" >/dev/null || missing+=", $need in PATH" ;;
@@ -98,6 +104,7 @@ tier_scripts() {
   tests/scripts/json-schema
   tests/scripts/argo-health
   tests/scripts/verdict
+  tests/scripts/packages
   go -C tests/cluster/client vet .
   go -C tests/cluster/trials vet .
   go -C tests/cluster/trials test .

@@ -62,16 +62,24 @@ sweep() {
   done
 }
 
+# A bed's routes would take these networks from another program. A route wider than /16 only names a gateway.
+has_used_network() { # has_used_network N
+  local prefix
+  for prefix in 10.96 10.199 10.200 10.244; do
+    [ -z "$(ip route show table all root "$prefix.$1.0/24"; ip route show table all root "$prefix.0.0/16" match "$prefix.$1.0/24")" ] || return 0
+  done
+  return 1
+}
+
 free_number() {
   local number
   for ((number = 1; number <= 250; number++)); do
-    # Other programs may use these networks too.
-    if [ ! -e "$state/$number" ] && [ -z "$(ip address show to "10.199.$number.0/24")" ]; then
+    if [ ! -e "$state/$number" ] && ! has_used_network "$number"; then
       echo "$number"
       return
     fi
   done
-  die 'all 250 numbers are taken: bed list shows the beds, bed down N ends one'
+  die 'all 250 numbers are taken, by beds (see bed list) or by routes to 10.96, 10.199, 10.200 or 10.244 (see ip route)'
 }
 
 # Takes a number (the first free one unless it is given), and leaves the lock on its folder in descriptor $alive.

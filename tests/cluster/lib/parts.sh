@@ -6,11 +6,11 @@
 . "$here/../scripts/install.sh"
 
 etcd_parts=(etcd-3.5 etcd-3.6 etcd-3.7)
-node_parts=("${etcd_parts[@]}" coredns s3 image-pause image-s3 image-etcd-3.5 image-etcd-3.6 image-etcd-3.7)
-minimal_parts=(etcd-3.6 coredns image-pause image-etcd-3.6)
+node_parts=("${etcd_parts[@]}" busybox coredns s3 image-pause image-s3 image-etcd-3.5 image-etcd-3.6 image-etcd-3.7)
+minimal_parts=(etcd-3.6 busybox coredns image-pause image-etcd-3.6)
 parts=("${node_parts[@]}" debian-etcd-3.4 gcs azure kubernetes-1.30 kubernetes-1.34 kubernetes-1.36 kubernetes-1.37 helm helm3 registry cert-manager prometheus)
 control_plane_packages=(iproute2 openssl)
-node_packages=(busybox-static ca-certificates conntrack containerd containernetworking-plugins iptables runc)
+node_packages=(ca-certificates conntrack containerd containernetworking-plugins iptables runc)
 # Kubernetes 1.36 built with Go 1.27 serves an OpenAPI document that kubectl can't read.
 go_toolchain=go1.26.8
 
@@ -90,10 +90,15 @@ recipe_etcd() { # recipe_etcd OUTPUT MINOR
 # etcd 3.4 is no Go module. Debian 12 and Ubuntu 24.04 have it. The package is only unpacked, since it would start a service.
 recipe_debian() {
   if apt_get update && [[ $(LC_ALL=C apt-cache policy etcd-server) == *'Candidate: 3.4.'* ]]; then
-    cd "$1" && apt_get download etcd-server && dpkg-deb --extract etcd-server_*.deb . && ln -s usr/bin/etcd .
+    unpack_package etcd-server "$1" && ln -s usr/bin/etcd "$1/"
   else
     link_from_conda "$1" etcd etcd=3.4.16
   fi
+}
+
+# Installing busybox-static would remove the package busybox, with which Debian boots.
+recipe_busybox() {
+  unpack_package busybox-static "$1" && cp "$(find "$1" -type f -path '*/bin/busybox')" "$1/busybox"
 }
 
 recipe_image() { # recipe_image OUTPUT NAME
@@ -102,7 +107,7 @@ recipe_image() { # recipe_image OUTPUT NAME
     go_build pause "$1/pause" '' . &&
       "$here/lib/image" "$1/image.tar" docker.io/local/pause:1 --entrypoint /pause "$1/pause:/pause"
     ;;
-  s3) "$here/lib/image" "$1/image.tar" docker.io/local/s3:1 --busybox "$(command -v busybox)" "$(part_dir s3)/versitygw:/versitygw" ;;
+  s3) "$here/lib/image" "$1/image.tar" docker.io/local/s3:1 --busybox "$(part_dir busybox)/busybox" "$(part_dir s3)/versitygw:/versitygw" ;;
   etcd-*) etcd_image "$1" "${2#etcd-}" ;;
   esac
 }
@@ -113,7 +118,7 @@ etcd_image() { # etcd_image OUTPUT MINOR
   [ "$2" != 3.5 ] || tools=3.6
   server=$(part_dir "etcd-$2")
   tools=$(part_dir "etcd-$tools")
-  "$here/lib/image" "$1/image.tar" "docker.io/local/etcd:$2" --busybox "$(command -v busybox)" \
+  "$here/lib/image" "$1/image.tar" "docker.io/local/etcd:$2" --busybox "$(part_dir busybox)/busybox" \
     "$server/etcd:/usr/local/bin/etcd" "$tools/etcdctl:/usr/local/bin/etcdctl" "$tools/etcdutl:/usr/local/bin/etcdutl"
 }
 
@@ -132,7 +137,7 @@ ingredients() {
     cat "$here/lib/image"
     basename -a "$(part_dir "${1#image-}")" "$(part_dir etcd-3.6)"
     ;;
-  prometheus | helm3 | debian-*) ;;
+  busybox | prometheus | helm3 | debian-*) ;;
   registry) cat "$here"/modules/helm/* ;;
   *) cat "$here/modules/$1"/* ;;
   esac
@@ -160,6 +165,7 @@ build_part() {
 
 require_root() {
   ((EUID == 0)) || die "needs root (namespaces, mounts, packages), and this is user $EUID: run it with sudo"
+  can_create_namespaces || die "root can't create namespaces here: use a virtual machine, or a privileged container"
 }
 
 # Go since 1.21 fetches the toolchain that it is told to use.
@@ -176,7 +182,7 @@ lock_parts() {
   flock --nonblock "$building" || { echo 'bed: waiting for another build' >&2 && flock "$building"; }
 }
 
-# Into missing and packages.
+# Into missing and packages. Fails if they are for a bed that can't run here.
 find_missing() { # find_missing [PART|etcd|control-plane|minimal|node…]
   local name wanted=()
   packages=() missing=()
@@ -190,6 +196,7 @@ find_missing() { # find_missing [PART|etcd|control-plane|minimal|node…]
     *) known_part "$name" && wanted+=("$name") ;;
     esac
   done
+  ((${#packages[@]} == 0)) || require_root
   for name in "${parts[@]}"; do
     [[ " ${wanted[*]} " != *" $name "* || -d $(part_dir "$name") ]] || missing+=("$name")
   done
@@ -199,7 +206,7 @@ plan() {
   local absent
   find_missing "$@"
   absent=$(absent_packages "${packages[@]}" | xargs)
-  [ -z "$absent" ] || echo "It installs the Debian packages $absent."
+  [ -z "$absent" ] || echo "It installs the Debian packages $absent, and removes none."
   ((${#missing[@]} == 0)) || echo "It builds or downloads ${missing[*]} in $home, with Go."
   if [ -n "$absent${missing[*]}" ]; then echo 'tests/cluster/README.md says how to remove them.'; else echo 'It installs nothing.'; fi
 }

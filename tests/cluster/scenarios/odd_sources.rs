@@ -15,7 +15,7 @@ fn load_3_4(installed: &Installed) {
     let folder = tempfile::tempdir().unwrap();
     let archive = folder.path().join("image.tar");
     let script = r#"etcd=$(./bed part debian-etcd-3.4)/etcd
-        lib/image "$0" "$1" --busybox "$(command -v busybox)" "$etcd:/usr/local/bin/etcd" \
+        lib/image "$0" "$1" --busybox "$(./bed part busybox)/busybox" "$etcd:/usr/local/bin/etcd" \
           "$(./bed part etcd-3.6)/etcdctl:/usr/local/bin/etcdctl" $(ldd "$etcd" | grep -o '/[^ ]*' | sed 's/.*/&:&/')"#;
     let mut command = Command::new("sh");
     command.current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster"));

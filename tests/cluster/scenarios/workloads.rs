@@ -3,7 +3,7 @@
 use std::process::Command;
 use std::time::Duration;
 
-use crate::harness::{Bed, Options, Output, eventually};
+use crate::harness::{Bed, Options, Output, eventually, part};
 
 const WEB: &str = include_str!("../manifests/web.yaml");
 const ETCD: &str = include_str!("../manifests/etcd.yaml");
@@ -80,7 +80,7 @@ fn an_image_of_a_scenario_s_own_runs() {
     let folder = tempfile::tempdir().unwrap();
     let image = folder.path().join("image.tar");
     let mut make = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/lib/image"));
-    make.arg(&image).args(["docker.io/local/own:1", "--busybox", "/bin/busybox"]);
+    make.arg(&image).args(["docker.io/local/own:1", "--busybox"]).arg(part("busybox").join("busybox"));
     Output::of(&mut make, "").ok();
     bed.load(&image);
     let shop = bed.namespace();
