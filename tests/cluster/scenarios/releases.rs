@@ -147,6 +147,12 @@ fn upgrade_from_54c50447_keeps_every_write() {
 
 #[test]
 #[ignore = "needs a test bed and the image: tests/run rollouts"]
+fn upgrade_from_580a9374_keeps_every_write() {
+    upgrade_from("580a9374");
+}
+
+#[test]
+#[ignore = "needs a test bed and the image: tests/run rollouts"]
 fn upgrade_from_b04934c_keeps_cas_and_passwords() {
     let installed = install_release("b04934c");
     let shop = installed.namespace();

@@ -48,3 +48,8 @@ fn log_of_89e0e561_is_printed_as_that_release_printed_it() {
 fn log_of_54c50447_is_printed_as_that_release_printed_it() {
     assert_printed_as_by("54c50447");
 }
+
+#[test]
+fn log_of_580a9374_is_printed_as_that_release_printed_it() {
+    assert_printed_as_by("580a9374");
+}
