@@ -61,4 +61,5 @@ pub(crate) use scan::{Neighbours, Scanned};
 pub(crate) use settings::ReviewSettings;
 pub use settings::{Audited, Enforcement};
 pub use stored::{Asked, Lookup, Stored};
+pub(crate) use typed::find_mistyped_status;
 pub(crate) use validate::{Unchecked, check_review, validate_write};

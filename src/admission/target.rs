@@ -55,7 +55,7 @@ pub(super) fn explain_unknown_target(request: &Request<'_>, target: Target) -> M
     let write_resource = || {
         let resource = etcd::RESOURCE;
         plain(format!(
-            r#"for an Etcd, write "resource": {{"group": "{GROUP}", "version": "{VERSION}", "resource": "{resource}"}}"#
+            r#"for an Etcd, write "resource": {{"group": "{GROUP}", "version": "{VERSION}", "resource": "{resource}"}}, and the same group and version in request.kind and in each apiVersion"#
         ))
     };
     if let Some(problem) = describe_missing_resource(request) {

@@ -88,7 +88,8 @@ pub(super) fn ignore_closed_output(done: Result<(), Failure>) -> Result<(), Fail
 /// Whether the reader of standard output is gone. Polls for that, because a pipe reports it only on a write.
 pub(super) fn reader_is_gone() -> bool {
     let out = io::stdout();
-    let mut polled = [PollFd::new(&out, PollFlags::empty())];
+    // macOS reports a hangup only together with a requested event.
+    let mut polled = [PollFd::new(&out, PollFlags::OUT)];
     // If polling fails, the next write reports the error.
     let result = poll(&mut polled, Some(&Timespec::default()));
     let gone = PollFlags::ERR | PollFlags::HUP;

@@ -18,6 +18,11 @@ pub(crate) fn member_names(value: &str) -> impl Iterator<Item = &str> {
     value.split(',').map(str::trim)
 }
 
+/// Annotation that requests a comparison of all voters.
+pub(crate) const COMPARE: &str = "etcd-warden.dev/compare";
+/// Its value that accepts a pause of each member.
+pub(crate) const ALLOW_PAUSE: &str = "allow-pause";
+
 /// Annotation with the id of the cluster that the controller is to take over from etcd-druid.
 pub(crate) const TAKEOVER: &str = "etcd-warden.dev/takeover";
 /// Annotation that, with the value `"true"`, leaves the cluster to etcd-druid.
@@ -113,6 +118,14 @@ pub const ANNOTATIONS: &[Annotation] = &[
                  compared](members-differ.md).",
         needs_controller: true,
         accepts: |value| !is_switch(value) && member_names(value).all(|name| !name.is_empty() && name != "*"),
+    },
+    Annotation {
+        name: COMPARE,
+        values: "\"keys\" or \"allow-pause\"",
+        effect: "[Compares all voters](members-differ.md#request-a-comparison) of a joined Etcd, until its source has left. \
+                 `\"allow-pause\"` adds etcd's own hash, during which each member in turn stops serving.",
+        needs_controller: true,
+        accepts: |value| value == "keys" || value == ALLOW_PAUSE,
     },
     Annotation {
         name: HIBERNATED_REPLICAS,

@@ -78,6 +78,13 @@ impl Fault {
             Self::UserInfo => {
                 Mistake::new("contains a user before the host", "remove it, because etcd ignores it")
             }
+            Self::Path(path) if path == "/" => Mistake::new(
+                phrase!("has the path {}", quote(path)),
+                phrase!(
+                    "{}: etcd rejects even this path. On a cluster, /mutate removes it first",
+                    END_AFTER_PORT
+                ),
+            ),
             Self::Path(path) => Mistake::new(
                 phrase!("has the path {}", quote(path)),
                 phrase!("{}, without even a \"/\": etcd rejects a path", END_AFTER_PORT),

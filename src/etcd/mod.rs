@@ -112,6 +112,9 @@ pub const ALLOW_DELETION: &str = "etcd-warden.dev/allow-deletion";
 /// Annotation that protects an object from deletion (`"true"`), or exempts it from the server's default protection
 /// (`"false"`).
 pub const DELETION_PROTECTION: &str = "etcd-warden.dev/deletion-protection";
+
+/// The annotation that Gardener writes just before it deletes an object.
+pub(crate) const GARDENER_CONFIRMATION: &str = "confirmation.gardener.cloud/deletion";
 /// Annotation with the time of a request to restart the members, one after the other.
 pub const RESTART: &str = "etcd-warden.dev/restart";
 /// Annotation with the time of a request to defragment all databases.

@@ -8,7 +8,7 @@ use super::locate::locate;
 use super::select::described;
 use super::unknown::Unknowns;
 use super::{Lint, Validated, advice, metadata, own, placeholder};
-use crate::admission::{ReviewSettings, rewrite, validate_write};
+use crate::admission::{ReviewSettings, find_mistyped_status, rewrite, validate_write};
 use crate::diagnostics::Finding;
 use crate::etcd::{BackupPlace, BackupPlaces, Etcd, Operator, crd};
 use crate::manifest::Part;
@@ -123,6 +123,9 @@ fn find(
         }
     }
     more_warnings.extend(bare_keys(&new, old));
+    if let Some(stored) = old_etcd.as_ref().filter(|stored| stored.spec != etcd.spec) {
+        more_warnings.extend(find_mistyped_status(stored, "oldObject.status"));
+    }
 
     let mut found = validate_write(&view, old_view.as_ref(), "", settings, more_warnings);
     if old.is_some_and(|old| old.get("spec") == new.get("spec")) {

@@ -232,6 +232,15 @@ pub(super) fn foreign_etcd(part: Part<'_>, why: &Foreign<'_>) -> Finding {
             let message = format!("{GROUP} has no kind {}: this object isn't validated", quoted(other));
             (message, format!("write \"kind: {KIND}\""), ["kind", "apiVersion"])
         }
+        // It may be a patch, or the values of a chart.
+        Foreign::Join(join) => {
+            let message = "this join is in no Etcd, and isn't validated".to_owned();
+            let help = format!(
+                "write \"apiVersion: {GROUP}/{VERSION}\", \"kind: {KIND}\" and metadata.name, with the join in spec.etcd. \
+                 For a patch or a chart's values, lint the result"
+            );
+            return at(Level::Warning, FOREIGN_ETCD, join.location().at_key().span, message, Some(help));
+        }
         Foreign::Listed => {
             let message = "this Etcd is in a list that isn't of kind List, and isn't validated".to_owned();
             let help = "write it as a separate document, or as one of the items of a List".to_owned();

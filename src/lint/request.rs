@@ -190,7 +190,7 @@ fn read(source: &Source, namespace: &str) -> Result<Vec<Etcd>, NoEtcd> {
     if etcds.is_empty() { Err(why_none) } else { Ok(etcds) }
 }
 
-fn unreadable(source: &Source, finding: Finding) -> NoEtcd {
+pub(super) fn unreadable(source: &Source, finding: Finding) -> NoEtcd {
     let line = finding.place.map_or(1, |place| source.position(place.span.start).line);
     let help = finding.help.map(|help| format!("; {help}")).unwrap_or_default();
     NoEtcd::Unreadable { file: escaped(&source.name), line, message: escaped(&(finding.message + &help)) }

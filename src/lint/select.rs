@@ -7,7 +7,7 @@ use crate::manifest::Part;
 /// Kind of the reviews that are validated as the server does.
 const REVIEW: &str = "AdmissionReview";
 /// The name under which objects without a kind are counted.
-const WITHOUT_KIND: &str = "document without a kind";
+pub(super) const WITHOUT_KIND: &str = "document without a kind";
 /// Similarity to `Etcd`, from 0 to 1, at which a kind of our group counts as mistyped.
 const ALIKE: f64 = 0.7;
 
@@ -60,6 +60,8 @@ pub(super) enum Foreign<'d> {
     Kind(&'d str),
     /// It is one of our Etcds, but in a list whose items aren't validated.
     Listed,
+    /// It is no Etcd, but has the block of a join, which this contains.
+    Join(Part<'d>),
 }
 
 /// Returns the objects of a document, and the items of lists one by one.
@@ -92,7 +94,9 @@ fn collect<'d>(part: Part<'d>, inherited: Inherited<'d>, found: &mut Vec<Subject
         (Some(KIND), _) => found.push(etcd(part, api_version)),
         (Some(REVIEW), _) if is_answer(part) => found.push(Subject::Other(format!("answered {REVIEW}"))),
         (Some(REVIEW), _) => found.push(Subject::Review(part)),
-        (kind, _) if is_ours(api_version) && kind.is_none_or(is_nearly_etcd) => {
+        (kind, _)
+            if is_ours(api_version) && (kind.is_none_or(is_nearly_etcd) || find_join(part).is_some()) =>
+        {
             found.push(Subject::Foreign { part, why: Foreign::Kind(kind.unwrap_or_default()) });
         }
         (kind, _) => found.extend(other(part, kind)),
@@ -160,7 +164,24 @@ fn other<'d>(part: Part<'d>, kind: Option<&'d str>) -> Vec<Subject<'d>> {
     if hidden.is_empty() {
         hidden.extend(wrapped::search(part).into_iter().map(|part| Subject::Wrapped { part, within: kind }));
     }
+    if hidden.is_empty() {
+        hidden.extend(find_join(part).map(|join| Subject::Foreign { part, why: Foreign::Join(join) }));
+    }
     if hidden.is_empty() { vec![Subject::Other(kind.to_owned())] } else { hidden }
+}
+
+/// Finds `bootstrapWithExistingCluster`. Deeper in an object with a kind, it is a schema or a chart's value.
+fn find_join(object: Part<'_>) -> Option<Part<'_>> {
+    search_join(object, if object.field("kind").is_some() { 2 } else { 4 })
+}
+
+fn search_join(part: Part<'_>, depth: usize) -> Option<Part<'_>> {
+    if let Some(join) = part.field("bootstrapWithExistingCluster") {
+        return (!join.is_null()).then_some(join);
+    }
+    let depth = depth.checked_sub(1)?;
+    let fields = part.fields().filter(|(name, _)| *name != "values").map(|(_, field)| field);
+    fields.chain(part.items()).find_map(|child| search_join(child, depth))
 }
 
 /// Returns the Etcds among the whole manifests in an object.

@@ -135,12 +135,15 @@ impl Lint {
             objects
                 .extend(object(&subject, self.namespace.as_deref()).map(|(key, part)| (key, part.value())));
             match subject {
+                Subject::Foreign { why: select::Foreign::Join(_), .. }
+                | Subject::Etcd(_)
+                | Subject::Review(_)
+                | Subject::Other(_) => {}
                 Subject::Foreign { part, why } => findings.push(own::foreign_etcd(part, &why)),
                 Subject::Wrapped { part, within } => findings.push(own::wrapped_etcd(part, within)),
                 Subject::Unknown { field, placeholder, .. } => {
                     findings.push(own::variable(field.location().span, &own::not_replaced(placeholder)));
                 }
-                Subject::Etcd(_) | Subject::Review(_) | Subject::Other(_) => {}
             }
         }
         (Stored { objects, ..Stored::default() }, self.report(source, findings, Counts::default(), &file))

@@ -15,7 +15,7 @@ mod tests {
     use crate::support::process::{fixture_flags, spawn};
 
     /// Folders that belong to no single rule or warning.
-    const FOLDERS_OF_NO_RULE: [&str; 13] = [
+    const FOLDERS_OF_NO_RULE: [&str; 14] = [
         "deletion-protected-by-flag",
         "enforcement-warn",
         "malformed",
@@ -24,6 +24,7 @@ mod tests {
         "mutate",
         "next-to-druid",
         "odd",
+        "recorded-join",
         "require-next-to-druid",
         "rule-levels",
         "short",

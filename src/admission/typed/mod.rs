@@ -5,8 +5,8 @@ mod typos;
 
 use super::about::About;
 use super::case::{Case, Change};
-use crate::etcd::Path;
 use crate::etcd::fields::Walk as _;
+use crate::etcd::{Etcd, Path};
 use crate::rules::{Finding, REVIEW_INCOMPLETE, REVIEW_TYPO, View, warning};
 use crate::text::phrase::{phrase, plain};
 
@@ -74,8 +74,13 @@ fn check_stored_status(case: &Case<'_>) -> Option<Finding> {
         Case::Delete(old) => old,
         Case::Create(_) | Case::UpdateScale(_) => return None,
     };
+    find_mistyped_status(old, "request.oldObject.status")
+}
+
+/// Warns of the first value of a wrong type in a stored status. `name` says where that status is.
+pub(crate) fn find_mistyped_status(old: &Etcd<'_>, name: &'static str) -> Option<Finding> {
     let mut first = None;
-    old.status.walk(&Path::Field(&Path::Root, "request.oldObject.status"), &mut |path, wrong| {
+    old.status.walk(&Path::Field(&Path::Root, name), &mut |path, wrong| {
         if first.is_some() {
             return;
         }

@@ -123,6 +123,11 @@ impl Time {
 }
 
 impl Entry {
+    /// Whether a query has concluded this rejection. One that the server has recorded has a code.
+    pub(crate) fn is_crd_rejection(&self) -> bool {
+        self.decision == Decision::Rejected && self.stage == Stage::Mutate && self.code.is_none()
+    }
+
     /// Returns the sorted ids of the violated rules, each once.
     pub fn rules(&self) -> Vec<&str> {
         let mut rules: Vec<&str> = self.violations.iter().map(|violation| violation.rule.as_str()).collect();

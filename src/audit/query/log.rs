@@ -212,7 +212,7 @@ impl Log {
 
     /// Whether the server that writes the log uses `path`, even if no file is there yet.
     pub fn claims(&self, path: &Path) -> bool {
-        let log = if self.stdin.is_some() { Path::new("/dev/stdin") } else { &self.path };
+        let log = if self.stdin.is_some() { &series::path_of_stdin() } else { &self.path };
         series::claims(log, path)
     }
 

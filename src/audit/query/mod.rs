@@ -10,19 +10,18 @@
 //! | `series` | the files of one log, oldest first |
 //! | `log` | reads one log from its oldest record on, and can follow it |
 //! | `merged` | merges several logs by time |
-//! | `filter` | selects records |
+//! | `selector`, `filter` | selects records |
 //! | `moment` | parses times as people write them |
 //! | `explained` | the problem and the fix of each violation |
 //! | `newest` | keeps the newest records |
 //! | `pairs` | finds the requests that only `/mutate` has seen |
 //! | `window` | sorts records by time, as far as bounded memory allows |
 //! | `tally`, `timeline` | count by name and over time, in bounded memory |
-//! | `summary`, `counter` | statistics about many records |
+//! | `summary` | statistics about many records |
 //!
 //! Only `series` and `log` touch files.
 
 mod collected;
-pub(crate) mod counter;
 mod credentials;
 mod embedded;
 mod entry;
@@ -37,6 +36,7 @@ mod newest;
 mod pairs;
 mod parts;
 mod reflow;
+mod selector;
 mod series;
 mod summary;
 mod tally;
@@ -54,6 +54,7 @@ pub use merged::Merged;
 pub use moment::moment;
 pub use newest::Newest;
 pub(crate) use pairs::Pairs;
+pub(crate) use selector::Selector;
 pub use summary::{Summary, SummaryJson};
 pub use tally::{Row, Tally};
 pub(crate) use timeline::span_name;

@@ -4,7 +4,6 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::hash::{BuildHasher, RandomState};
 
-use super::entry::Entry;
 use super::item::Recorded;
 use crate::audit::Decision;
 
@@ -69,9 +68,12 @@ pub(crate) struct Pairs {
 
 impl Pairs {
     /// The two reviews of one request have different uids, and the API server changes the object in between.
-    fn key(&mut self, entry: &Entry) -> Key {
+    fn key(&mut self, recorded: &Recorded) -> Key {
+        let entry = &recorded.entry;
         // It also makes a name of `generateName`.
-        let name = (entry.operation != "CREATE").then_some(&entry.object.name);
+        let is_generated = entry.operation == "CREATE"
+            && memchr::memmem::find(recorded.line(), br#""generateName""#).is_some();
+        let name = (!is_generated).then_some(&entry.object.name);
         let (what, who) = ((&entry.operation, &entry.subresource, entry.dry_run), &entry.user.name);
         self.came += 1;
         let request = self.hasher.hash_one((what, who, &entry.object.namespace, name, entry.rules()));
@@ -83,11 +85,12 @@ impl Pairs {
         if recorded.entry.decision == Decision::Allowed {
             return Some(recorded);
         }
-        let key = self.key(&recorded.entry);
+        let key = self.key(&recorded);
         if recorded.entry.decision == Decision::Found {
-            if !self.decided.take(key, (SKEW, APART)) && !recorded.is_provisional() {
+            if !self.decided.take(key, (SKEW, APART)) {
                 recorded.shrink();
-                self.found.add(key, Some(recorded));
+                // A provisional record waits too, so that its partner takes no other.
+                self.found.add(key, (!recorded.is_provisional()).then_some(recorded));
             }
             return None;
         }

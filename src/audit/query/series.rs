@@ -44,6 +44,15 @@ impl From<&Metadata> for Id {
     }
 }
 
+/// Returns a path that leads to the file behind standard input. On macOS, `/dev/stdin` is no link to it.
+pub(super) fn path_of_stdin() -> PathBuf {
+    #[cfg(target_vendor = "apple")]
+    if let Ok(path) = rustix::fs::getpath(io::stdin()) {
+        return PathBuf::from(&*path.to_string_lossy());
+    }
+    PathBuf::from("/dev/stdin")
+}
+
 /// Opens every file of the log at `path`, the oldest first.
 pub(super) fn open(path: &Path) -> io::Result<Vec<Opened>> {
     loop {

@@ -64,7 +64,8 @@ impl Rendered {
 
 /// Writes when and by whom the request was made, and what was decided.
 fn request(html: &mut Html, entry: &Entry, options: &Options<'_>) {
-    let is_by_crd = entry.decision == Decision::Found && options.is_found_rejected;
+    let is_by_crd =
+        entry.is_crd_rejection() || (entry.decision == Decision::Found && options.is_found_rejected);
     let time = entry.time.to_the_second();
     html.markup("<time datetime=\"").text(&time).markup("\">");
     html.text(&time.trim_end_matches('Z').replace('T', " ")).markup("</time> <span>");

@@ -1,16 +1,17 @@
 //! `audit list`: prints records as a table, JSON or YAML.
 
 use std::io::{self, BufWriter, StdoutLock, Write};
+use std::sync::mpsc::{RecvTimeoutError, sync_channel};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use clap::ValueEnum;
 
-use crate::audit::Stage;
 use crate::audit::query::{Entry, Newest, Recorded};
-use crate::cli::Failure;
+use crate::audit::{Decision, Stage};
 use crate::cli::format::printable_yaml;
 use crate::cli::output::{reader_is_gone, terminal_width, written};
+use crate::cli::{Failure, failed};
 
 use super::columns::{OBJECT, OPERATION, REVIEW, RULES, TIME, USER, short_uid};
 use super::reader::{Logs, Reader};
@@ -20,6 +21,9 @@ use super::{OUTPUT, how_many};
 
 /// Interval at which a followed log is read. `--help` documents it.
 const POLL: Duration = Duration::from_millis(500);
+
+/// If `/validate` hasn't recorded a followed request after this time, the CRD has rejected it.
+const VALIDATED_WITHIN: Duration = Duration::from_secs(2);
 
 /// The flags of `audit list`.
 #[derive(Debug, clap::Args)]
@@ -61,11 +65,17 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     let mut filter = args.selection.filter()?;
     filter.decisions = args.selection.decisions(&[]);
     let mut reader = args.logs.open(filter, args.follow)?;
+    reader.selector.add_crd_rejections(&args.selection.decisions(&[]));
+    let follows_pairs = args.follow && reader.selector.adds_crd_rejections();
     let mut printer = Printer::new(args.output);
     match args.limit {
         Some(limit) => print_newest(&mut reader, &mut printer, limit)?,
+        None if follows_pairs => {}
         None if args.follow => print_all(&mut printer, || reader.next_record())?,
         None => print_all(&mut printer, || reader.next_by_time())?,
+    }
+    if follows_pairs {
+        reader = follow_rejections(reader, &mut printer)?;
     }
     while args.follow && !reader.merged.is_over() {
         thread::sleep(POLL);
@@ -78,6 +88,40 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     reader.check_is_log()?;
     reader.warn_of_nothing();
     Ok(())
+}
+
+/// Follows a log from another thread, since a pipe blocks while a rejection by the CRD becomes certain.
+fn follow_rejections(mut reader: Reader, printer: &mut Printer) -> Result<Reader, Failure> {
+    let mut selector = std::mem::take(&mut reader.selector);
+    let (sender, records) = sync_channel(16);
+    let reading = thread::spawn(move || {
+        loop {
+            match reader.next_record()? {
+                Some(recorded) => sender.send(recorded).map_err(|_| Failure::ReaderGone)?,
+                None if reader.merged.is_over() => return Ok(reader),
+                None => thread::sleep(POLL),
+            }
+        }
+    });
+
+    let mut last_found = Instant::now();
+    loop {
+        let next = records.recv_timeout(POLL);
+        let is_over = matches!(next, Err(RecvTimeoutError::Disconnected));
+        if next.as_ref().is_ok_and(|recorded| recorded.entry.decision == Decision::Found) {
+            last_found = Instant::now();
+        }
+        let mut selected = next.ok().and_then(|recorded| selector.select(recorded));
+        let is_certain = is_over || last_found.elapsed() >= VALIDATED_WITHIN;
+        print_all(printer, || Ok(selected.take().or_else(|| selector.next_crd_rejection(is_certain))))?;
+
+        if is_over {
+            return reading.join().map_err(|_| failed("reading the log has failed"))?;
+        }
+        if reader_is_gone() {
+            return Err(Failure::ReaderGone);
+        }
+    }
 }
 
 /// Prints the present records, in the order in which `next` returns them.

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use crate::audit::query::{Filter, Log, LogError, Merged, Recorded, Skipped, Window};
+use crate::audit::query::{Filter, Log, LogError, Merged, Recorded, Selector, Skipped, Window};
 use crate::cli::{Failure, usage};
 use crate::telemetry::warn;
 use crate::text::{counted, in_shell, quoted};
@@ -54,7 +54,12 @@ impl Logs {
         if !others.is_empty() {
             warn(&passed_over_text(&others));
         }
-        Ok(Reader { merged, filter, window: Window::default(), counts: Counts::default() })
+        Ok(Reader {
+            merged,
+            selector: Selector::new(filter),
+            window: Window::default(),
+            counts: Counts::default(),
+        })
     }
 }
 
@@ -80,7 +85,7 @@ impl From<LogError> for Failure {
 #[derive(Debug)]
 pub(super) struct Reader {
     pub(super) merged: Merged,
-    filter: Filter,
+    pub(super) selector: Selector,
     window: Window,
     counts: Counts,
 }
@@ -101,10 +106,19 @@ impl Reader {
     /// Returns the next selected record, or `None` at the end. If the log is followed, more may come later. Names
     /// skipped lines on standard error.
     pub(super) fn next_record(&mut self) -> Result<Option<Recorded>, Failure> {
+        let selected = self.select_next()?;
+        self.counts.selected += u64::from(selected.is_some());
+        Ok(selected)
+    }
+
+    fn select_next(&mut self) -> Result<Option<Recorded>, Failure> {
         loop {
+            if let Some(rejection) = self.selector.next_crd_rejection(false) {
+                return Ok(Some(rejection));
+            }
             let next =
                 self.merged.next_record(&mut |line| report_skipped(&line, &mut self.counts.skipped))?;
-            let Some(recorded) = next else { return Ok(None) };
+            let Some(recorded) = next else { return Ok(self.selector.next_crd_rejection(true)) };
             self.counts.read += 1;
             if !recorded.prefix().is_empty() {
                 self.counts.prefixed += 1;
@@ -112,8 +126,7 @@ impl Reader {
                     recorded.prefix().clone_into(&mut self.counts.prefix);
                 }
             }
-            if self.filter.takes(&recorded.entry) {
-                self.counts.selected += 1;
+            if let Some(recorded) = self.selector.select(recorded) {
                 return Ok(Some(recorded));
             }
         }
@@ -187,7 +200,7 @@ impl Reader {
     /// Warns if no record was selected.
     pub(super) fn warn_of_nothing(&self) {
         if self.counts.selected == 0 {
-            warn(&(no_record_fits(self.counts.read) + &only_warned(&self.filter.warnings)));
+            warn(&(no_record_fits(self.counts.read) + &only_warned(&self.selector.filter.warnings)));
         }
     }
 }

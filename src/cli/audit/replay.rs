@@ -66,6 +66,9 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     args.rules.check().map_err(usage)?;
     let mut settings = args.rules.levels.review_settings(&args.allowed)?;
     settings.rules = args.rules.settings(None);
+    let mut for_controller = settings.clone();
+    for_controller.rules.controller_user.get_or_insert_default();
+    let mut same_for_controller = Counts::default();
     let mut filter = args.selection.filter()?;
     filter.decisions = args.selection.decisions(&VALIDATED);
     let mut reader = args.logs.open(filter, false)?;
@@ -76,10 +79,20 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
         let now = decide_again(&recorded.entry, recorded.evidence(), &settings);
         if let Some(difference) = counts.add(&recorded, now) {
             written(printer.print(&difference))?;
+            if settings.rules.controller_user.is_none() {
+                let verdict = decide_again(&recorded.entry, recorded.evidence(), &for_controller);
+                same_for_controller.add(&recorded, verdict);
+            }
         }
     }
     reader.finish();
     written(printer.end(&counts))?;
+    if same_for_controller.same > 0 {
+        let records = counted(same_for_controller.same, "more record");
+        crate::telemetry::warn(&format!(
+            "with --with-controller, {records} would be as before: give the server's flags"
+        ));
+    }
     reader.check_has_records()?;
     reader.warn_of_nothing();
     if counts.now_accepted + counts.now_rejected > 0 { Err(Failure::Reported(1)) } else { Ok(()) }

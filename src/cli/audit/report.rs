@@ -8,7 +8,6 @@ use std::process;
 
 use jiff::Timestamp;
 
-use crate::audit::query::counter::Counted;
 use crate::audit::query::{Merged, Newest, Summary};
 use crate::audit::report::{Report, page};
 use crate::cli::output::{print_as_is, written};
@@ -18,7 +17,7 @@ use crate::text::counted;
 
 use super::reader::Logs;
 use super::select::Selection;
-use super::summary::summarize;
+use super::summary::{FINAL, summarize};
 use super::{OUTPUT, how_many};
 
 /// Maximum size of the records in the page, whatever `--limit` allows: they stay in memory until the page is written.
@@ -55,8 +54,8 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
         return Err(Failure::Usage(format!("--html {html} is {why}: give another file")));
     }
     let mut newest = Newest::new(args.limit, BYTES_MAX);
-    let Counted { summary, decisions } =
-        summarize(&mut reader, &args.selection, |recorded| newest.add(recorded))?;
+    let decisions = args.selection.decisions(&FINAL);
+    let summary = summarize(&mut reader, &args.selection, |recorded| newest.add(recorded))?;
     reader.check_is_log()?;
     reader.check_empty_result(summary.records)?;
     reader.warn_of_nothing();

@@ -49,7 +49,7 @@ pub(super) struct Selection {
     /// UID of the review, or the beginning of it
     #[arg(long, value_name = "UID", help_heading = WHICH, value_delimiter = ',')]
     uid: Vec<String>,
-    /// Decision. found means that /mutate found mistakes, and left the rejection to the CRD or /validate
+    /// Decision. rejected includes what the CRD rejected. found means that /mutate found mistakes, and left the rejection to the CRD or /validate
     #[arg(long, value_name = "DECISION", help_heading = WHICH, value_delimiter = ',')]
     decision: Vec<Decided>,
 }

@@ -7,6 +7,7 @@ use std::path::Path;
 use clap::ValueEnum;
 
 use crate::audit::Before;
+use crate::audit::Decision;
 use crate::audit::query::{Entry, Evidence, Explained, Filter, Found, Newest, Recorded};
 use crate::cli::format::yaml;
 use crate::cli::output::{ColorArgs, written};
@@ -66,7 +67,13 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     let mut found = Newest::new(SHOWN_MAX, usize::MAX);
     let mut uids = Vec::new();
     let mut exact = Newest::new(SHOWN_MAX, usize::MAX);
+    let mut by_crd = std::collections::BTreeSet::new();
+    reader.selector.add_crd_rejections(&[Decision::Rejected]);
     while let Some(recorded) = reader.next_record()? {
+        if recorded.entry.is_crd_rejection() {
+            by_crd.insert(recorded.entry.time.at);
+            continue;
+        }
         if recorded.entry.uid == args.uid {
             exact.add(recorded);
             continue;
@@ -88,8 +95,10 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     let mut out = io::stdout().lock();
     for recorded in found.kept() {
         let recorded = &*recorded.without_credentials();
+        let is_by_crd =
+            recorded.entry.decision == Decision::Found && by_crd.contains(&recorded.entry.time.at);
         let text = match args.output {
-            Output::Text => text(recorded, style)?,
+            Output::Text => text(recorded, is_by_crd, style)?,
             Output::Json => String::from_utf8_lossy(recorded.line()).into_owned() + "\n",
             Output::Yaml => format!("---\n{}", document(recorded)?),
         };
@@ -122,9 +131,9 @@ fn check_unique(asked: &str, uids: &[String]) -> Result<(), Failure> {
 }
 
 /// Formats a record for people.
-fn text(recorded: &Recorded, style: Style) -> Result<String, Failure> {
+fn text(recorded: &Recorded, is_by_crd: bool, style: Style) -> Result<String, Failure> {
     let (entry, Evidence { manifest, manifest_bytes, before }) = (&recorded.entry, recorded.evidence());
-    let mut text = facts(entry, recorded.describe_levels());
+    let mut text = facts(entry, is_by_crd, recorded.describe_levels());
     text += &block("Warnings", entry.warnings.iter().map(|warning| escaped(warning)));
     text += &block("Stored before", before.iter().flatten().map(stored));
     match manifest {
@@ -168,7 +177,7 @@ fn sentence(Found { field, message, .. }: &Found) -> String {
     format!("{}: {}", escaped(field), escaped(message))
 }
 
-fn facts(entry: &Entry, levels: String) -> String {
+fn facts(entry: &Entry, is_by_crd: bool, levels: String) -> String {
     let code = entry.code.map(|code| format!(" (code {code})")).unwrap_or_default();
     let generation = entry.object.generation.map(|number| number.to_string()).unwrap_or_default();
     let facts = [
@@ -176,6 +185,7 @@ fn facts(entry: &Entry, levels: String) -> String {
         ("Time", entry.time.text.clone()),
         ("Webhook", format!("/{}", stage(entry.stage))),
         ("Decision", format!("{}{code}", entry.decision.word())),
+        ("Rejected by", if is_by_crd { "the CRD".to_owned() } else { String::new() }),
         ("Levels", levels),
         ("Answer", entry.message.clone().unwrap_or_default()),
         ("Operation", entry.operation()),

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use clap::ValueEnum;
 
-use crate::audit::query::counter::{Counted, Counter};
+use crate::audit::Decision;
 use crate::audit::query::{Recorded, Span, Summary, Tally, Timeline, span_name};
 use crate::cli::Failure;
 use crate::cli::format::{pretty_json, printable_yaml};
@@ -53,7 +53,7 @@ enum Output {
 /// Prints the summary.
 pub(super) fn run(args: &Args) -> Result<(), Failure> {
     let mut reader = args.logs.open(args.selection.filter()?, false)?;
-    let Counted { summary, .. } = summarize(&mut reader, &args.selection, drop)?;
+    let summary = summarize(&mut reader, &args.selection, drop)?;
     let object = summary.told(reader.finish());
     reader.check_is_log()?;
     reader.check_empty_result(summary.records)?;
@@ -66,17 +66,30 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     print_as_is(text.as_bytes())
 }
 
+/// The final decisions about requests, which are counted by default.
+pub(super) const FINAL: [Decision; 2] = [Decision::Rejected, Decision::Warned];
+
 /// Counts the records, and hands on each that is counted.
 pub(super) fn summarize(
     reader: &mut Reader,
     selection: &Selection,
     mut keep: impl FnMut(Recorded),
-) -> Result<Counted, Failure> {
-    let mut counter = Counter::new(selection.decisions(&[]));
+) -> Result<Summary, Failure> {
+    let decisions = selection.decisions(&FINAL);
+    reader.selector.add_crd_rejections(&decisions);
+    let mut summary = Summary::of(&decisions);
+
     while let Some(recorded) = reader.next_record()? {
-        counter.add(recorded, &mut keep);
+        if recorded.entry.is_crd_rejection() {
+            // Its record was added as `found`.
+            summary.count(&recorded.entry);
+        } else if !summary.add(&recorded.entry) {
+            continue;
+        }
+        summary.count_levels(&recorded);
+        keep(recorded);
     }
-    Ok(counter.finish(&mut keep))
+    Ok(summary)
 }
 
 fn text(summary: &Summary, top: usize, terminal: Option<usize>) -> String {

@@ -236,9 +236,9 @@ macro_rules! of_kubernetes {
             }
         )*
 
-        #[cfg(test)]
+        #[cfg(all(test, feature = "schemars"))]
         fn generated() -> Value {
-            json!({$(stringify!($type): tests::kubernetes::<$type>()),*})
+            json!({$(stringify!($type): generation::kubernetes::<$type>()),*})
         }
     };
 }
@@ -256,6 +256,17 @@ of_kubernetes!(
 
 #[cfg(test)]
 mod tests {
+    #[test]
+    fn schemas_of_kubernetes_are_from_the_locked_version() {
+        let generated_from = "name = \"k8s-openapi\"\nversion = \"0.29.0\"";
+        let is_current = include_str!("../../../Cargo.lock").contains(generated_from);
+        assert!(is_current, "run BLESS=1 tests/run schemas, and write the new version here");
+    }
+}
+
+#[cfg(test)]
+#[cfg(feature = "schemars")]
+mod generation {
     use super::*;
 
     #[test]
@@ -266,7 +277,7 @@ mod tests {
             std::fs::write(file, format!("{generated}\n")).unwrap();
         }
         let written: Value = serde_json::from_str(&std::fs::read_to_string(file).unwrap()).unwrap();
-        assert!(written == generated, "{file}: run BLESS=1 cargo test --lib etcd::schema");
+        assert!(written == generated, "{file}: run BLESS=1 tests/run schemas");
     }
 
     /// Returns the schema of one of Kubernetes' own types.

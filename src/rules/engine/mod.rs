@@ -2,6 +2,7 @@
 
 mod fields;
 mod fixes;
+mod ignored;
 mod levels;
 mod rules;
 mod warnings;
@@ -10,6 +11,8 @@ pub(crate) use levels::{Levels, Setting, SettingError, list_enforcers, still_enf
 
 use super::finding::{Finding, Findings, InForce, Report};
 use super::input::{Change, Settings, View};
+use crate::etcd::{LEAVE_FINALIZER, Operator};
+use ignored::{explain_violations, is_ignored, list_ignored_fields, without_ignored_fields};
 
 /// The request to validate.
 #[derive(Clone, Copy, Debug)]
@@ -43,6 +46,49 @@ pub enum Request<'a> {
 
 /// Validates a request of `user`. `more_warnings` are those that need more than the objects.
 pub(crate) fn find(
+    request: &Request<'_>,
+    settings: &Settings,
+    user: &str,
+    levels: &InForce,
+    more_warnings: Vec<Finding>,
+) -> Findings {
+    let (old, new) = match *request {
+        Request::Create(new) => (None, new),
+        Request::Update { old, new } | Request::UpdateScale { old, new } => (Some(old), new),
+        Request::UpdateStatus { .. } | Request::Delete(_) => {
+            return run_catalogue(request, settings, user, levels, more_warnings);
+        }
+    };
+    // The finalizer shows that etcd-warden's controller runs the cluster, whatever the flags say.
+    let is_druids =
+        settings.operator() == Operator::Druid && !old.is_some_and(|old| old.has_finalizer(LEAVE_FINALIZER));
+    let ignored = list_ignored_fields(new);
+    if !is_druids || (ignored.is_empty() && old.is_none_or(|old| list_ignored_fields(old).is_empty())) {
+        return run_catalogue(request, settings, user, levels, more_warnings);
+    }
+
+    let new_etcd = without_ignored_fields(new);
+    let old_etcd = old.map(without_ignored_fields);
+    let new = &View { backup_place_of: new.backup_place_of.clone(), ..View::new(&new_etcd, new.namespace) };
+    let old = old_etcd.as_ref().map(|old| View::new(old, new.namespace));
+    let for_druid = match (request, &old) {
+        (Request::UpdateScale { .. }, Some(old)) => Request::UpdateScale { old, new },
+        (_, Some(old)) => Request::Update { old, new },
+        (_, None) => Request::Create(new),
+    };
+    let mut found = run_catalogue(&for_druid, settings, user, levels, more_warnings);
+
+    // The ignored fields keep their own findings, since a takeover would use them.
+    let whole = run_catalogue(request, settings, user, levels, Vec::new());
+    found.all.retain(|finding| !is_ignored(&finding.field));
+    explain_violations(&mut found, &whole, &ignored);
+    found.all.extend(whole.all.into_iter().filter(|finding| is_ignored(&finding.field)));
+    found.left_out = found.left_out.max(whole.left_out);
+    found.sort();
+    found
+}
+
+fn run_catalogue(
     request: &Request<'_>,
     settings: &Settings,
     user: &str,

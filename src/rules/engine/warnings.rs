@@ -113,7 +113,12 @@ impl Findings {
     /// Removes the warnings about the effects of a request if it is rejected, since it then has none.
     pub(crate) fn enforce(&mut self) {
         if self.rejects() {
-            self.all.retain(|finding| finding.is_violation() || !is_about_effects(finding.id));
+            // Advice on a number of replicas that is rejected would contradict the rejection.
+            let rejects_replicas = self.rejecting().any(|finding| finding.field == REPLICAS);
+            self.all.retain(|finding| {
+                finding.is_violation()
+                    || !(is_about_effects(finding.id) || (rejects_replicas && finding.field == REPLICAS))
+            });
         }
     }
 }

@@ -2,11 +2,10 @@
 
 use serde_json::Value;
 
-use super::settings::Settings;
 use super::view::{CLIENT_TLS, PEER_TLS, View};
 use crate::etcd::desired::{Port, TlsSource};
 use crate::etcd::fields::Walk as _;
-use crate::etcd::{Field, Operator, Security};
+use crate::etcd::{Field, Security};
 
 pub(in crate::rules) const SECURITY: &str = "spec.security";
 pub(in crate::rules) const ISSUED: &str = Port::Peers.field(TlsSource::Issued);
@@ -87,11 +86,6 @@ impl<'a> View<'a> {
     pub(in crate::rules) fn has_authentication(&self) -> bool {
         self.config().is_some_and(|config| config.auth_secret_ref.is_set())
             || self.security().is_some_and(|security| security.authentication.is_set())
-    }
-
-    /// Whether it is meant for etcd-warden's CRD, in which `labels`, `etcd` and `backup` are optional.
-    pub(in crate::rules) fn may_be_short(&self, settings: &Settings) -> bool {
-        settings.operator() == Operator::Warden || self.security().is_some()
     }
 }
 

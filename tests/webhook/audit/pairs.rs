@@ -1,4 +1,4 @@
-//! Tests that `summary` and `report` count each rejected request once, whichever step has rejected it.
+//! Tests that the queries count each rejected request once, whichever step has rejected it.
 
 use serde_json::{Value, json};
 
@@ -10,6 +10,10 @@ fn record(stage: &str, second: u32, rule: &str) -> String {
     record["stage"] = json!(stage);
     record["decision"] = json!(if stage == "mutate" { "found" } else { "rejected" });
     record["violations"] = json!([{"rule": rule, "field": "spec", "message": "no"}]);
+    record["uid"] = json!(stage);
+    if stage == "mutate" {
+        record.as_object_mut().unwrap().remove("code");
+    }
     record.to_string() + "\n"
 }
 
@@ -31,9 +35,55 @@ fn what_only_mutate_has_seen_counts_as_a_rejection() {
             serde_json::from_str::<Value>(&said.out).unwrap()["records"].clone()
         };
         assert_eq!(counted(&[]), requests, "{records:?}");
-        assert_eq!(counted(&["--decision=rejected"]), log.matches("\"rejected\"").count(), "{records:?}");
+        assert_eq!(counted(&["--decision=rejected"]), requests, "{records:?}");
+
+        let listed = |flags: &[&str]| {
+            logged.audit_of(&[&["list", "-ojson", "-"], flags].concat(), &log).out.lines().count()
+        };
+        assert_eq!(listed(&["--decision=rejected"]), requests, "{records:?}");
+        assert_eq!(listed(&["--decision=rejected", "--follow"]), requests, "{records:?}");
+        assert_eq!(listed(&["--decision=found"]), log.matches("\"found\"").count(), "{records:?}");
+        assert_eq!(listed(&["--decision=found,rejected"]), records.len(), "{records:?}");
     }
     let page =
         logged.audit_of(&["report", "--html=-", "-"], record("mutate", 9, "storage-class-immutable")).out;
     assert!(page.contains("data-rules=\"storage-class-immutable\""), "{page}");
+}
+
+#[test]
+fn show_names_the_crd_only_without_a_partner() {
+    let show = |log: String| Logged::sample().audit_of(&["show", "mutate", "-"], log).out;
+
+    assert!(show(record("mutate", 9, "ports")).contains("Rejected by: the CRD"));
+    assert!(
+        show(record("mutate", 9, "ports") + &record("validate", 9, "ports")).contains("found\nOperation:")
+    );
+}
+
+#[test]
+fn warned_request_is_no_rejection_whatever_is_selected() {
+    let log = record("mutate", 9, "ports") + &record("validate", 9, "ports").replace("rejected", "warned");
+
+    let listed =
+        Logged::sample().audit_of(&["list", "-ojson", "--decision=rejected", "--uid=mutate", "-"], log);
+
+    assert_eq!(listed.out, "");
+}
+
+#[test]
+fn creations_are_paired_by_name_unless_that_is_generated() {
+    let creation = |stage, name: &str, metadata: &Value| {
+        let mut record: Value = serde_json::from_str(&record(stage, 9, "ports")).unwrap();
+        let changes =
+            json!({"operation": "CREATE", "object": {"name": name}, "manifest": {"metadata": metadata}});
+        json_patch::merge(&mut record, &changes);
+        record.to_string() + "\n"
+    };
+    for (metadata, requests) in [(json!({}), 2), (json!({"generateName": "main"}), 1)] {
+        let log = creation("mutate", "main", &metadata) + &creation("validate", "mainx7k2q", &metadata);
+
+        let listed = Logged::sample().audit_of(&["list", "-ojson", "--decision=rejected", "-"], log);
+
+        assert_eq!(listed.out.lines().count(), requests);
+    }
 }

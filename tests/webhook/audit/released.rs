@@ -35,7 +35,10 @@ fn assert_printed_as_by(release: &str) {
         let arguments: Vec<&str> = command.split(' ').chain(["audit.log"]).collect();
         let run = log.audit(&arguments);
         assert_eq!((run.status, run.err.as_str()), (0, ""), "{command}");
-        assert_eq!(run.out, fs::read_to_string(format!("{printed}/{file}")).unwrap(), "{file}");
+        // No record of `/mutate` in these logs has a partner, and `show` has gained a line that says so.
+        let released = fs::read_to_string(format!("{printed}/{file}")).unwrap();
+        let expected = released.replace("Decision:    found\n", "Decision:    found\nRejected by: the CRD\n");
+        assert_eq!(run.out, expected, "{file}");
     }
 }
 

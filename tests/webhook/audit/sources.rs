@@ -11,7 +11,8 @@ fn a_report_is_never_written_over_the_log_on_standard_input() {
     let log = Logged::sample();
     symlink("audit.log", log.path("link")).unwrap();
     fs::hard_link(log.path("audit.log"), log.path("hard")).unwrap();
-    for html in ["audit.log", "link", "hard", "/dev/stdin"] {
+    let device = cfg!(target_os = "linux").then_some("/dev/stdin");
+    for html in ["audit.log", "link", "hard"].into_iter().chain(device) {
         let stdin = File::open(log.path("audit.log")).unwrap();
         let run = said(log.command(&["report", "--html", html, "-"]).stdin(stdin).output().unwrap());
         assert_eq!(run.status, 2, "{html}: {}", run.err);

@@ -118,9 +118,12 @@ async fn a_disk_that_hangs_stops_no_review() {
     // Nothing reads from this pipe: it accepts 64 KiB, then every write blocks.
     let pipe = directory.path().join("pipe");
     rustix_mkfifo(&pipe);
-    let reader = fs::OpenOptions::new().read(true).write(true).open(&pipe).unwrap();
+    // macOS counts the waiting bytes only for a pure reader, and opening one needs a writer.
+    let writer = fs::OpenOptions::new().read(true).write(true).open(&pipe).unwrap();
+    let reader = fs::File::open(&pipe).unwrap();
     let rotation = Rotation { max_bytes: 1 << 20, max_files: 1 };
     let server = start(|config| target(config, Target::File(pipe, rotation), true));
+    drop(writer);
     let mut client = connect(server.addresses.https, &server.ca).await;
     let long = review_of(-1, "hangs", &"x".repeat(200 * 1024));
     let pass = async {

@@ -14,6 +14,8 @@ mod openssl;
 mod overload;
 mod probes;
 mod start;
+// Only Linux has a second loopback address.
+#[cfg(target_os = "linux")]
 mod strangers;
 mod tls;
 mod validators;

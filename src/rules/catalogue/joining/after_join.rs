@@ -65,7 +65,7 @@ pub(super) fn leave_source(change: &Change<'_>, warnings: &mut WarningCollector)
     let names = Phrase::list(leaving.iter().map(bare));
     if change.takes_members_out() {
         let effect = phrase!("members of the source leave the cluster one by one: {}", names);
-        let advice = "give their clients the endpoints of this Etcd now";
+        let advice = "give their clients the endpoints of this Etcd now; outside Kubernetes, turn off member discovery";
         warnings.announce_with_advice(warning(BOOTSTRAP, effect).fix(advice));
     } else if change.is_run_by_druid() {
         let effect = phrase!(

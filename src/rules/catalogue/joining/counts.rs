@@ -14,7 +14,8 @@ pub(super) fn bootstrap_members(view: &View<'_>, _: &Settings, report: &mut Repo
     let Some(bootstrap) = view.bootstrap() else { return };
     let field = format_args!("{BOOTSTRAP}.members");
     if is_empty(&bootstrap.members) {
-        let fix = "list all members of the existing cluster, 1 to 10: etcd refuses to join if one is missing";
+        let fix = "list all members of the existing cluster, 1 to 10, each with its name and its peerUrls: etcd refuses to \
+                   join if one is missing";
         report.add(required(field).fix(fix));
     } else if let Some(members) = longer_than(&bootstrap.members, ENTRIES_MAX) {
         let problem =
@@ -29,8 +30,8 @@ pub(super) fn bootstrap_peer_urls(view: &View<'_>, settings: &Settings, report: 
     for (index, member) in &view.members {
         let field = format_args!("{BOOTSTRAP}.members[{index}].peerUrls");
         if is_empty(&member.peer_urls) {
-            let fix = "list all peer URLs of this member, 1 to 5: etcd compares them with those that the existing \
-                       cluster knows";
+            let fix = "list all peer URLs of this member, 1 to 5, such as \"SCHEME://HOST:2380\": etcd compares them \
+                       with those that the existing cluster knows";
             report.add(required(field).fix(fix).with(member.name.text().unwrap_or_default()));
         } else if let Some(urls) = longer_than(&member.peer_urls, URLS_MAX) {
             if settings.operator() != crate::etcd::Operator::Druid {
@@ -89,7 +90,7 @@ pub(super) fn even_voters(view: &View<'_>, warnings: &mut WarningCollector) {
         return;
     }
     let problem = phrase!(
-        "{} source and {} own members make {} voters, which tolerate no more failures than {}",
+        "{} source and {} own members make {} voters, which are no safer than {}",
         sources,
         own,
         voters,

@@ -1,6 +1,6 @@
 //! The protection from deletion, and what a deletion does.
 
-use crate::etcd::{ALLOW_QUORUM_LOSS, DELETION_PROTECTION, Status};
+use crate::etcd::{ALLOW_QUORUM_LOSS, DELETION_PROTECTION, GARDENER_CONFIRMATION, Status};
 use crate::rules::finding::{Report, WarningCollector, forbidden, warning};
 use crate::rules::input::combined::{
     Combined, is_protected, leaves_first, left_behind, quorum_lost_by_deletion,
@@ -27,7 +27,7 @@ pub(super) fn deletion_protected(view: &View<'_>, settings: &Settings, _: &str, 
 
 /// Whether the Etcd has the annotation that Gardener writes just before it deletes an object.
 fn is_confirmed_by_gardener(view: &View<'_>) -> bool {
-    view.annotation("confirmation.gardener.cloud/deletion") == Some("true")
+    view.annotation(GARDENER_CONFIRMATION) == Some("true")
 }
 
 pub(super) fn leaving(view: &View<'_>, settings: &Settings, warnings: &mut WarningCollector) {

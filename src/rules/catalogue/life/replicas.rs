@@ -70,7 +70,7 @@ pub(super) fn even_replicas(view: &View<'_>, warnings: &mut WarningCollector) {
     if !(1..=REPLICAS_MAX).contains(&replicas) || replicas % 2 != 0 || view.bootstrap().is_some() {
         return;
     }
-    let problem = phrase!("{} members tolerate no more failures than {}", replicas, replicas - 1);
+    let problem = phrase!("{} members are no safer than {}", replicas, replicas - 1);
     // A hibernated cluster can't wake with fewer members than it has.
     let fix = if known_size(view).members >= replicas {
         phrase!("write {}", value(replicas + 1))

@@ -1,8 +1,8 @@
 //! The syntax and the size of labels, annotations and finalizers.
 
+use crate::etcd::Operator;
 use crate::etcd::{Field, StringMap, is_label_value, is_qualified_name};
 use crate::rules::finding::{Finding, Report, forbidden, invalid, required};
-use crate::rules::input::security::SECURITY;
 use crate::rules::input::{Settings, View, items};
 use crate::text::phrase::{phrase, string, value};
 
@@ -22,16 +22,10 @@ pub(super) fn labels(view: &View<'_>, settings: &Settings, report: &mut Report) 
         }
     }
     let Some(spec) = view.spec() else { return };
-    if spec.labels.is_absent() && !view.may_be_short(settings) {
+    if spec.labels.is_absent() && settings.operator() == Operator::Druid {
         let fix =
             phrase!("write the labels of the pods, or \"labels: {}\" for none of your own", value("{}"));
-        report.add(
-            required("spec.labels")
-                .because("etcd-druid requires it")
-                .fix(fix)
-                .or_stored_value()
-                .reads(&[SECURITY]),
-        );
+        report.add(required("spec.labels").because("etcd-druid requires it").fix(fix).or_stored_value());
     }
     check_labels("spec.labels", &spec.labels, report);
     check_annotations("spec.annotations", &spec.annotations, SPEC_ANNOTATIONS_MAX, report);

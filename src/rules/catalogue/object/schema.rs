@@ -5,6 +5,7 @@
 
 use std::sync::LazyLock;
 
+use crate::etcd::Operator;
 use crate::etcd::crd::spec_schema;
 use crate::etcd::shape::{Misfit, Shape};
 use crate::etcd::{Field, Path};
@@ -12,7 +13,6 @@ use crate::rules::common::nodes::required_by_kubernetes;
 use crate::rules::common::types::wrong_type;
 use crate::rules::finding::{Report, required};
 use crate::rules::input::embedded::{self, Row};
-use crate::rules::input::security::SECURITY;
 use crate::rules::input::{Settings, View};
 use crate::text::phrase::{phrase, value};
 
@@ -31,29 +31,24 @@ pub(super) fn required_(view: &View<'_>, settings: &Settings, report: &mut Repor
     match &view.etcd.spec {
         Field::Absent => {
             let draft = required("spec").because("an Etcd without it describes no cluster");
-            report.add(draft.fix("write labels, etcd, backup and replicas").or_stored_value());
+            let least = match settings.operator() {
+                Operator::Warden => "{replicas: 3}",
+                Operator::Druid => "{replicas: 3, labels: {}, etcd: {}, backup: {}}",
+            };
+            report.add(draft.fix(phrase!("write at least \"spec: {}\"", value(least))).or_stored_value());
         }
         Field::Wrong(_) => {}
-        Field::Set(_) if view.may_be_short(settings) => {}
+        Field::Set(_) if settings.operator() == Operator::Warden => {}
         Field::Set(spec) => {
             if spec.etcd.is_absent() {
                 let fix = phrase!("write \"etcd: {}\" for a cluster with default settings", value("{}"));
-                report.add(
-                    required("spec.etcd")
-                        .because("etcd-druid requires it")
-                        .fix(fix)
-                        .or_stored_value()
-                        .reads(&[SECURITY]),
-                );
+                report
+                    .add(required("spec.etcd").because("etcd-druid requires it").fix(fix).or_stored_value());
             }
             if spec.backup.is_absent() {
                 let fix = phrase!("write \"backup: {}\" for a cluster without backups", value("{}"));
                 report.add(
-                    required("spec.backup")
-                        .because("etcd-druid requires it")
-                        .fix(fix)
-                        .or_stored_value()
-                        .reads(&[SECURITY]),
+                    required("spec.backup").because("etcd-druid requires it").fix(fix).or_stored_value(),
                 );
             }
         }

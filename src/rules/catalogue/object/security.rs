@@ -41,7 +41,8 @@ pub(super) fn security(view: &View<'_>, _: &Settings, report: &mut Report) {
         report.add(invalid(TOKEN_LIFETIME, lifetime).fix(fix));
     }
     if view.is_joining() && view.config().is_some_and(|config| config.auth_secret_ref.is_absent()) {
-        let draft = required(AUTH_SECRET).because("the existing cluster doesn't know a generated password");
+        let draft = required(AUTH_SECRET)
+            .because("the existing cluster doesn't know a password that the controller generates");
         report.add(draft.fix("name the Secret with the password of that cluster's root"));
     }
 }

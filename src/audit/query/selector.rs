@@ -1,0 +1,49 @@
+//! Selects records, and can add a rejection for each request that the CRD has rejected.
+
+use super::{Filter, Pairs, Recorded};
+use crate::audit::Decision;
+
+#[derive(Debug, Default)]
+pub(crate) struct Selector {
+    pub(crate) filter: Filter,
+    /// Gets all records, since the filter may select only one of a pair.
+    pairs: Option<Pairs>,
+}
+
+impl Selector {
+    pub(crate) const fn new(filter: Filter) -> Self {
+        Self { filter, pairs: None }
+    }
+
+    /// Adds the CRD's rejections if these decisions ask for rejections. `found` selects their records already.
+    pub(crate) fn add_crd_rejections(&mut self, decisions: &[Decision]) {
+        if decisions.contains(&Decision::Rejected) && !decisions.contains(&Decision::Found) {
+            self.pairs = Some(Pairs::default());
+        }
+    }
+
+    pub(crate) const fn adds_crd_rejections(&self) -> bool {
+        self.pairs.is_some()
+    }
+
+    /// Returns the record if it is selected.
+    pub(crate) fn select(&mut self, recorded: Recorded) -> Option<Recorded> {
+        let selected = self.filter.takes(&recorded.entry);
+        let Some(pairs) = &mut self.pairs else { return selected.then_some(recorded) };
+        let copy = (selected && recorded.entry.decision == Decision::Found).then(|| recorded.clone());
+        let passed_on = pairs.add(recorded);
+        if selected { passed_on.or(copy) } else { None }
+    }
+
+    /// Returns a selected rejection by the CRD. Its line stays as it is in the log. `is_end` means
+    /// that `/validate` won't record any of the requests so far.
+    pub(crate) fn next_crd_rejection(&mut self, is_end: bool) -> Option<Recorded> {
+        loop {
+            let mut recorded = self.pairs.as_mut()?.next_alone(is_end)?;
+            recorded.entry.decision = Decision::Rejected;
+            if self.filter.takes(&recorded.entry) {
+                return Some(recorded);
+            }
+        }
+    }
+}
