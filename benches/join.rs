@@ -5,11 +5,12 @@
 //! the add, the learner knows the leader and is at most 100 entries behind it, twice a second apart, and it answers a
 //! linearizable read once it votes. Needs root, and etcd as `tests/cluster/bed build` makes it.
 //!
-//! `cargo bench --bench join -- comparison` measures what comparing the members costs a source with 1 GB.
+//! `cargo bench --bench join -- cold` measures a whole move of a cold 1 GB, from the side of the source's clients.
 #![allow(
     missing_docs,
     unreachable_pub,
     dead_code,
+    unused_imports,
     clippy::unwrap_used,
     clippy::panic,
     reason = "a benchmark"
@@ -21,24 +22,30 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 #[path = "../tests/agent/api.rs"]
 mod api;
+#[path = "join/cold.rs"]
+mod cold;
 #[path = "../tests/agent/disk.rs"]
 mod disk;
 #[path = "../tests/agent/files.rs"]
 mod files;
 #[path = "../tests/agent/gateway.rs"]
 mod gateway;
+#[path = "../tests/agent/lasting.rs"]
+mod lasting;
 #[path = "../tests/agent/network.rs"]
 mod network;
 #[path = "../tests/agent/shop.rs"]
 mod shop;
+#[path = "../tests/agent/slow_disk.rs"]
+mod slow_disk;
 #[path = "../tests/agent/source.rs"]
 mod source;
 
-use shop::{SOON, Shop, etcd};
+use shop::{Shop, etcd};
 
 const RUNS: usize = 3;
 /// etcd rejects changes of a membership in its first 5 s.
@@ -52,61 +59,19 @@ type Times = Vec<Duration>;
 fn main() {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
     let binary = etcd("3.6");
-    if std::env::args().any(|argument| argument == "comparison") {
-        return runtime.block_on(cost_of_comparison(&binary));
+    if std::env::args().any(|argument| argument == "cold") {
+        return runtime.block_on(cold::measure(&binary));
     }
     let mut ratios = Vec::new();
     for run in 1..=RUNS {
-        let by_hand = runtime.block_on(by_hand(&binary));
-        let by_agents = runtime.block_on(by_agents(&binary));
+        let by_hand = runtime.block_on(async { by_hand(&mut beside_sources(&binary).await).await });
+        let by_agents = runtime.block_on(async { by_agents(&mut beside_sources(&binary).await).await });
         let ratio = whole(&by_agents) / whole(&by_hand);
         println!("run {run}: by hand {}, by agents {}: {ratio:.2}", shown(&by_hand), shown(&by_agents));
         ratios.push(ratio);
     }
     ratios.sort_by(f64::total_cmp);
     println!("median: {:.2}", ratios[RUNS / 2]);
-}
-
-async fn cost_of_comparison(binary: &Path) {
-    let mut shop = beside_sources(binary).await;
-    let address = shop.source_gateway(1);
-    // In Base64, these digits are a key and the letters a value of 10 kB.
-    let value = "AAAA".repeat(3_300);
-    let size = || {
-        gateway::post(address, "/v3/maintenance/status", &json!({}))?["dbSize"].as_str()?.parse::<u64>().ok()
-    };
-    for batch in (0..).take_while(|_| size() < Some(1_000_000_000)) {
-        let put = |at| json!({"requestPut": {"key": format!("{batch:04}{at:04}"), "value": value}});
-        gateway::post(address, "/v3/kv/txn", &json!({"success": (0..100).map(put).collect::<Vec<_>>()}));
-    }
-    shop.start(0);
-    shop.until_voter(0).await;
-    tokio::time::sleep(2 * SETTLED).await;
-    for compares in [false, true] {
-        let client = std::thread::spawn(move || latencies(address));
-        if compares {
-            assert_eq!(shop.compare(0, "benchmark").await["verdict"], "equal");
-        }
-        let sorted = client.join().unwrap();
-        let [median, p99, longest] = [50, 99, 100].map(|percent| sorted[(sorted.len() - 1) * percent / 100]);
-        println!("with a comparison: {compares}: median {median:.1?}, p99 {p99:.1?}, longest {longest:.1?}");
-    }
-    let log = std::fs::read_to_string(shop.log(0)).unwrap();
-    log.lines().filter(|line| line.contains("compared the members")).for_each(|line| println!("{line}"));
-}
-
-/// Writes 50 times a second for 20 s. A latency counts from the time at which its write was due, so a pause isn't one sample.
-fn latencies(address: std::net::SocketAddr) -> Vec<Duration> {
-    let began = Instant::now();
-    let write = |number| {
-        let due = began + Duration::from_millis(20) * number;
-        std::thread::sleep(due.saturating_duration_since(Instant::now()));
-        gateway::post(address, "/v3/kv/put", &json!({"key": "a2V5"})).expect("the write is acknowledged");
-        due.elapsed()
-    };
-    let mut all: Vec<Duration> = (0..1000).map(write).collect();
-    all.sort();
-    all
 }
 
 fn whole(times: &Times) -> f64 {
@@ -126,13 +91,12 @@ async fn beside_sources(binary: &Path) -> Shop {
     shop
 }
 
-async fn by_agents(binary: &Path) -> Times {
-    let mut shop = beside_sources(binary).await;
+async fn by_agents(shop: &mut Shop) -> Times {
     let began = Instant::now();
     for ordinal in 0..3 {
         shop.start(ordinal);
     }
-    let shop = &shop;
+    let shop = &*shop;
     join_all((0..3).map(|ordinal| async move {
         shop.until_voter(ordinal).await;
         began.elapsed()
@@ -140,28 +104,34 @@ async fn by_agents(binary: &Path) -> Times {
     .await
 }
 
-async fn by_hand(binary: &Path) -> Times {
-    let mut shop = beside_sources(binary).await;
+async fn by_hand(shop: &mut Shop) -> Times {
     let began = Instant::now();
     let mut times = Times::new();
     for ordinal in 0..3 {
-        let initial_cluster = added(&shop, ordinal);
-        start(&mut shop, ordinal, &initial_cluster);
-        let id = caught_up(&shop, ordinal).await;
-        repeat(&shop, &shop.source_url(1), &["member", "promote", &id]);
-        repeat(&shop, &shop.client_url(ordinal), &["get", "before"]);
+        let initial_cluster = added(shop, ordinal);
+        start(shop, ordinal, &initial_cluster);
+        let id = caught_up(shop, ordinal).await;
+        repeat(shop, &shop.source_url(1), &["member", "promote", &id]);
+        repeat(shop, &shop.client_url(ordinal), &["get", "before"]);
         times.push(began.elapsed());
     }
     times
 }
 
+/// Returns a command that resolves the members' names, and ends with the benchmark.
+fn with_hosts(shop: &Shop, program: &Path) -> Command {
+    let script = "mount --bind \"$1\" /etc/hosts && shift && exec setpriv --pdeathsig KILL -- \"$@\"";
+    let mut command = Command::new("unshare");
+    command.env_clear().env("PATH", "/usr/bin:/bin");
+    command.args(["--mount", "sh", "-c", script, "sh"]).arg(shop.hosts_of_source()).arg(program);
+    command
+}
+
 /// Starts a target's member as a person would, with what `etcdctl member add` printed.
 fn start(shop: &mut Shop, ordinal: u32, initial_cluster: &str) {
-    let script = "mount --bind \"$1\" /etc/hosts && shift && exec setpriv --pdeathsig KILL -- \"$@\"";
     let listen = |port: u16| format!("http://{}:{port}", shop.address(ordinal));
-    let mut command = Command::new("unshare");
-    command.args(["--mount", "sh", "-c", script, "sh"]).arg(shop.hosts_of_source());
-    command.arg(shop.etcd.join("etcd")).args(["--name", &shop.config.member(ordinal)]);
+    let mut command = with_hosts(shop, &shop.etcd.join("etcd"));
+    command.args(["--name", &shop.config.member(ordinal)]);
     command.args(["--initial-cluster", initial_cluster, "--initial-cluster-state", "existing"]);
     command.arg("--data-dir").arg(shop.volume(ordinal));
     command.args(["--listen-peer-urls", &listen(2380), "--listen-client-urls", &listen(2379)]);
@@ -184,7 +154,7 @@ fn added(shop: &Shop, ordinal: u32) -> String {
 
 /// A command until it succeeds.
 fn repeat(shop: &Shop, endpoint: &str, arguments: &[&str]) -> String {
-    let deadline = Instant::now() + SOON;
+    let deadline = Instant::now() + shop.patience;
     loop {
         let output = shop.try_etcdctl(endpoint, arguments);
         if output.status.success() {
@@ -196,7 +166,7 @@ fn repeat(shop: &Shop, endpoint: &str, arguments: &[&str]) -> String {
 
 /// The id of a learner that has held the conditions of a promotion for a second.
 async fn caught_up(shop: &Shop, ordinal: u32) -> String {
-    let deadline = Instant::now() + SOON;
+    let deadline = Instant::now() + shop.patience;
     let mut held: Option<Instant> = None;
     loop {
         let seen = in_step(shop, ordinal);

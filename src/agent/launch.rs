@@ -11,7 +11,9 @@ use crate::member::{TlsFiles, WaitReason};
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::Facts;
 use crate::agent::membership::comparison::Comparer;
+use crate::agent::membership::copy::CopyWatch;
 use crate::agent::membership::handshake::Handshakes;
+use crate::agent::membership::join::has_foreign_voter;
 use crate::agent::membership::promotion::PromotionCheck;
 use crate::agent::membership::stall::Stall;
 use crate::agent::membership::{preflight, reach};
@@ -116,7 +118,7 @@ impl Agent {
 
     /// Whether the cluster had this minor when the database was last written: after a downgrade, or during an update.
     fn has_data_of(&self, release: Release) -> bool {
-        let version = cluster_version(&self.context.volume.data().join("member/snap/db"));
+        let version = cluster_version(&self.context.volume.database());
         version.ok().flatten().and_then(|version| Minor::of_version(&version)) == Some(release.minor)
     }
 
@@ -128,7 +130,17 @@ impl Agent {
         }
         let urls: usize = live.members.iter().map(|member| member.peer_urls.len()).sum();
         let private = PRIVATE_URL.saturating_mul(u32::try_from(urls).unwrap_or(u32::MAX));
-        Some(Join { id, stall: Stall::new(self.context.patience + private) })
+        let copy = CopyWatch::start(
+            self.observer.clone(),
+            self.context.volume.clone(),
+            has_foreign_voter(facts, live),
+        );
+        Some(Join {
+            id,
+            copy: Some(copy),
+            reported_at: None,
+            stall: Stall::new(self.context.patience + private),
+        })
     }
 
     fn render_settings(&self, facts: &Facts, begin: &StartMode, release: Release) -> Result<String, Blocked> {

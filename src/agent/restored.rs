@@ -43,6 +43,17 @@ impl Agent {
         Ok(Some(step))
     }
 
+    /// Reports it if the stored data has other voters than the Etcd has pods, while no cluster answers.
+    pub(super) fn report_stored_replicas(&mut self, facts: &Facts) {
+        let members = if facts.live().is_none() { self.read_members() } else { Vec::new() };
+        let voters = members.iter().filter(|member| !member.learner);
+        let ordinals: Option<Vec<u32>> = voters.map(|voter| facts.config.ordinal_of(&voter.name)).collect();
+        let replicas = ordinals.into_iter().flatten().max().map(|last| last.saturating_add(1));
+        if let Some(reporter) = &mut self.reporter {
+            reporter.stamp().stored_replicas = replicas.filter(|replicas| *replicas != facts.config.replicas);
+        }
+    }
+
     fn read_restored(&self, claim: String, learner: bool) -> Result<RestoredVolume, Blocked> {
         let last = wal::last_entry(&self.context.volume.data());
         let last =
@@ -52,8 +63,7 @@ impl Agent {
 
     /// Returns the members in the database, or none if it can't be read.
     fn read_members(&self) -> Vec<PeerMember> {
-        let stored =
-            database::members(&self.context.volume.data().join("member/snap/db")).unwrap_or_default();
+        let stored = database::members(&self.context.volume.database()).unwrap_or_default();
         stored.iter().filter_map(|json| serde_json::from_slice(json).ok()).collect()
     }
 }

@@ -12,6 +12,7 @@ use crate::agent::decide::{Blocked, Step};
 use crate::agent::etcd::local::Local;
 use crate::agent::etcd::observe::{Observer, Seen};
 use crate::agent::etcd::tls::Mounted;
+use crate::agent::membership::copy::WriteCount;
 use crate::agent::process::child::Binary;
 use crate::agent::report::api::ApiServer;
 use crate::agent::report::reporter::Reporter;
@@ -76,6 +77,7 @@ pub struct Agent {
     /// The further settings of etcd. They come with the pod, so that a wrong one reaches one member only.
     pub(super) settings: Settings,
     pub(super) withdrawal: Option<Withdrawal>,
+    pub(super) write_count: WriteCount,
 }
 
 /// What the agent observed before a decision, with the endpoints for its next step.
@@ -164,6 +166,7 @@ impl Agent {
             wanted_peer_scheme: Scheme::Http,
             settings: Settings::new(),
             withdrawal: None,
+            write_count: WriteCount::default(),
         }
     }
 

@@ -11,7 +11,7 @@ use crate::agent::decide::entry::is_sibling;
 use crate::agent::decide::facts::{Facts, Live};
 use crate::agent::report::api::OwnPod;
 use crate::agent::state::{Agent, BUSY_INTERVAL, Outcome, Withdrawal};
-use crate::member::{Action, ActionRequest, Config, DRAIN_SECONDS, MemberId, Task};
+use crate::member::{Action, ActionRequest, Config, DRAIN_SECONDS, MemberId, Task, quorum};
 use crate::pb::etcdserverpb::StatusResponse;
 
 /// How long a member waits for the kubelet to notice that it isn't ready.
@@ -32,6 +32,12 @@ impl Agent {
         let is_needed = leaves || (defragments && self.would_pause_clients(status));
         if self.is_closed() && (leaves || defragments) {
             return None;
+        }
+        if self.is_closed() && status.leader != 0 {
+            let seen = self.observer.observe().await.ok()?;
+            if must_stay_closed(&seen.live, &facts.config, own) {
+                return None;
+            }
         }
         let next = if is_needed { self.next_withdrawal(facts, own).await } else { None };
         let restarts = self.is_closed() || next == Some(Withdrawal::Closed);
@@ -110,4 +116,29 @@ pub(crate) fn can_withdraw(live: &Live, config: &Config, own: MemberId) -> bool 
         && others().count() >= 2
         && others().all(|voter| voter.healthy_for.is_some())
         && others().any(|voter| is_sibling(config, voter))
+}
+
+/// Whether the restart for its clients would cost the quorum, until a missing voter is back.
+pub(crate) fn must_stay_closed(live: &Live, config: &Config, own: MemberId) -> bool {
+    let voters = live.voters().count();
+    let others = live.voters().filter(|voter| voter.id != own && voter.healthy_for.is_some()).count();
+    let is_voter_missing = others + 1 < voters.max(config.replicas as usize);
+    others < quorum(voters) && is_voter_missing
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::agent::testing::{config, live, others};
+
+    #[test]
+    fn member_stays_closed_while_its_vote_is_needed() {
+        for (replicas, voters, down, stays) in
+            [(3, 3, 0, false), (3, 3, 1, true), (5, 5, 1, false), (3, 2, 0, true), (2, 2, 0, false)]
+        {
+            let mut live = live((1..=voters).map(others).collect());
+            live.members.iter_mut().rev().take(down).for_each(|member| member.healthy_for = None);
+            assert_eq!(must_stay_closed(&live, &config(replicas, &[]), live.members[0].id), stays);
+        }
+    }
 }

@@ -166,12 +166,13 @@ pub(super) async fn upload(
     let full = Full { at_least, at_most, revision: header.revision, taken };
     let mut upload = store.upload(&full.snapshot_name())?;
     let copied = stop.run_until_cancelled(Box::pin(async {
-        // The snapshot has this revision, so that it can be compared without any WAL.
-        let hash = async { Ok(endpoint.hash(header.revision).await) };
         let rest = stream::try_unfold(snapshot, |mut snapshot: Snapshot| async {
             Ok(snapshot.next().await?.map(|piece| (piece, snapshot)))
         });
-        tokio::try_join!(copy(stream::iter([Ok(first)]).chain(rest), &mut upload, endpoint.url()), hash)
+        let copied = copy(stream::iter([Ok(first)]).chain(rest), &mut upload, endpoint.url()).await?;
+        // The snapshot has this revision, so that it can be compared without any WAL. A member answers
+        // nothing during a hash, which is short now that the snapshot has filled its page cache.
+        Ok::<_, SnapshotError>((copied, endpoint.hash(header.revision).await))
     }));
     let stopped = || Err(io::Error::other("the backup is stopping").into());
     let ((size, sha256), hash) = match copied.await.unwrap_or_else(stopped) {
@@ -240,7 +241,10 @@ pub(super) async fn copy(
 }
 
 /// Returns the hash of what the member contains now.
-pub(super) async fn check(endpoint: &Endpoint) -> Result<Check, Fault> {
+pub(super) async fn check(endpoint: &Endpoint, database: std::path::PathBuf) -> Result<Check, Fault> {
+    // Otherwise the member would answer nothing while it reads a cold database page by page.
+    let cached = spawn_blocking(move || io::copy(&mut std::fs::File::open(database)?, &mut io::sink())).await;
+    cached.map_err(io::Error::from).flatten().map_err(|error| Fault::of_setup(endpoint.url(), &error))?;
     let revision = endpoint.status().await?.header.map_or(0, |header| header.revision);
     let hash = endpoint.hash(revision).await?;
     Ok(Check { index: endpoint.status().await?.raft_applied_index, hash })

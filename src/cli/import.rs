@@ -1,12 +1,18 @@
 //! `import`: prints the Etcd that joins a running cluster.
 
+use std::io::IsTerminal as _;
+use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
 use futures_util::future::join_all;
 use serde_json::Value;
 
 use super::etcd_access::EtcdAccess;
 use super::format::yaml;
 use super::output::print_as_is;
+use super::progress::{end_progress, show_items};
 use super::{Failure, run_until_done};
+use crate::agent::membership::comparison::Options;
 use crate::import::{Import, Survey, Wish, has_automatic_tls, plan};
 use crate::member::comparison::Verdict;
 use crate::text::{counted, escaped, size};
@@ -42,6 +48,9 @@ pub(super) struct Args {
     #[allow(clippy::doc_markdown, reason = "the help shows this text unchanged")]
     #[arg(long, value_name = "TEXT", value_parser = patch, help_heading = NEW)]
     patch: Option<Value>,
+    /// Also compare more than 8 MiB by etcd's hash, which covers the history and needs no client port. Each member in turn stops serving, and leases can expire
+    #[arg(long, help_heading = "Comparison")]
+    allow_pause: bool,
     #[command(flatten)]
     access: EtcdAccess,
 }
@@ -62,7 +71,11 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
         let (dialler, urls) = (args.access.dialler()?, args.access.urls().await?);
         let endpoints: Result<Vec<_>, _> = urls.iter().map(|url| dialler.dial(url)).collect();
         let endpoints = endpoints.map_err(|fault| Failure::Usage(escaped(&fault.to_string())))?;
-        let survey = Survey::take(&endpoints, Some(&dialler)).await;
+        let reported = Mutex::new(Instant::now());
+        let progress = |done, all| show_comparison(done, all, &reported);
+        let options = Options { allows_pause: args.allow_pause, proved: &[], progress: &progress };
+        let survey = Survey::take(&endpoints, Some((&dialler, options))).await;
+        end_progress();
         let survey = survey.map_err(|fault| Failure::Failed(escaped(&fault)))?;
         let peers = survey.members.iter().flat_map(|member| &member.peer_urls);
         let wish = Wish {
@@ -77,6 +90,18 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
         };
         print(&survey, &plan(&survey, &wish))
     })
+}
+
+/// Shows a bar on a terminal, and otherwise a line every ten seconds.
+fn show_comparison(done: u64, all: u64, reported: &Mutex<Instant>) {
+    if std::io::stderr().is_terminal() {
+        return show_items("comparing keys", done, all);
+    }
+    let mut reported = reported.lock().unwrap_or_else(PoisonError::into_inner);
+    if reported.elapsed() >= Duration::from_secs(10) {
+        *reported = Instant::now();
+        telemetry::write(format!("comparing keys: {done} of {all}\n").as_bytes());
+    }
 }
 
 async fn is_automatic(urls: impl Iterator<Item = &String>) -> Option<bool> {

@@ -116,6 +116,18 @@ pub(crate) fn members(path: &Path) -> Result<Vec<Vec<u8>>, DatabaseError> {
     })
 }
 
+/// Returns the revision of the users and roles in a database.
+pub(crate) fn auth_revision(path: &Path) -> Option<u64> {
+    let value = read(path, |database| database.bucket(b"auth")?.get(b"authRevision")).ok()??;
+    bytes(&value, 0).map(u64::from_be_bytes)
+}
+
+/// Whether a database records the removal of a member. etcd never gives that id to a member again.
+pub(crate) fn has_removed(path: &Path, member: u64) -> Result<bool, DatabaseError> {
+    let key = format!("{member:x}");
+    read(path, |database| Ok(database.bucket(b"members_removed")?.get(key.as_bytes())?.is_some()))
+}
+
 /// A write or a deletion of a key.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Change<'a> {

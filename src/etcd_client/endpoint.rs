@@ -147,6 +147,14 @@ impl Endpoint {
         Self { patience, ..self }
     }
 
+    /// Sets the revision of the users in signed tokens. Reading keys needs the exact one, and a
+    /// learner accepts no login instead.
+    pub(crate) const fn set_auth_revision(&mut self, revision: u64) {
+        if let Some(key) = &mut self.token_key {
+            key.revision = revision;
+        }
+    }
+
     /// Returns a client on the same connection that neither logs in nor signs tokens.
     pub(super) fn without_tokens(&self) -> Self {
         Self { token_key: None, login: None, ..self.clone() }

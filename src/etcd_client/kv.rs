@@ -33,15 +33,17 @@ pub(crate) struct KeyValue {
 }
 
 #[derive(Clone, Message)]
-struct RangeRequest {
+pub(super) struct RangeRequest {
     #[prost(bytes = "vec", tag = "1")]
-    key: Vec<u8>,
+    pub(super) key: Vec<u8>,
     #[prost(bytes = "vec", tag = "2")]
-    range_end: Vec<u8>,
+    pub(super) range_end: Vec<u8>,
     #[prost(int64, tag = "3")]
-    limit: i64,
+    pub(super) limit: i64,
     #[prost(int64, tag = "4")]
-    revision: i64,
+    pub(super) revision: i64,
+    #[prost(bool, tag = "7")]
+    pub(super) serializable: bool,
 }
 
 /// `RangeResponse`.
@@ -117,7 +119,7 @@ struct TxnResponse {
 }
 
 /// Returns etcd's `key` and `range_end` for the keys with a prefix, from a key on.
-pub(super) fn prefix_range(from: &[u8], prefix: &[u8]) -> (Vec<u8>, Vec<u8>) {
+pub(crate) fn prefix_range(from: &[u8], prefix: &[u8]) -> (Vec<u8>, Vec<u8>) {
     let mut range_end = prefix.to_vec();
     while range_end.pop_if(|last| *last == u8::MAX).is_some() {}
     match range_end.last_mut() {
@@ -149,13 +151,13 @@ impl Endpoint {
     /// Reads the first keys with a prefix, from a key on.
     pub(crate) async fn page(&self, from: &[u8], prefix: &[u8]) -> Result<Page, Fault> {
         let (key, range_end) = prefix_range(from, prefix);
-        self.range(RangeRequest { key, range_end, limit: PAGE, revision: 0 }).await
+        self.range(RangeRequest { key, range_end, limit: PAGE, revision: 0, serializable: false }).await
     }
 
     /// Reads the first keys with a prefix at an earlier revision. `None` if that is compacted.
     pub(crate) async fn page_at(&self, prefix: &[u8], revision: i64) -> Result<Option<Page>, Fault> {
         let (key, range_end) = prefix_range(prefix, prefix);
-        match self.range(RangeRequest { key, range_end, limit: PAGE, revision }).await {
+        match self.range(RangeRequest { key, range_end, limit: PAGE, revision, serializable: false }).await {
             Err(fault) if fault.says(COMPACTED) => Ok(None),
             page => page.map(Some),
         }

@@ -57,22 +57,26 @@ impl fmt::Debug for Login {
 
 /// The key by which members sign and verify tokens. With it, a client is root without a password and without a quorum.
 #[derive(Clone, Debug)]
-pub(super) struct TokenKey(hmac::Key);
+pub(super) struct TokenKey {
+    key: hmac::Key,
+    /// The revision of the users and roles that a token names.
+    pub(super) revision: u64,
+}
 
 impl TokenKey {
     pub(super) fn new(key: &[u8]) -> Self {
-        Self(hmac::Key::new(hmac::HMAC_SHA256, key))
+        /// etcd rejects a token from before the last change of a user.
+        const LATEST_REVISION: u64 = 1 << 52;
+        Self { key: hmac::Key::new(hmac::HMAC_SHA256, key), revision: LATEST_REVISION }
     }
 
     /// Returns a JSON Web Token for root, with the claims of etcd's own.
     pub(super) fn sign(&self, now: Timestamp) -> String {
-        /// etcd rejects a token from before the last change of a user.
-        const LATEST_REVISION: u64 = 1 << 52;
         /// Long enough for a member whose clock is ahead.
         const SECONDS: i64 = 3600;
-        let claims = json!({"username": ROOT, "revision": LATEST_REVISION, "exp": now.as_second() + SECONDS});
+        let claims = json!({"username": ROOT, "revision": self.revision, "exp": now.as_second() + SECONDS});
         let parts = [json!({"alg": "HS256", "typ": "JWT"}), claims];
         let signed = parts.map(|part| BASE64_URL_SAFE_NO_PAD.encode(part.to_string())).join(".");
-        format!("{signed}.{}", BASE64_URL_SAFE_NO_PAD.encode(hmac::sign(&self.0, signed.as_bytes())))
+        format!("{signed}.{}", BASE64_URL_SAFE_NO_PAD.encode(hmac::sign(&self.key, signed.as_bytes())))
     }
 }

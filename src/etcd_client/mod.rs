@@ -9,6 +9,7 @@
 //! | `kv`, `watch` | keys, and their past changes |
 //! | `http` | what the client port serves without gRPC |
 //! | `login` | passwords and tokens |
+//! | `scan` | checksums of one member's keys |
 //! | `users` | requests about users and roles |
 //! | `tls` | certificates |
 
@@ -20,6 +21,7 @@ mod http;
 pub(crate) mod kv;
 mod login;
 mod method;
+pub(crate) mod scan;
 pub mod tls;
 mod users;
 pub(crate) mod watch;

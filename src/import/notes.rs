@@ -8,6 +8,7 @@ use crate::etcd::raw::{at, items_of};
 use crate::etcd::{MemberUrl, Minor};
 use crate::etcd_client::V2Keys;
 use crate::member::comparison::Verdict;
+use crate::text::size;
 
 /// The notes, the most important first.
 const NOTES: &[fn(&Join<'_>) -> Option<String>] = &[
@@ -16,6 +17,7 @@ const NOTES: &[fn(&Join<'_>) -> Option<String>] = &[
     unhealthy_members,
     silent_members,
     not_compared,
+    little_room,
     v2_unchecked,
     v2_history,
     old_image,
@@ -105,7 +107,29 @@ fn silent_members(join: &Join<'_>) -> Option<String> {
 
 fn not_compared(join: &Join<'_>) -> Option<String> {
     let comparison = join.survey.comparison.as_ref().filter(|it| it.verdict == Verdict::NoHash)?;
-    Some(format!("{}: the new members try again", comparison.message))
+    Some(format!(
+        "{}. --allow-pause accepts a pause; otherwise the new members try again",
+        comparison.message
+    ))
+}
+
+/// A leader can't reuse the pages of its database while it sends a snapshot.
+fn little_room(join: &Join<'_>) -> Option<String> {
+    let known = join.survey.statuses.values().filter(|status| status.db_size_quota > 0);
+    let Some(fullest) = known.min_by_key(|status| status.db_size_quota - status.db_size_in_use) else {
+        return Some(
+            "the source's quota can't be read, so watch its database's size while a new member copies it"
+                .to_owned(),
+        );
+    };
+    (fullest.db_size_in_use > fullest.db_size_quota / 2).then(|| {
+        format!(
+            "the source uses {} of its quota of {}, and grows with each write while a new member copies it. That member withdraws \
+             if the quota would fill up. To avoid that, first raise --quota-backend-bytes to twice what is used",
+            size(fullest.db_size_in_use.unsigned_abs()),
+            size(fullest.db_size_quota.unsigned_abs()),
+        )
+    })
 }
 
 fn v2_unchecked(join: &Join<'_>) -> Option<String> {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use rustls::pki_types::ServerName;
@@ -14,7 +14,7 @@ use url::Url;
 use crate::agent::decide::facts::{self, Live};
 use crate::agent::etcd::contact::{AtClientPort, Contact, Dial};
 use crate::agent::etcd::observe::why_unhealthy;
-use crate::agent::membership::comparison::compare;
+use crate::agent::membership::comparison::{Options, compare};
 use crate::etcd::Release;
 use crate::etcd_client::tls::Trusted;
 use crate::etcd_client::{Endpoint, Fault, Kind, List, V2Keys};
@@ -25,8 +25,8 @@ use crate::pki::is_automatic;
 
 /// Every Kubernetes API server writes this key, unless it has another `--etcd-prefix`.
 const KUBERNETES_KEY: &[u8] = b"/registry/namespaces/kube-system";
-/// How often a comparison may decide nothing, a second apart.
-const ATTEMPTS: u32 = 10;
+/// How often a comparison may decide nothing. The pause in between doubles.
+const ATTEMPTS: u32 = 4;
 
 /// A running cluster.
 #[derive(Clone, Debug)]
@@ -67,7 +67,10 @@ pub(super) enum Evidence {
 
 impl Survey {
     /// Asks these endpoints. With `dial`, it also asks the members that none of them leads to, and compares all.
-    pub(crate) async fn take(endpoints: &[Endpoint], dial: Option<&dyn Dial>) -> Result<Self, String> {
+    pub(crate) async fn take(
+        endpoints: &[Endpoint],
+        dial: Option<(&dyn Dial, Options<'_>)>,
+    ) -> Result<Self, String> {
         let answers = join_all(endpoints.iter().map(ask)).await;
         let Some((AtClientPort { endpoint, .. }, list)) = answers.iter().flatten().next() else {
             return Err(explain(&answers.into_iter().filter_map(Result::err).collect::<Vec<_>>()));
@@ -101,12 +104,12 @@ impl Survey {
             endpoint.check_password().await.map_err(|fault| explain(&[fault]))?;
         }
         survey.members.sort_by(|one, other| one.name.cmp(&other.name));
-        if let Some(dial) = dial {
+        if let Some((dial, options)) = dial {
             let asked =
                 survey.members.iter().map(|member| Contact::find(dial, list.cluster, member.clone(), &known));
             let contacts = join_all(asked).await;
             survey.add_members(&contacts).await;
-            survey.compare(contacts).await;
+            survey.compare(contacts, options).await;
         }
         Ok(survey)
     }
@@ -116,7 +119,8 @@ impl Survey {
             let id = contact.member.id;
             let fault = match &contact.client {
                 Ok(client) => {
-                    self.statuses.insert(id, client.status.clone());
+                    let db_size_quota = client.quota().await.unwrap_or_default();
+                    self.statuses.insert(id, StatusResponse { db_size_quota, ..client.status.clone() });
                     continue;
                 }
                 Err(fault) => fault,
@@ -131,7 +135,7 @@ impl Survey {
     }
 
     /// Compares the healthy voters that answer.
-    async fn compare(&mut self, mut contacts: Vec<Contact>) {
+    async fn compare(&mut self, mut contacts: Vec<Contact>, options: Options<'_>) {
         contacts.retain(|contact| {
             !contact.member.is_learner
                 && contact.why_silent().is_none()
@@ -140,11 +144,14 @@ impl Survey {
         if contacts.len() < 2 {
             return;
         }
-        for _ in 0..ATTEMPTS {
-            if self.comparison.insert(compare(&contacts).await).verdict != Verdict::Undecided {
+        let mut pause = Duration::ZERO;
+        for attempt in 0..ATTEMPTS {
+            sleep(pause).await;
+            let began = Instant::now();
+            if self.comparison.insert(compare(&contacts, options).await).verdict != Verdict::Undecided {
                 return;
             }
-            sleep(Duration::from_secs(1)).await;
+            pause = began.elapsed().max(Duration::from_secs(1 << attempt));
         }
     }
 
@@ -217,10 +224,7 @@ impl Survey {
 
 async fn ask(endpoint: &Endpoint) -> Result<(AtClientPort, List), Fault> {
     let mut answer = AtClientPort::ask(endpoint.clone()).await?;
-    // Before 3.6, a status doesn't have the quota.
-    if answer.status.db_size_quota == 0 {
-        answer.status.db_size_quota = endpoint.quota().await.unwrap_or_default();
-    }
+    answer.status.db_size_quota = answer.quota().await.unwrap_or_default();
     let list = endpoint.list(answer.status.version.parse().ok()).await?;
     Ok((answer, list))
 }

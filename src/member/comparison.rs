@@ -18,6 +18,19 @@ pub(crate) struct Comparison {
     pub(crate) groups: Vec<Vec<MemberId>>,
     /// For a person: the members and their revisions.
     pub(crate) message: String,
+    /// Is set if the verdict holds for only a part of the data.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) scope: Option<Scope>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) enum Scope {
+    /// Only a hash that needed a person's consent has found the difference.
+    History,
+    /// No hash has covered the old revisions.
+    #[serde(other)]
+    PresentKeys,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,7 +38,7 @@ pub(crate) struct Comparison {
 pub(crate) enum Verdict {
     Equal,
     Different,
-    /// A member offers no hash, and no difference was found among the others.
+    /// A member's keys can't be read or hashed without harm, and no difference was found among the others.
     NoHash,
     /// A member lagged or didn't answer, or a compaction came in between. The next attempt may decide.
     #[default]

@@ -160,8 +160,10 @@ pub enum Action {
         /// The member that isn't compared.
         without: MemberId,
     },
-    /// Compare the keys of all voters while clients write, and repeat that for as long as the request stands.
+    /// Compare the keys of all voters while clients write, and report the result for as long as the request stands.
     CompareMembers,
+    /// The same, also by etcd's hash if that stops each member for a while.
+    HashMembers,
     /// Clear the alarm `CORRUPT`, if all voters have the same keys.
     ClearCorruption,
     /// Say where the log of a cluster ends in the volume.
@@ -203,12 +205,18 @@ pub enum Action {
 }
 
 impl Action {
+    /// Whether its result is in the report's stamp, for as long as the request stands.
+    pub(crate) const fn is_comparison(&self) -> bool {
+        matches!(self, Self::CompareMembers | Self::HashMembers)
+    }
+
     /// Returns the name of this kind of task.
     pub const fn kind(&self) -> &'static str {
         match self {
             Self::Compact { .. } => "compact",
             Self::Compare { .. } => "compare",
             Self::CompareMembers => "compareMembers",
+            Self::HashMembers => "hashMembers",
             Self::ClearCorruption => "clearCorruption",
             Self::Inspect { .. } => "inspect",
             Self::Prepare(_) => "prepare",

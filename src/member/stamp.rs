@@ -18,6 +18,9 @@ pub(crate) const VALID: SignedDuration = SignedDuration::from_secs(390);
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct Stamp {
+    /// How many pods the voters in the member's data need, if it waits and the Etcd has another number.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) stored_replicas: Option<u32>,
     /// In UTC (RFC 3339), by the clock of the member's node.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) written: Option<String>,
@@ -35,6 +38,12 @@ pub(crate) struct Stamp {
     pub(crate) older_claims: Vec<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) comparison: Option<Comparison>,
+    /// How many percent of the keys a running comparison has read.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) comparing: Option<u64>,
+    /// Why its learner was withdrawn. No other member of the Etcd tries in its place.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) shortage: Option<Shortage>,
     /// The listed members whose names a spec can't have, each with the checksums of its peer URLs.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) peer_checksums: BTreeMap<MemberId, Vec<u64>>,
@@ -47,6 +56,15 @@ pub(crate) struct Stamp {
     /// Whether its storage is read-only or returns I/O errors.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) disk_fails: bool,
+}
+
+/// What a copy of the database would have needed of its sender's quota.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct Shortage {
+    pub(crate) needed_bytes: u64,
+    /// How much the clients wrote meanwhile.
+    pub(crate) revisions_per_minute: u64,
 }
 
 /// A restored volume, with the last entry of its WAL. By raft's rule, the greater one is the newer one.

@@ -77,3 +77,22 @@ async fn a_killed_etcd_is_not_blamed_on_its_data() {
         assert!(!message.contains("PVC"), "{message}");
     }
 }
+
+/// To a pod, a loopback URL leads to its own etcd.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
+async fn answer_of_another_member_is_no_sign_of_life() {
+    let mut shop = Shop::open(1, &etcd("3.6")).await;
+    shop.source(3, &etcd("3.6")).await;
+    shop.start(0);
+    shop.until_voter(0).await;
+    let urls = format!("--peer-urls={},http://{}:2380", shop.source_peer_url(3), shop.address(0));
+    shop.etcdctl(&shop.source_url(1), &["member", "update", &shop.source_id(3), &urls]);
+
+    shop.stop_source(3);
+
+    shop.until(0, "found the source member down", |report| {
+        report.members.iter().any(|member| member.name == "source-3" && member.unhealthy)
+    })
+    .await;
+}

@@ -34,6 +34,8 @@ mod interrupted;
 #[cfg(test)]
 mod joining;
 #[cfg(test)]
+mod lasting;
+#[cfg(test)]
 mod log;
 #[cfg(test)]
 #[path = "../support/long.rs"]
@@ -60,6 +62,8 @@ mod seed;
 mod settings;
 #[cfg(test)]
 mod shop;
+#[cfg(test)]
+mod slow_disk;
 #[cfg(test)]
 mod source;
 #[cfg(test)]

@@ -30,6 +30,10 @@ struct Line {
     /// The delay of raft's messages to the node that opened the connection. Everything else is as quick as ever: such a
     /// follower answers, but hasn't applied what the others have.
     raft_delay: Duration,
+    /// The delay of all bytes, in each direction.
+    delay: Duration,
+    /// The limit of each connection.
+    bytes_per_second: Option<u32>,
     /// Rises with every reset of all open connections.
     resets: u32,
 }
@@ -93,6 +97,12 @@ impl Shop {
     }
 }
 
+/// Forwards the connections of a listener over a distant or slow line.
+pub async fn relay(listener: TcpListener, to: SocketAddr, delay: Duration, bytes_per_second: Option<u32>) {
+    let line = watch::Sender::new(Line { delay, bytes_per_second, ..Line::default() });
+    serve(listener, to, line.subscribe()).await;
+}
+
 async fn serve(listener: TcpListener, to: SocketAddr, line: watch::Receiver<Line>) {
     while let Ok((client, _)) = listener.accept().await {
         tokio::spawn(pass(client, to, line.clone()));
@@ -103,8 +113,11 @@ async fn serve(listener: TcpListener, to: SocketAddr, line: watch::Receiver<Line
 async fn pass(client: TcpStream, to: SocketAddr, mut line: watch::Receiver<Line>) -> io::Result<()> {
     let resets = line.borrow().resets;
     until_healed(&mut line).await;
+    let server = TcpStream::connect(to).await?;
+    client.set_nodelay(true)?;
+    server.set_nodelay(true)?;
     let (mut from_client, to_client) = client.into_split();
-    let (from_server, mut to_server) = TcpStream::connect(to).await?.into_split();
+    let (from_server, mut to_server) = server.into_split();
     let mut request = vec![0; 4096];
     let length = from_client.read(&mut request).await?;
     to_server.write_all(&request[..length]).await?;
@@ -140,7 +153,11 @@ async fn forward(
     let read = async move {
         let mut buffer = vec![0; 1 << 16];
         while let Ok(length @ 1..) = from.read(&mut buffer).await {
-            let delay = if has_raft { delays.borrow().raft_delay } else { Duration::ZERO };
+            let line = *delays.borrow();
+            if let Some(rate) = line.bytes_per_second {
+                tokio::time::sleep(Duration::from_secs(length as u64) / rate).await;
+            }
+            let delay = if has_raft { line.delay + line.raft_delay } else { line.delay };
             if later.send((Instant::now() + delay, buffer[..length].to_vec())).is_err() {
                 break;
             }

@@ -11,13 +11,13 @@ use std::time::{Duration, Instant};
 
 use etcd_warden::member::format::encode;
 use etcd_warden::member::{
-    BOOTSTRAP_PERMIT, BootstrapPermit, ClusterId, ClusterRecord, Config, Endpoints, EtcdSettings,
-    MEMBER_REPORT, Owner, Report, RestoreRequest, Role, Scheme, Starts, TlsFiles, Volume, WaitReason,
-    Waiting,
+    BOOTSTRAP_PERMIT, BootstrapPermit, ClusterId, ClusterRecord, Config, EVICTION_REQUEST, Endpoints,
+    EtcdSettings, EvictionRequest, MEMBER_REPORT, Owner, Report, RestoreRequest, Role, Scheme, Starts,
+    TlsFiles, Volume, WaitReason, Waiting,
 };
 use rustix::process::{Pid, Signal, kill_process};
 
-pub use etcds::etcd;
+pub use etcds::{etcd, part};
 
 use super::api::Api;
 use super::disk::Disk;
@@ -57,6 +57,8 @@ pub struct Shop {
     pub disks: BTreeMap<Node, Disk>,
     /// What the controller has recorded about the members' volumes.
     pub starts: Starts,
+    /// How long `until` waits.
+    pub patience: Duration,
     directory: tempfile::TempDir,
     kubeconfig: PathBuf,
     network_numbers: [u8; 2],
@@ -101,6 +103,7 @@ impl Shop {
             network: Network::default(),
             disks: BTreeMap::new(),
             starts: Starts::default(),
+            patience: SOON,
             directory,
             kubeconfig,
             network_numbers: [process + 20, number],
@@ -361,7 +364,7 @@ impl Shop {
         self.members.contains_key(&ordinal)
     }
 
-    fn agent(&self, ordinal: u32) -> Pid {
+    pub fn agent(&self, ordinal: u32) -> Pid {
         first_process(self.members[&ordinal].process.id())
     }
 
@@ -392,6 +395,15 @@ impl Shop {
         self.comparison(ordinal)
     }
 
+    /// Asks the first member to remove a source member, and waits for that.
+    pub async fn evict(&self, request: &EvictionRequest) {
+        self.api.annotate(&self.config.pod(0), EVICTION_REQUEST, &encode(request));
+        let is_gone = |report: &Report| {
+            report.eviction.as_ref().is_some_and(|it| it.member == request.member && it.waiting.is_none())
+        };
+        self.until(0, "removed a source member", is_gone).await;
+    }
+
     pub fn usage(&self, ordinal: u32) -> etcd_warden::member::Usage {
         let text = self.api.annotation(&self.config.pod(ordinal), MEMBER_REPORT).unwrap();
         let report: serde_json::Value = serde_json::from_str(&text).unwrap();
@@ -416,7 +428,7 @@ impl Shop {
     ) -> impl Future<Output = Report> {
         let caller = std::panic::Location::caller();
         async move {
-            let deadline = Instant::now() + SOON;
+            let deadline = Instant::now() + self.patience;
             loop {
                 let report = self.report(ordinal);
                 if let Some(report) = report.as_ref().filter(|report| fits(report)) {

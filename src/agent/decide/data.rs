@@ -128,8 +128,8 @@ pub(super) fn former_cluster(facts: &Facts) -> Option<Step> {
     let unknown: Vec<&str> =
         view.siblings.iter().filter(|pod| pod.volume.is_none()).map(|pod| pod.pod.as_str()).collect();
     let next = if unknown.is_empty() {
-        ": if that cluster had another number of members, create the Etcd again with that, over its PVCs; if their volumes \
-         are lost, restore a backup"
+        ": if that cluster had another number of members, set spec.replicas to that; only if their volumes \
+         are lost, begin again with a backup"
             .to_owned()
     } else {
         format!(", {} not heard of yet", unknown.join(", "))

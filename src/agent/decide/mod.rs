@@ -36,6 +36,7 @@ pub use acceptance::Blocked;
 pub(crate) use acceptance::obstacles_to_add;
 use common::wait;
 use facts::Facts;
+pub(crate) use removal::note_of_removal;
 pub use rollback::note_of_rollback;
 
 /// How long the API server must have failed to answer before the agent starts etcd on existing data without it. The API

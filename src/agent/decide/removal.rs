@@ -2,7 +2,7 @@
 
 use super::common::{claim, ids_in_log, own_cluster, wait};
 use super::facts::Facts;
-use super::record::MembershipState;
+use super::record::{MembershipState, Record};
 use super::{Step, entry};
 use crate::member::{MemberId, WaitReason};
 
@@ -16,6 +16,21 @@ pub(super) fn leave(facts: &Facts) -> Option<Step> {
         Some(_) => None,
         None => follow_request_without_log(facts, request.member),
     }
+}
+
+/// Returns the record of a member that has left on request, if no member list can show that any
+/// more: the cluster may be shut down right after the removal. etcd's own database is the proof then.
+pub(crate) fn note_of_removal(facts: &Facts, is_removed: impl FnOnce(MemberId) -> bool) -> Option<Record> {
+    let (id, cluster) = ids_in_log(facts)?;
+    let view = facts.controller_view()?;
+    if facts.live().is_some() || view.removal_request.as_ref()?.member != id {
+        return None;
+    }
+
+    // After an older volume was put back, the cluster may have this member by another id.
+    let is_latest_id = facts.own_record()?.membership == MembershipState::Running { id, cluster }
+        && view.starts_seen.iter().all(|seen| seen.member == id);
+    (is_latest_id && is_removed(id)).then(|| facts.next_record(MembershipState::Left { id, cluster }))
 }
 
 fn follow_request_without_log(facts: &Facts, requested: MemberId) -> Option<Step> {

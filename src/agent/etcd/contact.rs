@@ -7,7 +7,7 @@ use crate::agent::etcd::tls::Mounted;
 use crate::etcd::is_local_url;
 use crate::etcd_client::endpoint::Hashed;
 use crate::etcd_client::{Endpoint, Fault, Kind};
-use crate::member::ClusterId;
+use crate::member::{ClusterId, MemberId};
 use crate::pb::etcdserverpb::{Member, StatusResponse};
 
 /// Creates clients with the credentials of a pod, or of a person.
@@ -51,6 +51,27 @@ impl AtClientPort {
         Ok(Self { status: endpoint.status().await?, endpoint })
     }
 
+    /// Tries a member's client URLs. `known` are further endpoints, which may lead to a member whose own are private.
+    pub(super) async fn find(
+        dial: &dyn Dial,
+        cluster: ClusterId,
+        member: &Member,
+        known: &[Self],
+    ) -> Result<Self, Fault> {
+        if let Some(found) = known.iter().find(|known| known.is_of(cluster, member)) {
+            return Ok(found.clone());
+        }
+        first_answer(&member.client_urls, |url| ask_client_port(dial, url, cluster, member)).await
+    }
+
+    /// Returns the member's quota in bytes. Before 3.6, only its metrics have that.
+    pub(crate) async fn quota(&self) -> Option<i64> {
+        if self.status.db_size_quota > 0 {
+            return Some(self.status.db_size_quota);
+        }
+        self.endpoint.quota().await.filter(|quota| *quota > 0)
+    }
+
     fn is_of(&self, cluster: ClusterId, member: &Member) -> bool {
         self.status
             .header
@@ -58,23 +79,29 @@ impl AtClientPort {
     }
 }
 
+impl AtPeerPort {
+    /// Tries a member's peer URLs.
+    pub(super) async fn find(dial: &dyn Dial, cluster: ClusterId, member: &Member) -> Result<Self, Fault> {
+        first_answer(&member.peer_urls, |url| ask_peer_port(dial, url, cluster)).await
+    }
+}
+
 impl Contact {
-    /// Tries the member's URLs. `known` are further endpoints, which may lead to a member whose client URLs are private.
+    /// Tries both ports of a member.
     pub(crate) async fn find(
         dial: &dyn Dial,
         cluster: ClusterId,
         member: Member,
         known: &[AtClientPort],
     ) -> Self {
-        let client = async {
-            if let Some(found) = known.iter().find(|known| known.is_of(cluster, &member)) {
-                return Ok(found.clone());
-            }
-            first_answer(&member.client_urls, |url| ask_client_port(dial, url, cluster, &member)).await
-        };
-        let peer = first_answer(&member.peer_urls, |url| ask_peer_port(dial, url, cluster));
+        let client = AtClientPort::find(dial, cluster, &member, known);
+        let peer = AtPeerPort::find(dial, cluster, &member);
         let (client, peer) = tokio::join!(client, peer);
         Self { member, client, peer }
+    }
+
+    pub(crate) const fn id(&self) -> MemberId {
+        MemberId(self.member.id)
     }
 
     /// Says why it answers at neither port.
@@ -106,7 +133,10 @@ impl Contact {
 }
 
 /// Asks all URLs at once. Loopback URLs count only if there are no others, since they lead to the caller's own machine.
-async fn first_answer<T, F>(urls: &[String], ask: impl Fn(String) -> F) -> Result<T, Fault>
+pub(in crate::agent) async fn first_answer<T, F>(
+    urls: &[String],
+    ask: impl Fn(String) -> F,
+) -> Result<T, Fault>
 where
     F: Future<Output = Result<T, Fault>>,
 {

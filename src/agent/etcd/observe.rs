@@ -8,8 +8,8 @@ use futures_util::future::join_all;
 use crate::member::{Alarm, ClusterId, MemberId, WaitReason};
 
 use crate::agent::decide::facts::{Live, Member, Unseen};
+use crate::agent::etcd::contact::{AtClientPort, AtPeerPort};
 use crate::agent::etcd::local::Local;
-use crate::agent::etcd::peer;
 use crate::agent::etcd::peer::Peer;
 use crate::agent::etcd::tls::Mounted;
 use crate::etcd::Release;
@@ -18,7 +18,7 @@ use crate::pb::etcdserverpb;
 use crate::pb::etcdserverpb::StatusResponse;
 
 /// Observes a cluster, and remembers since when each member has been healthy.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Observer {
     endpoints: Vec<String>,
     mounted: Mounted,
@@ -125,7 +125,7 @@ impl Seen {
 
 /// The answer of one endpoint.
 struct Answer {
-    endpoint: Endpoint,
+    client: AtClientPort,
     list: List,
 }
 
@@ -200,14 +200,13 @@ impl Observer {
                 message: format!("it is a copy from {origin}"),
             });
         }
-        let (endpoints, list) = self.answers().await?;
-        let Some(endpoint) = endpoints.first() else { return Err(unseen(&[])) };
+        let (known, list) = self.answers().await?;
         let mut probes = self.probe_all(&list).await;
-        if probes.values().any(|probe| !matches!(probe, Probe::Answers(_)))
-            && let Ok(status) = endpoint.status().await
-        {
-            // The member that returned the list is reachable, even if its advertised client URLs aren't.
-            insert_status(&mut probes, status);
+        let endpoints: Vec<Endpoint> = known.iter().map(|known| known.endpoint.clone()).collect();
+        let Some(endpoint) = endpoints.first() else { return Err(unseen(&[])) };
+        for known in known {
+            // The members that returned a list are reachable, even if their advertised client URLs aren't.
+            insert_status(&mut probes, known.status);
         }
         let alarms = endpoint.alarms().await.map_err(|fault| unseen(&[fault]))?;
         self.remember(&probes, &list);
@@ -224,7 +223,7 @@ impl Observer {
     }
 
     /// Returns the endpoints that answered and the first member list, if all of them lead to the same cluster.
-    async fn answers(&self) -> Result<(Vec<Endpoint>, List), Unseen> {
+    async fn answers(&self) -> Result<(Vec<AtClientPort>, List), Unseen> {
         let answers = join_all(self.endpoints.iter().map(|url| self.ask(url))).await;
         let faults: Vec<Fault> = answers.iter().filter_map(|answer| answer.as_ref().err().cloned()).collect();
         let mut found: Vec<Answer> = answers.into_iter().flatten().collect();
@@ -233,7 +232,7 @@ impl Observer {
             found.retain(is_known);
         }
         let clusters: BTreeMap<ClusterId, &str> =
-            found.iter().map(|answer| (answer.list.cluster, answer.endpoint.url())).collect();
+            found.iter().map(|answer| (answer.list.cluster, answer.client.endpoint.url())).collect();
         if clusters.len() > 1 {
             let each: Vec<String> = clusters.iter().map(|(id, url)| format!("{id} at {url}")).collect();
             let message =
@@ -242,14 +241,21 @@ impl Observer {
         }
         let list =
             found.first().map(|answer| answer.list.clone()).ok_or_else(|| explain(faults, self.has_past))?;
-        Ok((found.into_iter().map(|answer| answer.endpoint).collect(), list))
+        Ok((found.into_iter().map(|answer| answer.client).collect(), list))
     }
 
     async fn ask(&self, url: &str) -> Result<Answer, Fault> {
-        let endpoint = self.dial(url)?;
-        let status = endpoint.status().await?;
-        let list = endpoint.list(status.version.parse().ok()).await?;
-        Ok(Answer { endpoint, list })
+        let client = AtClientPort::ask(self.dial(url)?).await?;
+        let list = client.endpoint.list(client.status.version.parse().ok()).await?;
+        Ok(Answer { client, list })
+    }
+
+    /// Returns a client of the leader, or `None` if it answers at no client URL.
+    pub(in crate::agent) async fn find_leader(&self) -> Option<AtClientPort> {
+        let (known, list) = self.answers().await.ok()?;
+        let id = known.first()?.status.leader;
+        let leader = list.members.into_iter().find(|member| member.id == id)?;
+        AtClientPort::find(&self.mounted, list.cluster, &leader, &known).await.ok()
     }
 
     fn dial(&self, url: &str) -> Result<Endpoint, Fault> {
@@ -303,32 +309,6 @@ impl Observer {
         }
     }
 
-    /// Returns the name of each voter, with a client of that very member. Fails if one doesn't answer at a client URL.
-    pub(crate) async fn voters(
-        &self,
-        seen: &Seen,
-        without: Option<MemberId>,
-    ) -> Result<Vec<(String, Endpoint)>, Fault> {
-        let endpoint =
-            seen.endpoints.first().ok_or_else(|| Fault::odd("the service endpoints", "none of them"))?;
-        let mut voters = Vec::new();
-        let members = endpoint.list(None).await?.members;
-        for member in members {
-            if member.is_learner || without == Some(MemberId(member.id)) {
-                continue;
-            }
-            let mut found = Err(Fault::odd(&member.name, "no client URL"));
-            for url in &member.client_urls {
-                found = self.status_at(url, member.id).await.and_then(|_| self.dial(url));
-                if found.is_ok() {
-                    break;
-                }
-            }
-            voters.push((member.name, found?));
-        }
-        Ok(voters)
-    }
-
     /// Returns the unhealthy voters of a member list that this pod's own member returned.
     pub async fn unhealthy(&self, own: &Local, list: &List) -> BTreeSet<MemberId> {
         let mut probes = self.probe_all(list).await;
@@ -351,29 +331,14 @@ impl Observer {
     }
 
     async fn probe(&self, member: &etcdserverpb::Member, cluster: ClusterId) -> Probe {
-        let mut faults = Vec::new();
-        for answer in join_all(member.client_urls.iter().map(|url| self.status_at(url, member.id))).await {
-            match answer {
-                Ok(status) => return Probe::Answers(Box::new(status)),
-                Err(fault) => faults.push(fault.to_string()),
-            }
+        let fault = match AtClientPort::find(&self.mounted, cluster, member, &[]).await {
+            Ok(client) => return Probe::Answers(Box::new(client.status)),
+            Err(fault) => fault,
+        };
+        match AtPeerPort::find(&self.mounted, cluster, member).await {
+            Ok(peer) => Probe::PeerOnly(peer.answer),
+            Err(at_peer_port) => Probe::Silent(format!("{fault}; {at_peer_port}")),
         }
-        for answer in join_all(member.peer_urls.iter().map(|url| peer::ask(&self.mounted, url))).await {
-            match answer {
-                Ok(peer) if peer.cluster == cluster => return Probe::PeerOnly(peer),
-                Ok(_) => {}
-                Err(fault) => faults.push(fault.to_string()),
-            }
-        }
-        Probe::Silent(faults.join("; "))
-    }
-
-    /// Returns the status at a client URL, if it is the given member's. A load balancer or a copied configuration may
-    /// lead to another member.
-    async fn status_at(&self, url: &str, member: u64) -> Result<StatusResponse, Fault> {
-        let status = self.dial(url)?.status().await?;
-        let answered = status.header.as_ref().map(|header| header.member_id);
-        if answered == Some(member) { Ok(status) } else { Err(Fault::odd(url, "another member's id")) }
     }
 
     fn remember(&mut self, probes: &BTreeMap<MemberId, Probe>, list: &List) {
@@ -402,9 +367,11 @@ impl Observer {
     }
 }
 
-/// Stores a member's status as its answer.
+/// Stores a member's status as its answer, unless it has given one.
 fn insert_status(probes: &mut BTreeMap<MemberId, Probe>, status: StatusResponse) {
-    if let Some(id) = status.header.as_ref().map(|header| header.member_id) {
+    if let Some(id) = status.header.as_ref().map(|header| header.member_id)
+        && !matches!(probes.get(&MemberId(id)), Some(Probe::Answers(_)))
+    {
         probes.insert(MemberId(id), Probe::Answers(Box::new(status)));
     }
 }

@@ -26,7 +26,7 @@ use crate::etcd_client::Fault;
 use crate::etcd_client::endpoint::{HASH, Hashed, KeyHash};
 use crate::etcd_client::tls::Trusted;
 
-/// Timeout for the connection, its handshake and both answers.
+/// Timeout for the connection, its handshake and an answer.
 const ANSWER: Duration = Duration::from_secs(3);
 /// Maximum length of an answer, in bytes. The member list of the largest clusters has a few thousand.
 const ANSWER_MAX: usize = 256 << 10;
@@ -119,20 +119,18 @@ impl PeerPort {
     }
 
     pub(super) async fn ask(&self) -> Result<Peer, Fault> {
-        let both = async {
-            let list = self.get("/members", ANSWER_MAX).await?;
-            let cluster = cluster(list.headers())
-                .ok_or_else(|| Fault::odd(&self.url, "a list of members without a cluster's id"))?;
-            let versions = self.versions().await?;
-            Ok(Peer {
-                url: self.url.clone(),
-                cluster,
-                release: versions.etcdserver.parse().ok(),
-                cluster_version: versions.etcdcluster.parse().ok(),
-                members: self.parse(list.body())?,
-            })
-        };
-        in_time(&self.url, ANSWER, both).await
+        let list = in_time(&self.url, ANSWER, self.get("/members", ANSWER_MAX)).await?;
+        let cluster = cluster(list.headers())
+            .ok_or_else(|| Fault::odd(&self.url, "a list of members without a cluster's id"))?;
+        // Since 3.6, a member tells its versions only after a defragmentation has ended. It runs all the same.
+        let versions = timeout(ANSWER, self.versions()).await.ok().transpose()?;
+        Ok(Peer {
+            url: self.url.clone(),
+            cluster,
+            release: versions.as_ref().and_then(|versions| versions.etcdserver.parse().ok()),
+            cluster_version: versions.and_then(|versions| versions.etcdcluster.parse().ok()),
+            members: self.parse(list.body())?,
+        })
     }
 
     /// Returns the hash of the keys up to a revision, or `None` if the port offers none. A learner answers here, too.

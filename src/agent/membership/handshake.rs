@@ -5,8 +5,9 @@
 
 use std::collections::BTreeSet;
 
-use futures_util::future::{join_all, select_ok};
+use futures_util::future::join_all;
 
+use crate::agent::etcd::contact::first_answer;
 use crate::agent::etcd::peer;
 use crate::agent::etcd::tls::Mounted;
 use crate::agent::membership::promotion::not_reached;
@@ -64,5 +65,5 @@ pub(super) async fn dial(mounted: &Mounted, urls: &[String]) -> Result<(), Fault
     if urls.is_empty() {
         return Ok(());
     }
-    select_ok(urls.iter().map(|url| Box::pin(peer::ask(mounted, url)))).await.map(drop)
+    first_answer(urls, |url| async move { peer::ask(mounted, &url).await }).await.map(drop)
 }

@@ -11,7 +11,7 @@ use crate::agent::decide::facts::{Facts, Live};
 use crate::agent::decide::{Blocked, entry};
 use crate::agent::etcd::observe::Seen;
 use crate::agent::membership::preflight::{Candidate, Room};
-use crate::agent::membership::{preflight, reach};
+use crate::agent::membership::{copy, preflight, reach};
 use crate::agent::state::{Agent, Next};
 use crate::agent::volume::record::{MembershipState, Record};
 use crate::etcd::Release;
@@ -37,6 +37,11 @@ impl Agent {
         let Some(seen) = seen else { return Ok(self.no_binary()) };
         let Ok(binary) = &self.context.binary else { return Ok(self.no_binary()) };
         if let Some(blocked) = self.run_preflight(facts, &seen, binary.release).await? {
+            return Ok(blocked.into());
+        }
+        if has_foreign_voter(facts, &seen.live)
+            && let Some(blocked) = self.blocker_of_copy(facts).await
+        {
             return Ok(blocked.into());
         }
         let private = seen.private();
@@ -176,6 +181,32 @@ impl Agent {
             }
         }
     }
+
+    /// Returns why no copy may begin: that of this member or of another one was withdrawn, and would be again.
+    async fn blocker_of_copy(&mut self, facts: &Facts) -> Option<Blocked> {
+        let Some(shortage) = self.reporter.as_mut()?.stamp().shortage else {
+            let siblings = match self.context.api.siblings(&facts.config, facts.ordinal).await {
+                Ok(siblings) => siblings,
+                Err(fault) => return Some(fault.into()),
+            };
+            let (sibling, _) = siblings.iter().find(|(_, stamp)| stamp.shortage.is_some())?;
+            let message =
+                format!("waits for {}, whose copy would have filled the leader's quota", sibling.pod);
+            return Some(Blocked::new(WaitReason::OtherLearner, message));
+        };
+
+        if !self.write_count.shows_room(&self.observer, shortage).await {
+            return Some(copy::explain(shortage));
+        }
+        self.reporter.as_mut()?.stamp().shortage = None;
+        None
+    }
+}
+
+/// Whether a copy must spare the quota of others. In an Etcd's own cluster, a lost copy of the data
+/// is the greater risk, and the controller clears a full quota.
+pub(in crate::agent) fn has_foreign_voter(facts: &Facts, live: &Live) -> bool {
+    live.voters().any(|voter| !entry::is_sibling(&facts.config, voter))
 }
 
 /// Counts the pods before this one that are not in the member list.

@@ -24,7 +24,7 @@ pub struct View<'a> {
     pub own: MemberId,
     /// The observed cluster.
     pub live: &'a Live,
-    /// The learner's status.
+    /// The learner's status. It is read after the leader's, so that writes in between don't count as lag.
     pub learner: &'a StatusResponse,
     /// The leader's status or, if its client URLs are private, that of the most advanced voter. `None` if no voter
     /// answered.
@@ -63,9 +63,14 @@ impl PromotionCheck {
 }
 
 /// Returns why the comparison with its source keeps a learner from voting. Raft's index doesn't show that keys are missing.
-pub(in crate::agent) fn blocker_of_data(comparison: Option<&Comparison>) -> Option<Blocked> {
+pub(in crate::agent) fn blocker_of_data(
+    comparison: Option<&Comparison>,
+    percent: Option<u64>,
+) -> Option<Blocked> {
     let Some(Comparison { verdict, message, .. }) = comparison else {
-        return Some(Blocked::new(WaitReason::CatchingUp, "has caught up, and its keys are being compared"));
+        let message =
+            format!("has caught up, and its keys are being compared: {}%", percent.unwrap_or_default());
+        return Some(Blocked::new(WaitReason::CatchingUp, message));
     };
     match verdict {
         Verdict::Equal | Verdict::NoHash => None,

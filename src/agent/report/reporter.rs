@@ -135,6 +135,10 @@ impl Reporter {
         for member in self.report.members.iter().filter(|member| member.unhealthy) {
             self.stamp.unhealthy_since.insert(member.id, before.remove(&member.id).unwrap_or_else(now));
         }
+        // A voter may be back with other data. No report may show it as healthy and as compared.
+        if self.report.members.iter().any(|member| before.contains_key(&member.id)) {
+            self.stamp.comparison.take_if(|comparison| comparison.occasion.is_some());
+        }
     }
 
     /// Sets the voters that are healthy, and whose peer port can't be reached.

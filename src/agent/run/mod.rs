@@ -12,7 +12,7 @@ use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use crate::agent::decide::facts::{Data, Facts};
-use crate::agent::decide::{Blocked, Step, decide, note_of_rollback};
+use crate::agent::decide::{Blocked, Step, decide, note_of_removal, note_of_rollback};
 use crate::agent::etcd::observe::Seen;
 use crate::agent::membership::{join, leave};
 use crate::agent::process::settings::StartMode;
@@ -21,6 +21,7 @@ pub use crate::agent::state::{Agent, Context};
 use crate::agent::state::{Decision, FirstStart, Next, Observation, SOONEST, pace};
 use crate::agent::volume::record::MembershipState;
 use crate::agent::volume::succession::{cluster_in_volume, next_move};
+use crate::data_dir::database::has_removed;
 use crate::member::{MemberId, WaitReason};
 
 /// Longest time between two observations while a member waits. Each one sends requests to the API server and the
@@ -120,9 +121,15 @@ impl Agent {
         if let Some(next) = self.start_once_more(&observation, shutdown).await? {
             return Ok(next);
         }
+        let database = self.context.volume.database();
+        if let Some(record) = note_of_removal(facts, |id| has_removed(&database, id.0).unwrap_or(false)) {
+            self.context.volume.record().write(&record)?;
+            return Ok(Next::Now);
+        }
         if let Some(record) = note_of_rollback(&observation.facts) {
             self.context.volume.record().write(&record)?;
         }
+        self.report_stored_replicas(facts);
         let (row, step) = decide(&observation.facts);
         let decided = match self.check_restored(facts, &step).await {
             Ok(None) => Decision { row, step },

@@ -50,6 +50,9 @@ impl Agent {
         };
         if has_leader {
             run.is_without_quorum = false;
+            if let Some(reporter) = &mut self.reporter {
+                reporter.stamp().stored_replicas = None;
+            }
         } else if let Some(outcome) = self.check_own_list(facts, run).await? {
             return Ok(outcome);
         }
@@ -57,6 +60,12 @@ impl Agent {
             Some(Ok(status)) => status,
             Some(Err(fault)) if fault.kind == Kind::Authentication => {
                 return Ok(self.supervise_without_user().await);
+            }
+            // The member keeps its role, so that the controller doesn't take its request back.
+            Some(Err(_)) if run.comparer.is_at_work() => {
+                let message = "etcd doesn't answer while the members' keys are compared";
+                self.report_wait(Some(&Blocked::new(WaitReason::Unhealthy, message))).await;
+                return Ok(Outcome::Again(BUSY_INTERVAL));
             }
             Some(Err(fault)) => return self.supervise_starting(facts, run, &fault.to_string()).await,
             None => return Ok(Outcome::Again(BUSY_INTERVAL)),
@@ -81,6 +90,7 @@ impl Agent {
         if status.is_learner {
             return self.supervise_learner(facts, run, &status).await;
         }
+        run.end_copy();
         self.supervise_voter(facts, run, &status, pod.as_ref()).await
     }
 

@@ -1,20 +1,32 @@
 //! Promotes a learner once `membership::promotion` allows it, and gives up a join that makes no progress.
 
 use std::io;
-use std::time::Instant;
+use std::time::{Duration, Instant};
+
+use tokio::time::sleep;
 
 use super::{PROMOTION, REACHED_WITHIN, RESOLVED_WITHIN, Run};
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::{Facts, Live};
 use crate::agent::etcd::observe::Seen;
+use crate::agent::membership::comparison::Subject;
+use crate::agent::membership::copy::{self, CopyWatch};
 use crate::agent::membership::join::Removal;
 use crate::agent::membership::promotion::{View, blocker_of_data, not_reached};
 use crate::agent::membership::stall::Stage;
-use crate::agent::state::{Agent, BUSY_INTERVAL, Outcome, pace};
+use crate::agent::state::{Agent, BUSY_INTERVAL, Next, Outcome, pace};
+use crate::agent::volume::record::MembershipState;
+use crate::data_dir::database::position;
 use crate::etcd_client::Kind;
 use crate::member::comparison::{Comparison, Verdict};
-use crate::member::{MemberId, Role, WaitReason};
+use crate::member::{Listed, MemberId, Role, Volume, WaitReason};
 use crate::pb::etcdserverpb::StatusResponse;
+
+/// A learner keeps up if it applies this soon what the leader had applied.
+const KEEPS_UP_WITHIN: Duration = Duration::from_millis(300);
+const BETWEEN_POLLS: Duration = Duration::from_millis(50);
+/// Time between two reports of a copy's progress.
+const BETWEEN_REPORTS: Duration = Duration::from_secs(5);
 
 impl Agent {
     /// Promotes a learner as soon as it may vote, or removes it if its join has failed.
@@ -33,7 +45,10 @@ impl Agent {
             Ok(seen) => self.promote(facts, run, status, seen).await,
             Err(unseen) => Some(Blocked::new(unseen.why, unseen.message.clone())),
         };
-        let stage = if cluster.is_err() || run.comparer.is_running() {
+        let stage = if cluster.is_err()
+            || run.comparer.is_running()
+            || (run.promotion.is_met() && run.promoted.is_none())
+        {
             Stage::Excused
         } else {
             stage(blocked.as_ref(), self.context.volume.received(), status.raft_applied_index)
@@ -45,7 +60,7 @@ impl Agent {
         {
             return Ok(Outcome::Failed(explain_failed_join(blocked, id)));
         }
-        self.report_wait(blocked.as_ref()).await;
+        self.report_join(run, blocked.as_ref()).await;
         Ok(Outcome::Again(pace(run.started.elapsed(), BUSY_INTERVAL)))
     }
 
@@ -60,24 +75,27 @@ impl Agent {
     ) -> Option<Blocked> {
         let own = MemberId(status.header.as_ref()?.member_id);
         let voters = seen.live.voters().filter(|voter| voter.healthy_for.is_some());
+        let leader = read_reference(seen).await;
+        let learner = self.await_index(leader.as_ref().map_or(0, |leader| leader.raft_applied_index)).await;
         let view = View {
             own,
             live: &seen.live,
-            learner: status,
-            leader: seen.reference(),
+            learner: learner.as_ref().unwrap_or(status),
+            leader: leader.as_ref(),
             unreached: run.child.unreached(voters),
             rejected: run.child.rejected(),
         };
         let mut blocked = run.promotion.blocker(&view, Instant::now());
         // After the join, a learner is a repair or a further member, and waits for no comparison.
         if facts.config.source.is_some() {
-            let comparison = self.compare_with_source(run, own, seen);
-            blocked = blocked.or_else(|| blocker_of_data(comparison.as_ref()));
+            let comparison = self.compare_with_source(facts, run, own, seen).await;
+            blocked = blocked.or_else(|| blocker_of_data(comparison.as_ref(), run.comparer.percent()));
         }
         if blocked.is_some() {
             return blocked;
         }
         run.promoted = Some(Instant::now());
+        run.end_copy();
         match self.observer.promote(seen, own).await {
             Ok(()) => {
                 tracing::info!(member = %own, "promoted");
@@ -88,13 +106,84 @@ impl Agent {
         }
     }
 
+    /// Returns the learner's status once it has applied this index, or after a short time.
+    async fn await_index(&self, index: u64) -> Option<StatusResponse> {
+        let deadline = Instant::now() + KEEPS_UP_WITHIN;
+        loop {
+            let status = self.context.local.status().await?.ok()?;
+            if status.raft_applied_index >= index || Instant::now() >= deadline {
+                return Some(status);
+            }
+            sleep(BETWEEN_POLLS).await;
+        }
+    }
+
+    /// Reports the progress of a snapshot while one is on its way, and otherwise what the join waits for.
+    async fn report_join(&mut self, run: &mut Run, blocked: Option<&Blocked>) {
+        let Some(progress) = run.copy().and_then(CopyWatch::describe) else {
+            return self.report_wait(blocked).await;
+        };
+        let Some(join) = &mut run.join else { return };
+        let Some(reporter) = &mut self.reporter else { return };
+        if join.reported_at.is_some_and(|at| at.elapsed() < BETWEEN_REPORTS) {
+            return;
+        }
+
+        join.reported_at = Some(Instant::now());
+        reporter.waits(Some(&Blocked::new(WaitReason::CatchingUp, progress)));
+        if let Err(fault) = reporter.write_at_once().await {
+            tracing::warn!(%fault, "the report can't be written");
+        }
+    }
+
+    /// Ends a copy that would fill its sender's quota. Stopping etcd needs no answer over a link that
+    /// the snapshot fills. The next decision removes the learner.
+    pub(super) async fn withdraw_learner(&mut self, mut run: Run) -> io::Result<Next> {
+        let shortage = run.copy().and_then(CopyWatch::shortage).unwrap_or_default();
+        run.child.stop(Duration::ZERO).await?;
+        if let Some(reporter) = &mut self.reporter {
+            reporter.stamp().shortage = Some(shortage);
+        }
+        self.first_start = None;
+        if let MembershipState::Running { id, cluster } = run.record.membership {
+            run.record.membership = MembershipState::Rejoining { id, cluster };
+            self.context.volume.record().write(&run.record)?;
+        }
+
+        let blocked = copy::explain(shortage);
+        self.report_wait_at_once(&blocked).await;
+        Ok(blocked.into())
+    }
+
+    /// Returns the members that an earlier learner has found equal, with that one first.
+    async fn find_proved(&self, facts: &Facts, seen: &Seen) -> Option<Vec<MemberId>> {
+        let siblings = self.context.api.siblings(&facts.config, facts.ordinal).await.ok()?;
+        let proofs = siblings.into_iter().filter_map(|(sibling, stamp)| {
+            let Some(Volume::Data { member, .. }) = sibling.volume else { return None };
+            seen.statuses.get(&member)?;
+            let comparison = stamp.comparison.filter(|it| it.verdict != Verdict::Different)?;
+            let mut group = comparison.group_of(&[member])?.clone();
+            group.sort_by_key(|id| *id != member);
+            Some(group)
+        });
+        proofs.max_by_key(Vec::len)
+    }
+
     /// Compares a learner that has caught up with the healthy voters. Returns the latest result.
-    fn compare_with_source(&mut self, run: &mut Run, own: MemberId, seen: &Seen) -> Option<Comparison> {
+    async fn compare_with_source(
+        &mut self,
+        facts: &Facts,
+        run: &mut Run,
+        own: MemberId,
+        seen: &Seen,
+    ) -> Option<Comparison> {
+        run.comparer.note_members(&seen.live.members.iter().map(Listed::from).collect::<Vec<_>>());
         let comparison = run.comparer.result(None);
         if run.promotion.is_met() && run.comparer.is_due() {
             let healthy = seen.live.voters().filter(|voter| voter.healthy_for.is_some());
             let members = healthy.map(|voter| voter.id).chain([own]).collect();
-            run.comparer.begin(self.subject(seen, members));
+            let proved = self.find_proved(facts, seen).await.unwrap_or_default();
+            run.comparer.begin(Subject { proved, ..self.subject(seen, members) });
         }
         if let Some(reporter) = &mut self.reporter
             && comparison.as_ref().is_some_and(|comparison| comparison.verdict != Verdict::Undecided)
@@ -111,8 +200,17 @@ impl Agent {
         run: &mut Run,
         fault: &str,
     ) -> io::Result<Outcome> {
-        let blocked = explain_no_answer(facts, run, fault);
-        let stage = Stage::Behind { received: self.context.volume.received(), applied: 0 };
+        let awaits_backlog = run.copy().is_some_and(CopyWatch::awaits_backlog);
+        let mut blocked = explain_no_answer(facts, run, fault);
+        if awaits_backlog && blocked.why == WaitReason::CatchingUp {
+            let message =
+                "applies the writes since its snapshot. If that lasts, the link is too slow for them";
+            blocked = Blocked::new(WaitReason::CatchingUp, message);
+        }
+        // After a long copy, etcd answers only once it has applied all writes since then.
+        let applied = position(&self.context.volume.database()).map_or(0, |position| position.index);
+        let received = self.context.volume.received();
+        let stage = if awaits_backlog { Stage::Excused } else { Stage::Behind { received, applied } };
         if let Some(id) = failed_join(run, stage)
             && let Ok(seen) = self.observer.observe().await
             && self.give_up(&mut run.record, id, &seen).await? == Removal::Presumed
@@ -122,9 +220,17 @@ impl Agent {
         if let Some(reporter) = &mut self.reporter {
             reporter.role(None);
         }
-        self.report_wait(Some(&blocked)).await;
+        self.report_join(run, Some(&blocked)).await;
         Ok(Outcome::Again(pace(run.started.elapsed(), BUSY_INTERVAL)))
     }
+}
+
+/// Returns how far the cluster is now. The observation may be several timeouts old.
+async fn read_reference(seen: &Seen) -> Option<StatusResponse> {
+    let mut reference = seen.reference()?.clone();
+    let fresh = seen.endpoints.first()?.status().await.ok()?;
+    reference.raft_applied_index = reference.raft_applied_index.max(fresh.raft_applied_index);
+    Some(reference)
 }
 
 /// Explains why a started etcd doesn't answer yet: by what etcd itself logs, or by the voters that don't reach it.

@@ -29,6 +29,7 @@ use crate::agent::decide::facts::Facts;
 use crate::agent::etcd::tls::Authorities;
 use crate::agent::logins::LoginCheck;
 use crate::agent::membership::comparison::Comparer;
+use crate::agent::membership::copy::CopyWatch;
 use crate::agent::membership::handshake::Handshakes;
 use crate::agent::membership::promotion::PromotionCheck;
 use crate::agent::membership::stall::Stall;
@@ -86,6 +87,22 @@ pub(super) struct Run {
 pub(super) struct Join {
     pub(super) id: MemberId,
     pub(super) stall: Stall,
+    /// `None` once the member may vote.
+    pub(super) copy: Option<CopyWatch>,
+    /// When the copy's progress was last reported.
+    pub(super) reported_at: Option<Instant>,
+}
+
+impl Run {
+    fn copy(&self) -> Option<&CopyWatch> {
+        self.join.as_ref()?.copy.as_ref()
+    }
+
+    fn end_copy(&mut self) {
+        if let Some(join) = &mut self.join {
+            join.copy = None;
+        }
+    }
 }
 
 impl Agent {
@@ -98,9 +115,11 @@ impl Agent {
         let mut wait = Duration::ZERO;
         loop {
             let mut finished = None;
+            let quota_alarm = run.copy().map(|copy| copy.alarm.clone()).unwrap_or_default();
             tokio::select! {
                 ended = run.child.ended() => return Ok(self.handle_exit(facts, &run, ended)),
                 () = stop.cancelled() => return self.stop(facts, run).await.map(|()| Next::End),
+                () = quota_alarm.cancelled() => return self.withdraw_learner(run).await,
                 (request, done) = Running::end(&mut run.task) => finished = Some((request, done)),
                 () = self.wait_for_next_check(wait) => {}
             }
@@ -120,6 +139,7 @@ impl Agent {
                 outcome = check => outcome,
                 () = stop.cancelled() => continue,
                 () = exit => continue,
+                () = quota_alarm.cancelled() => continue,
             };
             // If only the record can't be written, etcd keeps running.
             let outcome = outcome.unwrap_or_else(|error| {

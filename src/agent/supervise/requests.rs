@@ -10,6 +10,7 @@ use crate::agent::membership::leave;
 use crate::agent::report::api::OwnPod;
 use crate::agent::state::Agent;
 use crate::agent::volume::record::{MembershipState, Record};
+use crate::data_dir::database::auth_revision;
 use crate::member::{Action, Config, Eviction, EvictionRequest, MemberId};
 use crate::pb::etcdserverpb::StatusResponse;
 
@@ -94,25 +95,35 @@ impl Agent {
 
     /// Compares all voters for as long as the controller requests it. The result is reported only for that long.
     pub(super) async fn compare_on_request(&mut self, comparer: &mut Comparer, pod: &OwnPod) {
-        let request = pod.action_request().filter(|request| request.task == Action::CompareMembers);
-        let comparison = comparer.result(request.map(|request| request.occasion.as_str()));
         let Some(reporter) = &mut self.reporter else { return };
-        if request.is_none() {
+        comparer.note_members(&reporter.report().members);
+        let Some(request) = pod.action_request().filter(|request| request.task.is_comparison()) else {
+            comparer.stop();
+            reporter.stamp().comparing = None;
             reporter.stamp().comparison.take_if(|reported| reported.occasion.is_some());
             return;
-        }
-        reporter.stamp().comparison = comparison;
-        comparer.note_members(&reporter.report().members);
+        };
+        reporter.stamp().comparison = comparer.result(Some(&request.occasion));
+        reporter.stamp().comparing = comparer.percent();
+
         if comparer.is_due()
             && let Ok(seen) = self.observer.observe().await
         {
-            comparer.begin(self.subject(&seen, seen.live.voters().map(|voter| voter.id).collect()));
+            let subject = self.subject(&seen, seen.live.voters().map(|voter| voter.id).collect());
+            comparer.begin(Subject { allows_pause: request.task == Action::HashMembers, ..subject });
         }
     }
 
-    pub(super) fn subject(&self, seen: &Seen, members: Vec<MemberId>) -> Subject {
+    pub(in crate::agent) fn subject(&self, seen: &Seen, members: Vec<MemberId>) -> Subject {
         let mut endpoints = seen.endpoints.clone();
         endpoints.extend(self.context.local.endpoint().and_then(Result::ok));
-        Subject { members, endpoints, mounted: self.context.mounted.clone() }
+        Subject {
+            members,
+            proved: Vec::new(),
+            allows_pause: false,
+            endpoints,
+            mounted: self.context.mounted.clone(),
+            auth_revision: auth_revision(&self.context.volume.database()),
+        }
     }
 }

@@ -57,7 +57,11 @@ impl Agent {
             Action::DisableAuthentication => self.own_etcd().map(|own| authentication::disable(own).boxed()),
             Action::EnableDowngrade { ref minor } => self.enable_downgrade(minor).await,
             Action::CancelDowngrade => self.own_etcd().map(|own| downgrade::cancel(own).boxed()),
-            Action::CompareMembers | Action::Inspect { .. } | Action::Prepare(_) | Action::Discard { .. } => {
+            Action::CompareMembers
+            | Action::HashMembers
+            | Action::Inspect { .. }
+            | Action::Prepare(_)
+            | Action::Discard { .. } => {
                 return None;
             }
         };

@@ -54,6 +54,11 @@ impl Volume {
         self.root.join(DATA)
     }
 
+    /// Returns the file of etcd's database.
+    pub(in crate::agent) fn database(&self) -> PathBuf {
+        self.data().join("member/snap/db")
+    }
+
     /// Returns the record next to the data directory.
     pub fn record(&self) -> RecordFile {
         RecordFile::in_volume(&self.root)
@@ -103,6 +108,12 @@ impl Volume {
     /// number shows progress.
     pub fn received(&self) -> u64 {
         self.snapshots().filter_map(|entry| entry.metadata().ok()).map(|found| found.len()).sum()
+    }
+
+    /// Lists the files into which etcd receives snapshots. It renames each when that is complete.
+    pub(in crate::agent) fn partial_snapshots(&self) -> Vec<PathBuf> {
+        let partial = self.snapshots().filter(|entry| entry.file_name().to_string_lossy().starts_with("tmp"));
+        partial.map(|entry| entry.path()).collect()
     }
 
     /// Returns the newest snapshot of the log. Their names sort in the order of the log's entries.

@@ -268,7 +268,8 @@ impl Chores {
         if is_due && is_working && has_wal && is_idle {
             let endpoint = self.link.backup.endpoint.clone();
             self.hash.last = (Instant::now(), revision);
-            self.hash.task.spawn(async move { snapshot::check(&endpoint).await });
+            let database = self.link.backup.data.join("member/snap/db");
+            self.hash.task.spawn(async move { snapshot::check(&endpoint, database).await });
         }
         Ok(())
     }

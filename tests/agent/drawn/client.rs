@@ -1,5 +1,6 @@
-//! etcdctl, with the source's credentials. It alone judges a move.
+//! etcdctl, with the source's credentials. It judges the data after a move.
 
+use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
 use std::process::Command;
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
@@ -8,6 +9,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
+use super::strain::SOURCE_GROUP;
 use crate::shop::etcd;
 use crate::writer::until;
 
@@ -22,7 +24,7 @@ pub struct Client {
 #[derive(PartialEq, Eq)]
 pub struct Content {
     pub keys: Value,
-    pub leases: Vec<String>,
+    pub has_lease: bool,
     pub users: String,
 }
 
@@ -31,7 +33,7 @@ impl Client {
     pub fn command(&self, program: impl Into<PathBuf>) -> Command {
         let script = "mount --bind \"$1\" /etc/hosts && shift && exec setpriv --pdeathsig KILL -- \"$@\"";
         let mut command = Command::new("unshare");
-        command.env_clear().env("PATH", "/usr/bin:/bin");
+        command.gid(SOURCE_GROUP).env_clear().env("PATH", "/usr/bin:/bin").env("GOGC", "400");
         command.args(["--mount", "sh", "-c", script, "sh"]).arg(&self.hosts).arg(program.into());
         command
     }
@@ -61,9 +63,24 @@ impl Client {
     pub fn content(&self, endpoint: &str) -> Content {
         let mut keys: Value =
             serde_json::from_str(&self.run(endpoint, "get kept/ --prefix -w json")).unwrap();
-        let mut leases: Vec<String> = self.run(endpoint, "lease list").lines().map(str::to_owned).collect();
-        leases.sort();
-        Content { keys: keys["kvs"].take(), leases, users: self.run(endpoint, "user list") }
+        let lease = keys["kvs"].as_array().into_iter().flatten().find_map(|key| key["lease"].as_i64());
+        let has_lease =
+            lease.is_some_and(|lease| self.run(endpoint, "lease list").contains(&format!("{lease:x}")));
+        Content { keys: keys["kvs"].take(), has_lease, users: self.run(endpoint, "user list") }
+    }
+
+    /// Defragments the members in turn, until the sender is dropped.
+    pub fn keep_defragmenting(self, endpoints: Vec<String>) -> Sender<()> {
+        let (stop, stopped) = channel();
+        spawn(move || {
+            for endpoint in endpoints.iter().cycle() {
+                self.etcdctl(endpoint, "defrag").output().unwrap();
+                if stopped.recv_timeout(Duration::from_secs(3)) != Err(RecvTimeoutError::Timeout) {
+                    break;
+                }
+            }
+        });
+        stop
     }
 
     /// Writes to the endpoints in turn, until the sender is dropped. The thread returns the acknowledged keys.
@@ -76,7 +93,7 @@ impl Client {
                 let mut put =
                     self.etcdctl(endpoint, &format!("--dial-timeout=1s --command-timeout=1s put {key} x"));
                 acknowledged.extend(put.output().unwrap().status.success().then_some(key));
-                if stopped.recv_timeout(Duration::from_millis(200)) != Err(RecvTimeoutError::Timeout) {
+                if stopped.recv_timeout(Duration::from_secs(2)) != Err(RecvTimeoutError::Timeout) {
                     break;
                 }
             }

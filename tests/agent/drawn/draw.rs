@@ -1,6 +1,13 @@
 //! The properties of a source. `docs/compatibility.md` lists them.
 
+use std::time::Duration;
+
 use fastrand::Rng;
+
+use super::strain::Strain;
+
+/// Sources in full size, each with one strain.
+pub const NAMED: [&str; 6] = ["cold", "tight", "backlog", "distant", "firewall", "kubernetes"];
 
 #[derive(Debug)]
 #[allow(clippy::struct_excessive_bools, reason = "each is drawn by itself")]
@@ -24,6 +31,7 @@ pub struct Draw {
     pub flaw: Option<Flaw>,
     pub replicas: u32,
     pub is_cancelled: bool,
+    pub strain: Strain,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,7 +57,50 @@ fn one_of<T: Copy>(random: &mut Rng, all: &[T]) -> T {
 }
 
 impl Draw {
-    pub fn new(seed: u64) -> Self {
+    /// Takes a seed, or one of `NAMED`.
+    pub fn new(name: &str) -> Self {
+        let usual = Strain { writes_per_second: 50, ..Strain::NONE };
+        let strain = match name {
+            "cold" => Strain { megabytes: 200, reads_per_second: Some(3000), ..usual },
+            "tight" => Strain {
+                megabytes: 100,
+                room_mebibytes: Some(28),
+                bytes_per_second: Some(1_000_000),
+                ..Strain::NONE
+            },
+            // The learner needs long to apply what was written during its copy.
+            "backlog" => {
+                Strain { megabytes: 40, bytes_per_second: Some(1_000_000), value_bytes: 2500, ..usual }
+            }
+            "distant" => Strain { writes_per_second: 280, round_trip: Duration::from_millis(80), ..usual },
+            "firewall" => Strain { drops_packets: true, ..usual },
+            "kubernetes" => {
+                Strain { megabytes: 50, reads_per_second: Some(800), has_kubernetes: true, ..Strain::NONE }
+            }
+            seed => return Self::random(seed.parse().unwrap()),
+        };
+        Self {
+            minor: "3.6",
+            first_minor: "3.6",
+            members: 3,
+            name: "old-#",
+            host: "10.9.0.#",
+            peer_urls: 1,
+            hides_client_port: false,
+            peer_tls: Tls::None,
+            client_tls: Tls::None,
+            has_password: false,
+            quota: 2 << 30,
+            has_large_requests: false,
+            sends_snapshot: true,
+            flaw: None,
+            replicas: if name == "backlog" { 1 } else { 3 },
+            is_cancelled: false,
+            strain,
+        }
+    }
+
+    fn random(seed: u64) -> Self {
         let random = &mut Rng::with_seed(seed);
         let [minor, next] = one_of(random, &[["3.4", "3.5"], ["3.5", "3.6"], ["3.6", "3.7"], ["3.7", "3.7"]]);
         let members = random.u8(1..=5);
@@ -61,7 +112,7 @@ impl Draw {
             _ => None,
         };
         let can_upgrade = members > 1 && !matches!(flaw, Some(Flaw::V2Keys | Flaw::DeletedV2Keys));
-        Self {
+        let mut draw = Self {
             minor,
             first_minor: if random.bool() && can_upgrade { next } else { minor },
             members,
@@ -78,7 +129,14 @@ impl Draw {
             flaw,
             replicas: random.u32(1..=3),
             is_cancelled: random.u8(..3) == 0,
+            strain: Strain::draw(random, members > 2 && flaw.is_none()),
+        };
+        draw.sends_snapshot |= draw.strain.would_fill_quota();
+        // The firewall's rules are for IPv4.
+        if draw.host.starts_with('[') && (draw.strain.has_link() || draw.strain.drops_packets) {
+            draw.host = "10.9.0.#";
         }
+        draw
     }
 
     pub fn name(&self, number: u8) -> String {
@@ -100,6 +158,9 @@ impl Draw {
 
     /// Whether a message names what is wrong with this source.
     pub fn is_explained_by(&self, message: &str) -> bool {
+        if self.strain.would_fill_quota() && message.contains("fill its quota") {
+            return true;
+        }
         match self.flaw {
             None => false,
             Some(Flaw::V2Keys | Flaw::DeletedV2Keys) => message.contains("keys of the v2 API"),

@@ -1,26 +1,31 @@
 //! Moves random sources: `import`, the join, and then the source's leaving or a cancellation. Either the data is equal at the end,
-//! or a message has named the true cause before a vote was added.
+//! or a message has named the true cause before a vote was added. Meanwhile, no client loses a lease or an event.
 //!
-//! `ETCD_WARDEN_DRAWS=7,12` replays seeds, and `ETCD_WARDEN_PROGRAM` tests another build.
+//! `ETCD_WARDEN_DRAWS=7,12,cold` replays seeds and named sources, and `ETCD_WARDEN_PROGRAM` tests another build.
 
 mod client;
 mod draw;
+mod kubernetes;
 mod source;
+mod strain;
 
+use std::os::unix::process::CommandExt as _;
 use std::process::Command;
 use std::sync::Mutex;
 use std::{env, fs, thread};
 
 use etcd_warden::member::format::encode;
 use etcd_warden::member::{
-    ClusterRecord, EVICTION_REQUEST, EvictionRequest, MemberId, REMOVAL_REQUEST, RemovalRequest, Report,
-    Role, Scheme, Source, TlsFiles,
+    ClusterRecord, EvictionRequest, MemberId, REMOVAL_REQUEST, RemovalRequest, Report, Role, Scheme, Source,
+    TlsFiles,
 };
 use serde_json::{Value, from_value};
 
 use crate::certificates::{trust, within};
+use crate::lasting::Lasting;
 use crate::shop::etcd;
-use draw::{Draw, Flaw, Tls};
+use draw::{Draw, Flaw, NAMED, Tls};
+use kubernetes::Kubernetes;
 use source::Site;
 
 /// Has the seed in the process that runs one draw, in its own network namespace.
@@ -31,30 +36,36 @@ const AT_ONCE: usize = 4;
 #[ignore = "needs root and etcd: tests/run sources"]
 async fn any_source_moves_whole_or_its_flaw_is_named() {
     if let Ok(seed) = env::var(INSIDE) {
-        return println!("outcome: {}", migrate(Draw::new(seed.parse().unwrap())).await);
+        return println!("outcome: {}", migrate(Draw::new(&seed)).await);
     }
-    let seeds: Vec<u64> = match env::var("ETCD_WARDEN_DRAWS") {
-        Ok(list) => list.split(',').map(|seed| seed.parse().unwrap()).collect(),
-        Err(_) => (crate::seed::seed()..).take(60).collect(),
+    let seeds: Vec<String> = if let Ok(list) = env::var("ETCD_WARDEN_DRAWS") {
+        list.split(',').map(str::to_owned).collect()
+    } else {
+        (crate::seed::seed()..)
+            .take(40)
+            .map(|seed| seed.to_string())
+            .chain(NAMED.map(str::to_owned))
+            .collect()
     };
+    Lasting::build();
     let queue = Mutex::new(seeds.into_iter());
     let work = || {
-        std::iter::from_fn(|| queue.lock().unwrap().next()).filter(|seed| !passes(*seed)).collect::<Vec<_>>()
+        std::iter::from_fn(|| queue.lock().unwrap().next()).filter(|seed| !passes(seed)).collect::<Vec<_>>()
     };
     let failed = thread::scope(|threads| {
         [(); AT_ONCE].map(|()| threads.spawn(work)).map(|worker| worker.join().unwrap())
     });
-    assert_eq!(failed.concat(), [0; 0], "these seeds have failed");
+    assert_eq!(failed.concat(), [""; 0], "these seeds have failed");
 }
 
-fn passes(seed: u64) -> bool {
+fn passes(seed: &str) -> bool {
     let mut command = Command::new("unshare");
     command.arg("--net").arg(env::current_exe().unwrap()).args([
         "--ignored",
         "--nocapture",
         "any_source_moves",
     ]);
-    let output = command.env(INSIDE, seed.to_string()).output().unwrap();
+    let output = command.gid(strain::TEST_GROUP).env(INSIDE, seed).output().unwrap();
     let said = String::from_utf8_lossy(&[output.stderr, output.stdout].concat()).into_owned();
     let outcome = said.lines().find_map(|line| Some(line.split_once("outcome: ")?.1));
     println!("seed {seed}: {:?}\n  {}", Draw::new(seed), outcome.unwrap_or(&said));
@@ -63,31 +74,44 @@ fn passes(seed: u64) -> bool {
 
 async fn migrate(draw: Draw) -> String {
     let mut site = Site::new(draw).await;
-    let old: Vec<String> = site.numbers().map(|number| site.draw.client_url(number)).collect();
+    let old: Vec<String> = site.client_urls();
     let new_url = |ordinal| site.draw.client_tls.url(&site.shop.config.host(ordinal), 2379);
     let new: Vec<String> = (0..site.draw.replicas).map(new_url).collect();
     let (stop, writer) = site.client.clone().keep_writing([&old[..], &new[..1]].concat());
+    let strain = site.draw.strain;
+    let mut kubernetes = strain.has_kubernetes.then(|| Kubernetes::start(&site, &[&old[..], &new].concat()));
+    let mut clients = site.connect_clients();
+    let _defragmenter = strain.defragments.then(|| site.client.clone().keep_defragmenting(old.clone()));
 
-    if let Err(message) = site.import(&old[0]) {
-        return site.assert_stopped("import", &message);
+    site.chill();
+    let imported = site.import(&old[0]);
+    let mut noticed = site.assert_unnoticed(&clients, "import", &old[0]);
+    if let Err(message) = imported {
+        return site.assert_stopped("import", &message) + &noticed;
     }
     if site.draw.flaw == Some(Flaw::DivergedAfterImport) {
+        drop(clients);
         site.restart(true);
+        clients = site.connect_clients();
     }
     let before: Vec<_> = old.iter().map(|endpoint| site.client.content(endpoint)).collect();
-    let source = match site.join().await {
+    let dropped = site.strain_network().await;
+    site.chill();
+    let joined = site.join().await;
+    noticed += &site.assert_unnoticed(&clients, "join", &old[0]);
+    let source = match joined {
         Ok(source) => source,
         Err(message) => {
             let outcome = site.assert_stopped("the agent", &message);
             site.cancel().await;
-            return outcome;
+            return outcome + &noticed + &site.assert_unnoticed(&clients, "end", &old[0]);
         }
     };
     site.assert_source_writes();
     let assert_equal = |site: &Site, endpoint| {
         let content = site.client.content(endpoint);
         assert!(
-            content.keys.is_array() && before.iter().all(|old| *old == content),
+            content.has_lease && before.iter().all(|old| *old == content),
             "{endpoint} votes with other data"
         );
     };
@@ -98,6 +122,10 @@ async fn migrate(draw: Draw) -> String {
         site.cancel().await;
         ("cancelled", &old)
     } else {
+        site.chill();
+        site.compare(dropped).await;
+        noticed += &site.assert_unnoticed(&clients, "comparison", &old[0]);
+        clients.move_to(&new);
         site.remove(source).await;
         ("moved", &new)
     };
@@ -110,10 +138,38 @@ async fn migrate(draw: Draw) -> String {
         let found = site.client.run(endpoint, "get written/ --prefix --keys-only");
         assert_eq!(acknowledged.iter().find(|key| !found.lines().any(|line| line == *key)), None);
     }
-    format!("{outcome}, with {} writes", acknowledged.len())
+    if let Some(kubernetes) = &mut kubernetes {
+        kubernetes.assert_leases_kept();
+    }
+    outcome.to_owned() + &noticed + &site.assert_unnoticed(&clients, "end", &remaining[0])
 }
 
 impl Site {
+    /// Checks what the clients have noticed during a stage, and returns it in words.
+    fn assert_unnoticed(&self, clients: &Lasting, stage: &str, endpoint: &str) -> String {
+        let notes = clients.take();
+        let failed = notes.failed.len();
+        let summary = format!(
+            "; {stage}: {failed} of {} writes failed, pause {:.1} s",
+            notes.answered + failed as u64,
+            notes.pause
+        );
+        assert_eq!(notes.lost, [""; 0], "clients have lost something{summary}: {:?}", notes.failed.last());
+        assert_eq!(self.client.run(endpoint, "alarm list"), "", "an alarm is raised{summary}");
+        summary
+    }
+
+    /// Only a member whose client port is unreachable may stay uncompared, and the message must name it.
+    async fn compare(&self, dropped: Option<u8>) {
+        let result = self.shop.compare(0, "before the source leaves").await;
+        let message = result["message"].as_str().unwrap();
+        let is_named = dropped.is_some_and(|number| message.contains(&self.draw.name(number)));
+        assert!(
+            result["verdict"] == "equal" || (message.starts_with("not compared") && is_named),
+            "{result}"
+        );
+    }
+
     /// Runs `import`, and follows its manifest and its notes.
     #[allow(
         clippy::unwrap_in_result,
@@ -136,9 +192,10 @@ impl Site {
         if !output.status.success() {
             return Err(notes);
         }
-        if notes.contains("must reach the leader") && !endpoints.contains(',') {
-            let all: Vec<String> = self.numbers().map(|number| self.draw.client_url(number)).collect();
-            return self.import(&all.join(","));
+        if ["must reach the leader", "not compared"].iter().any(|note| notes.contains(note))
+            && !endpoints.contains(',')
+        {
+            return self.import(&self.client_urls().join(","));
         }
         let manifest: Value = serde_saphyr::from_slice(&output.stdout).unwrap();
         self.configure(&manifest["spec"]);
@@ -229,7 +286,6 @@ impl Site {
         let endpoint = self.draw.client_url(1);
         let voters = self.client.members(&endpoint).into_iter().filter(|member| member["isLearner"] != true);
         assert_eq!(voters.count(), usize::from(self.draw.members));
-        assert_eq!(self.client.run(&endpoint, "alarm list"), "");
         format!("stopped by {by}: {}", message.lines().last().unwrap())
     }
 
@@ -250,22 +306,13 @@ impl Site {
     }
 
     async fn remove(&self, source: Source) {
-        assert_eq!(self.shop.compare(0, "before the source leaves").await["verdict"], "equal");
         let listed = self.client.members(&self.draw.client_url(1));
         for (name, peer_urls) in source.members {
             let has_url = |member: &&Value| {
                 member["peerURLs"].as_array().unwrap().contains(&peer_urls[0].as_str().into())
             };
             let member = MemberId(listed.iter().find(has_url).unwrap()["ID"].as_u64().unwrap());
-            self.shop.api.annotate(
-                "main-0",
-                EVICTION_REQUEST,
-                &encode(&EvictionRequest { member, name, peer_urls }),
-            );
-            let is_gone = |report: &Report| {
-                report.eviction.as_ref().is_some_and(|it| it.member == member && it.waiting.is_none())
-            };
-            self.shop.until(0, "removed a source member", is_gone).await;
+            self.shop.evict(&EvictionRequest { member, name, peer_urls }).await;
         }
     }
 }

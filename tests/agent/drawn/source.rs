@@ -5,11 +5,16 @@ use std::fs;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
+use serde_json::Value;
+
 use super::client::Client;
 use super::draw::{Draw, Flaw, Tls};
+use super::strain::PODS_GROUP;
 use crate::certificates::Authority;
+use crate::lasting::{self, Lasting};
 use crate::network::Node;
-use crate::shop::{Shop, etcd};
+use crate::shop::{SOON, Shop, etcd};
+use crate::slow_disk::SlowDisk;
 
 const VALUE: &str = "value-that-may-rot";
 
@@ -18,6 +23,8 @@ pub struct Site {
     pub shop: Shop,
     pub authority: Authority,
     pub client: Client,
+    /// One for each member, if the database is to be cold.
+    disks: Vec<SlowDisk>,
 }
 
 impl Site {
@@ -31,7 +38,11 @@ impl Site {
             writeln!(shop.more_hosts, "10.9.0.{number} node{number}.example.org shop_etcd_{number}").unwrap();
         }
         let client = Client { hosts: shop.hosts_of_source(), flags: Vec::new() };
-        let mut site = Self { draw, shop, authority: Authority::new("company"), client };
+        shop.user = Some(PODS_GROUP);
+        shop.patience = 5 * SOON;
+        let cold_members = if draw.strain.reads_per_second.is_some() { draw.members } else { 0 };
+        let disks = (0..cold_members).map(|at| SlowDisk::new(&at.to_string())).collect();
+        let mut site = Self { draw, shop, authority: Authority::new("company"), client, disks };
         site.create_certificate();
         // etcd takes odd names only when it restarts.
         for number in site.numbers() {
@@ -40,6 +51,36 @@ impl Site {
         site.fill();
         site.restart(site.draw.flaw == Some(Flaw::Diverged));
         site
+    }
+
+    pub fn status(&self, number: u8) -> Value {
+        let said = self.client.run(&self.draw.client_url(number), "endpoint status -w json");
+        serde_json::from_str::<Value>(&said).unwrap()[0]["Status"].take()
+    }
+
+    pub fn client_urls(&self) -> Vec<String> {
+        self.numbers().map(|number| self.draw.client_url(number)).collect()
+    }
+
+    pub fn connect_clients(&self) -> Lasting {
+        let strain = self.draw.strain;
+        let mut command = self.client.command(lasting::PROGRAM);
+        command.args(&self.client.flags).arg(format!("--value-bytes={}", strain.value_bytes));
+        command.arg(format!("--rate={}", strain.writes_per_second.div_ceil(self.draw.members.into())));
+        if strain.would_fill_quota() {
+            command.arg(format!("--overwrite={}", 60 * strain.megabytes));
+        }
+        // A compaction reads the whole database, which would warm it.
+        let compaction = if strain.would_fill_quota() { "--compact=5s" } else { "--compact=20s" };
+        command.args(strain.reads_per_second.is_none().then_some(compaction));
+        Lasting::start(&self.shop, command, &self.client_urls())
+    }
+
+    /// Takes the databases out of the cache, if they are to be cold.
+    pub fn chill(&self) {
+        for disk in &self.disks {
+            disk.chill(self.shop.directory(), self.draw.strain.reads_per_second.unwrap());
+        }
     }
 
     pub fn numbers(&self) -> impl Iterator<Item = u8> + use<> {
@@ -95,9 +136,12 @@ impl Site {
         command.args(["--listen-client-urls", &draw.client_tls.url(&draw.address(number), 2379)]);
         command.args(["--advertise-client-urls", &draw.client_tls.url(&draw.host(number), advertised_port)]);
         command.arg(format!("--quota-backend-bytes={}", draw.quota));
+        // This saves CPU time. Only pages that were written back can leave the cache.
+        command.args(self.disks.is_empty().then_some("--unsafe-no-fsync"));
         command.args(draw.has_large_requests.then_some("--max-request-bytes=8388608"));
         command.args(matches!(draw.flaw, Some(Flaw::V2Keys | Flaw::DeletedV2Keys)).then_some("--enable-v2"));
-        command.args(draw.sends_snapshot.then_some("--snapshot-count=5"));
+        // After a restart, the log begins at the last snapshot.
+        command.args((draw.sends_snapshot && name.starts_with("first")).then_some("--snapshot-count=5"));
         for (tls, port) in [(draw.client_tls, ""), (draw.peer_tls, "peer-")] {
             let file = |flag: &str, file| self.flag(&format!("{port}{flag}-file"), file);
             let pair = [file("cert", "tls.crt"), file("key", "tls.key")];
@@ -111,7 +155,11 @@ impl Site {
             };
         }
         let log = fs::File::create(self.file(&format!("log-source-{number}"))).unwrap();
-        self.shop.sources.insert(number, command.stdout(Stdio::null()).stderr(log).spawn().unwrap());
+        let process = command.stdout(Stdio::null()).stderr(log).spawn().unwrap();
+        if let Some(disk) = self.disks.get(usize::from(number - 1)) {
+            disk.add(process.id());
+        }
+        self.shop.sources.insert(number, process);
     }
 
     fn fill(&mut self) {
@@ -139,6 +187,7 @@ impl Site {
             assert!(curl.status().unwrap().success());
         }
         run("user add application:other");
+        self.connect_clients().grow(self.draw.strain.megabytes);
         if self.draw.has_password {
             for words in ["user add root:secret", "user grant-role root root", "auth enable"] {
                 run(words);
@@ -152,7 +201,10 @@ impl Site {
         for number in self.numbers() {
             // This also writes all that the member has applied to its database.
             self.client.run(&self.draw.client_url(number), "get kept/plain");
-            self.client.run(&self.draw.client_url(number), "defrag");
+            self.client.run(&self.draw.client_url(number), "defrag --command-timeout=60s");
+        }
+        if let Some(room) = self.draw.strain.room_mebibytes {
+            self.draw.quota = self.status(1)["dbSize"].as_u64().unwrap() + (room << 20);
         }
         for number in self.numbers() {
             self.shop.stop_source(number);

@@ -1,18 +1,20 @@
 // Long-lived clients of etcd with the library's default options. Each argument is the endpoints of one, separated by commas.
 //
 // GET :8080/notes returns what they have noticed since the last call. GET :8080/fill/N writes N megabytes, and deletes a third.
+// GET :8080/grow/N writes until the database has N megabytes. GET :8080/move?to=ENDPOINTS gives all clients other endpoints.
 package main
 
 import (
 	"context"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"log"
 	"net/http"
-	"os"
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -22,7 +24,6 @@ const (
 	betweenWrites = 50 * time.Millisecond
 	writeLimit    = 5 * time.Second
 	watchLimit    = 30 * time.Second
-	leaseSeconds  = 10
 )
 
 type notes struct {
@@ -39,6 +40,7 @@ type client struct {
 	sync.Mutex
 	etcd             *clientv3.Client
 	key              string
+	open             atomic.Int32
 	notes            notes
 	answeredAt       time.Time
 	term             uint64
@@ -53,10 +55,19 @@ func must[T any](value T, err error) T {
 }
 
 func (c *client) write() {
+	// After a move, each open write logs in again. Without a limit, a busy machine never catches up with that.
+	open := c.open.Add(1)
+	defer c.open.Add(-1)
+	if *user != "" && open > int32(1+*rate/10) {
+		return
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), writeLimit)
 	defer cancel()
 	began := time.Now()
-	answer, err := c.etcd.Put(ctx, c.key, "value")
+	answer, err := c.etcd.Put(ctx, c.key, strings.Repeat("v", *valueBytes))
+	if err == nil && *reads {
+		err = c.read(ctx, answer.Header.Revision)
+	}
 	c.Lock()
 	defer c.Unlock()
 	if err != nil {
@@ -76,6 +87,27 @@ func (c *client) write() {
 		log.Printf("%s: term %d", c.key, term)
 		c.notes.Elections += term - c.term
 		c.term = term
+	}
+}
+
+func (c *client) read(ctx context.Context, written int64) error {
+	answer, err := c.etcd.Get(ctx, c.key, clientv3.WithKeysOnly())
+	if err == nil && (len(answer.Kvs) == 0 || answer.Kvs[0].ModRevision < written) {
+		c.lose("the write of revision ", written)
+	}
+	return err
+}
+
+// compact keeps between one and two intervals of history.
+func (c *client) compact(interval time.Duration) {
+	var revision int64
+	for range time.Tick(interval) {
+		if _, err := c.etcd.Compact(context.Background(), revision); err != nil {
+			log.Print("no compaction: ", err)
+		}
+		c.Lock()
+		revision = c.written
+		c.Unlock()
 	}
 }
 
@@ -107,7 +139,7 @@ func (c *client) watch() {
 }
 
 func (c *client) keepLease() {
-	if lease, err := c.etcd.Grant(context.Background(), leaseSeconds); err == nil {
+	if lease, err := c.etcd.Grant(context.Background(), *leaseSeconds); err == nil {
 		for range must(c.etcd.KeepAlive(context.Background(), lease.ID)) {
 		}
 		c.lose("the lease")
@@ -134,7 +166,7 @@ func (c *client) take() notes {
 }
 
 func repeat(work func()) {
-	for range time.Tick(betweenWrites) {
+	for range time.Tick(time.Second / time.Duration(*rate)) {
 		work()
 	}
 }
@@ -147,19 +179,53 @@ func fill(etcd *clientv3.Client, megabytes int) {
 	must(etcd.Delete(context.Background(), "/fill/0/", clientv3.WithPrefix()))
 }
 
+// grow writes values of 10 kB. As in a grown database, the order of the keys isn't that of their pages.
+func grow(etcd *clientv3.Client, megabytes int) {
+	var key uint32
+	for must(etcd.Status(context.Background(), etcd.Endpoints()[0])).DbSize < int64(megabytes)*1_000_000 {
+		var puts []clientv3.Op
+		for range 50 {
+			puts = append(puts, putGrown(key))
+			key++
+		}
+		must(etcd.Txn(context.Background()).Then(puts...).Commit())
+	}
+}
+
+func putGrown(number uint32) clientv3.Op {
+	return clientv3.OpPut(fmt.Sprintf("/grown/%08x", number*2654435761), strings.Repeat("v", 10_000))
+}
+
+// overwrite replaces grown values in turn. A snapshot keeps their old pages from being reused.
+func overwrite(etcd *clientv3.Client, keys uint32) {
+	var number uint32
+	for range time.Tick(time.Second / 25) {
+		put := putGrown(number % keys)
+		go func() {
+			if _, err := etcd.Do(context.Background(), put); err != nil {
+				log.Print("not overwritten: ", err)
+			}
+		}()
+		number++
+	}
+}
+
 func main() {
+	flag.Parse()
 	log.SetFlags(log.Lmicroseconds)
 	var clients []*client
-	for number, endpoints := range os.Args[1:] {
-		dial := clientv3.NewFromURLs
-		if strings.HasPrefix(endpoints, "https:") {
-			dial = connect
-		}
+	for number, endpoints := range flag.Args() {
 		c := &client{etcd: must(dial(strings.Split(endpoints, ","))), key: fmt.Sprint("/client/", number), answeredAt: time.Now()}
 		go repeat(c.watch)
 		go repeat(c.keepLease)
 		go repeat(func() { go c.write() })
 		clients = append(clients, c)
+	}
+	if *overwritten > 0 {
+		go overwrite(clients[0].etcd, uint32(*overwritten))
+	}
+	if *compaction > 0 {
+		go clients[0].compact(*compaction)
 	}
 	http.HandleFunc("/notes", func(writer http.ResponseWriter, _ *http.Request) {
 		var all []notes
@@ -171,5 +237,13 @@ func main() {
 	http.HandleFunc("/fill/{megabytes}", func(_ http.ResponseWriter, request *http.Request) {
 		fill(clients[0].etcd, must(strconv.Atoi(request.PathValue("megabytes"))))
 	})
-	log.Fatal(http.ListenAndServe(":8080", nil))
+	http.HandleFunc("/grow/{megabytes}", func(_ http.ResponseWriter, request *http.Request) {
+		grow(clients[0].etcd, must(strconv.Atoi(request.PathValue("megabytes"))))
+	})
+	http.HandleFunc("/move", func(_ http.ResponseWriter, request *http.Request) {
+		for _, c := range clients {
+			c.etcd.SetEndpoints(strings.Split(request.FormValue("to"), ",")...)
+		}
+	})
+	log.Fatal(http.ListenAndServe(*listen, nil))
 }

@@ -1,12 +1,15 @@
-//! Runs an agent's comparison in the background, and repeats it, so that its result is never old.
+//! Runs an agent's comparison in the background, and repeats it ever less often until it succeeds.
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use futures_util::FutureExt;
 use futures_util::future::join_all;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::compare;
+use super::{Options, compare};
 use crate::agent::etcd::contact::{AtClientPort, Contact};
 use crate::agent::etcd::tls::Mounted;
 use crate::etcd_client::{Endpoint, Fault};
@@ -16,25 +19,43 @@ use crate::text::shortened;
 
 /// Longest message, in characters. A report may have it twice.
 const MESSAGE_MAX: usize = 600;
+/// How long equal members count as equal, unless one of them restarts.
+const PROOF_LASTS: Duration = Duration::from_hours(24);
 
 /// The members to compare, and the way to them.
 pub(in crate::agent) struct Subject {
     pub(in crate::agent) members: Vec<MemberId>,
+    /// Those of them that are known to be equal.
+    pub(in crate::agent) proved: Vec<MemberId>,
+    pub(in crate::agent) allows_pause: bool,
     /// The first one is a voter's.
     pub(in crate::agent) endpoints: Vec<Endpoint>,
     pub(in crate::agent) mounted: Mounted,
+    pub(in crate::agent) auth_revision: Option<u64>,
 }
 
 /// The comparisons for one occasion.
 #[derive(Default)]
 pub(in crate::agent) struct Comparer {
     occasion: Option<String>,
-    running: Option<AbortOnDropHandle<Finished>>,
+    running: Option<Attempt>,
     last: Option<Finished>,
+    /// The voters at the last check.
+    voters: BTreeSet<MemberId>,
+    /// Those of them that didn't answer.
+    unhealthy: BTreeSet<MemberId>,
+}
+
+struct Attempt {
+    task: AbortOnDropHandle<Comparison>,
+    began: Instant,
+    percent: Arc<AtomicU64>,
 }
 
 struct Finished {
     comparison: Comparison,
+    /// How many results there were before this one.
+    repeats: u32,
     repeat_at: Instant,
 }
 
@@ -42,25 +63,46 @@ impl Comparer {
     /// Returns the latest result for an occasion. It forgets all about another one.
     pub(in crate::agent) fn result(&mut self, occasion: Option<&str>) -> Option<Comparison> {
         if self.occasion.as_deref() != occasion {
-            *self = Self { occasion: occasion.map(str::to_owned), ..Self::default() };
-        }
-        if let Some(ended) = self.running.as_mut().and_then(FutureExt::now_or_never) {
+            self.occasion = occasion.map(str::to_owned);
             self.running = None;
-            self.last = ended.ok();
+            self.last = None;
         }
+        if let Some(attempt) = &mut self.running
+            && let Some(ended) = (&mut attempt.task).now_or_never()
+        {
+            let comparison = ended.unwrap_or_else(|error| Comparison::undecided(error.to_string()));
+            let repeats = self.last.as_ref().map_or(0, |last| last.repeats + 1);
+            let repeat_at = Instant::now() + pause(comparison.verdict, repeats, attempt.began.elapsed());
+            self.last = Some(Finished { comparison, repeats, repeat_at });
+            self.running = None;
+        }
+        self.last
+            .take_if(|last| last.comparison.verdict == Verdict::Equal && last.repeat_at <= Instant::now());
         let last = self.last.as_ref()?;
         Some(Comparison { occasion: self.occasion.clone(), ..last.comparison.clone() })
     }
 
-    /// Makes the next comparison due if a member that took part in a difference has left.
+    /// Ends a running comparison. The last result stays, since the same request may come again.
+    pub(in crate::agent) fn stop(&mut self) {
+        self.running = None;
+    }
+
+    /// Drops a result that may be outdated: a voter is new or back, perhaps with other data, or one
+    /// has left that may have been the obstacle.
     pub(in crate::agent) fn note_members(&mut self, members: &[Listed]) {
-        let Some(last) = &mut self.last else { return };
-        let has_left = |id: &MemberId| members.iter().all(|member| member.id != *id);
-        if last.comparison.verdict == Verdict::Different
-            && last.comparison.groups.iter().flatten().any(has_left)
-        {
-            last.repeat_at = Instant::now();
+        let listed = members.iter().filter(|member| !member.learner);
+        let voters: BTreeSet<MemberId> = listed.clone().map(|voter| voter.id).collect();
+        let has_arrived = listed.clone().any(|voter| {
+            !voter.unhealthy && (self.unhealthy.contains(&voter.id) || !self.voters.contains(&voter.id))
+        });
+        let has_left = !self.voters.is_subset(&voters);
+        self.last.take_if(|last| has_arrived || (has_left && last.comparison.verdict != Verdict::Equal));
+        if has_arrived {
+            self.stop();
         }
+
+        self.unhealthy = listed.filter(|voter| voter.unhealthy).map(|voter| voter.id).collect();
+        self.voters = voters;
     }
 
     pub(in crate::agent) fn is_due(&self) -> bool {
@@ -71,29 +113,53 @@ impl Comparer {
         self.running.is_some()
     }
 
-    pub(in crate::agent) fn begin(&mut self, subject: Subject) {
-        self.running = Some(AbortOnDropHandle::new(tokio::spawn(subject.compare())));
+    /// Whether a comparison still sends requests.
+    pub(in crate::agent) fn is_at_work(&self) -> bool {
+        self.running.as_ref().is_some_and(|attempt| !attempt.task.is_finished())
+    }
+
+    /// Returns how far a running comparison is. Each change is a write of the report, so it counts in tens.
+    pub(in crate::agent) fn percent(&self) -> Option<u64> {
+        Some(self.running.as_ref()?.percent.load(Ordering::Relaxed) / 10 * 10)
+    }
+
+    pub(in crate::agent) fn begin(&mut self, mut subject: Subject) {
+        if let Some(last) = &self.last
+            && last.comparison.verdict == Verdict::NoHash
+        {
+            subject.proved = last.comparison.groups.concat();
+        }
+        let percent = Arc::new(AtomicU64::new(0));
+        let task = AbortOnDropHandle::new(tokio::spawn(subject.compare(Arc::clone(&percent))));
+        self.running = Some(Attempt { task, began: Instant::now(), percent });
     }
 }
 
+/// Returns the time until the next comparison. It doubles with each one, up to 128 times the first.
+fn pause(verdict: Verdict, repeats: u32, took: Duration) -> Duration {
+    let first = match verdict {
+        Verdict::Equal => return PROOF_LASTS,
+        Verdict::Undecided => Duration::from_secs(1).max(took),
+        Verdict::Different | Verdict::NoHash => Duration::from_secs(30).max(10 * took),
+    };
+    (first * (1 << repeats.min(7))).min(PROOF_LASTS)
+}
+
 impl Subject {
-    async fn compare(self) -> Finished {
-        let contacts = self.find_contacts().await;
+    pub(in crate::agent) async fn compare(mut self, percent: Arc<AtomicU64>) -> Comparison {
+        self.proved.retain(|id| self.members.contains(id));
+        let progress = |done: u64, all: u64| percent.store(100 * done / all.max(1), Ordering::Relaxed);
+        let options = Options { allows_pause: self.allows_pause, proved: &self.proved, progress: &progress };
+
         let began = Instant::now();
-        let mut comparison = match contacts {
-            Ok(contacts) => compare(&contacts).await,
+        let mut comparison = match self.find_contacts().await {
+            Ok(contacts) => compare(&contacts, options).await,
             Err(fault) => Comparison::undecided(fault.to_string()),
         };
         let took = began.elapsed();
         tracing::info!(verdict = ?comparison.verdict, ?took, "compared the members: {}", comparison.message);
         comparison.message = shortened(&comparison.message, MESSAGE_MAX);
-        // A hash delays the writes of its member, so the pause grows with the database.
-        let pause = match comparison.verdict {
-            Verdict::Undecided => Duration::from_secs(1).max(3 * took),
-            Verdict::Different | Verdict::NoHash => Duration::from_secs(30).max(10 * took),
-            Verdict::Equal => Duration::from_mins(5).max(10 * took),
-        };
-        Finished { comparison, repeat_at: Instant::now() + pause }
+        comparison
     }
 
     async fn find_contacts(&self) -> Result<Vec<Contact>, Fault> {
@@ -107,6 +173,62 @@ impl Subject {
                 asked.push(Contact::find(&self.mounted, list.cluster, member, &known));
             }
         }
-        Ok(join_all(asked).await)
+
+        let mut contacts = join_all(asked).await;
+        if let Some(revision) = self.auth_revision {
+            for client in contacts.iter_mut().flat_map(|contact| &mut contact.client) {
+                client.endpoint.set_auth_revision(revision);
+            }
+        }
+        Ok(contacts)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Whether a result for three voters outlasts these lists of their health.
+    fn outlasts(verdict: Verdict, lists: &[&[bool]]) -> bool {
+        let list = |health: &[bool]| -> Vec<Listed> {
+            let voter = |(id, healthy): (u64, &bool)| Listed {
+                id: MemberId(id),
+                name: String::new(),
+                learner: false,
+                unhealthy: !healthy,
+            };
+            (0..).zip(health).map(voter).collect()
+        };
+        let mut comparer = Comparer::default();
+        comparer.note_members(&list(&[true; 3]));
+        let comparison = Comparison { verdict, ..Comparison::default() };
+        comparer.last = Some(Finished { comparison, repeats: 0, repeat_at: Instant::now() + PROOF_LASTS });
+        for health in lists {
+            comparer.note_members(&list(health));
+        }
+        comparer.result(None).is_some()
+    }
+
+    #[tokio::test]
+    async fn restart_of_a_voter_ends_a_running_comparison() {
+        let list = |unhealthy| [Listed { id: MemberId(1), name: String::new(), learner: false, unhealthy }];
+        let mut comparer = Comparer::default();
+        comparer.note_members(&list(false));
+        comparer.result(Some("another occasion"));
+        let task = AbortOnDropHandle::new(tokio::spawn(std::future::pending()));
+        comparer.running = Some(Attempt { task, began: Instant::now(), percent: Arc::default() });
+
+        comparer.note_members(&list(false));
+        comparer.note_members(&list(true));
+        assert!(comparer.is_running());
+        comparer.note_members(&list(false));
+        assert!(comparer.is_due());
+    }
+
+    #[test]
+    fn proof_outlasts_a_stop_and_a_removal_but_no_restart() {
+        assert!(outlasts(Verdict::Equal, &[&[true, true, false], &[true, true]]));
+        assert!(!outlasts(Verdict::Equal, &[&[true, true, false], &[true; 3]]));
+        assert!(!outlasts(Verdict::Different, &[&[true, true]]));
     }
 }

@@ -1,12 +1,12 @@
-//! Compares the keys of members by etcd's own hash, while clients write. It changes nothing, and raises no alarm.
+//! Compares the keys of members while clients write. It changes nothing, and stops no member.
 //!
-//! | file | what is in it |
-//! |---|---|
-//! | `sample` | asks all members for their hash of one revision |
-//! | `verdict` | what the answers prove: a pure function |
-//! | `comparer` | repeats an agent's comparison in the background |
+//! etcd's own hash also covers the history, and works at the peer port. But a member answers nothing
+//! while it computes that hash. So `ranges` reads the keys in small pages, and `sample` adds the hash
+//! only for a small database, or with a person's consent. `verdict` says what the answers prove.
 
 mod comparer;
+mod cursor;
+mod ranges;
 mod sample;
 mod verdict;
 
@@ -15,29 +15,118 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 use crate::agent::etcd::contact::Contact;
-use crate::member::comparison::{Comparison, Verdict};
+use crate::etcd_client::Fault;
+use crate::member::MemberId;
+use crate::member::comparison::{Comparison, Scope, Verdict};
 pub(in crate::agent) use comparer::{Comparer, Subject};
+use verdict::Sample;
 
-/// Time before a bad result is checked again. etcd commits a compaction to its database in batches, every 100 ms.
+/// Time before a bad hash is checked again. etcd commits a compaction to its database in batches, every 100 ms.
 const BEFORE_CONFIRMATION: Duration = Duration::from_millis(500);
 
-/// Compares these members. A difference, or a missing hash, counts only if a second round finds the same.
-pub(crate) async fn compare(members: &[Contact]) -> Comparison {
-    let first = compare_once(members).await;
-    if matches!(first.verdict, Verdict::Equal | Verdict::Undecided) {
-        return first;
-    }
-    sleep(BEFORE_CONFIRMATION).await;
-    let second = compare_once(members).await;
-    if second.verdict == first.verdict && second.groups == first.groups {
-        return second;
-    }
-    Comparison::undecided(format!("a second round didn't confirm that {}", first.message))
+/// How fast etcd hashes a database that isn't cached: it reads page by page, and a small cloud disk
+/// serves 3,000 reads a second.
+const COLD_BYTES_PER_SECOND: u64 = 3000 * 4096;
+/// Hashing this much takes less than etcd's default election timeout, even if nothing is cached.
+const HARMLESS_BYTES: u64 = 8 << 20;
+
+/// How members are compared.
+#[derive(Clone, Copy)]
+pub(crate) struct Options<'a> {
+    /// Whether a person accepts that each member pauses for its hash.
+    pub(crate) allows_pause: bool,
+    /// Members that are known to be equal. The first one is read for all of them.
+    pub(crate) proved: &'a [MemberId],
+    /// Is called with the number of compared keys, and of all keys.
+    pub(crate) progress: &'a (dyn Fn(u64, u64) + Sync),
 }
 
-async fn compare_once(members: &[Contact]) -> Comparison {
-    match sample::take(members).await {
-        Ok(samples) => verdict::decide(&samples),
-        Err(fault) => Comparison::undecided(fault.to_string()),
+/// Compares these members.
+pub(crate) async fn compare(members: &[Contact], options: Options<'_>) -> Comparison {
+    let comparison = Round::new(members, options).compare().await;
+    if comparison.verdict != Verdict::Different || options.proved.len() < 2 {
+        return comparison;
+    }
+    // The member that was read for the others may be the one that has changed.
+    Round::new(members, Options { proved: &[], ..options }).compare().await
+}
+
+struct Round<'a> {
+    read: Vec<Contact>,
+    /// The members that count as equal to the first proved one.
+    spared: Vec<Contact>,
+    options: Options<'a>,
+}
+
+impl<'a> Round<'a> {
+    fn new(members: &[Contact], options: Options<'a>) -> Self {
+        let is_spared = |contact: &Contact| options.proved.iter().skip(1).any(|id| *id == contact.id());
+        let (spared, read) = members.iter().cloned().partition(is_spared);
+        Self { read, spared, options }
+    }
+
+    async fn compare(&self) -> Comparison {
+        for contact in &self.read {
+            if let Some(why) = contact.why_silent() {
+                return Comparison::undecided(format!("{}: {why}", contact.member.name));
+            }
+        }
+        let clients = self.read.iter().flat_map(|contact| &contact.client);
+        let Some(bytes) = clients.map(|client| client.status.db_size_in_use.unsigned_abs()).max() else {
+            return Comparison::undecided("no member answers at a client URL".to_owned());
+        };
+
+        let is_large = bytes > HARMLESS_BYTES;
+        let mut by_keys = self.decide(ranges::take(&self.read, is_large, self.options.progress).await);
+        by_keys.scope = Some(Scope::PresentKeys);
+        if !is_large || (self.options.allows_pause && by_keys.verdict != Verdict::Different) {
+            let mut by_hashes = self.compare_hashes().await;
+            if is_large && by_hashes.verdict == Verdict::Different {
+                by_hashes.scope = Some(Scope::History);
+            }
+            return verdict::combine(by_keys, by_hashes);
+        }
+        if by_keys.verdict == Verdict::NoHash {
+            by_keys.message = self.explain_unread(&by_keys, bytes);
+        }
+        by_keys
+    }
+
+    /// A difference, or a missing hash, counts only if a second round finds the same.
+    async fn compare_hashes(&self) -> Comparison {
+        let first = self.decide(sample::take(&self.read).await);
+        if matches!(first.verdict, Verdict::Equal | Verdict::Undecided) {
+            return first;
+        }
+        sleep(BEFORE_CONFIRMATION).await;
+        let second = self.decide(sample::take(&self.read).await);
+        if second.verdict == first.verdict && second.groups == first.groups {
+            return second;
+        }
+        Comparison::undecided(format!("a second round didn't confirm that {}", first.message))
+    }
+
+    fn decide(&self, samples: Result<Vec<Sample>, Fault>) -> Comparison {
+        let mut samples = match samples {
+            Ok(samples) => samples,
+            Err(fault) => return Comparison::undecided(fault.to_string()),
+        };
+        let proved = samples.iter().find(|sample| self.options.proved.first() == Some(&sample.id));
+        let hash = proved.map_or(Ok(None), |proved| proved.hash.clone());
+        samples.extend(self.spared.iter().map(|contact| Sample::new(contact, hash.clone())));
+        verdict::decide(&samples)
+    }
+
+    fn explain_unread(&self, comparison: &Comparison, bytes: u64) -> String {
+        let unread = self.read.iter().filter(|contact| comparison.group_of(&[contact.id()]).is_none());
+        let names: Vec<&str> = unread.clone().map(|contact| contact.member.name.as_str()).collect();
+        let fault =
+            unread.filter_map(|contact| contact.client.as_ref().err()).map(Fault::without_advice).next();
+        format!(
+            "not compared: etcd's hash would stop each member for up to {} s, and the keys of {} can't be read ({})",
+            bytes.div_ceil(COLD_BYTES_PER_SECOND),
+            names.join(", "),
+            fault.as_deref().unwrap_or("permission denied"),
+        )
     }
 }

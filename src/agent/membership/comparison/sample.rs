@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use futures_util::future::{join_all, try_join_all};
+use futures_util::future::try_join_all;
 use tokio::time::sleep;
 
 use super::verdict::{Sample, are_comparable, decide};
@@ -15,29 +15,19 @@ use crate::member::comparison::Verdict;
 use crate::pb::etcdserverpb::StatusResponse;
 
 /// Time for a member to apply what the cluster has committed. If it takes longer, the round decides nothing.
-const APPLIED_WITHIN: Duration = Duration::from_secs(5);
-const BETWEEN_POLLS: Duration = Duration::from_millis(20);
+pub(super) const APPLIED_WITHIN: Duration = Duration::from_secs(5);
+pub(super) const BETWEEN_POLLS: Duration = Duration::from_millis(20);
 
 /// The revisions of the members that answer at a client port.
 type Revisions = BTreeMap<MemberId, i64>;
 
 pub(super) async fn take(members: &[Contact]) -> Result<Vec<Sample>, Fault> {
-    for contact in members {
-        if let Some(why) = contact.why_silent() {
-            return Err(Fault::of_answer(&contact.member.name, &why));
-        }
-    }
-    let target = revisions(members).await?.into_values().max().unwrap_or(Hashed::LATEST);
+    let target = highest_revision(members).await?;
     let behind = find_behind(members, target).await?;
-    let mut samples = hash_all(members, target, &behind).await;
-    // At exactly the compacted revision, etcd has no hash, or the one that it cached then. Without writes, no later one comes.
-    if revisions(members).await?.into_values().max() == Some(target) {
-        let fresh = hash_all(members, Hashed::LATEST, &behind).await;
-        let is_compacted = fresh.iter().filter_map(Sample::keys).any(|keys| keys.compacted == target);
-        if is_compacted || !are_comparable(&samples) {
-            samples = fresh;
-        }
-    }
+    let mut samples = match hash_if_idle(members, target, &behind).await? {
+        Some(samples) => samples,
+        None => hash_all(members, target, &behind).await,
+    };
     // A member whose client port is private may lag, or have lost writes. Only a difference in what all have tells.
     let lowest = samples.iter().filter_map(Sample::latest).fold(target, i64::min);
     if behind.is_empty() && lowest < target {
@@ -57,8 +47,27 @@ pub(super) async fn take(members: &[Contact]) -> Result<Vec<Sample>, Fault> {
     Ok(samples)
 }
 
+/// At exactly the compacted revision, etcd has no hash, or the one that it cached then. Without writes, no later one comes.
+async fn hash_if_idle(
+    members: &[Contact],
+    target: i64,
+    behind: &Revisions,
+) -> Result<Option<Vec<Sample>>, Fault> {
+    if highest_revision(members).await? != target {
+        return Ok(None);
+    }
+    let fresh = hash_all(members, Hashed::LATEST, behind).await;
+    let is_compacted = fresh.iter().filter_map(Sample::keys).any(|keys| keys.compacted == target);
+    let has_grown = fresh.iter().filter_map(Sample::latest).any(|latest| latest > target);
+    Ok((is_compacted || !has_grown || are_comparable(&fresh)).then_some(fresh))
+}
+
+pub(super) async fn highest_revision(members: &[Contact]) -> Result<i64, Fault> {
+    Ok(revisions(members).await?.into_values().max().unwrap_or(Hashed::LATEST))
+}
+
 /// Finds the members that lack a revision which another member has shown, although they have applied its Raft entry.
-async fn find_behind(members: &[Contact], revision: i64) -> Result<Revisions, Fault> {
+pub(super) async fn find_behind(members: &[Contact], revision: i64) -> Result<Revisions, Fault> {
     let voter = members.iter().filter(|contact| !contact.member.is_learner).find_map(endpoint);
     let Some(voter) = voter else { return Ok(Revisions::new()) };
     voter.confirm_quorum().await?;
@@ -90,19 +99,16 @@ async fn revisions(members: &[Contact]) -> Result<Revisions, Fault> {
     Ok(headers.map(|header| (MemberId(header.member_id), header.revision)).collect())
 }
 
-/// Asks all members at once, which leaves a compaction little time to come in between.
+/// Asks one member at a time, so that the others keep serving.
 async fn hash_all(members: &[Contact], revision: i64, behind: &Revisions) -> Vec<Sample> {
     let lowest = behind.values().copied().fold(revision, i64::min);
-    let mut asked = Vec::new();
+    let mut samples = Vec::new();
     for contact in members {
-        let id = MemberId(contact.member.id);
-        let stuck_at = behind.get(&id).copied();
-        let hash = contact.hash(if stuck_at.is_some() { lowest } else { revision });
-        asked.push(
-            async move { Sample { id, name: contact.member.name.clone(), stuck_at, hash: hash.await } },
-        );
+        let stuck_at = behind.get(&contact.id()).copied();
+        let hash = contact.hash(if stuck_at.is_some() { lowest } else { revision }).await;
+        samples.push(Sample { stuck_at, ..Sample::new(contact, hash) });
     }
-    join_all(asked).await
+    samples
 }
 
 fn endpoint(contact: &Contact) -> Option<&Endpoint> {

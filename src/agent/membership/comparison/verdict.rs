@@ -1,5 +1,6 @@
 //! Decides what the members' hashes prove. It never says which member is right.
 
+use crate::agent::etcd::contact::Contact;
 use crate::etcd_client::Fault;
 use crate::etcd_client::endpoint::{Hashed, KeyHash};
 use crate::member::MemberId;
@@ -21,6 +22,10 @@ pub(super) struct Sample {
 }
 
 impl Sample {
+    pub(super) fn new(contact: &Contact, hash: Result<Option<Hashed>, Fault>) -> Self {
+        Self { id: contact.id(), name: contact.member.name.clone(), stuck_at: None, hash }
+    }
+
     fn hashed(&self) -> Option<Hashed> {
         *self.hash.as_ref().ok()?
     }
@@ -51,7 +56,8 @@ pub(super) fn decide(samples: &[Sample]) -> Comparison {
     let hashed = all.iter().filter(|group| group.first.keys().is_some());
     let groups: Vec<Vec<MemberId>> = hashed.map(Group::ids).collect();
     let each = all.iter().map(Group::describe).collect::<Vec<_>>().join("; ");
-    let result = |verdict, message| Comparison { occasion: None, verdict, groups: groups.clone(), message };
+    let result =
+        |verdict, message| Comparison { verdict, groups: groups.clone(), message, ..Comparison::default() };
 
     let has_lost_writes = samples.iter().any(|sample| sample.stuck_at.is_some());
     let have_different_hashes = are_comparable(samples) && groups.len() > 1;
@@ -62,7 +68,9 @@ pub(super) fn decide(samples: &[Sample]) -> Comparison {
         return Comparison::undecided(fault.to_string());
     }
     if !are_comparable(samples) {
-        return Comparison::undecided(format!("the hashes cover different revisions: {each}"));
+        return Comparison::undecided(format!(
+            "the hashes cover different revisions (if that lasts, run etcdctl compact): {each}"
+        ));
     }
     if let Some(without) = all.iter().find(|group| group.first.keys().is_none()) {
         return result(
@@ -74,6 +82,15 @@ pub(super) fn decide(samples: &[Sample]) -> Comparison {
         return Comparison::undecided("no member has answered".to_owned());
     };
     result(Verdict::Equal, format!("{} agreed at revision {revision}", counted(samples.len(), "member")))
+}
+
+/// Returns what the present keys and etcd's hashes prove together.
+pub(super) fn combine(by_keys: Comparison, by_hashes: Comparison) -> Comparison {
+    match (by_keys.verdict, by_hashes.verdict) {
+        (Verdict::Different, Verdict::Equal | Verdict::NoHash | Verdict::Undecided)
+        | (Verdict::Equal, Verdict::NoHash) => by_keys,
+        _ => by_hashes,
+    }
 }
 
 /// Members that have answered the same.
@@ -114,8 +131,9 @@ impl Group<'_> {
     fn describe(&self) -> String {
         let names = self.names();
         let Some(Hashed { keys, latest }) = self.first.hashed() else {
-            let revision = self.first.stuck_at.map(|revision| format!(" at revision {revision}"));
-            return format!("{names}{} without a hash", revision.unwrap_or_default());
+            let revision =
+                self.first.stuck_at.map(|revision| format!(" at revision {revision}, behind the others"));
+            return format!("{names}{}", revision.as_deref().unwrap_or(" without a hash"));
         };
         format!(
             "{names} at revision {latest} (hash {} of revisions {} to {})",

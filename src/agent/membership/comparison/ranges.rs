@@ -1,0 +1,124 @@
+//! Reads the present keys of members in small serializable ranges, from one member at a time.
+//!
+//! Each page has a revision of its own, so a compaction costs one page, however long the whole takes.
+
+use std::time::{Duration, Instant};
+
+use tokio::time::sleep;
+
+use super::cursor::Cursor;
+use super::sample::{APPLIED_WITHIN, BETWEEN_POLLS, find_behind, highest_revision};
+use super::verdict::Sample;
+use crate::agent::etcd::contact::Contact;
+use crate::etcd_client::endpoint::{Hashed, KeyHash};
+use crate::etcd_client::kv::COMPACTED;
+use crate::etcd_client::scan::{FUTURE_REVISION, Span, Summary, TOO_LARGE, checksum};
+use crate::etcd_client::{Endpoint, Fault, Kind};
+
+/// How often one page may fail. The pauses in between add up to a minute, for a defragmentation.
+const ATTEMPTS: u32 = 8;
+const FIRST_PAUSE: Duration = Duration::from_millis(250);
+
+struct Reader<'a> {
+    contact: &'a Contact,
+    endpoint: &'a Endpoint,
+    /// Covers all pages so far.
+    checksum: u32,
+}
+
+/// Returns a hash of the keys of each member that lets this client read them. With `is_patient`, it
+/// waits for a member that fails, since beginning again would cost more.
+pub(super) async fn take(
+    members: &[Contact],
+    is_patient: bool,
+    progress: &(dyn Fn(u64, u64) + Sync),
+) -> Result<Vec<Sample>, Fault> {
+    let mut samples: Vec<Sample> = members.iter().map(|contact| Sample::new(contact, Ok(None))).collect();
+    let first = highest_revision(members).await?;
+    let behind = find_behind(members, first).await?;
+    if !behind.is_empty() {
+        for sample in &mut samples {
+            sample.stuck_at = behind.get(&sample.id).copied();
+        }
+        return Ok(samples);
+    }
+
+    let (mut readers, all) = find_readers(members).await?;
+    let mut cursor = Cursor::new();
+    let mut done = 0;
+    let mut revision = first;
+    let mut has_more = readers.len() > 1;
+    while has_more {
+        let (pages, slowest) = read_with_retries(&readers, &mut cursor, is_patient).await?;
+        for (reader, page) in readers.iter_mut().zip(&pages) {
+            reader.checksum = checksum([reader.checksum, page.checksum].map(u32::to_be_bytes));
+        }
+        if let Some(page) = pages.first() {
+            done += page.keys;
+            revision = page.latest;
+        }
+        progress(done, all.max(done));
+        has_more = cursor.advance(&pages, slowest);
+    }
+
+    for sample in &mut samples {
+        let Some(reader) = readers.iter().find(|reader| reader.contact.id() == sample.id) else { continue };
+        let keys = KeyHash { revision, hash: reader.checksum, compacted: first };
+        sample.hash = Ok(Some(Hashed::new(keys, revision)));
+    }
+    Ok(samples)
+}
+
+/// Returns the members whose keys can be read, and how many keys they have.
+async fn find_readers(members: &[Contact]) -> Result<(Vec<Reader<'_>>, u64), Fault> {
+    let mut readers = Vec::new();
+    let mut all = 0;
+    for contact in members {
+        let Ok(client) = &contact.client else { continue };
+        match client.endpoint.summarize(contact.id(), Span::first_key(), Hashed::LATEST).await {
+            Ok(page) => all = page.in_range.unsigned_abs(),
+            Err(fault) if matches!(fault.kind, Kind::Authentication | Kind::Learner) => continue,
+            Err(fault) => return Err(fault),
+        }
+        readers.push(Reader { contact, endpoint: &client.endpoint, checksum: 0 });
+    }
+    Ok((readers, all))
+}
+
+async fn read_with_retries(
+    readers: &[Reader<'_>],
+    cursor: &mut Cursor,
+    is_patient: bool,
+) -> Result<(Vec<Summary>, Duration), Fault> {
+    for attempt in 0..ATTEMPTS {
+        match read_from_each(readers, &cursor.span()).await {
+            Err(fault) if fault.says(COMPACTED) || fault.says(TOO_LARGE) => {}
+            Err(_) if is_patient => sleep(FIRST_PAUSE * (1 << attempt)).await,
+            answer => return answer,
+        }
+        cursor.shrink();
+    }
+    read_from_each(readers, &cursor.span()).await
+}
+
+/// Reads one page at the first member's latest revision. Also returns the time of the slowest answer.
+async fn read_from_each(readers: &[Reader<'_>], span: &Span) -> Result<(Vec<Summary>, Duration), Fault> {
+    let mut pages: Vec<Summary> = Vec::new();
+    let mut slowest = Duration::ZERO;
+    for reader in readers {
+        let revision = pages.first().map_or(Hashed::LATEST, |page| page.latest);
+        let deadline = Instant::now() + APPLIED_WITHIN;
+        loop {
+            let began = Instant::now();
+            match reader.endpoint.summarize(reader.contact.id(), span.clone(), revision).await {
+                Err(fault) if fault.says(FUTURE_REVISION) && began < deadline => sleep(BETWEEN_POLLS).await,
+                answer => {
+                    pages.push(answer?);
+                    slowest = slowest.max(began.elapsed());
+                    break;
+                }
+            }
+        }
+    }
+    Ok((pages, slowest))
+}

@@ -1,0 +1,165 @@
+//! Watches a learner's snapshot and its sender. `transfer` has the decisions.
+
+mod transfer;
+
+use std::time::{Duration, Instant};
+
+use tokio::sync::watch;
+use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
+
+use crate::agent::decide::Blocked;
+use crate::agent::etcd::observe::Observer;
+use crate::agent::volume::Volume;
+use crate::etcd_client::Endpoint;
+use crate::member::WaitReason;
+use crate::member::stamp::Shortage;
+use crate::text::size;
+use transfer::{Reading, Transfer, has_ended};
+
+const BETWEEN_READINGS: Duration = Duration::from_millis(500);
+/// How long the leader's writes are counted before another attempt.
+const WRITES_COUNTED: Duration = Duration::from_secs(10);
+
+/// Watches from a task of its own, since a check of an etcd that doesn't answer takes seconds.
+pub(in crate::agent) struct CopyWatch {
+    _task: AbortOnDropHandle<()>,
+    state: watch::Receiver<Option<Transfer>>,
+    /// Is cancelled once the learner has to withdraw.
+    pub(in crate::agent) alarm: CancellationToken,
+}
+
+impl CopyWatch {
+    /// Without `spares_sender`, it only follows the progress.
+    pub(in crate::agent) fn start(observer: Observer, volume: Volume, spares_sender: bool) -> Self {
+        let (publish, state) = watch::channel(None);
+        let alarm = CancellationToken::new();
+        let task = tokio::spawn(follow(observer, volume, publish, spares_sender.then(|| alarm.clone())));
+        Self { _task: AbortOnDropHandle::new(task), state, alarm }
+    }
+
+    /// Says how far the snapshot is, while one is on its way.
+    pub(in crate::agent) fn describe(&self) -> Option<String> {
+        let state = self.state.borrow();
+        let transfer = state.as_ref().filter(|transfer| transfer.ended.is_none())?;
+        Some(transfer.describe(Instant::now()))
+    }
+
+    /// Whether the writes since the last snapshot may still be on their way.
+    pub(in crate::agent) fn awaits_backlog(&self) -> bool {
+        self.state.borrow().as_ref().is_some_and(|transfer| transfer.awaits_backlog(Instant::now()))
+    }
+
+    pub(in crate::agent) fn shortage(&self) -> Option<Shortage> {
+        self.state.borrow().as_ref()?.shortage(Instant::now())
+    }
+}
+
+/// The leader, which sends the snapshots.
+struct Sender {
+    endpoint: Endpoint,
+    quota: Option<u64>,
+}
+
+impl Sender {
+    async fn find(observer: &Observer) -> Option<Self> {
+        let client = observer.find_leader().await?;
+        Some(Self { quota: client.quota().await.map(i64::unsigned_abs), endpoint: client.endpoint })
+    }
+
+    /// Whether another lookup could find a better one.
+    async fn is_outdated(&self) -> bool {
+        let Ok(status) = self.endpoint.status().await else { return true };
+        self.quota.is_none() || status.header.is_none_or(|header| header.member_id != status.leader)
+    }
+
+    async fn read(&self) -> Option<Reading> {
+        let status = self.endpoint.status().await.ok()?;
+        Some(Reading {
+            at: Instant::now(),
+            bytes: status.db_size.unsigned_abs(),
+            in_use: status.db_size_in_use.unsigned_abs(),
+            revision: status.header?.revision.unsigned_abs(),
+            quota: self.quota,
+        })
+    }
+}
+
+async fn follow(
+    observer: Observer,
+    volume: Volume,
+    publish: watch::Sender<Option<Transfer>>,
+    alarm: Option<CancellationToken>,
+) {
+    // An etcd that was stopped has left its unfinished snapshot behind.
+    let leftovers = volume.partial_snapshots();
+    // A snapshot can fill the link, so the first sender is looked up before.
+    let mut sender = Sender::find(&observer).await;
+    let mut idle_at = Instant::now();
+    let mut earlier = 0;
+    loop {
+        let Some(path) = volume.partial_snapshots().into_iter().find(|path| !leftovers.contains(path)) else {
+            idle_at = Instant::now();
+            sleep(BETWEEN_READINGS).await;
+            continue;
+        };
+        let age = path.metadata().and_then(|file| file.created()).ok().and_then(|time| time.elapsed().ok());
+        let began = age.and_then(|age| Instant::now().checked_sub(age)).unwrap_or(idle_at);
+        let mut transfer = Transfer::new(earlier, began);
+        if let Some(known) = &sender
+            && known.is_outdated().await
+        {
+            sender = Sender::find(&observer).await.or(sender);
+        }
+
+        loop {
+            match &sender {
+                Some(sender) if let Some(reading) = sender.read().await => transfer.note(reading),
+                Some(_) => {}
+                None => sender = Sender::find(&observer).await,
+            }
+            let Ok(file) = path.metadata() else { break };
+            transfer.received = file.len();
+            publish.send_replace(Some(transfer.clone()));
+            if let Some(alarm) = &alarm
+                && transfer.shortage(Instant::now()).is_some()
+            {
+                return alarm.cancel();
+            }
+            sleep(BETWEEN_READINGS).await;
+        }
+        transfer.ended = Some(Instant::now());
+        publish.send_replace(Some(transfer));
+        sender = None;
+        earlier += 1;
+    }
+}
+
+/// Explains why a learner was withdrawn, and what lets it join again.
+pub(in crate::agent) fn explain(shortage: Shortage) -> Blocked {
+    let message = format!(
+        "its learner is withdrawn, since the leader's database would grow by {} during the copy, and fill its quota. It joins again \
+         once you have raised the source's --quota-backend-bytes, or clients write much less. If the link is faster now, delete this pod",
+        size(shortage.needed_bytes)
+    );
+    Blocked::new(WaitReason::Unhealthy, message)
+}
+
+/// The beginning of a count of the leader's writes.
+#[derive(Default)]
+pub(in crate::agent) struct WriteCount(Option<Reading>);
+
+impl WriteCount {
+    /// Whether a finished count shows that another copy can succeed.
+    pub(in crate::agent) async fn shows_room(&mut self, observer: &Observer, shortage: Shortage) -> bool {
+        let Some(sender) = Sender::find(observer).await else { return false };
+        let Some(now) = sender.read().await else { return false };
+        let earlier = *self.0.get_or_insert(now);
+        if now.at - earlier.at < WRITES_COUNTED {
+            return false;
+        }
+        self.0 = None;
+        has_ended(shortage, &earlier, &now)
+    }
+}

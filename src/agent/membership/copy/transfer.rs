@@ -1,0 +1,184 @@
+//! Decides whether a snapshot arrives before its sender's quota is full. While etcd sends one, it
+//! can't reuse the pages of its database, so every write takes new ones.
+
+use std::collections::VecDeque;
+use std::time::{Duration, Instant};
+
+use jiff::SignedDuration;
+
+use crate::member::stamp::Shortage;
+use crate::text::size;
+
+/// Rates are those of this much time.
+const WINDOW: Duration = Duration::from_secs(10);
+/// The learner withdraws this long before the quota would be full.
+const HORIZON: Duration = Duration::from_secs(30);
+
+/// The sender's database at one moment.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Reading {
+    pub(super) at: Instant,
+    pub(super) bytes: u64,
+    /// Includes the pages that only the snapshot still needs.
+    pub(super) in_use: u64,
+    pub(super) revision: u64,
+    pub(super) quota: Option<u64>,
+}
+
+impl Reading {
+    /// Returns what writes may still take. A fiftieth of the quota stays, for a burst.
+    pub(super) fn room(&self) -> Option<u64> {
+        self.quota.map(|quota| (quota - quota / 50).saturating_sub(self.in_use))
+    }
+
+    fn revisions_per_minute(&self, earlier: &Self) -> u64 {
+        scale(self.revision.saturating_sub(earlier.revision), self.at - earlier.at, Duration::from_mins(1))
+    }
+}
+
+/// Returns how much `wanted` time brings, if `measured` time has brought `amount`.
+fn scale(amount: u64, measured: Duration, wanted: Duration) -> u64 {
+    u64::try_from(u128::from(amount) * wanted.as_millis() / measured.as_millis().max(1)).unwrap_or(u64::MAX)
+}
+
+/// One snapshot on its way.
+#[derive(Clone, Debug)]
+pub(super) struct Transfer {
+    /// How many snapshots came before it.
+    pub(super) earlier: u32,
+    began: Instant,
+    pub(super) ended: Option<Instant>,
+    pub(super) received: u64,
+    pub(super) total: Option<u64>,
+    readings: VecDeque<Reading>,
+}
+
+impl Transfer {
+    pub(super) const fn new(earlier: u32, began: Instant) -> Self {
+        Self { earlier, began, ended: None, received: 0, total: None, readings: VecDeque::new() }
+    }
+
+    pub(super) fn note(&mut self, reading: Reading) {
+        self.total.get_or_insert(reading.bytes);
+        while self.readings.get(1).is_some_and(|old| reading.at - old.at >= WINDOW) {
+            self.readings.pop_front();
+        }
+        self.readings.push_back(reading);
+    }
+
+    /// After a snapshot, the leader repeats its first entries at each heartbeat until they arrive.
+    /// The slower the link was, the longer these repeats block it.
+    pub(super) fn awaits_backlog(&self, now: Instant) -> bool {
+        self.ended.is_some_and(|ended| now - ended < 3 * (ended - self.began))
+    }
+
+    fn rate(&self, now: Instant) -> u64 {
+        scale(self.received, now - self.began, Duration::from_secs(1))
+    }
+
+    fn remaining(&self, now: Instant) -> Option<Duration> {
+        let missing = self.total?.saturating_sub(self.received);
+        Some(Duration::from_secs(missing.checked_div(self.rate(now))? + 1))
+    }
+
+    /// Returns what the whole copy would need, once the learner has to withdraw. If the sender no
+    /// longer answers, its growth is taken to go on.
+    pub(super) fn shortage(&self, now: Instant) -> Option<Shortage> {
+        let first = self.readings.front()?;
+        let last = self.readings.back()?;
+        let growth = |time| scale(last.in_use.saturating_sub(first.in_use), last.at - first.at, time);
+        let remaining = self.remaining(now).unwrap_or(HORIZON);
+        if growth(now - last.at + remaining.min(HORIZON)) <= last.room()? {
+            return None;
+        }
+        Some(Shortage {
+            needed_bytes: growth(now - self.began + remaining),
+            revisions_per_minute: last.revisions_per_minute(first),
+        })
+    }
+
+    pub(super) fn describe(&self, now: Instant) -> String {
+        let total =
+            self.total.map(|total| format!(" of {}", size(total.max(self.received)))).unwrap_or_default();
+        let mut parts = vec![format!(
+            "receives a snapshot: {}{total} at {}/s",
+            size(self.received),
+            size(self.rate(now))
+        )];
+        if let Some(left) = self.remaining(now).and_then(|left| SignedDuration::try_from(left).ok()) {
+            parts.push(format!("about {left:#} left"));
+        }
+        if self.earlier > 0 {
+            parts.push(format!(
+                "this is snapshot {}, so the link may be too slow for the writes",
+                self.earlier + 1
+            ));
+        }
+        if self.readings.back().and_then(Reading::room).is_none() {
+            parts.push("the leader's quota can't be read, so watch its database's size yourself".to_owned());
+        }
+        parts.join("; ")
+    }
+}
+
+/// Whether another copy can succeed: the leader has a quarter more room than the present writes need.
+/// etcd commits in batches, so the need falls only once the writes have more than halved.
+pub(super) fn has_ended(shortage: Shortage, earlier: &Reading, now: &Reading) -> bool {
+    let before = u128::from(shortage.revisions_per_minute.max(1));
+    let present = (2 * u128::from(now.revisions_per_minute(earlier))).min(before);
+    let needed = u128::from(shortage.needed_bytes) * present / before;
+    now.room().is_some_and(|room| u128::from(room) >= needed + needed / 4)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MIB: u64 = 1 << 20;
+
+    /// 100 MiB, which grow by 0.3 MiB and 50 revisions a second.
+    fn reading(began: Instant, second: u64, quota: u64) -> Reading {
+        let bytes = 100 * MIB + second * 3 * MIB / 10;
+        let at = began + Duration::from_secs(second);
+        Reading { at, bytes, in_use: bytes, revision: 50 * second, quota: Some(quota * MIB) }
+    }
+
+    /// Returns the second in which a copy at 1 MiB/s is withdrawn, if its sender answers for so long.
+    fn withdraw(quota: u64, answers_for: u64) -> Option<(u64, Shortage)> {
+        let began = Instant::now();
+        let mut transfer = Transfer::new(0, began);
+        (0..100).find_map(|second| {
+            let reading = reading(began, second, quota);
+            transfer.received = second * MIB;
+            if second < answers_for {
+                transfer.note(reading);
+            }
+            Some((second, transfer.shortage(reading.at)?))
+        })
+    }
+
+    #[test]
+    fn copy_is_withdrawn_only_if_the_quota_would_fill() {
+        assert_eq!(withdraw(140, 100), None);
+        for answers_for in [5, 100] {
+            // The quota would be full after 93 s.
+            assert_eq!(withdraw(128, answers_for).unwrap().0, 55);
+        }
+    }
+
+    #[test]
+    fn copy_is_repeated_with_more_room_or_fewer_writes() {
+        let (_, shortage) = withdraw(128, 100).unwrap();
+        let began = Instant::now();
+        for (quota, revision, is_repeated) in
+            [(128, 500, false), (128, 400, false), (256, 500, true), (128, 50, true)]
+        {
+            let now = Reading { revision, ..reading(began, 10, quota) };
+            assert_eq!(
+                has_ended(shortage, &reading(began, 0, quota), &now),
+                is_repeated,
+                "{quota} {revision}"
+            );
+        }
+    }
+}

@@ -1,0 +1,109 @@
+//! Reads a page of one member's own keys, and keeps only its checksum. A learner answers, too.
+
+use aws_lc_rs::digest::{Context, SHA256};
+use bytes::Bytes;
+use prost::Message;
+use tonic_prost::ProstCodec;
+
+use super::endpoint::{Client, bounded};
+use super::kv::{KeyValue, RangeRequest, TIMEOUT};
+use super::method::Method;
+use super::{Endpoint, Fault};
+use crate::member::MemberId;
+use crate::pb::etcdserverpb::ResponseHeader;
+
+/// Part of the error for a revision that the member hasn't applied yet.
+pub(crate) const FUTURE_REVISION: &str = "future revision";
+/// Part of the error for a page of several keys that is longer than `PAGE_BYTES_MAX`.
+pub(crate) const TOO_LARGE: &str = "message length too large";
+const PAGE_BYTES_MAX: usize = 16 << 20;
+
+/// The first `limit` keys of a range.
+#[derive(Clone, Debug)]
+pub(crate) struct Span {
+    pub(crate) key: Vec<u8>,
+    pub(crate) range_end: Vec<u8>,
+    pub(crate) limit: i64,
+}
+
+impl Span {
+    /// Returns the span that needs the permission for all keys, and counts them.
+    pub(crate) fn first_key() -> Self {
+        Self { key: vec![0], range_end: vec![0], limit: 1 }
+    }
+}
+
+/// What is kept of a page.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Summary {
+    /// Covers the keys, values, revisions, versions and leases.
+    pub(crate) checksum: u32,
+    pub(crate) first: Vec<u8>,
+    pub(crate) last: Vec<u8>,
+    pub(crate) keys: u64,
+    pub(crate) bytes: usize,
+    pub(crate) has_more: bool,
+    /// Number of keys in the whole range.
+    pub(crate) in_range: i64,
+    /// The member's latest revision.
+    pub(crate) latest: i64,
+}
+
+/// `RangeResponse`, whose pairs stay encoded.
+#[derive(Message)]
+struct EncodedPage {
+    #[prost(message, required, tag = "1")]
+    header: ResponseHeader,
+    #[prost(bytes = "bytes", repeated, tag = "2")]
+    pairs: Vec<Bytes>,
+    #[prost(bool, tag = "3")]
+    more: bool,
+    #[prost(int64, tag = "4")]
+    count: i64,
+}
+
+impl Endpoint {
+    /// Reads a page at a revision. Fails if a load balancer leads to another member than this one.
+    pub(crate) async fn summarize(
+        &self,
+        member: MemberId,
+        span: Span,
+        revision: i64,
+    ) -> Result<Summary, Fault> {
+        let Span { key, range_end, limit } = span;
+        let request = RangeRequest { key, range_end, limit, revision, serializable: true };
+        let longest = if limit > 1 { PAGE_BYTES_MAX } else { usize::MAX };
+        let send = |client: Client, path, request| async move {
+            client.max_decoding_message_size(longest).unary(request, path, ProstCodec::default()).await
+        };
+        let page: EncodedPage =
+            self.call(Method::Range, TIMEOUT, || bounded(request.clone(), TIMEOUT), send).await?;
+        if page.header.member_id != member.0 {
+            return Err(Fault::of_answer(self.url(), "another member answers"));
+        }
+
+        Ok(Summary {
+            checksum: checksum(&page.pairs),
+            first: decode_key(page.pairs.first()),
+            last: decode_key(page.pairs.last()),
+            keys: page.pairs.len() as u64,
+            bytes: page.pairs.iter().map(Bytes::len).sum(),
+            has_more: page.more,
+            in_range: page.count,
+            latest: page.header.revision,
+        })
+    }
+}
+
+fn decode_key(pair: Option<&Bytes>) -> Vec<u8> {
+    pair.and_then(|pair| KeyValue::decode(pair.clone()).ok()).unwrap_or_default().key
+}
+
+/// Returns a checksum that is as long as etcd's own hash.
+pub(crate) fn checksum(parts: impl IntoIterator<Item = impl AsRef<[u8]>>) -> u32 {
+    let mut context = Context::new(&SHA256);
+    for part in parts {
+        context.update(part.as_ref());
+    }
+    context.finish().as_ref().first_chunk().copied().map_or(0, u32::from_be_bytes)
+}
