@@ -21,7 +21,8 @@ metadata:
   namespace: etcd-warden
 spec:
   hard:
-    pods: "20"
+    # It also counts other applications' pods in the namespace, and must never limit them.
+    pods: 1G
   scopeSelector:
     matchExpressions:
     - scopeName: PriorityClass

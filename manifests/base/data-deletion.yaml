@@ -1,10 +1,12 @@
-# Deleting a PVC or a Secret can't be undone. These policies reject it if a protected Etcd needs the object, and the last one
-# warns of it if the Etcd isn't protected. The same holds for scaling down its StatefulSet. What would end the volume
+# Deleting a PVC or a Secret can't be undone. These policies reject it if a protected Etcd needs the object, and warn of it if
+# the Etcd isn't protected. The same holds for scaling down its StatefulSet. What would end the volume
 # of a deleted PVC is rejected for every Etcd, since a warning would come too late. No server of ours is asked.
 #
-# An API server can't resolve the parameters for up to 30 s after its start, or without the CRD of Etcds. It then applies
-# failurePolicy to every request within matchConstraints, whatever the matchConditions say. So the policies share their
-# expressions, and differ in which requests wait during that time.
+# An API server can't read Etcds as parameters for up to 30 s after its start, or without their CRD. It then applies
+# failurePolicy to every request within matchConstraints, whatever the matchConditions say. So only objects with an Etcd's
+# labels fail closed, and the last policy protects the others during that time.
+#
+# Don't drop or rename a policy: `kubectl apply` would leave the former one in force.
 apiVersion: v1
 kind: List
 items:
@@ -13,7 +15,6 @@ items:
   metadata:
     name: etcd-warden-data-deletion
   spec:
-    # PVCs and Secrets that people create have no label of ours, and a Scale has no labels at all. So all of these requests wait.
     failurePolicy: Fail
     # Each Etcd of the namespace is a parameter in turn.
     paramKind: &etcds
@@ -26,22 +27,17 @@ items:
       namespaceSelector: &existing
         matchExpressions:
         - {key: kubernetes.io/metadata.name, operator: Exists}
-      # Helm deletes the Secrets of old revisions during each upgrade.
-      objectSelector:
+      objectSelector: &labelled
         matchExpressions:
-        - {key: owner, operator: NotIn, values: [helm]}
+        - &ofAnEtcd {key: app.kubernetes.io/managed-by, operator: In, values: [etcd-druid, etcd-warden]}
+        # Helm's release records are large, and each Etcd of the namespace would cost their deletion time.
+        - &noHelmRecord {key: owner, operator: NotIn, values: [helm]}
       resourceRules:
       - &deletions
         apiGroups: [""]
         apiVersions: [v1]
         operations: [DELETE]
         resources: [persistentvolumeclaims, secrets]
-        scope: Namespaced
-      - &scaling
-        apiGroups: [apps]
-        apiVersions: [v1]
-        operations: [UPDATE]
-        resources: [statefulsets/scale]
         scope: Namespaced
     matchConditions: &exceptions
     - name: deletes-scales-down-or-drops-the-finalizer
@@ -60,9 +56,11 @@ items:
       expression: "request.userInfo.username != 'system:serviceaccount:etcd-warden:etcd-warden-controller'"
     variables: &variables
     # These two repeat the server's --enforcement and --deletion-protection. The components and the chart set them.
-    - name: isEnforced
+    - &isEnforced
+      name: isEnforced
       expression: "true"
-    - name: isProtectedByDefault
+    - &isProtectedByDefault
+      name: isProtectedByDefault
       expression: "false"
     - name: isProtected
       expression: >-
@@ -71,29 +69,46 @@ items:
         && params.metadata.?annotations[?'confirmation.gardener.cloud/deletion'].orValue('') != 'true' ? 'true' : 'false') != 'false'
     - name: etcd
       expression: "string(params.metadata.name)"
-    - name: name
+    - &name
+      name: name
       expression: "string(oldObject.metadata.name)"
-    - name: isSecret
+    - &isSecret
+      name: isSecret
       expression: "request.resource.resource == 'secrets'"
     - name: dropsFinalizer
       expression: "oldObject.metadata.?deletionTimestamp.hasValue()"
     - name: hasOurController
       expression: "'etcd-warden.dev/leave' in params.metadata.?finalizers.orValue([])"
+    # Another application's StatefulSet can have the Etcd's name. A selector is immutable, and a Scale has it too.
+    - &selectsMembers
+      name: selectsMembers
+      expression: >-
+        request.resource.resource == 'statefulsets' && variables.name == variables.etcd
+        && ['etcd-druid', 'etcd-warden'].exists(manager,
+        dyn(oldObject).?spec.?selector.?matchLabels[?'app.kubernetes.io/managed-by'].orValue('') == manager
+        || ('app.kubernetes.io/managed-by=' + manager) in string(dyn(oldObject).?status.?selector.orValue('')).split(','))
     # etcd-druid scales its StatefulSets itself.
     - name: stopsMembers
-      expression: >-
-        request.resource.resource == 'statefulsets' && variables.name == variables.etcd && variables.hasOurController
+      expression: "variables.selectsMembers && variables.hasOurController"
 
     - name: claimPrefix
       expression: "string(params.?spec.?volumeClaimTemplate.orValue(variables.etcd)) + '-' + variables.etcd + '-'"
     - name: ordinal
       expression: "variables.name.startsWith(variables.claimPrefix) ? variables.name.substring(size(variables.claimPrefix)) : ''"
-    # A PVC that isn't bound has no data.
-    - name: isMembersClaim
-      expression: >-
-        !variables.isSecret && variables.ordinal.matches('^[0-9]+$') && dyn(oldObject).?spec.?volumeName.orValue('') != ''
     - name: members
       expression: "params.?status.?members.orValue([])"
+    # Such a StatefulSet keeps the Etcd from getting members, and labels its own PVCs.
+    - name: isNamesakesClaim
+      expression: >-
+        size(variables.members) == 0 && params.?status.?lastErrors.orValue([]).exists(last, last.?code.orValue('') == 'ERR_FOREIGN_OBJECT')
+        && oldObject.metadata.?labels.hasValue()
+        && !(oldObject.metadata.?labels[?'app.kubernetes.io/managed-by'].orValue('') in ['etcd-druid', 'etcd-warden'])
+    # A PVC that isn't bound has no data.
+    - &isBound
+      name: isBound
+      expression: "dyn(oldObject).?spec.?volumeName.orValue('') != ''"
+    - name: isMembersClaim
+      expression: "variables.isBound && variables.ordinal.matches('^[0-9]+$') && !variables.isNamesakesClaim"
     - name: conditions
       expression: "params.?status.?conditions.orValue([])"
     - name: hasDeletedClaim
@@ -169,7 +184,8 @@ items:
         || !variables.isEnforced && !variables.hasOurController
       messageExpression: "'belongs to the Etcd ' + variables.etcd + ' and is kept until that is gone'"
       reason: Forbidden
-    - expression: "!variables.endsDeletedClaim || !variables.isEnforced"
+    - &keepsDeletedClaim
+      expression: "!variables.endsDeletedClaim || !variables.isEnforced"
       messageExpression: >-
         variables.loss + '. Move the data to a new volume first: etcd-warden rescue-volumes ' + variables.etcd + ' -n ' + request.namespace
       reason: Forbidden
@@ -198,9 +214,7 @@ items:
     matchConstraints:
       matchPolicy: Equivalent
       namespaceSelector: *existing
-      objectSelector:
-        matchExpressions:
-        - {key: app.kubernetes.io/managed-by, operator: In, values: [etcd-druid, etcd-warden]}
+      objectSelector: *labelled
       resourceRules:
       - &claimUpdates
         apiGroups: [""]
@@ -230,16 +244,26 @@ items:
   metadata:
     name: etcd-warden-data-update-unlabelled
   spec:
-    # With Fail, Kubernetes couldn't bind the PVCs of any application.
+    # PVCs and Secrets that people create have no label of ours, and a Scale has no labels at all.
     failurePolicy: Ignore
     paramKind: *etcds
     matchConstraints:
       matchPolicy: Equivalent
       namespaceSelector: *existing
-      objectSelector:
+      objectSelector: &unlabelled
         matchExpressions:
         - {key: app.kubernetes.io/managed-by, operator: NotIn, values: [etcd-druid, etcd-warden]}
-      resourceRules: [*claimUpdates, *statefulSetUpdates]
+        - *noHelmRecord
+      resourceRules:
+      - *deletions
+      - &scaling
+        apiGroups: [apps]
+        apiVersions: [v1]
+        operations: [UPDATE]
+        resources: [statefulsets/scale]
+        scope: Namespaced
+      - *claimUpdates
+      - *statefulSetUpdates
     matchConditions: *exceptions
     variables: *variables
     validations: *rejections
@@ -261,6 +285,8 @@ items:
     matchConstraints:
       matchPolicy: Equivalent
       namespaceSelector: *existing
+      objectSelector:
+        matchExpressions: [*noHelmRecord]
       resourceRules: [*deletions, *scaling, *claimUpdates, *statefulSetUpdates]
     matchConditions: *exceptions
     variables: *variables
@@ -278,3 +304,81 @@ items:
     policyName: etcd-warden-data-warning
     paramRef: *all
     validationActions: [Warn]
+# An API server can always read Services, and etcd-warden-namespace-deletion keeps an Etcd's peer Service until the Etcd may go.
+# With ConfigMaps or StatefulSets as parameters, the API server wouldn't restart its watch after a reinstallation.
+- apiVersion: admissionregistration.k8s.io/v1
+  kind: ValidatingAdmissionPolicy
+  metadata:
+    name: etcd-warden-data-fallback
+  spec:
+    failurePolicy: Ignore
+    paramKind: {apiVersion: v1, kind: Service}
+    matchConstraints:
+      matchPolicy: Equivalent
+      namespaceSelector: *existing
+      objectSelector: *unlabelled
+      resourceRules: [*deletions, *scaling]
+    matchConditions: *exceptions
+    variables:
+    - *isEnforced
+    - *isProtectedByDefault
+    - name: isProtected
+      expression: >-
+        variables.isEnforced && params.metadata.?annotations[?'etcd-warden.dev/deletion-protection'].orValue('default')
+        in (variables.isProtectedByDefault ? ['true', 'default'] : ['true'])
+    - name: etcd
+      expression: "string(params.metadata.?labels[?'app.kubernetes.io/part-of'].orValue(''))"
+    - *name
+    - *isSecret
+    - *selectsMembers
+    - *isBound
+    # The controller lists what the Etcd needs. etcd-druid doesn't, and wouldn't update the list of an Etcd that it got back.
+    - name: hasList
+      expression: >-
+        params.metadata.labels['app.kubernetes.io/managed-by'] == 'etcd-warden'
+        && params.metadata.?annotations[?'etcd-warden.dev/needs'].hasValue()
+    - name: isNeeded
+      expression: >-
+        variables.hasList && (variables.selectsMembers || (variables.isSecret || variables.isBound)
+        && ((variables.isSecret ? 'secret/' : 'pvc/') + variables.name) in string(params.metadata.annotations['etcd-warden.dev/needs']).split(','))
+    - name: mayBeNeeded
+      expression: >-
+        variables.isSecret ? variables.isNeeded || !variables.hasList
+        : variables.isBound && variables.name.matches('-[0-9]+$')
+        && variables.name.substring(0, variables.name.lastIndexOf('-')).endsWith('-' + variables.etcd)
+    - name: endsDeletedClaim
+      expression: >-
+        variables.hasList && variables.selectsMembers && params.metadata.?annotations[?'etcd-warden.dev/uses-deleted-pvc'].hasValue()
+    - name: loss
+      expression: >-
+        variables.endsDeletedClaim
+        ? 'this can destroy data of the Etcd ' + variables.etcd + ', since one of its members still uses a deleted PVC'
+        : variables.selectsMembers
+        ? 'this stops members of the Etcd ' + variables.etcd + ' until the controller undoes it: scale the Etcd instead of its StatefulSet'
+        : 'the Etcd ' + variables.etcd + ' needs the ' + (variables.isSecret ? 'Secret ' : 'PVC ') + variables.name
+    validations:
+    - expression: >-
+        !namespaceObject.metadata.?deletionTimestamp.hasValue() || params.metadata.?deletionTimestamp.hasValue()
+        || !variables.isEnforced || !variables.mayBeNeeded
+      messageExpression: "'may belong to the Etcd ' + variables.etcd + ' and is kept until that is gone'"
+      reason: Forbidden
+    - *keepsDeletedClaim
+    - expression: "!variables.isNeeded || !variables.isProtected || params.metadata.?deletionTimestamp.hasValue()"
+      messageExpression: >-
+        variables.loss + '. That Etcd is protected from deletion. If this is no mistake, annotate it with
+        etcd-warden.dev/deletion-protection=false first. If the Etcd is gone, or no controller copies that to the Service '
+        + string(params.metadata.name) + ', annotate that Service'
+      reason: Forbidden
+- apiVersion: admissionregistration.k8s.io/v1
+  kind: ValidatingAdmissionPolicyBinding
+  metadata:
+    name: etcd-warden-data-fallback
+  spec:
+    policyName: etcd-warden-data-fallback
+    paramRef:
+      selector:
+        matchExpressions:
+        - *ofAnEtcd
+        - {key: app.kubernetes.io/component, operator: In, values: [etcd-peer-service]}
+      parameterNotFoundAction: Allow
+    validationActions: [Deny]

@@ -4,7 +4,7 @@
 # - one whose deletion is rejected (protected, or others need its voters) keeps running, and the namespace waits;
 # - one that etcd-warden's controller runs goes once its members have left the cluster that they joined.
 #
-# The API server evaluates this itself, also while no server of ours runs. It fails closed, as those in data-deletion.yaml.
+# The API server evaluates this itself, also while no server of ours runs. It fails closed, and so selects only an Etcd's labels.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -103,7 +103,7 @@ spec:
     message: >-
       this would delete every Etcd, protected ones too. If all of them may go: kubectl annotate crd
       etcds.druid.gardener.cloud etcd-warden.dev/allow-deletion=true. Then uninstall etcd-warden too: without this CRD, its
-      policies reject deleting any PVC or Secret
+      policies reject deleting what Etcds leave behind
     reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1

@@ -1,4 +1,4 @@
-# The admission server: what `next-to-druid` and `standalone` have in common.
+# The admission server: what the installations have in common.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

@@ -1,3 +1,4 @@
+# To install into a namespace that has other workloads, add components/existing-namespace.
 apiVersion: v1
 kind: Namespace
 metadata:

@@ -2,6 +2,9 @@
 # Otherwise etcd-warden also runs the clusters, and the chart installs the CRD.
 nextToDruid: false
 
+# Installs the admission server alone, without the policies that protect PVCs, Secrets and the CRD. Implies nextToDruid.
+webhookOnly: false
+
 # etcd-warden's own image.
 image: etcd-warden:0.5.0
 # Members use the Secrets of these names in their own namespace.

@@ -3,6 +3,7 @@
 
 pub mod client;
 pub mod clock;
+pub mod footprint;
 pub mod listener;
 pub mod long;
 pub mod pem;

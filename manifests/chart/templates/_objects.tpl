@@ -27,6 +27,7 @@ The objects come from the manifests as `kubectl kustomize` combines them. These 
 
 {{- $way := "standalone" -}}
 {{- if $values.nextToDruid }}{{ $way = "next-to-druid" }}{{ end -}}
+{{- if $values.webhookOnly }}{{ $way = "webhook-only" }}{{ end -}}
 {{- if eq (toString $values.certManager) "true" }}{{ $way = print $way "-cert-manager" }}{{ end -}}
 {{- $names := list $way -}}
 {{- if eq (toString $values.certManager) "prepare" }}{{ $names = append $names "issuers" }}{{ end -}}
@@ -40,7 +41,7 @@ The objects come from the manifests as `kubectl kustomize` combines them. These 
     {{- with $object.Error }}{{ fail . }}{{ end -}}
     {{- /* Helm creates the namespace: --create-namespace. And a budget can't keep one of one server running. */ -}}
     {{- $isUseless := and (eq $object.kind "PodDisruptionBudget") (eq (int $.server.values.replicas) 1) -}}
-    {{- /* There, the quota would limit the cluster's own critical pods. */ -}}
+    {{- /* There, the cluster's own critical pods would wait until a new quota has its status. */ -}}
     {{- $isHarmful := and (eq $object.kind "ResourceQuota") (eq $.root.Release.Namespace "kube-system") -}}
     {{- if not (or (eq $object.kind "Namespace") $isUseless $isHarmful) -}}
       {{- include "etcd-warden.object" (set (pick $ "root" "defaults" "server" "controller") "object" $object) -}}
@@ -65,10 +66,6 @@ The objects come from the manifests as `kubectl kustomize` combines them. These 
   {{- include "etcd-warden.deployment" (dict "root" .root "object" $object "process" $process) -}}
 {{- else if eq $object.kind "ServiceAccount" -}}
   {{- include "etcd-warden.mergeTexts" (dict "into" $object.metadata "field" "annotations" "from" ($process.values.serviceAccount).annotations) -}}
-{{- else if eq $object.kind "ResourceQuota" -}}
-  {{- /* During a rollout, the pods that terminate count too. */ -}}
-  {{- $replicas := add (.server.values.replicas | default .defaults.server.replicas) (.controller.values.replicas | default .defaults.controller.replicas) -}}
-  {{- $_ := set $object.spec.hard "pods" (max $object.spec.hard.pods (mul 3 $replicas) | toString) -}}
 {{- else if hasSuffix "WebhookConfiguration" $object.kind -}}
   {{- range $webhook := $object.webhooks -}}
     {{- if $values.warnOnly }}{{ $_ := set $webhook "failurePolicy" "Ignore" }}{{ end -}}

@@ -22,8 +22,8 @@
   {{- include "etcd-warden.rejectUnknown" (dict "path" (print $name ".serviceAccount.") "given" $given.serviceAccount "known" $known.serviceAccount) -}}
 {{- end -}}
 
-{{- if $values.nextToDruid -}}
-  {{- $fix := "has no effect with nextToDruid, where etcd-druid runs the clusters and no controller is installed: remove it" -}}
+{{- if or $values.nextToDruid $values.webhookOnly -}}
+  {{- $fix := "has no effect with nextToDruid or webhookOnly, where etcd-druid runs the clusters and no controller is installed: remove it" -}}
   {{- range $key, $value := $values.controller -}}
     {{- if and $value (ne (toJson $value) (toJson (get $.defaults.controller $key))) }}{{ fail (printf "controller.%s %s" $key $fix) }}{{ end -}}
   {{- end -}}

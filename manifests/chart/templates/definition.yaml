@@ -1,10 +1,6 @@
 {{- $name := "etcds.druid.gardener.cloud" }}
 {{- $present := lookup "apiextensions.k8s.io/v1" "CustomResourceDefinition" "" $name }}
-{{- if .Values.nextToDruid }}
-{{- if and (not $present) (not .Values.warnOnly) (lookup "v1" "Namespace" "" "kube-system") }}
-{{- fail (printf "this cluster lacks the CRD %s, without which the policies would reject deleting any PVC or Secret: install etcd-druid first, or add --set warnOnly=true" $name) }}
-{{- end }}
-{{- else }}
+{{- if not (or .Values.nextToDruid .Values.webhookOnly) }}
 {{- if and $present (not (has "etcd-warden" ($present.spec.names.categories | default list))) }}
 {{- fail (printf "this cluster has the resource definition %s of etcd-druid, and two operators would undo each other's work: add --set nextToDruid=true" $name) }}
 {{- end }}

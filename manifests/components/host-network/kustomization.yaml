@@ -18,7 +18,8 @@ patches:
         spec:
           hostNetwork: true
 # No stricter level allows it.
-- patch: |-
+- target: {kind: Namespace, name: etcd-warden}
+  patch: |-
     apiVersion: v1
     kind: Namespace
     metadata:

@@ -83,6 +83,17 @@ impl Api {
     /// Sends one request. `user` is the `userInfo` of an admission review to impersonate, or null for the
     /// administrator.
     pub fn request(&self, method: &str, path: &str, body: Option<(&Value, Content)>, user: &Value) -> Answer {
+        self.try_request(method, path, body, user).unwrap()
+    }
+
+    /// Does the same, and fails if the API server doesn't answer.
+    pub fn try_request(
+        &self,
+        method: &str,
+        path: &str,
+        body: Option<(&Value, Content)>,
+        user: &Value,
+    ) -> kube::Result<Answer> {
         let (body, content) = match body {
             Some((body, content)) => (body.to_string(), content),
             None => (String::new(), Content::Object),
@@ -95,14 +106,14 @@ impl Api {
                 request = request.header("Impersonate-Group", group);
             }
         }
-        let request = request.body(Body::from(body.into_bytes())).unwrap();
+        let request = request.body(Body::from(body.into_bytes())).map_err(kube::Error::HttpError)?;
         self.runtime.block_on(async {
-            let response = self.client.send(request).await.unwrap();
+            let response = self.client.send(request).await?;
             let code = response.status().as_u16();
-            let body = response.into_body().collect().await.unwrap().to_bytes();
+            let body = response.into_body().collect().await?.to_bytes();
             let body = serde_json::from_slice(&body)
                 .unwrap_or_else(|_| json!({"message": String::from_utf8_lossy(&body)}));
-            Answer { code, body }
+            Ok(Answer { code, body })
         })
     }
 

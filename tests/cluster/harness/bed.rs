@@ -149,6 +149,16 @@ impl Bed {
         Output::of(&mut script(&["start", &self.number.to_string(), program]), "").ok();
     }
 
+    /// Kills the API server, and waits until it is ready again.
+    #[track_caller]
+    pub fn restart_api_server(&self) {
+        self.stop("kube-apiserver");
+        self.start_again("kube-apiserver");
+        eventually(Duration::from_mins(2), "the API server is back", || {
+            self.kubectl(&["get", "--raw=/readyz"]).attempt()
+        });
+    }
+
     /// Imports an image from a tar file into every node.
     #[track_caller]
     pub fn load(&self, image: &Path) {

@@ -3,26 +3,16 @@
 use std::process::Command;
 use std::time::Duration;
 
-use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{Bed, Etcd, IMAGE_3_6, Namespace, Output, eventually};
+pub use notes::Notes;
+
+#[path = "../../support/notes.rs"]
+mod notes;
 
 const IMAGE: &str = "docker.io/local/client:1";
 const IN_THE_END: Duration = Duration::from_mins(20);
-
-/// What a client has noticed.
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
-pub struct Notes {
-    pub answered: u64,
-    pub failed: Vec<String>,
-    /// Watch events and leases.
-    pub lost: Vec<String>,
-    /// The longest time without an answer, in seconds.
-    pub pause: f64,
-    pub elections: u64,
-}
 
 /// The pod `clients`. Its first client uses the Service, and its second the members' names.
 pub struct Clients {

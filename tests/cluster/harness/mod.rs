@@ -3,6 +3,7 @@
 pub mod api;
 mod audit;
 mod bed;
+mod bystander;
 pub mod cases;
 pub mod certificates;
 pub mod chart;
@@ -31,6 +32,7 @@ mod writer;
 pub(crate) use crate::support::long::is_long;
 pub use audit::{Mark, Write};
 pub use bed::{Bed, FOLDER, Options, part};
+pub use bystander::Bystander;
 pub use container::Container;
 pub use dice::Dice;
 pub use etcd::{Etcd, IMAGE_3_5, IMAGE_3_6, IMAGE_3_7, IMAGE_WITHOUT, Listed, joining, secure, spec};

@@ -58,6 +58,8 @@ fn chart_has_the_same_objects_as_the_manifests() {
     for (values, folder, components) in [
         (&["nextToDruid=true"][..], "next-to-druid", &[][..]),
         (&[], "standalone", &[]),
+        (&["webhookOnly=true", "warnOnly=true"], "webhook-only", &["warn-only"]),
+        (&["webhookOnly=true", "certManager=true"], "webhook-only", &["cert-manager"]),
         (&["architecture=arm64"], "standalone", &["arm64"]),
         (&["architecture=amd64", "nextToDruid=true"], "next-to-druid", &["amd64"]),
         (&["certManager=true"], "standalone", &["cert-manager"]),
@@ -74,7 +76,7 @@ fn chart_has_the_same_objects_as_the_manifests() {
         assert!(expected.remove("Namespace//etcd-warden").is_some());
         for name in ["etcds", "etcdopstasks"] {
             let definition = made.remove(&format!("CustomResourceDefinition//{name}.druid.gardener.cloud"));
-            assert_eq!(definition.is_some(), folder != "next-to-druid", "{values:?}: {name}");
+            assert_eq!(definition.is_some(), made.contains_key(CONTROLLER), "{values:?}: {name}");
             if let Some(definition) = definition {
                 assert_eq!(definition["metadata"]["annotations"], json!({"helm.sh/resource-policy": "keep"}));
             }
@@ -240,7 +242,7 @@ fn values_reach_the_other_objects(chart: &Chart) {
         assert_eq!(webhook["clientConfig"]["caBundle"], "LS0tLS1CRUdJTiBDRVJUSUZJQ0FURS0tLS0t");
     }
     assert!(!made.contains_key("PodDisruptionBudget/etcd-warden/etcd-warden"));
-    assert_eq!(made["ResourceQuota/etcd-warden/etcd-warden-critical"]["spec"]["hard"]["pods"], "90");
+    assert_eq!(made["ResourceQuota/etcd-warden/etcd-warden-critical"]["spec"]["hard"]["pods"], "1G");
 
     let made =
         rendered_with(chart, "{certManager: true, server: {pod: {volumes: [{name: a, emptyDir: {}}]}}}");

@@ -2,9 +2,10 @@
 
 use crate::harness::chart::{kustomized, objects};
 
-const COMPONENTS: [&str; 7] = [
+const COMPONENTS: [&str; 8] = [
     "cert-manager",
     "deletion-protection",
+    "existing-namespace",
     "host-network",
     "monitoring",
     "network-policy",
@@ -15,7 +16,7 @@ const COMPONENTS: [&str; 7] = [
 #[test]
 #[ignore = "needs kubectl and Helm: tests/run smoke"]
 fn every_component_works_with_every_base() {
-    for base in ["next-to-druid", "standalone"] {
+    for base in ["webhook-only", "next-to-druid", "standalone"] {
         for components in COMPONENTS.iter().map(std::slice::from_ref).chain([&COMPONENTS[..], &[]]) {
             let objects = objects(&kustomized(base, components));
             let server = &objects["Deployment/etcd-warden/etcd-warden"];

@@ -9,7 +9,7 @@ use crate::harness::api::Api;
 use crate::harness::chart::{Chart, IMAGE};
 use crate::harness::installed::{HOME, manifests, with_image};
 use crate::harness::{
-    Bed, Etcd, IMAGE_3_6, Installed, Namespace, Options, Output, Shell, eventually, fixture, spec,
+    Bed, Bystander, Etcd, IMAGE_3_6, Installed, Namespace, Options, Output, Shell, eventually, fixture, spec,
 };
 
 const ETCD: &str = include_str!("../manifests/etcd.yaml");
@@ -39,6 +39,7 @@ fn from_an_empty_cluster_to_the_first_verdicts_and_to_nothing_left() {
     let shop = installed.namespace();
     // An etcd cluster that the server doesn't manage.
     shop.apply(ETCD);
+    let bystander = Bystander::start(bed, &[&shop.name]);
 
     let start = Instant::now();
     installed.apply("crd");
@@ -63,6 +64,7 @@ fn from_an_empty_cluster_to_the_first_verdicts_and_to_nothing_left() {
     the_namespace_first_with_an_etcd_in_it(&installed, &shop);
     assert!(bed.kubectl(&["get", "customresourcedefinition", "etcds.druid.gardener.cloud"]).status.success());
     shop.kubectl(&["get", "etcd", "sound"]).ok();
+    bystander.is_unharmed("during three installations and removals");
 }
 
 /// Starts a bed that has the images which the manual and the manifests name.
@@ -330,9 +332,7 @@ fn installation_of_89e0e561_upgrades_and_leaves_nothing() {
     // Without its CRD, a restarted API server can't prepare the policies that read Etcds.
     bed.kubectl(&["annotate", "crd", "--all", "etcd-warden.dev/allow-deletion=true"]).ok();
     remove(bed, "crd");
-    bed.stop("kube-apiserver");
-    bed.start_again("kube-apiserver");
-    eventually(REMOVED, "the API server is back", || bed.kubectl(&["get", "--raw=/readyz"]).attempt());
+    bed.restart_api_server();
     super::protection::disable_policies(&bed.namespace());
     bed.kubectl(&["delete", "namespace", HOME, "--timeout=3m"]).ok();
     remove(bed, "standalone");

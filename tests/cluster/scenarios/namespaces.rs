@@ -152,3 +152,30 @@ fn namespace_with_source_and_joiner_is_deleted() {
         until_gone(&shop);
     }
 }
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn namespace_goes_although_the_joiner_misses_its_removal() {
+    let shop = Installed::with_controller().namespace();
+    let source = Etcd::create(&shop, "etcd", &spec(1, IMAGE_3_6));
+    source.until_ready();
+    let joiner = Etcd::create(&shop, "etcd-new", &joining(1, IMAGE_3_6, &source.as_source()));
+    joiner.until_joined();
+    eventually(SOON, "the source knows who has joined it", || {
+        source.object()["status"]["otherVoters"][0].is_string()
+    });
+    let container = joiner.pod(0)["status"]["containerStatuses"][0]["containerID"].take();
+    let container = container.as_str().unwrap().trim_start_matches("containerd://");
+    let freeze = format!(
+        "agent=$(grep -l {container} /proc/[0-9]*/cgroup | cut -d/ -f3 | while read -r id; do
+           ! grep -qP '^NSpid:.*\\t1$' /proc/$id/status || echo $id; done)
+         timeout 120 kubectl logs etcd-new-0 -n shop -f |
+           {{ grep -q 'removed member' && kill -STOP $agent && sleep 20 && kill -CONT $agent && echo frozen; }} &
+         kubectl delete namespace {} --wait=false; wait",
+        shop.name
+    );
+
+    assert!(Shell::new(&shop, IMAGE_3_6).run(&freeze).ok().contains("frozen"));
+
+    until_gone(&shop);
+}

@@ -124,17 +124,74 @@ fn policies_guard_the_data_and_nothing_else() {
     }
 }
 
-fn stateful_set_keeps_its_pods_and_pvcs(shop: &Namespace<'_>) {
-    for (name, manager) in [("main", "etcd-warden"), ("other", "Helm")] {
-        let labels = json!({"app.kubernetes.io/managed-by": manager});
-        let template = json!({"metadata": {"labels": labels}, "spec": {"containers": [{"name": "etcd", "image": IMAGE_3_6}]}});
-        let spec = json!({"replicas": 3, "selector": {"matchLabels": labels}, "updateStrategy": {"type": "OnDelete"}, "template": template});
-        let metadata = json!({"name": name, "labels": labels});
-        shop.apply(
-            &json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": metadata, "spec": spec})
-                .to_string(),
-        );
+fn create_stateful_set(shop: &Namespace<'_>, name: &str, manager: &str) {
+    let labels = json!({"app.kubernetes.io/managed-by": manager});
+    let template = json!({"metadata": {"labels": labels}, "spec": {"containers": [{"name": "etcd", "image": IMAGE_3_6}]}});
+    let spec = json!({"replicas": 3, "selector": {"matchLabels": labels}, "updateStrategy": {"type": "OnDelete"}, "template": template});
+    let metadata = json!({"name": name, "labels": labels});
+    shop.apply(
+        &json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": metadata, "spec": spec})
+            .to_string(),
+    );
+}
+
+/// etcd-druid's Service has the annotations only after a hand-back, and they don't count then.
+fn peer_service_protects_unlabelled_data(shop: &Namespace<'_>, manager: &str) {
+    let labels = json!({
+        "app.kubernetes.io/managed-by": manager, "app.kubernetes.io/part-of": "main", "app.kubernetes.io/component": "etcd-peer-service",
+    });
+    let annotations = json!({PROTECTION: "true", "etcd-warden.dev/needs": "pvc/data-main-0,secret/store"});
+    let metadata = json!({"name": "main-peer", "labels": labels, "annotations": annotations});
+    shop.apply(
+        &json!({"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": {"clusterIP": "None"}})
+            .to_string(),
+    );
+    create_stateful_set(shop, "main", manager);
+    for (claim, secret) in [("data-main-0", "store"), ("other-0", "other")] {
+        create_claim(shop, claim, true);
+        create_secret(shop, secret, None);
     }
+    let annotate =
+        |annotation: &str| shop.kubectl(&["annotate", "--overwrite", "service/main-peer", annotation]).ok();
+    let is_ours = manager == "etcd-warden";
+    let if_listed = if is_ours { Rejected } else { Allowed };
+
+    for (protection, verdict) in [("true", if_listed), ("false", Allowed)] {
+        annotate(&format!("{PROTECTION}={protection}"));
+        expect(shop, "pvc/data-main-0", verdict);
+        expect(shop, "secret/store", verdict);
+        expect_of(shop, "scale", "statefulset/main --replicas=0", verdict);
+        expect(shop, "pvc/other-0 secret/other", Allowed);
+    }
+    annotate("etcd-warden.dev/uses-deleted-pvc=true");
+    expect_of(shop, "scale", "statefulset/main --replicas=0", if_listed);
+
+    shop.bed.kubectl(&["delete", "namespace", &shop.name, "--wait=false"]).ok();
+    expect(shop, "pvc/data-main-0", Rejected);
+    expect(shop, "secret/store", Rejected);
+    expect(shop, "pvc/other-0", Allowed);
+    expect(shop, "secret/other", if is_ours { Allowed } else { Rejected });
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn protected_etcd_holds_no_foreign_namesake() {
+    let shop = Installed::with_controller().namespace();
+    create_stateful_set(&shop, "main", "Helm");
+    create_claim(&shop, "main-main-0", true);
+    shop.kubectl(&["label", "pvc/main-main-0", "app=redis"]).ok();
+    Etcd::create(&shop, "main", &secure(1, IMAGE_3_6));
+    protect(&shop, "true");
+    expect(&shop, "secret/main-ca", Rejected);
+
+    expect_of(&shop, "scale", "statefulset/main --replicas=0", Allowed);
+    expect_of(&shop, "patch", r#"statefulset/main --patch={"spec":{"replicas":2}}"#, Allowed);
+    expect(&shop, "pvc/main-main-0", Allowed);
+}
+
+fn stateful_set_keeps_its_pods_and_pvcs(shop: &Namespace<'_>) {
+    create_stateful_set(shop, "main", "etcd-warden");
+    create_stateful_set(shop, "other", "Helm");
     for spec in [
         json!({"persistentVolumeClaimRetentionPolicy": {"whenScaled": "Delete"}}),
         json!({"persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Delete"}}),
@@ -215,16 +272,17 @@ fn leftovers_need_the_manuals_step_without_the_crd(shop: &Namespace<'_>) {
     create_secret(shop, "release", None);
     shop.kubectl(&["label", "secret/release", "owner=helm"]).ok();
     let adopt = "pvc/leftover-0 app.kubernetes.io/managed-by=etcd-druid";
-    for object in ["pvc/other-0", "secret/other", "secret/leftover"] {
-        expect(shop, object, Unconfigured);
-    }
+    expect(shop, "secret/leftover", Unconfigured);
     expect_of(shop, "label", adopt, Unconfigured);
     expect_of(shop, "label", "pvc/other-0 a=b", Allowed);
-    expect(shop, "secret/release", Allowed);
+    expect(shop, "pvc/other-0 secret/other secret/release", Allowed);
+    for manager in ["etcd-warden", "etcd-druid"] {
+        peer_service_protects_unlabelled_data(&shop.bed.namespace(), manager);
+    }
     install(shop.bed, &["warn-only"]);
-    expect(shop, "pvc/other-0 secret/other", Allowed);
+    expect_of(shop, "label", adopt, Allowed);
     install(shop.bed, &[]);
-    expect(shop, "pvc/other-0", Unconfigured);
+    expect_of(shop, "label", adopt, Unconfigured);
 
     disable_policies(shop);
     expect_of(shop, "label", adopt, Allowed);
@@ -357,6 +415,7 @@ fn a_protected_cluster_keeps_its_volumes_and_is_repaired() {
     };
     replace(&["main-1", "--delete-volume", "--yes"]);
     main.until_ready();
+    shop.kubectl(&["label", "pvc/main-main-2", "app.kubernetes.io/managed-by-"]).ok();
     replace(&["main-2", "--new-volume", "--no-wait"]);
     eventually(SOON, "the member is out", || {
         main.object()["status"]["operations"].to_string().contains("kubectl delete pvc")

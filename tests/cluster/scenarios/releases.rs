@@ -12,7 +12,7 @@ use super::upkeep::asked;
 use super::users::{Application, CERTIFICATE, PASSWORD, until_orders_can_write, with_orders};
 use crate::harness::installed::with_image;
 use crate::harness::{
-    Etcd, IMAGE_3_5, IMAGE_3_6, Installed, Options, Shell, Writer, eventually, secure, spec,
+    Bed, Bystander, Etcd, IMAGE_3_5, IMAGE_3_6, Installed, Options, Shell, Writer, eventually, secure, spec,
 };
 use crate::support::pem::Authority;
 
@@ -56,14 +56,19 @@ fn a_later_release_and_the_way_back_keep_every_member_and_every_write() {
     writer.nothing_is_lost_by(&etcds[1], 0);
 }
 
+/// Starts a bed that also has the image of a commit.
+pub(super) fn load_release(commit: &str) -> Bed {
+    let image = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("target/image/{commit}.tar"));
+    assert!(image.exists(), "there is no {}: run tests/cluster/earlier-images", image.display());
+    let bed = with_image(&Options::default());
+    bed.load(&image);
+    bed
+}
+
 /// Starts a bed with the image and the manifests of a commit.
 pub(super) fn install_release(commit: &str) -> Installed {
-    let target = Path::new(env!("CARGO_MANIFEST_DIR")).join("target");
-    let image = target.join(format!("image/{commit}.tar"));
-    assert!(image.exists(), "there is no {}: run tests/cluster/earlier-images", image.display());
-    let manifests = format!("{}/earlier/{commit}/manifests", target.display());
-    let installed = Installed::on(with_image(&Options::default()), &format!("{manifests}/standalone"));
-    installed.bed.load(&image);
+    let manifests = format!("{}/target/earlier/{commit}/manifests", env!("CARGO_MANIFEST_DIR"));
+    let installed = Installed::on(load_release(commit), &format!("{manifests}/standalone"));
     installed.bed.kubectl(&["apply", "--kustomize", &format!("{manifests}/crd")]).ok();
     installed.apply_again();
     installed.validates();
@@ -84,6 +89,7 @@ fn upgrade_from(commit: &str) {
     });
     let writer = Writer::start(&shop, "http://main-client:2379", None);
     writer.until_more_than(20);
+    let bystander = Bystander::start(&installed.bed, &[&shop.name]);
 
     installed.apply("crd");
     installed.apply("standalone");
@@ -105,6 +111,7 @@ fn upgrade_from(commit: &str) {
     alone.until_ready();
     main.until("AllMembersUpdated", "True", "");
     assert_eq!(containers(), upgraded, "limiting the controller has restarted a member");
+    bystander.is_unharmed("during the upgrade");
     let (written, _) = writer.nothing_is_lost_by(main, 0);
     println!("{commit}: {written} acknowledged writes, none lost");
 }
@@ -301,7 +308,7 @@ fn run(installed: &Installed, image: &str) {
     installed.rolled_out();
 }
 
-fn has_agents_of(etcd: &Etcd<'_>, size: u32, image: &str) -> Result<(), String> {
+pub(super) fn has_agents_of(etcd: &Etcd<'_>, size: u32, image: &str) -> Result<(), String> {
     for ordinal in 0..size {
         let pod = etcd.pod(ordinal);
         let agent = &pod["spec"]["initContainers"][0]["image"];

@@ -1,4 +1,4 @@
-//! Tests that no admission policy lets a request pass because the API server can't evaluate it.
+//! Tests that admission fails closed for an Etcd's objects, and for no others.
 
 use std::fs;
 
@@ -6,9 +6,10 @@ use serde_json::Value;
 use walkdir::WalkDir;
 
 use super::yaml::{documents, path, text};
+use crate::support::footprint::check_footprint;
 
-/// Returns the policies of all manifests. The chart has no others.
-fn list_policies() -> Vec<Value> {
+/// Returns the objects of all manifests.
+fn list_objects() -> Vec<Value> {
     let mut objects = Vec::new();
     for entry in
         WalkDir::new(path("manifests")).into_iter().filter_entry(|entry| entry.file_name() != "chart")
@@ -21,6 +22,11 @@ fn list_policies() -> Vec<Value> {
             objects.extend(document["items"].as_array().cloned().unwrap_or_else(|| vec![document]));
         }
     }
+    objects
+}
+
+fn list_policies() -> Vec<Value> {
+    let mut objects = list_objects();
     objects.retain(|object| object["kind"] == "ValidatingAdmissionPolicy");
     objects
 }
@@ -41,5 +47,27 @@ fn policies_fail_closed_and_the_manual_disables_them() {
             );
         }
     }
-    assert_eq!(open, ["etcd-warden-data-update-unlabelled", "etcd-warden-data-warning"]);
+    assert_eq!(
+        open,
+        ["etcd-warden-data-update-unlabelled", "etcd-warden-data-warning", "etcd-warden-data-fallback"]
+    );
+}
+
+#[test]
+fn no_foreign_request_needs_a_parameter_or_a_server() {
+    check_footprint(&list_objects());
+}
+
+#[test]
+fn no_data_policy_evaluates_helms_records() {
+    let excluded = serde_json::json!({"key": "owner", "operator": "NotIn", "values": ["helm"]});
+    for policy in list_policies().iter().filter(|policy| text(&policy["metadata"]["name"]).contains("-data-"))
+    {
+        let selector = &policy["spec"]["matchConstraints"]["objectSelector"];
+        assert!(
+            super::yaml::list(&selector["matchExpressions"]).contains(&excluded),
+            "{}",
+            policy["metadata"]
+        );
+    }
 }
