@@ -183,6 +183,26 @@ impl ClusterArgs {
 }
 
 impl ControllerArgs {
+    pub(super) fn installation(&self) -> render::Installation {
+        render::Installation {
+            settings: render::Settings {
+                etcd_image: self.etcd_image.clone(),
+                agent_image: self.agent_image.clone().unwrap_or_default(),
+            },
+            architecture: self.agent_architecture.clone(),
+            platform: render::Platform {
+                allowances: self.allowed.allowances(),
+                pull_secrets: self.image_pull_secrets.clone(),
+                assigns_users: self.member_user == "assigned",
+                init_resources: self.init_resources.iter().cloned().collect(),
+                drain_seconds: Some(self.member_drain_time.as_secs())
+                    .filter(|seconds| *seconds != crate::member::DRAIN_SECONDS),
+                reconnect_time: self.client_reconnect_time,
+            },
+            concurrent_upgrades: Some(self.concurrent_upgrades),
+        }
+    }
+
     /// Checks that a controller can run with these flags.
     pub(super) fn check(&self, cluster: &ClusterArgs) -> Result<(), Contradiction> {
         if !cluster.is_available() {
@@ -340,25 +360,10 @@ impl BackgroundTasks {
         let lease = KubernetesLease::new(cluster.client.clone(), &namespace, &args.controller_lease)
             .with_annotation(Namespaces::ANNOTATION, allowances.namespaces.to_annotation());
         let elector = Elector::new(lease, identity.clone(), Timing::default(), lease_metrics.clone());
-        let settings = render::Settings {
-            etcd_image: args.etcd_image.clone(),
-            agent_image: args.agent_image.clone().unwrap_or_default(),
-        };
+        let installation = args.installation();
+        let settings = installation.settings.clone();
         let controller = Controller::new(cluster.client.clone(), settings, identity, Arc::clone(&health))
-            .with_installation(render::Installation {
-                architecture: args.agent_architecture.clone(),
-                platform: render::Platform {
-                    allowances,
-                    pull_secrets: args.image_pull_secrets.clone(),
-                    assigns_users: args.member_user == "assigned",
-                    init_resources: args.init_resources.iter().cloned().collect(),
-                    drain_seconds: Some(args.member_drain_time.as_secs())
-                        .filter(|seconds| *seconds != crate::member::DRAIN_SECONDS),
-                    reconnect_time: args.client_reconnect_time,
-                },
-                concurrent_upgrades: Some(args.concurrent_upgrades),
-                ..render::Installation::default()
-            });
+            .with_installation(installation);
         self.controller_user.clone_from(&cluster.user);
         self.measure(move |registry| metrics.register(registry));
         self.measure(move |registry| lease_metrics.register_for_loop(registry));

@@ -6,7 +6,7 @@ use clap::{Arg, ArgAction, Command};
 
 /// The commands by task.
 const TASKS: [(&str, &[&str]); 7] = [
-    ("Validate manifests", &["serve", "lint", "review", "scan", "explain", "audit", "crd"]),
+    ("Validate manifests", &["serve", "lint", "review", "render", "scan", "explain", "audit", "crd"]),
     ("Inspect clusters", &["status", "recommendations", "top", "ui", "etcdctl", "report"]),
     (
         "Maintain a cluster",

@@ -25,6 +25,7 @@ mod output;
 mod progress;
 mod readiness;
 mod recommendations;
+mod render;
 mod report;
 mod review;
 mod rules;
@@ -104,6 +105,8 @@ enum Command {
     Lint(lint::Args),
     /// Print the AdmissionReview for a manifest, to post it with curl
     Review(review::Args),
+    /// Print what the controller would do with an Etcd, without a cluster
+    Render(Box<render::Args>),
     /// Check the Etcds that a cluster has stored
     Scan(Box<scan::Args>),
     /// Read the audit log
@@ -213,6 +216,7 @@ fn run_command(command: Command) -> Result<(), Failure> {
         Command::Import(args) => import::run(*args),
         Command::Lint(args) => lint::run(&args),
         Command::Review(args) => review::run(args),
+        Command::Render(args) => render::run(&args),
         Command::Scan(args) => scan::run(*args),
         Command::Audit(args) => audit::run(*args),
         Command::Backup(args) => backup::run(*args),

@@ -71,7 +71,7 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
     print_as_is(pretty_json(&review.body)?.as_bytes())
 }
 
-fn read(file: &Path) -> Result<Source, Failure> {
+pub(super) fn read(file: &Path) -> Result<Source, Failure> {
     let input = Input::of(file);
     let text = input.read().map_err(|why| Failure::Unreadable(format!("{}: {why}", escaped(&input.name))))?;
     Ok(Source::new(input.name, text))

@@ -142,7 +142,11 @@ fn compare(wanted: &Value, existing: &Value, keys: &[&str], found: &mut Vec<Diff
 fn compare_in_any_order(wanted: &[Value], existing: &Value, keys: &[&str], found: &mut Vec<Difference>) {
     let all = items_of(existing);
     for (index, wanted) in wanted.iter().enumerate() {
+        let list = keys.last().copied().unwrap_or_default();
         if all.iter().any(|one| contains(one, wanted)) {
+            if all.iter().any(|one| is_edited_copy(list, wanted, one)) {
+                found.push(Difference::at(keys, existing));
+            }
             continue;
         }
         let index = index.to_string();
@@ -151,6 +155,50 @@ fn compare_in_any_order(wanted: &[Value], existing: &Value, keys: &[&str], found
             Some(namesake) => compare(wanted, namesake, &keys, found),
             None => found.push(Difference::at(&keys, existing)),
         }
+    }
+}
+
+/// Whether an entry of a list is the wanted one with an edited key. An apply would keep both, and no pod could run.
+fn is_edited_copy(list: &str, wanted: &Value, entry: &Value) -> bool {
+    let is_same = |field: &&str| wanted.get(field) == entry.get(field);
+    match list {
+        "ports" => {
+            let protocols = [wanted, entry].map(|port| at(port, "protocol").as_str().unwrap_or("TCP"));
+            is_same(&"name")
+                && (!["port", "containerPort"].iter().all(is_same) || protocols[0] != protocols[1])
+        }
+        "containers" | "initContainers" => {
+            !is_same(&"name") && ["image", "command", "args"].iter().all(is_same)
+        }
+        _ => false,
+    }
+}
+
+/// Returns a value in which the wanted entries replace their edited copies. `name` is that of its field.
+pub(super) fn without_edited_copies(name: &str, wanted: &Value, existing: &Value) -> Value {
+    match (wanted, existing) {
+        (Value::Object(_), Value::Object(fields)) => fields
+            .iter()
+            .map(|(name, field)| (name, without_edited_copies(name, &wanted[name], field)))
+            .collect(),
+        (Value::Array(wanted), Value::Array(entries)) => {
+            let mut kept = Vec::new();
+            let mut originals = Vec::new();
+            for entry in entries {
+                let namesake = wanted.iter().find(|wanted| wanted.get("name") == entry.get("name"));
+                match wanted.iter().find(|wanted| is_edited_copy(name, wanted, entry)) {
+                    Some(original) => originals.push(original),
+                    None => kept.push(without_edited_copies("", namesake.unwrap_or(&Value::Null), entry)),
+                }
+            }
+            for original in originals {
+                if kept.iter().all(|entry| entry.get("name") != original.get("name")) {
+                    kept.push(original.clone());
+                }
+            }
+            kept.into()
+        }
+        _ => existing.clone(),
     }
 }
 
@@ -230,5 +278,25 @@ mod tests {
             difference(&after, &before).as_deref(),
             Some(&*format!("/metadata/annotations/{APPLIED}"))
         );
+    }
+
+    #[test]
+    fn entries_with_an_edited_key_go_and_additions_stay() {
+        let peer = json!({"name": "peer", "containerPort": 2380});
+        let debug = json!({"name": "debug", "containerPort": 6060});
+        let udp = json!({"name": "peer", "containerPort": 2380, "protocol": "UDP"});
+        let etcd = |name, ports: &[&Value]| json!({"name": name, "image": "etcd", "ports": ports});
+        let proxy = json!({"name": "proxy", "image": "envoy"});
+        let wanted = json!({"containers": [etcd("etcd", &[&peer])]});
+        let sound = json!({"containers": [etcd("etcd", &[&debug, &peer]), proxy]});
+
+        for edited in [
+            json!({"containers": [etcd("etcd", &[&udp, &debug, &peer]), proxy]}),
+            json!({"containers": [etcd("renamed", &[&peer]), etcd("etcd", &[&debug, &peer]), proxy]}),
+        ] {
+            assert!(!contains(&edited, &wanted));
+            assert_eq!(without_edited_copies("", &wanted, &edited), sound);
+        }
+        assert!(contains(&sound, &wanted));
     }
 }

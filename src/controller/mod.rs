@@ -37,8 +37,8 @@ pub mod status;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use apply::preview_takeover;
 pub use apply::{Controller, Health, Metrics, etcds};
+pub(crate) use apply::{find_refusal, preview, preview_takeover};
 pub use change::operation::operation_kinds;
 pub(crate) use change::{operation, takeover};
 #[allow(deprecated)]

@@ -17,6 +17,7 @@ mod locate;
 mod manifest;
 mod metadata;
 mod moves;
+pub(crate) mod objects;
 mod own;
 mod placeholder;
 mod removed;
@@ -56,6 +57,11 @@ const BULK: &str = "large file without an Etcd";
 /// Whether a text is larger than any request to an API server, and names neither the kind nor the group.
 fn is_bulk(text: &str) -> bool {
     text.len() > 3 * 1024 * 1024 && !text.contains(crate::etcd::KIND) && !text.contains(crate::etcd::GROUP)
+}
+
+/// Whether a file has a usual name for the values of a chart, such as `values-prod.yaml` or `values/prod.yaml`.
+fn is_helm_values(path: &str) -> bool {
+    path.rsplit('/').take(2).any(|name| name.split(['.', '-', '_']).any(|word| word == "values"))
 }
 
 /// Validates texts with these settings.
@@ -268,6 +274,9 @@ impl<'l> Run<'l> {
                     let validated = review::validated(&self.settings, part);
                     found.extend(self.counted(validated, part));
                     found.extend(own::replaced_bytes(document, part));
+                }
+                Subject::Foreign { why: select::Foreign::Join(_), .. } if is_helm_values(&source.name) => {
+                    *self.counts.passed_over.entry(select::WITHOUT_KIND.to_owned()).or_default() += 1;
                 }
                 Subject::Foreign { part, why } => found.push(own::foreign_etcd(part, &why)),
                 Subject::Wrapped { part, within } => {

@@ -8,12 +8,12 @@ basic      |          | git curl openssl      | every               | all that c
 lints      |          |                       |                     | rustfmt, clippy, features of dependencies
 cases      |          | git curl openssl      | every               | the tests of basic with all their cases, except the model
 model      |          |                       | unit tests          | the searches of the model, and more random changes
-scripts    |          | go npm apt-get        |                     | shellcheck, actionlint, eslint, the JSON Schema in kubeconform
+scripts    |          | go npm apt-get        |                     | the README's commands, shellcheck, actionlint, eslint, the JSON Schema in kubeconform
 backup     | etcd     | Linux go npm          | backup              | backups of real etcd to S3, Azure and GCS emulators
 agent      | etcd     | Linux root go         | agent               | agents with real etcd, and faults
-sources    | extras   | Linux root go ip curl | agent               | moves of random sources, and joins under compaction
+sources    | extras   | Linux root go ip iptables curl | agent      | moves of random sources, and joins under compaction
 artifacts  | release  | Linux root go         |                     | image and release files for amd64 and arm64
-essentials |          | Linux root go         | cluster             | a rejection, a join and a restore, on Kubernetes 1.30
+essentials |          | Linux root go         | cluster             | a rejection, a join, a restore and a foreign workload, on Kubernetes 1.30
 smoke      | clusters | Linux root go         | cluster_api cluster | each capability once, on real Kubernetes
 scenarios  | clusters | Linux root go         | cluster             | the other scenarios on real Kubernetes
 druid      |          | Linux root go data    | cluster backup      | etcd-druid's own CRD and examples
@@ -21,6 +21,7 @@ rollouts   | release  | Linux root go         | cluster             | upgrades, 
 apps       | extras   | Linux root go python3 | cluster             | Patroni, kube-apiserver and etcd's Go client during maintenance
 trials     | extras   | Linux root go         |                     | the safety promises under random actions, on real Kubernetes
 kubernetes | extras   | Linux root go         | cluster             | admission on Kubernetes 1.34 and 1.37
+schemas    | extras   |                       |                     | that the CRD's copies of Kubernetes' schemas are current
 rustdoc    | extras   |                       |                     | documentation of the source
 alerts     | extras   |                       |                     | Prometheus alerts
 browser    | extras   | Linux root go npm     | cluster             | ui, audit report and manual in Chromium
@@ -104,6 +105,7 @@ tier_scripts() {
   tests/scripts/json-schema
   tests/scripts/argo-health
   tests/scripts/verdict
+  tests/scripts/readme
   tests/scripts/packages
   go -C tests/cluster/client vet .
   go -C tests/cluster/trials vet .
@@ -156,18 +158,20 @@ tier_essentials() {
   export ETCD_WARDEN_BED_KUBERNETES=1.30
   chosen_tests=(
     scenarios::backups::cluster_is_recovered_from_its_backup_and_goes_back_in_time
+    scenarios::bystanders::wrong_order_of_installation_harms_no_bystander
+    scenarios::footprint::installations_intercept_what_the_manual_says
     scenarios::joining::three_join_three_that_nobody_manages_and_leave_them_as_they_were_over_3_6
     scenarios::quick_start::demo_shows_a_join_and_leaves_nothing
     scenarios::ways_to_write::every_way_to_write_meets_the_rules_of_the_installed_server
   )
   [ -z "${ETCD_WARDEN_DRUID_DATA:-}" ] ||
     chosen_tests+=(druid::druids_examples_are_accepted_unchanged druid::differences_from_druids_definition_are_documented)
-  run_tests 2 prepare_beds
+  run_tests 2 prepare_beds helm
 }
 
 tier_backup() { run_tests 4 tests/cluster/bed build etcd s3 gcs azure; }
 tier_agent() { run_tests 6 tests/cluster/bed build etcd debian-etcd-3.4; }
-tier_sources() { run_tests 1 tests/cluster/bed build etcd debian-etcd-3.4; }
+tier_sources() { run_tests 1 tests/cluster/bed build etcd debian-etcd-3.4 kubernetes-1.30; }
 tier_install() { tests/scripts/install; }
 # Scenarios wait and work in turns. With more at once, two cores are so busy that each takes longer than it may.
 tier_smoke() { run_tests 2 prepare_beds kubernetes-1.30 helm; }
@@ -191,5 +195,6 @@ tier_browser() {
   run_tests 1 prepare_beds
 }
 tier_semver() { tests/scripts/semver; }
+tier_schemas() { cargo test --locked --features schemars --lib schemas_of_kubernetes; }
 tier_macos() { tests/scripts/macos; }
 tier_fuzz() { tests/scripts/fuzz; }

@@ -4,9 +4,11 @@
 
 mod audit;
 mod fixtures;
+mod ignored_fields;
 mod lint;
 mod overlaps;
 mod properties;
+mod render;
 mod review;
 mod scale;
 mod server;

@@ -12,11 +12,11 @@ macro_rules! pages {
 const PAGES: &[(&str, &str)] = pages!(
     "README" "alerts" "annotations" "audit" "audit-record" "audit-replay" "audit-summary" "back-up" "backup-format"
     "backup-stores" "bitnami" "ci" "clients" "compatibility" "control-plane" "damaged" "dashboard" "database-full"
-    "delete" "deleted-pvc" "druid-differences" "etcd-version" "expired-certificate" "fields" "flags" "how-it-works"
+    "delete" "deleted-pvc" "druid-differences" "etcd-version" "expired-certificate" "fields" "flags" "footprint" "how-it-works"
     "install" "install-settings" "join" "json" "levels" "lint" "lint-reference" "lost-nodes" "member-down"
     "members-differ" "metrics"
     "migrate" "namespaces" "network" "no-progress" "operate" "operations" "permissions" "platform" "prepare-join"
-    "read-keys" "reasons" "recipes" "recover" "replace-cluster" "restore-limits" "restore-namespace" "restore-new"
+    "read-keys" "reasons" "recipes" "recover" "render" "replace-cluster" "restore-limits" "restore-namespace" "restore-new"
     "restore-snapshot" "retention" "rollouts" "rotate-ca" "rule-details" "rules" "rules/crd" "safety" "salvage-report"
     "scan" "security" "server" "server-failures" "server-register" "server-tls" "settings" "start" "start-druid"
     "status" "takeover" "threats" "tls" "troubleshooting" "tune" "undo" "undo-kubernetes" "undo-plan" "undo-prefixes"

@@ -6,8 +6,8 @@ use super::{Common, Confirmed};
 use crate::cli::format::Output;
 use crate::cli::output::confirm;
 use crate::cli::{Failure, usage};
-use crate::controller::Etcd;
 use crate::controller::operation::{NO_MEMBER, Request, annotation_of};
+use crate::controller::{Etcd, find_refusal};
 use crate::etcd::operation::State;
 use crate::remote::Named;
 use crate::remote::operations::{Earlier, Submitted, annotate, create_task, earlier_request};
@@ -25,6 +25,21 @@ pub(super) fn admit(etcd: &Etcd, request: &Request) -> Result<String, Failure> {
         let message = escaped(&fault.message);
         if fault.code == NO_MEMBER { Failure::Usage(message) } else { Failure::Failed(message) }
     })
+}
+
+/// A dry run doesn't reach the controller, so the command runs the controller's checks itself.
+async fn check_preflight(named: &Named, etcd: &Etcd, request: &Request) -> Result<(), Failure> {
+    match find_refusal(&named.cluster.client, etcd, request).await {
+        Ok(None) => Ok(()),
+        Ok(Some(fault)) => Err(Failure::Failed(escaped(&fault.message))),
+        Err(error) if error.is_forbidden() => {
+            crate::telemetry::warn(&format!(
+                "the controller may still refuse this, since not all was checked: {error}"
+            ));
+            Ok(())
+        }
+        Err(error) => Err(Failure::Failed(escaped(&error.to_string()))),
+    }
 }
 
 async fn store(named: &Named, request: &Request, dry_run: bool) -> Result<Submitted, Failure> {
@@ -94,6 +109,7 @@ pub(super) async fn submit(
         None => {
             let submitted = store(named, request, common.dry_run).await?;
             if common.dry_run {
+                check_preflight(named, etcd, request).await?;
                 wait.say(&dry_run(etcd, request, &effect))?;
                 return wait.conclude(named, None, DRY_RUN, &effect);
             }

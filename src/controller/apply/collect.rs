@@ -42,10 +42,7 @@ pub(super) struct Collector<'a> {
 
 impl Collector<'_> {
     pub(super) async fn collect(&self, etcd: Etcd, installation: &Installation) -> Result<Inputs, CallError> {
-        let mut inputs = Inputs { etcd, installation: installation.clone(), ..Inputs::default() };
-        self.objects(&mut inputs).await?;
-        self.pods(&mut inputs).await?;
-        self.claims(&mut inputs).await?;
+        let mut inputs = Inputs { installation: installation.clone(), ..self.collect_own(etcd).await? };
         self.others(&mut inputs).await?;
         inputs.awaited_source = self.awaited_source(&inputs).await?;
         self.secrets(&mut inputs).await?;
@@ -54,6 +51,15 @@ impl Collector<'_> {
         self.verification(&mut inputs).await;
         inputs.tasks = self.tasks(&inputs.etcd);
         Ok(Inputs { now: Timestamp::now(), ..inputs })
+    }
+
+    /// Reads only the Etcd's own objects, pods and PVCs.
+    pub(super) async fn collect_own(&self, etcd: Etcd) -> Result<Inputs, CallError> {
+        let mut inputs = Inputs { etcd, now: Timestamp::now(), ..Inputs::default() };
+        self.objects(&mut inputs).await?;
+        self.pods(&mut inputs).await?;
+        self.claims(&mut inputs).await?;
+        Ok(inputs)
     }
 
     /// Reads the `CronJob` that verifies backups, if the Etcd wants one or has had one.

@@ -3,6 +3,7 @@
 //! | file | what is in it |
 //! |---|---|
 //! | `reconciler` | the environment of a reconciliation |
+//! | `preview` | the same on objects from files |
 //! | `watches`, `cache`, `index` | what is watched, and which Etcd it belongs to |
 //! | `watcher`, `tolerant`, `feed` | one watch, and how it fills a cache |
 //! | `lookups` | objects that are read by name, and remembered until they change |
@@ -10,7 +11,7 @@
 //! | `upgrades` | which Etcds have their turn after an upgrade of etcd-warden |
 //! | `collect`, `related_etcds` | the inputs, from the watches or by a fresh read |
 //! | `requests`, `client` | writes, as requests |
-//! | `trial` | the dry run of a pod |
+//! | `trial`, `dry_run` | the dry run of a pod, and that of an operation |
 //! | `secrets` | Secrets |
 //! | `takeover` | the inputs of a takeover |
 //! | `ops_tasks` | the status and the expiry of `EtcdOpsTasks` |
@@ -21,6 +22,7 @@
 mod cache;
 mod client;
 mod collect;
+mod dry_run;
 mod etcd_metrics;
 mod feed;
 mod health;
@@ -29,6 +31,7 @@ mod locks;
 mod lookups;
 mod ops_tasks;
 mod phase_metrics;
+mod preview;
 mod reconciler;
 mod recorder;
 mod related_etcds;
@@ -58,7 +61,9 @@ use reconciler::Reconciler;
 use recorder::EventRecorder;
 
 pub use client::etcds;
+pub(crate) use dry_run::find_refusal;
 pub use health::{Health, Metrics};
+pub(crate) use preview::preview;
 pub(crate) use takeover::preview_takeover;
 
 /// Number of Etcds that are reconciled at the same time.

@@ -100,9 +100,7 @@ impl Reconciler {
             return Ok(Action::requeue(UNLISTED));
         }
         let mut memory = self.remember(&name, |_, memory| memory.clone());
-        let api = Namespaced { client: &self.client, namespace };
-        let mut session =
-            Session { reconciler: self, api, name: &name, scope: Scope::new(), is_released: false };
+        let mut session = Session::new(self, &name);
         let again = reconcile(&mut session, &mut memory).await;
         let lookups = &self.watches.lookups;
         if !self.watches.etcds.contains(&name) {
@@ -167,7 +165,7 @@ impl Reconciler {
 }
 
 /// The reconciliation of one Etcd.
-struct Session<'a> {
+pub(super) struct Session<'a> {
     reconciler: &'a Reconciler,
     api: Namespaced<'a>,
     name: &'a Name,
@@ -175,6 +173,14 @@ struct Session<'a> {
     scope: Scope,
     /// Whether the finalizer was removed, after which no reconciliation may follow.
     is_released: bool,
+}
+
+impl<'a> Session<'a> {
+    pub(super) fn new(reconciler: &'a Reconciler, name: &'a Name) -> Self {
+        let (namespace, _) = name;
+        let api = Namespaced { client: &reconciler.client, namespace };
+        Self { reconciler, api, name, scope: Scope::new(), is_released: false }
+    }
 }
 
 impl Environment for Session<'_> {

@@ -9,6 +9,7 @@ use tokio::time::sleep;
 
 use super::client::{Namespaced, any_version, version};
 use crate::controller::change::record::record_object;
+use crate::controller::diff::without_edited_copies;
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::{Kind, Resource};
 use crate::controller::observe::REVISION;
@@ -17,7 +18,7 @@ use crate::controller::ops_task::full_snapshot;
 use crate::controller::plan::{VersionedRef, Write};
 use crate::controller::render::verification_name;
 use crate::etcd::json::own::without_nulls;
-use crate::etcd::raw::{at, items_of};
+use crate::etcd::raw::at;
 use crate::etcd::{ALLOW_QUORUM_LOSS, LEAVE_FINALIZER, OwnedStatus};
 use crate::kubernetes::{CallError, Target};
 use crate::member::format::encode;
@@ -145,8 +146,8 @@ impl Namespaced<'_> {
         self.patch_status(Resource::Etcd, &etcd.name, patch).await
     }
 
-    /// An apply knows a port by its number and protocol. After a person has changed one, the rendered port would be a second one
-    /// of that name, so the list is replaced first.
+    /// An apply knows the entries of a list by their keys, such as a port's number and protocol. After a person has edited
+    /// a key, the rendered entry would be a second one, so the edited one is replaced first.
     async fn apply_object(
         self,
         kind: Kind,
@@ -154,18 +155,28 @@ impl Namespaced<'_> {
         uid: Option<&String>,
     ) -> Result<Value, CallError> {
         let resource = Resource::Object(kind);
+        let wanted = at(object, "spec");
         let applied = self.apply(resource, object, uid).await;
-        let rejection = applied.as_ref().err().and_then(CallError::answer).unwrap_or_default();
-        let has_duplicate_port = rejection.contains(".ports[") && rejection.contains("Duplicate value");
-        if uid.is_none() || !has_duplicate_port {
+        let has_copy = match &applied {
+            Ok(stored) => without_edited_copies("", wanted, at(stored, "spec")) != *at(stored, "spec"),
+            Err(error) => error.answer().is_some_and(|rejection| rejection.contains("Duplicate value")),
+        };
+        let Some(uid) = uid else { return applied };
+        if !has_copy {
             return applied;
         }
+
         let name = at(object, "metadata.name").as_str().unwrap_or_default();
-        let patch =
-            Patch::Strategic(json!({"metadata": {"uid": uid}, "spec": replacing_ports(kind, object)}));
-        let (api, target) = self.request("patch", resource, name);
-        target.call(api.patch(name, &PatchParams::default(), &patch)).await?;
-        self.apply(resource, object, uid).await
+        let Some(live) = self.get(resource, name).await? else { return applied };
+        let spec = without_edited_copies("", wanted, at(&live.data, "spec"));
+        let resource_version = live.metadata.resource_version.unwrap_or_default();
+        self.merge(
+            resource,
+            &VersionedRef { resource_version, ..any_version(name, uid) },
+            json!({"spec": spec}),
+        )
+        .await?;
+        self.apply(resource, object, Some(uid)).await
     }
 
     async fn set_finalizer(self, etcd: &Etcd, with_ours: bool) -> Result<(), CallError> {
@@ -201,22 +212,6 @@ impl Namespaced<'_> {
         }
         Ok(())
     }
-}
-
-/// Returns the strategic merge patch for the spec of a Service or a StatefulSet that leaves it only the rendered ports.
-fn replacing_ports(kind: Kind, object: &Value) -> Value {
-    let ports = |parent: &Value| -> Value {
-        items_of(at(parent, "ports")).iter().cloned().chain([json!({"$patch": "replace"})]).collect()
-    };
-    if kind == Kind::Service {
-        return json!({"ports": ports(at(object, "spec"))});
-    }
-    let containers = items_of(at(object, "spec.template.spec.containers")).iter();
-    let with_ports = containers.filter(|container| container.get("ports").is_some());
-    let patches: Value = with_ports
-        .map(|container| json!({"name": at(container, "name"), "ports": ports(container)}))
-        .collect();
-    json!({"template": {"spec": {"containers": patches}}})
 }
 
 /// Returns the fields of the status that differ, as a merge patch.

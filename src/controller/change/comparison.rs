@@ -2,7 +2,7 @@
 
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Cost, Draft, Mechanism, Priority, Progress, Proposal, Write};
-use crate::etcd::annotations::ALLOW_SOURCE_REMOVAL;
+use crate::etcd::annotations::{ALLOW_PAUSE, ALLOW_SOURCE_REMOVAL};
 use crate::member::Action;
 use crate::member::comparison::{Comparison, SEE_PAGE, Verdict};
 
@@ -12,15 +12,21 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
     let difference = observed.difference();
     // Dead members leave first, and can't be compared.
     let is_leaving = draft.is_open(Mechanism::SourceStop) || draft.is_open(Mechanism::Departure);
-    let is_needed = !held.is_empty() || difference.is_some();
+    let is_wished = observed.wished_comparison().is_some() && observed.latest_comparison().is_none();
+    let is_needed = !held.is_empty() || difference.is_some() || is_wished;
     if observed.target.pods == 0 || !is_needed {
         return Progress::Done;
+    }
+    let down = observed.held_and_down_sources();
+    if !down.is_empty() {
+        return await_down(observed, &down, difference.is_some());
     }
     let Some(pod) = observed.comparing_pod().or_else(|| choose_pod(observed)) else {
         return Progress::Waits("no member can compare the keys now".to_owned());
     };
-    let request =
-        Proposal::new(Write::task(pod, occasion, Action::CompareMembers), Cost::Turn, Priority::Operation);
+    let allows_pause = observed.wished_comparison() == Some(ALLOW_PAUSE);
+    let action = if allows_pause { Action::HashMembers } else { Action::CompareMembers };
+    let request = Proposal::new(Write::task(pod, occasion, action), Cost::Turn, Priority::Operation);
     let preface = match held.first() {
         Some(next) => format!("{next} is removed once all others are healthy: "),
         None => "the keys are compared again once all members are healthy: ".to_owned(),
@@ -29,27 +35,49 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
     if let Err(why) = draft.check(observed, &Proposal { cost: Cost::Voter, ..request.clone() }) {
         return if is_leaving { Progress::Done } else { why.after(&preface) };
     }
-    let comparing = format!("{} compares the keys of all members", pod.name);
+    let percent = pod.stamp.comparing.map(|percent| format!(" ({percent}%)")).unwrap_or_default();
+    let comparing = format!("{} compares the keys of all members{percent}", pod.name);
     if observed.comparing_pod().is_none() {
         return draft.propose(Mechanism::Comparison, request, comparing);
     }
     match observed.requested_comparison() {
         Some(Comparison { verdict: Verdict::NoHash, message, .. }) if !held.is_empty() => {
             Progress::Stalled(format!(
-                "{message}. Check the data yourself, and let the source leave: kubectl annotate etcd {} -n {} --overwrite \
-             {ALLOW_SOURCE_REMOVAL}={}",
-                observed.etcd.name,
-                observed.etcd.namespace,
-                held.join(",")
+                "{message}. {SEE_PAGE}#nothing-was-compared. Or check the data yourself, and let the source leave: {}",
+                command_to_allow(observed, &held)
             ))
         }
         _ if let Some(difference) = difference => Progress::Stalled(difference),
-        Some(Comparison { message, .. }) => {
-            Progress::Waits(format!("{comparing} again: {message}. {SEE_PAGE}"))
-        }
+        Some(Comparison { message, .. }) => Progress::Waits(format!(
+            "{comparing} again: {message}. {SEE_PAGE}, also for {ALLOW_SOURCE_REMOVAL}"
+        )),
         None if observed.upgrade.is_some() => Progress::Waits(format!("{comparing} after its upgrade")),
         None => Progress::Working(comparing),
     }
+}
+
+fn await_down(observed: &Observed, down: &[&str], has_difference: bool) -> Progress {
+    let names = down.join(", ");
+    let command = command_to_allow(observed, down);
+    if has_difference {
+        return Progress::Stalled(format!(
+            "the members differ, and the right copy may be on {names}, which is down: start it. If you don't need its data: {command}"
+        ));
+    }
+    Progress::Waits(format!(
+        "{names} can't be compared, and leaves once it has been down for five minutes. To remove it now: {command}"
+    ))
+}
+
+fn command_to_allow(observed: &Observed, names: &[&str]) -> String {
+    let etcd = &observed.etcd;
+    let names: Vec<&str> = observed.named_sources().into_iter().chain(names.iter().copied()).collect();
+    format!(
+        "kubectl annotate etcd {} -n {} --overwrite {ALLOW_SOURCE_REMOVAL}={}",
+        etcd.name,
+        etcd.namespace,
+        names.join(",")
+    )
 }
 
 /// Chooses the last free pod, since the first one gets most other requests.

@@ -3,7 +3,7 @@
 
 use std::cmp::Reverse;
 
-use crate::controller::observe::membership::{is_own, listed};
+use crate::controller::observe::membership::{is_down, is_own, listed};
 use crate::controller::observe::node::how_to_fence;
 use crate::controller::observe::source_set::leaving;
 use crate::controller::observe::{Observed, Pod};
@@ -13,8 +13,8 @@ use crate::member::{Config, EvictionRequest, MemberId, RemovalRequest, Role, Vol
 /// A member that another one has to remove.
 pub(super) struct Eviction {
     pub(super) request: EvictionRequest,
-    /// Whether it is unhealthy. Its removal then makes the cluster more robust.
-    pub(super) is_dead: bool,
+    /// Whether it is down, or has no vote. Its removal then makes the cluster more robust.
+    pub(super) is_down: bool,
 }
 
 /// Proposes that a member leaves. With `gives_up`, the others needn't be healthy.
@@ -30,6 +30,10 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
     let Some(evictions) = evictions(observed) else { return Progress::Done };
     if draft.is_open(Mechanism::SourceStop) {
         return Progress::Done;
+    }
+    let is_shrinking = observed.target.members < observed.target.pods;
+    if is_shrinking && let Some(advice) = super::size::advise_size(observed) {
+        return Progress::Stalled(format!("no member can leave. {}", advice.sentence()));
     }
     if !evictions.is_empty() {
         return evict(observed, draft, &evictions);
@@ -78,7 +82,7 @@ pub(super) fn evictions(observed: &Observed) -> Option<Vec<Eviction>> {
     let mut all: Vec<Eviction> = own.chain(retired_sources(observed)).collect();
     // A StatefulSet stops its last pod first.
     let ordinal = |eviction: &Eviction| observed.source_set(&eviction.request.name).map(|set| set.ordinal);
-    all.sort_by_key(|eviction| (!eviction.is_dead, Reverse(ordinal(eviction))));
+    all.sort_by_key(|eviction| (!eviction.is_down, Reverse(ordinal(eviction))));
     Some(all)
 }
 
@@ -91,7 +95,7 @@ pub(super) fn stranded(observed: &Observed, config: &Config, ordinal: u32) -> Op
     }
     let member = observed.member_id(ordinal).filter(|id| !observed.is_evicted(*id))?;
     let peer_urls = config.peer_urls(ordinal);
-    Some(Eviction { request: EvictionRequest { member, name, peer_urls }, is_dead: true })
+    Some(Eviction { request: EvictionRequest { member, name, peer_urls }, is_down: true })
 }
 
 /// Lists the members of the source cluster that are still in the cluster, that the spec no longer lists, and that wait
@@ -107,7 +111,7 @@ fn retired_sources(observed: &Observed) -> Vec<Eviction> {
             name: source.name.clone(),
             peer_urls: source.peer_urls.clone(),
         };
-        Some(Eviction { request, is_dead: entry.unhealthy || entry.learner })
+        Some(Eviction { request, is_down: is_down(observed, entry.id) || entry.learner })
     });
     retired.collect()
 }
@@ -128,7 +132,7 @@ fn evict(observed: &Observed, draft: &mut Draft, evictions: &[Eviction]) -> Prog
         return Progress::Waits(format!("no member that remains can remove {}", request.name));
     };
     // The removal of a dead member needs none of the dead ones, and they come first.
-    let dead = evictions.iter().take_while(|eviction| eviction.is_dead);
+    let dead = evictions.iter().take_while(|eviction| eviction.is_down);
     let proposal = Proposal {
         excused: dead.map(|dead| dead.request.name.clone()).collect(),
         preface: format!("{} is removed once all others are healthy: ", request.name),

@@ -5,6 +5,7 @@
 //! |---|---|
 //! | `adoption` | which objects of an earlier Etcd of this name become this one's |
 //! | `size` | how many pods are needed while members leave |
+//! | `needed_claims` | which PVCs are protected while the API server can't read Etcds |
 //! | `record` | which cluster is recorded as the Etcd's |
 //! | `restart` | which pod restarts next, and what that costs |
 //! | `revocation` | which requests to members are of no use any more |
@@ -19,6 +20,7 @@ mod departure;
 pub(super) mod growth;
 mod hibernation;
 mod image;
+mod needed_claims;
 mod objects;
 pub(crate) mod operation;
 pub(super) mod record;
@@ -27,7 +29,7 @@ mod returning;
 mod revocation;
 mod rollout;
 pub(super) mod secrets;
-mod size;
+pub(super) mod size;
 mod snapshot_first;
 mod source_stop;
 pub(crate) mod takeover;
@@ -48,6 +50,7 @@ pub(super) fn shape(mut derived: Derived) -> Observed {
     autoscaling::shape(&mut derived);
     hibernation::shape(&mut derived);
     size::shape(&mut derived);
+    needed_claims::shape(&mut derived);
     image::shape(&mut derived);
     timing::shape(&mut derived);
     let mut security = tls::shape(&mut derived);

@@ -1,8 +1,9 @@
 //! A change is complete once every member has a pod, and has started in it.
 
-use crate::controller::etcd::Etcd;
+use super::operation::Remedy;
+use super::size::advise_size;
 use crate::controller::observe::membership::{has_lost_quorum, has_quorum};
-use crate::controller::observe::node::{command_to_delete, command_to_replace};
+use crate::controller::observe::node::{CHECK_REQUESTS, command_to_delete};
 use crate::controller::observe::{Derived, Observed, Pod, ReportState};
 use crate::controller::plan::Progress;
 use crate::controller::render::backup_store;
@@ -17,6 +18,14 @@ pub(super) fn next(observed: &Observed) -> Progress {
     let absent =
         ordinals.into_iter().filter_map(|ordinal| Some((ordinal, progress_of_member(observed, ordinal)?)));
     match absent.min_by_key(|(_, progress)| !progress.is_stalled()) {
+        // The member's own message may advise a step that loses writes.
+        Some((ordinal, Progress::Stalled(_))) if let Some(advice) = advise_size(observed) => {
+            Progress::Stalled(format!(
+                "{} doesn't serve. {}",
+                observed.etcd.pod_name(ordinal),
+                advice.sentence()
+            ))
+        }
         Some((ordinal, Progress::Stalled(why))) if let Some(remedy) = find_remedy(observed, ordinal) => {
             Progress::Stalled(format!("{}. {remedy}", why.trim_end_matches('.')))
         }
@@ -54,9 +63,8 @@ impl Cause {
 /// Names the command that helps if a member's volume is lost for good.
 fn find_remedy(observed: &Observed, ordinal: u32) -> Option<String> {
     let etcd = &observed.etcd;
-    let Etcd { name, namespace, .. } = etcd;
     if needs_backup(observed) {
-        return Some(format!("To restore the latest backup: etcd-warden restore {name} -n {namespace}"));
+        return Some(advise(observed, "To restore the latest backup", Remedy::Restore));
     }
     let pod = observed.pod(ordinal)?;
     if !observed.is_broken(pod) || observed.succession().is_some() || observed.record.is_none() {
@@ -69,9 +77,12 @@ fn find_remedy(observed: &Observed, ordinal: u32) -> Option<String> {
     if !is_lost(&pod) && !frees_room {
         return None;
     }
+    if observed.may_only_lack_room(pod) && (has_quorum(observed) || have_others_a_lasting_quorum(observed)) {
+        return Some(CHECK_REQUESTS.to_owned());
+    }
     let new_volume = "If its volume stays unusable, give the member a new one";
     if has_quorum(observed) {
-        return Some(format!("{new_volume}: {}", command_to_replace(etcd, &etcd.member(ordinal))));
+        return Some(advise(observed, new_volume, Remedy::Replace(&etcd.member(ordinal))));
     }
     // No member of this Etcd can remove it, so it replaces itself on an empty volume.
     if have_others_a_lasting_quorum(observed) {
@@ -85,12 +96,18 @@ fn find_remedy(observed: &Observed, ordinal: u32) -> Option<String> {
     Some(if !etcd.status.other_voters.is_empty() {
         "If its volume stays unusable, see docs/lost-nodes.md#a-shared-cluster".to_owned()
     } else if survivors > 0 {
-        format!(
-            "If the lost volumes won't return, go on from a surviving member: etcd-warden recover {name} -n {namespace}"
-        )
+        advise(observed, "If the lost volumes won't return, go on from a surviving member", Remedy::Recover)
     } else {
-        "No other volume has the data. If it stays unusable, see docs/recover.md".to_owned()
+        "No other member of this Etcd has the data. If its volume stays unusable, see docs/recover.md"
+            .to_owned()
     })
+}
+
+fn advise(observed: &Observed, purpose: &str, remedy: Remedy<'_>) -> String {
+    match remedy.command(observed) {
+        Ok(command) => format!("{purpose}: {command}"),
+        Err(fault) => format!("No operation can repair that yet: {}", fault.message),
+    }
 }
 
 /// Whether the members of other Etcds that serve from lasting volumes are a quorum of all voters.

@@ -3,10 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::controller::observe::membership::{has_vote, others, seen_in_cluster};
+use crate::controller::observe::membership::{has_lost_quorum, has_vote, others, seen_in_cluster};
 use crate::controller::observe::{Derived, LiveObject, Pod, ReportState};
 use crate::etcd::MemberNames;
-use crate::member::MemberId;
+use crate::member::{MemberId, Volume, WaitReason};
 
 pub(super) fn shape(observed: &mut Derived) {
     if observed.target.members > 0 && observed.held_pods().is_none() {
@@ -26,7 +26,7 @@ pub(super) fn shape(observed: &mut Derived) {
 /// Returns how many pods there must be: the wanted ones, and every pod up to the last one whose member hasn't left.
 fn needed_pods(observed: &Derived) -> u32 {
     let wanted = observed.target.members;
-    if !has_begun(observed) {
+    if !has_begun(observed) || are_further_pods_unused(observed, wanted) {
         return wanted;
     }
     let existing = observed.stateful_set().and_then(LiveObject::replicas).unwrap_or_default();
@@ -35,6 +35,76 @@ fn needed_pods(observed: &Derived) -> u32 {
     let last =
         (wanted..existing.max(known)).rev().find(|ordinal| !is_out(observed, *ordinal, is_size_announced));
     last.map_or(wanted, |last| last.saturating_add(1))
+}
+
+/// Whether an Etcd was created over fewer volumes than it has pods, and nothing has started since.
+fn are_further_pods_unused(observed: &Derived, wanted: u32) -> bool {
+    let existing = observed.stateful_set().and_then(LiveObject::replicas).unwrap_or_default();
+    let is_unused = |ordinal: u32| {
+        let Some(pod) = observed.pod(ordinal) else { return false };
+        let Some(report) = pod.report() else { return false };
+        if ordinal < wanted {
+            report.role.is_none() && pod.stamp.stored_replicas == Some(wanted)
+        } else {
+            report.volume == Volume::Empty && report.id.is_none()
+        }
+    };
+    observed.cluster_record().is_none()
+        && observed.etcd.status.bootstrap_attempt.is_none()
+        && observed.etcd.spec.source().is_none()
+        && (0..existing.max(observed.etcd.pods_of_known_members())).all(is_unused)
+}
+
+/// Returns how many pods the voters need that the waiting members' data lists.
+fn stored_replicas(observed: &Derived) -> Option<u32> {
+    let waits = |pod: &&Pod| pod.wait_reason().is_some_and(|why| why != WaitReason::ForeignData);
+    observed.pods.iter().filter(waits).filter_map(|pod| pod.stamp.stored_replicas).max()
+}
+
+/// Another `spec.replicas`, without which the cluster can't return with all its data.
+pub(in crate::controller) struct SizeAdvice {
+    pub(in crate::controller) action: String,
+    pub(in crate::controller) evidence: &'static str,
+    pub(in crate::controller) command: String,
+}
+
+impl SizeAdvice {
+    pub(super) fn sentence(&self) -> String {
+        format!("Since {}, {}: {}", self.evidence, self.action, self.command)
+    }
+}
+
+pub(in crate::controller) fn advise_size(observed: &Derived) -> Option<SizeAdvice> {
+    let etcd = &observed.etcd;
+    let remaining = || observed.pods.iter().filter(|pod| pod.ordinal < etcd.spec.replicas);
+    if etcd.spec.replicas == 0 || observed.succession().is_some() || remaining().any(Pod::proves_quorum) {
+        return None;
+    }
+    // A join freezes the number, and without any data only a backup helps.
+    let is_empty = |pod: &Pod| pod.report().is_some_and(|report| report.volume == Volume::Empty);
+    if observed.is_joining() || observed.pods.iter().all(is_empty) {
+        return None;
+    }
+    let is_stuck = has_lost_quorum(observed)
+        || remaining()
+            .any(|pod| observed.is_broken(pod) || pod.wait_reason() == Some(WaitReason::RolledBack));
+
+    let stored = stored_replicas(observed)
+        .filter(|stored| *stored > observed.target.pods || are_further_pods_unused(observed, *stored));
+    let (replicas, evidence) = match stored {
+        Some(stored) if stored != etcd.spec.replicas => {
+            (stored, "the stored data lists another number of voters")
+        }
+        None if is_stuck && observed.target.members < observed.target.pods => {
+            (observed.target.pods, "no member that would remain has a quorum")
+        }
+        _ => return None,
+    };
+    Some(SizeAdvice {
+        action: format!("first set spec.replicas to {replicas}, which keeps all data"),
+        evidence,
+        command: format!("kubectl scale etcd {} -n {} --replicas={replicas}", etcd.name, etcd.namespace),
+    })
 }
 
 /// Whether a cluster was formed or joined, or may be at any moment.

@@ -70,7 +70,7 @@ fn next_to_stop(observed: &Observed) -> Result<&SourceSet, Progress> {
         observed.pods.iter().any(|pod| pod.eviction_requested == Some(eviction.request.member))
     };
     let Some(first) = evictions.first() else { return Err(Progress::Done) };
-    if first.is_dead || evictions.iter().any(is_asked) {
+    if first.is_down || evictions.iter().any(is_asked) {
         return Err(Progress::Done);
     }
     let set = observed.source_set(&first.request.name).ok_or(Progress::Done)?;

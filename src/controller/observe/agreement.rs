@@ -1,19 +1,25 @@
 //! Whether the members have the same keys, as their agents report it, and so which source members may leave.
 
-use jiff::SignedDuration;
-
 use super::derived::Derived;
-use super::membership::{is_own, listed, seen_in_cluster};
+use super::membership::{is_dead, is_down, is_own, listed};
 use super::pod::Pod;
-use super::source_set::{SourceSet, leaving};
+use super::source_set::leaving;
 use crate::controller::safeguard::Safeguard;
 use crate::etcd::MEMBERS_AGREE;
-use crate::etcd::annotations::{ALLOW_SOURCE_REMOVAL, member_names};
-use crate::member::comparison::{Comparison, SEE_PAGE, Verdict};
+use crate::etcd::annotations::{ALLOW_PAUSE, ALLOW_SOURCE_REMOVAL, COMPARE, member_names};
+use crate::member::comparison::{Comparison, SEE_PAGE, Scope, Verdict};
 use crate::member::{Listed, MemberId};
 
-/// Time for a machine to restart.
-const RESTARTS_WITHIN: SignedDuration = SignedDuration::from_mins(5);
+/// Why a source voter may leave once the spec no longer lists it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Clearance {
+    /// A current comparison has found it equal to the voters that stay.
+    Equal,
+    /// A person has named it.
+    Named,
+    /// It is dead, and no difference is known.
+    Dead,
+}
 
 impl Derived {
     fn listed_members(&self) -> impl Iterator<Item = &Listed> {
@@ -33,20 +39,32 @@ impl Derived {
     /// Returns the occasion of the comparison that is needed now. A known difference is checked until it ends.
     pub(in crate::controller) fn comparison_occasion(&self) -> Option<String> {
         let had_difference = self.is_joined() && self.recorded_difference().is_some();
-        let is_needed = had_difference || self.listed_members().any(|member| self.is_retired(member));
+        let is_needed = had_difference
+            || self.wished_comparison().is_some()
+            || self.listed_members().any(|member| self.is_retired(member));
         if !is_needed || self.pods_lack_comparisons {
             return None;
         }
         let voters: Vec<String> = self.remaining_voters().iter().map(ToString::to_string).collect();
-        Some(format!("generation {}, voters {}", self.etcd.generation, voters.join(" ")))
+        let wish = self.wished_comparison().map(|wish| format!(", {wish}")).unwrap_or_default();
+        Some(format!("generation {}, voters {}{wish}", self.etcd.generation, voters.join(" ")))
+    }
+
+    /// Returns the value of the annotation with which a person requests a comparison.
+    pub(in crate::controller) fn wished_comparison(&self) -> Option<&str> {
+        if !self.is_joined() || (self.etcd.sources() == 0 && self.recorded_difference().is_none()) {
+            return None;
+        }
+        self.etcd.annotations.get(COMPARE).map(String::as_str)
     }
 
     /// Returns the pod that was asked for that comparison, if it can still answer.
     pub(in crate::controller) fn comparing_pod(&self) -> Option<&Pod> {
         let occasion = self.comparison_occasion()?;
-        self.pods
-            .iter()
-            .find(|pod| pod.comparison_requested.as_ref() == Some(&occasion) && pod.proves_quorum())
+        // A comparison can make its own member unready for a moment.
+        let mut able =
+            self.pods.iter().filter(|pod| pod.is_voter() && !pod.is_terminating && !pod.is_unresponsive());
+        able.find(|pod| pod.comparison_requested.as_ref() == Some(&occasion))
     }
 
     pub(in crate::controller) fn requested_comparison(&self) -> Option<&Comparison> {
@@ -73,13 +91,42 @@ impl Derived {
 
     /// Says which members differ. Only a comparison that finds them equal ends a difference.
     pub(in crate::controller) fn difference(&self) -> Option<String> {
-        match self.latest_comparison() {
+        let latest = self.latest_comparison().or_else(|| self.requested_difference());
+        let needs_hash = self.has_difference_in_hashes();
+        match latest {
             Some(Comparison { verdict: Verdict::Different, message, .. }) => {
-                Some(format!("{message}. {SEE_PAGE}"))
+                let check = if needs_hash {
+                    format!(" Only {COMPARE}={ALLOW_PAUSE} checks that again.")
+                } else {
+                    String::new()
+                };
+                Some(format!(
+                    "{message}.{check} A source member leaves only if {ALLOW_SOURCE_REMOVAL} names it. {SEE_PAGE}"
+                ))
             }
-            Some(Comparison { verdict: Verdict::Equal, .. }) => None,
+            Some(Comparison { verdict: Verdict::Equal, scope, .. }) if scope.is_none() || !needs_hash => None,
             _ => self.recorded_difference().cloned(),
         }
+    }
+
+    /// Returns a difference that answers a standing request, even if the spec has changed since.
+    fn requested_difference(&self) -> Option<&Comparison> {
+        self.pods.iter().find_map(|pod| {
+            let comparison = pod.stamp.comparison.as_ref()?;
+            let is_requested =
+                comparison.occasion.is_some() && comparison.occasion == pod.comparison_requested;
+            (is_requested && comparison.verdict == Verdict::Different).then_some(comparison)
+        })
+    }
+
+    /// Whether the known difference is one that reading the present keys may miss.
+    pub(in crate::controller) fn has_difference_in_hashes(&self) -> bool {
+        self.requested_difference().is_some_and(|comparison| comparison.scope == Some(Scope::History))
+            || self
+                .etcd
+                .status
+                .condition(MEMBERS_AGREE)
+                .is_some_and(|condition| condition.reason == "HashesDiffer")
     }
 
     fn recorded_difference(&self) -> Option<&String> {
@@ -87,24 +134,59 @@ impl Derived {
         (condition.status == "False").then_some(&condition.message)
     }
 
-    /// Names the source members that would leave, if their data were known to be on the other members.
-    pub(in crate::controller) fn held_sources(&self) -> Vec<&str> {
-        if self.pods_lack_comparisons || !Safeguard::CompareBeforeRemoval.is_on() {
-            return Vec::new();
-        }
-        let held = self.listed_members().filter(|member| self.is_retired(member) && !self.may_leave(member));
-        held.map(|member| member.name.as_str()).collect()
+    /// Decides whether a source voter may leave. The first row that matches counts.
+    fn clearance(&self, source: &Listed) -> Option<Clearance> {
+        let is_undisputed = self.difference().is_none();
+        let rows = [
+            (Clearance::Equal, is_undisputed && self.is_found_equal(source)),
+            (Clearance::Named, self.is_allowed_by_name(source)),
+            (Clearance::Dead, is_undisputed && is_dead(self, source.id)),
+        ];
+        rows.into_iter().find_map(|(clearance, matches)| matches.then_some(clearance))
     }
 
-    fn may_leave(&self, source: &Listed) -> bool {
-        let is_asked = self.pods.iter().any(|pod| pod.eviction_requested == Some(source.id));
-        let is_stopped = self.source_set(&source.name).is_some_and(SourceSet::has_dropped);
-        let has_begun = is_stopped || (is_asked && !self.has_doubts());
-        source.learner
-            || self.is_dead(source)
-            || has_begun
-            || self.is_allowed_by_name(source)
-            || self.is_cleared_by_comparison(source)
+    fn retired_voters_with(&self, clearance: Option<Clearance>) -> impl Iterator<Item = &Listed> {
+        let is_checked = !self.pods_lack_comparisons && Safeguard::CompareBeforeRemoval.is_on();
+        let retired = self
+            .listed_members()
+            .filter(move |member| is_checked && !member.learner && self.is_retired(member));
+        retired.filter(move |source| self.clearance(source) == clearance)
+    }
+
+    /// Names the source members that would leave, if their data were known to be on the other members.
+    pub(in crate::controller) fn held_sources(&self) -> Vec<&str> {
+        self.retired_voters_with(None).map(|source| source.name.as_str()).collect()
+    }
+
+    /// Names those of them that are down, and so can't be compared.
+    pub(in crate::controller) fn held_and_down_sources(&self) -> Vec<&str> {
+        let down =
+            self.retired_voters_with(None).filter(|source| source.unhealthy && is_down(self, source.id));
+        down.map(|source| source.name.as_str()).collect()
+    }
+
+    /// Whether a source member that the spec no longer lists is down, whether it may leave or not.
+    pub(in crate::controller) fn is_retired_and_down(&self, name: &str) -> bool {
+        self.listed_members()
+            .any(|member| member.name == name && self.is_retired(member) && is_down(self, member.id))
+    }
+
+    /// Names the source members that leave because a person has named them.
+    pub(in crate::controller) fn named_sources(&self) -> Vec<&str> {
+        self.retired_voters_with(Some(Clearance::Named)).map(|source| source.name.as_str()).collect()
+    }
+
+    /// Names the source members that leave without a comparison, and without a person's consent.
+    pub(in crate::controller) fn dead_sources(&self) -> Vec<&str> {
+        self.retired_voters_with(Some(Clearance::Dead)).map(|source| source.name.as_str()).collect()
+    }
+
+    /// Whether the cluster is known to have every source member of the join still.
+    pub(in crate::controller) fn has_all_sources(&self) -> bool {
+        let mut joined =
+            self.etcd.status.bootstrap_with_existing_cluster.iter().flat_map(|joined| &joined.members);
+        joined
+            .all(|source| self.listed_members().any(|member| member.name == source.name && !member.unhealthy))
     }
 
     /// Messages have a member's real name, so that counts too, unless several members may have it.
@@ -115,50 +197,8 @@ impl Derived {
         member_names(allowed).any(|name| name == source.name || Some(name) == unique)
     }
 
-    /// Whether a comparison was tried, and the last one hasn't found the members equal.
-    fn has_doubts(&self) -> bool {
-        self.etcd.status.condition(MEMBERS_AGREE).is_some_and(|condition| condition.status != "True")
-    }
-
-    /// Whether every voter of this Etcd finds a member unhealthy. If it may have the only right copy, a restart isn't enough.
-    fn is_dead(&self, source: &Listed) -> bool {
-        let is_healthy =
-            seen_in_cluster(self).flatten().any(|member| member.id == source.id && !member.unhealthy);
-        let since = self.pods.iter().filter_map(|pod| pod.stamp.unhealthy_since.get(&source.id)).min();
-        let may_return = match (since, self.time_to_return()) {
-            (Some(since), Some(time)) => !self.is_older(since, time),
-            _ => false,
-        };
-        source.unhealthy && !is_healthy && !may_return
-    }
-
-    /// Returns how long a source member that is down stays. On a slow disk, a member doesn't answer while it computes its hash.
-    fn time_to_return(&self) -> Option<SignedDuration> {
-        if self.has_doubts() {
-            return Some(RESTARTS_WITHIN);
-        }
-        self.comparing_pod()?;
-        // After a failed attempt, it is more likely to be down for good.
-        Some(if self.requested_comparison().is_some() {
-            SignedDuration::from_mins(1)
-        } else {
-            RESTARTS_WITHIN
-        })
-    }
-
-    fn is_cleared_by_comparison(&self, source: &Listed) -> bool {
+    fn is_found_equal(&self, source: &Listed) -> bool {
         let Some(comparison) = self.requested_comparison() else { return false };
-        let Some(remaining) = comparison.group_of(&self.remaining_voters()) else { return false };
-        match comparison.verdict {
-            Verdict::Equal => remaining.contains(&source.id),
-            // A person has chosen the copy: the spec drops the member that differs, and keeps a source member that doesn't.
-            Verdict::Different => !remaining.contains(&source.id) && self.keeps_source_member(),
-            Verdict::NoHash | Verdict::Undecided => false,
-        }
-    }
-
-    fn keeps_source_member(&self) -> bool {
-        let mut kept = self.etcd.spec.source().into_iter().flat_map(|source| &source.members);
-        kept.any(|source| self.listed_members().any(|member| member.name == source.name && !member.learner))
+        comparison.group_of(&self.remaining_voters()).is_some_and(|group| group.contains(&source.id))
     }
 }

@@ -2,7 +2,9 @@
 
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
+use kube::ResourceExt as _;
 
+use crate::controller::render::{MANAGED_BY, MANAGER};
 use crate::etcd::checks::Quantity;
 
 /// How long a kubelet may take to grow a volume that is mounted. A driver that needs longer grows it only at the next mount.
@@ -25,6 +27,8 @@ pub(crate) struct Claim {
     pub(crate) is_deleted: bool,
     /// Whether Kubernetes deletes it with a StatefulSet or a pod, as a retention policy has it.
     pub(crate) has_owner: bool,
+    /// Whether it lacks the controller's label, as one that a person has created.
+    pub(crate) is_unlabelled: bool,
     pub(crate) class: Option<String>,
     /// The size that it requests, as the API server writes it.
     pub(crate) requested: String,
@@ -61,6 +65,7 @@ impl Claim {
             created: metadata.creation_timestamp.as_ref().map(|created| created.0),
             is_deleted: metadata.deletion_timestamp.is_some() || is_lost,
             has_owner: owners.any(|owner| ["StatefulSet", "Pod"].contains(&owner.kind.as_str())),
+            is_unlabelled: claim.labels().get(MANAGED_BY).is_none_or(|manager| manager != MANAGER),
             class: claim.spec.as_ref().and_then(|spec| spec.storage_class_name.clone()),
             requested: requests.and_then(|sizes| Some(sizes.get("storage")?.0.clone())).unwrap_or_default(),
             capacity: capacity.and_then(|sizes| Some(sizes.get("storage")?.0.clone())),

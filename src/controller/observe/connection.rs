@@ -54,6 +54,11 @@ impl MemberIds {
         !self.listed.is_empty()
     }
 
+    /// Whether the other Etcd's last lists have a member of this one.
+    pub(super) fn is_listed_by(&self, other: &Self) -> bool {
+        !self.own.is_disjoint(&other.listed)
+    }
+
     /// Whether no member of this Etcd answers, and the other one's present list has none of them.
     pub(super) fn is_removed_from(&self, other: &Self) -> bool {
         !self.is_current && other.is_current && other.listed.is_disjoint(&self.own)

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::claim::Claim;
 use super::deadline::Waits;
-use super::node::{Placement, blames_spec, how_to_fence};
+use super::node::{Blame, Placement, how_to_fence};
 use super::object::LiveObject;
 use super::pod::Pod;
 use super::quota::Trial;
@@ -168,8 +168,15 @@ impl Inputs {
         let has_volume = pod.claim.as_ref().is_some_and(|claim| claim.capacity.is_some());
         let finds_no_node = pod.placement == Placement::Unschedulable
             && has_volume
-            && !pod.trouble.as_deref().is_some_and(blames_spec);
+            && pod.trouble.as_deref().map(Blame::from_message) != Some(Blame::Spec);
         self.lost_node(pod).is_some() || finds_no_node
+    }
+
+    /// Whether a stranded pod may only request too much. No advice may delete its volume then.
+    pub(in crate::controller) fn may_only_lack_room(&self, pod: &Pod) -> bool {
+        self.is_stranded(pod)
+            && pod.placement == Placement::Unschedulable
+            && pod.trouble.as_deref().map(Blame::from_message) == Some(Blame::Unclear)
     }
 
     /// Returns why the last write of a kind has failed.

@@ -63,14 +63,34 @@ pub(in crate::controller) fn others(observed: &Derived) -> Others {
         Some(listed) => listed.iter().filter(|member| !member.learner && !is_own(observed, member)).count(),
         None => observed.etcd.status.other_voters.len(),
     };
-    Others { all: all.max(observed.etcd.sources()), dead: dead(observed).len() }
+    Others { all: all.max(observed.etcd.sources()), dead: unhealthy_others(observed).len() }
 }
 
-/// Finds voters that don't belong to this Etcd and don't answer: their ids and names.
-pub(in crate::controller) fn dead(observed: &Derived) -> BTreeMap<MemberId, String> {
+/// Finds voters that don't belong to this Etcd, and that any of its voters finds unhealthy: their ids and names.
+pub(in crate::controller) fn unhealthy_others(observed: &Derived) -> BTreeMap<MemberId, String> {
     let unhealthy = lists(observed).flatten().filter(|member| member.unhealthy && !member.learner);
     let others = unhealthy.filter(|member| !is_own(observed, member));
     others.map(|member| (member.id, member.name.clone())).collect()
+}
+
+/// Whether no member of this Etcd that has a quorum finds a member healthy, and there is such an observer.
+/// A member that is only busy still answers at its peer port.
+pub(in crate::controller) fn is_down(observed: &Derived, id: MemberId) -> bool {
+    seen_in_cluster(observed).next().is_some()
+        && seen_in_cluster(observed).flatten().all(|member| member.id != id || member.unhealthy)
+}
+
+/// Whether every such observer has found a member down for longer than a machine needs to restart.
+pub(in crate::controller) fn is_dead(observed: &Derived, id: MemberId) -> bool {
+    const RESTARTS_WITHIN: SignedDuration = SignedDuration::from_mins(5);
+    // An observer that has seen the member's removal no longer has a time for it.
+    let lists_it =
+        |pod: &&Pod| pod.report().is_some_and(|report| report.members.iter().any(|member| member.id == id));
+    let observers = observed.pods.iter().filter(|pod| pod.proves_quorum()).filter(lists_it);
+    let times: Vec<_> = observers.map(|pod| pod.stamp.unhealthy_since.get(&id)).collect();
+    is_down(observed, id)
+        && !times.is_empty()
+        && times.iter().all(|since| since.is_some_and(|since| observed.is_older(since, RESTARTS_WITHIN)))
 }
 
 /// Whether no member of this Etcd is in the cluster any more: each left, or was removed.

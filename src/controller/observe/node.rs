@@ -46,13 +46,39 @@ pub(super) fn condition<'p>(pod: &'p KubernetesPod, kind: &str, status: &str) ->
     pod.status.as_ref()?.conditions.iter().flatten().find(|it| it.type_ == kind && it.status == status)
 }
 
-/// Whether the scheduler's message names the pod's constraints or requests, and neither its volume nor a node that is down. A new
-/// volume wouldn't help then.
-pub(super) fn blames_spec(message: &str) -> bool {
-    let has_any = |words: &[&str]| words.iter().any(|word| message.contains(word));
-    has_any(&["node affinity/selector", "Insufficient"])
-        && !has_any(&["volume", "Volume", "node.kubernetes.io/"])
+/// What the scheduler's message blames. It counts the nodes for each reason, and doesn't say which of
+/// them has the pod's volume.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Blame {
+    /// The pod's constraints or requests. A new volume wouldn't help.
+    Spec,
+    /// A node that is down, or the volume's place.
+    Node,
+    /// Either of them.
+    Unclear,
 }
+
+impl Blame {
+    pub(super) fn from_message(message: &str) -> Self {
+        let has_any = |words: &[&str]| words.iter().any(|word| message.contains(word));
+        let lacks_room = has_any(&["Insufficient", "Too many pods", "exceed max volume count"]);
+        let is_constrained = has_any(&["node affinity/selector"]);
+        let names_lost_node = has_any(&["node.kubernetes.io/"]);
+        // Newer schedulers don't name a taint.
+        let may_be_node = names_lost_node || has_any(&["volume", "Volume", "untolerated taint(s)"]);
+        if !lacks_room && (!is_constrained || names_lost_node) {
+            Self::Node
+        } else if may_be_node {
+            Self::Unclear
+        } else {
+            Self::Spec
+        }
+    }
+}
+
+/// The advice for a pod whose spec may be all that keeps it from its volume.
+pub(in crate::controller) const CHECK_REQUESTS: &str = "Its volume may be intact: first lower the memory or CPU request in \
+    spec.etcd.resources, or check spec.schedulingConstraints. If its node is lost, see docs/lost-nodes.md";
 
 /// Says how the pods of lost nodes are removed.
 pub(crate) fn how_to_fence<'a>(nodes: impl IntoIterator<Item = &'a str>) -> String {

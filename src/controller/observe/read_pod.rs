@@ -18,7 +18,7 @@ use crate::etcd::desired::CONTAINER;
 use crate::member::format::decode;
 use crate::member::stamp::{Stamp, VALID};
 use crate::member::{
-    Action, ActionRequest, BACKUP_REPORT, BOOTSTRAP_PERMIT, EVICTION_REQUEST, EvictionRequest, MEMBER_REPORT,
+    ActionRequest, BACKUP_REPORT, BOOTSTRAP_PERMIT, EVICTION_REQUEST, EvictionRequest, MEMBER_REPORT,
     REMOVAL_REQUEST, RemovalRequest, Report, SNAPSHOT_REQUEST, SecurityReport, SnapshotRequest, TASK_REQUEST,
     Usage, WaitReason, Waiting,
 };
@@ -117,7 +117,7 @@ impl Pod {
     }
 
     pub(in crate::controller) fn set_task(&mut self, mut request: Option<ActionRequest>) {
-        let comparison = request.take_if(|request| request.task == Action::CompareMembers);
+        let comparison = request.take_if(|request| request.task.is_comparison());
         self.comparison_requested = comparison.map(|request| request.occasion);
         self.task_requested = request.map(|request| request.occasion);
     }

@@ -103,6 +103,7 @@ pub(in crate::controller) fn connected(
     // Without a list, the last one counts.
     let last_known = if own.has_list() { &[][..] } else { &etcd.status.other_voters };
     candidates.retain(|other| match &other.ids {
+        Some(ids) if is_leaving_with(etcd, other) && own.is_listed_by(ids) => true,
         Some(ids) => own.is_connected_to(ids) || other.names.iter().any(|name| last_known.contains(name)),
         None => own.lists_others() || !last_known.is_empty(),
     });
@@ -117,6 +118,13 @@ pub(in crate::controller) fn connected(
         }
     }
     candidates
+}
+
+/// Whether a joiner is deleted together with its source. The source's list drops the joiner's last
+/// member before that member's agent knows, and only the source can tell the agent.
+fn is_leaving_with(source: &Etcd, other: &RelatedEtcd) -> bool {
+    let are_deleted = source.is_terminating && other.is_terminating;
+    are_deleted && source.sources() == 0 && other.is_joiner && other.namespace == source.namespace
 }
 
 /// Members that have an id, with the URLs that they are registered with.

@@ -25,7 +25,7 @@ use super::write::{Need, Write};
 use crate::controller::kind::Kind;
 use crate::controller::observe::absence::{Absence, Cause};
 use crate::controller::observe::attendance::{absences, absences_elsewhere, count_other_voters};
-use crate::controller::observe::membership::{Voters, count_voters, dead};
+use crate::controller::observe::membership::{Voters, count_voters, unhealthy_others};
 use crate::controller::observe::setback::Setback;
 use crate::controller::observe::{CORRUPT, Derived, Inputs, Pod};
 use crate::controller::problem::{Problem, ProblemCode};
@@ -232,7 +232,8 @@ impl<'g> Gate<'g> {
             check_other_votes(self.observed).map_err(Progress::Stalled)?;
         }
         // The controller can't repair a voter of others.
-        let wait = if dead(self.observed).is_empty() { Progress::Waits } else { Progress::Stalled };
+        let wait =
+            if unhealthy_others(self.observed).is_empty() { Progress::Waits } else { Progress::Stalled };
         self.check_absences(proposal).map_err(wait)?;
         self.check_voters(proposal).map_err(Progress::Stalled)?;
         if let Some(unmet) = self.unmet(proposal)
@@ -266,13 +267,34 @@ impl<'g> Gate<'g> {
         // A remedy never waits for a member that waits for it.
         let awaits_it =
             |member: &String| proposal.priority == Priority::Remedy && self.await_alarm.contains(member);
-        let is_excused = |member: &String| proposal.excused.contains(member) || awaits_it(member);
+        let is_excused = |member: &String| {
+            proposal.excused.contains(member) || awaits_it(member) || self.can_do_without(proposal, member)
+        };
         match (proposal.cost, &absence.cause) {
             (Cost::Nothing, _) | (Cost::Turn | Cost::AllVoters, Cause::Pod | Cause::SeenBy(_)) => false,
             (_, Cause::Request) => !awaits_it(&absence.member),
             (Cost::Voter, Cause::Pod) => !is_excused(&absence.member),
             (Cost::Voter, Cause::SeenBy(other)) => !is_excused(&absence.member) && !is_excused(other),
         }
+    }
+
+    /// Whether a proposal needn't wait for a source member that is down, and only stays for its data.
+    /// That holds for repairs and a cancellation, if the other voters are a quorum.
+    fn can_do_without(&self, proposal: &Proposal, member: &str) -> bool {
+        let observed = self.observed;
+        let removes = matches!(proposal.write, Write::RequestRemoval(..) | Write::RequestEviction(..));
+        let leaving = proposal.excused.first().map(String::as_str);
+        // etcd may refuse a successor while a voter is down, so a healthy member isn't replaced.
+        let is_broken = leaving.is_some_and(|name| !observed.pod_of(name).is_some_and(Pod::proves_quorum));
+        let is_repair = proposal.priority <= Priority::Remedy || (removes && is_broken);
+        let is_cancellation = removes && observed.etcd.is_terminating;
+        let is_exempt = (is_repair && observed.held_and_down_sources().contains(&member))
+            || (is_cancellation && observed.is_retired_and_down(member));
+        if !is_exempt {
+            return false;
+        }
+        let Some(Voters { available, all }) = count_voters(observed, leaving) else { return false };
+        available.saturating_sub(usize::from(leaving.is_none())) >= quorum(all - usize::from(removes))
     }
 
     /// A member that is stopped for good stays a voter until the others have agreed on its removal.

@@ -91,7 +91,7 @@ fn works_on_data(pod: &Pod) -> bool {
     match pod.wait_reason() {
         Some(WaitReason::Restoring) => true,
         Some(WaitReason::CatchingUp) => report.members.iter().any(|member| member.learner),
-        _ => pod.open_task().is_some() || pod.snapshot_requested.is_some(),
+        _ => pod.open_task().is_some() || pod.snapshot_requested.is_some() || pod.stamp.comparing > Some(0),
     }
 }
 

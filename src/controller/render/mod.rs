@@ -14,6 +14,7 @@ mod inputs;
 mod local;
 mod members_service;
 mod names;
+mod needed_objects;
 mod peer_service;
 mod platform;
 mod pod;
@@ -52,6 +53,7 @@ pub(super) use inputs::{
 };
 pub(super) use members_service::members_service;
 pub use names::{claim_name, template as claim_template};
+pub(crate) use needed_objects::NeededClaims;
 pub(crate) use platform::Platform;
 pub(super) use pod::is_spread;
 pub(in crate::controller) use protection::wanted_root_password;

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::controller::render::{Kind, Part, Render, object, pod_selector};
+use crate::controller::render::{Kind, Part, Render, needed_objects, object, pod_selector};
 use crate::etcd::METRICS_PORT;
 
 pub(super) fn part(render: Render<'_>) -> Part {
@@ -15,8 +15,9 @@ pub(super) fn part(render: Render<'_>) -> Part {
         "ports": [{"name": "peer", "protocol": "TCP", "port": port, "targetPort": port}],
     }});
     // For a Prometheus without its operator. On the pods, they would restart the members.
-    let annotations =
+    let mut annotations =
         object(json!({"prometheus.io/scrape": "true", "prometheus.io/port": METRICS_PORT.to_string()}));
+    annotations.extend(object(json!(needed_objects::annotations(render))));
     Part {
         annotations,
         ..Part::new(Kind::Service, format!("{}-peer", render.etcd.name), "etcd-peer-service", content)

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use k8s_openapi::api::core::v1::ResourceRequirements;
 use serde_json::Value;
 
+use super::NeededClaims;
 use super::protection::Protection;
 use crate::controller::etcd::Etcd;
 use crate::etcd::IntOrText;
@@ -58,6 +59,7 @@ pub(crate) struct Target {
     pub(crate) starts: Starts,
     /// The last id of each member that has left since fewer were wanted, by pod.
     pub(crate) departed: BTreeMap<String, MemberId>,
+    pub(crate) needed_claims: NeededClaims,
 }
 
 impl Target {
@@ -88,6 +90,7 @@ impl Target {
             related_members: BTreeMap::new(),
             starts: Starts::default(),
             departed: BTreeMap::new(),
+            needed_claims: NeededClaims { ordinals: (0..etcd.spec.replicas).collect(), has_deleted: false },
         }
     }
 

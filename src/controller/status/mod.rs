@@ -38,6 +38,7 @@ use super::safeguard::Safeguard;
 use crate::etcd::desired::OwnSecret;
 use crate::etcd::{BOOTSTRAPPED, Binding, CrossVersionRef, MEMBERS_AGREE, OwnedSnapshot, OwnedStatus};
 use crate::member::Authentication;
+#[cfg(test)]
 pub(super) use recommendations::recommend;
 
 pub use conditions::conditions_written;
@@ -65,7 +66,7 @@ pub(super) fn status(observed: &Observed, plan: &Plan) -> OwnedStatus {
     status.former_clusters = former_clusters(observed, &plan.status);
     status.other_voters = other_voters(observed);
     record_authentication(observed, &mut status);
-    status.recommendations = recommend(observed, &observed.target, &status);
+    status.recommendations = recommendations::recommend_with_remedies(observed, &status);
     let peers = &observed.security.next.peers;
     status.peer_url_tls_enabled = (peers.level.min(peers.before) == Level::Tls).then_some(true);
     if let Some(secrets) = &observed.secrets {

@@ -5,15 +5,16 @@ use std::collections::BTreeMap;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
+use crate::controller::change::operation::Remedy;
+use crate::controller::change::size::{SizeAdvice, advise_size};
 use crate::controller::etcd::Etcd;
-use crate::controller::observe::node::command_to_replace;
 use crate::controller::observe::quota::quantity;
-use crate::controller::observe::{Inputs, Pod};
+use crate::controller::observe::{Inputs, Observed, Pod};
 use crate::controller::render::{Target, backup_store, wanted_root_password};
 use crate::etcd::checks::Quantity;
 use crate::etcd::desired::default_resources;
 use crate::etcd::{Minor, OwnedStatus, Recommendation, Release};
-use crate::member::{TlsFiles, Usage, WaitReason, quorum};
+use crate::member::{TlsFiles, Usage, Volume, WaitReason, quorum};
 use crate::text::escaped;
 
 /// What is known of an Etcd.
@@ -22,6 +23,8 @@ struct Facts<'a> {
     etcd: &'a Etcd,
     pods: &'a [Pod],
     inputs: &'a Inputs,
+    /// Only the controller knows enough to say which operation it would accept.
+    observed: Option<&'a Observed>,
     target: &'a Target,
     /// The one that is being written.
     status: &'a OwnedStatus,
@@ -77,11 +80,27 @@ pub(in crate::controller) fn recommend(
     target: &Target,
     status: &OwnedStatus,
 ) -> Vec<Recommendation> {
-    let etcd = &inputs.etcd;
+    run_checks(Facts { etcd: &inputs.etcd, pods: &inputs.pods, inputs, observed: None, target, status })
+}
+
+/// Lists the recommendations for the status, including the operations that end an outage.
+pub(super) fn recommend_with_remedies(observed: &Observed, status: &OwnedStatus) -> Vec<Recommendation> {
+    let inputs: &Inputs = observed;
+    run_checks(Facts {
+        etcd: &inputs.etcd,
+        pods: &inputs.pods,
+        inputs,
+        observed: Some(observed),
+        target: &observed.target,
+        status,
+    })
+}
+
+fn run_checks(facts: Facts<'_>) -> Vec<Recommendation> {
+    let etcd = facts.etcd;
     if etcd.is_terminating || etcd.spec.replicas == 0 {
         return Vec::new();
     }
-    let facts = Facts { etcd, pods: &inputs.pods, inputs, target, status };
     let mut all = Vec::new();
     for (kind, check) in ALL {
         let Some(advice) = check(facts) else { continue };
@@ -96,6 +115,20 @@ pub(in crate::controller) fn recommend(
 }
 
 impl Facts<'_> {
+    /// Advises an operation only if the controller would accept it.
+    fn advise(self, remedy: Remedy<'_>, action: String, evidence: String) -> Advice {
+        let manual = "etcd-warden explain docs/recover.md".to_owned();
+        match self.observed.map(|observed| remedy.command(observed)) {
+            Some(Ok(command)) => Advice { action, evidence, command },
+            Some(Err(fault)) => Advice {
+                action: format!("no operation can help yet: {}", fault.message),
+                evidence,
+                command: manual,
+            },
+            None => Advice { action, evidence, command: manual },
+        }
+    }
+
     fn patch(self, spec: &Value) -> String {
         let patch = json!({"spec": spec}).to_string().replace('\'', r"'\''");
         format!("kubectl patch etcd {} -n {} --type=merge -p '{patch}'", self.etcd.name, self.etcd.namespace)
@@ -123,7 +156,12 @@ fn describe_loss(facts: Facts<'_>, member: &str) -> Option<String> {
     let ordinal = facts.etcd.ordinal(member)?;
     let pod = facts.pods.iter().find(|pod| pod.ordinal == ordinal)?;
     if pod.wait_reason() == Some(WaitReason::DataLost) {
-        return Some(format!("{} has lost its data", pod.name));
+        // A volume of a former Etcd waits for the others with the same reason.
+        let is_intact =
+            matches!(pod.report()?.volume, Volume::Data { .. }) && facts.inputs.cluster_record().is_none();
+        if !is_intact {
+            return Some(format!("{} has lost its data", pod.name));
+        }
     }
     if pod.has_failing_disk() {
         return Some(format!("the disk of {} fails", pod.name));
@@ -132,6 +170,11 @@ fn describe_loss(facts: Facts<'_>, member: &str) -> Option<String> {
 }
 
 fn quorum_lost(facts: Facts<'_>) -> Option<Advice> {
+    if !facts.status.is_true("Ready")
+        && let Some(SizeAdvice { action, evidence, command }) = facts.observed.and_then(|it| advise_size(it))
+    {
+        return Some(Advice { action, evidence: evidence.to_owned(), command });
+    }
     let lost: Vec<String> =
         facts.status.members.iter().filter_map(|member| describe_loss(facts, &member.name)).collect();
     let voters = facts.status.members.len();
@@ -140,28 +183,19 @@ fn quorum_lost(facts: Facts<'_>) -> Option<Advice> {
     if !is_lost || !facts.status.other_voters.is_empty() || facts.inputs.succession().is_some() {
         return None;
     }
-    let which = format!("{} -n {}", facts.etcd.name, facts.etcd.namespace);
-    let (action, command) = if facts.pods.iter().any(Pod::keeps_deleted_claim) {
+    let evidence = lost.join("; ");
+    let action = |step| format!("if the lost members won't return, {step}");
+    let (step, page) = if facts.pods.iter().any(Pod::keeps_deleted_claim) {
         // `recover` and `restore` refuse to end such a pod.
-        (
-            "first secure the data of the deleted PVC",
-            "explain docs/deleted-pvc.md#without-a-quorum".to_owned(),
-        )
+        ("first secure the data of the deleted PVC", "deleted-pvc.md#without-a-quorum")
     } else if lost.len() < voters {
-        ("go on from a surviving member", format!("recover {which}"))
+        return Some(facts.advise(Remedy::Recover, action("go on from a surviving member"), evidence));
     } else if backup_store(facts.etcd).is_ok() {
-        ("restore a backup", format!("restore {which}"))
+        return Some(facts.advise(Remedy::Restore, action("restore a backup"), evidence));
     } else {
-        (
-            "restore a snapshot or start empty, since there is no backup store",
-            "explain docs/recover.md".to_owned(),
-        )
+        ("restore a snapshot or start empty, since there is no backup store", "recover.md")
     };
-    Some(Advice {
-        action: format!("if the lost members won't return, {action}"),
-        evidence: lost.join("; "),
-        command: format!("etcd-warden {command}"),
-    })
+    Some(Advice { action: action(step), evidence, command: format!("etcd-warden explain docs/{page}") })
 }
 
 fn node_lost(facts: Facts<'_>) -> Option<Advice> {
@@ -170,11 +204,17 @@ fn node_lost(facts: Facts<'_>) -> Option<Advice> {
     }
     let (pod, evidence) = facts.pods.iter().find_map(|pod| Some((pod, describe_stranded(facts, pod)?)))?;
     let member = facts.etcd.member(pod.ordinal);
-    Some(Advice {
-        action: format!("if its volume is lost with its node, replace {member}"),
-        evidence,
-        command: command_to_replace(facts.etcd, &member),
-    })
+    if facts.inputs.may_only_lack_room(pod) {
+        return Some(Advice {
+            action: format!(
+                "find out whether {member} requests too much memory or CPU, and lower spec.etcd.resources"
+            ),
+            evidence,
+            command: format!("kubectl describe pod {} -n {}", pod.name, facts.etcd.namespace),
+        });
+    }
+    let action = format!("if its volume is lost with its node, replace {member}");
+    Some(facts.advise(Remedy::Replace(&member), action, evidence))
 }
 
 fn oldest_release(facts: Facts<'_>) -> Option<Release> {

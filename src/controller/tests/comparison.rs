@@ -5,7 +5,7 @@ use crate::controller::observe::source_set::{REPLACED_BY, SourceSet};
 use crate::etcd::annotations::ALLOW_SOURCE_REMOVAL;
 use crate::etcd::source_names::url_checksum;
 use crate::member::Action;
-use crate::member::comparison::{Comparison, Verdict};
+use crate::member::comparison::{Comparison, Scope, Verdict};
 
 /// Their ids are their positions.
 const MEMBERS: [&str; 5] = ["main-0", "main-1", "main-2", "src-0", "src-1"];
@@ -21,7 +21,8 @@ pub(super) fn agree(pod: &mut Pod, occasion: String) {
 fn answer(pod: &mut Pod, verdict: Verdict, groups: &[&[u64]]) {
     let groups = groups.iter().map(|group| group.iter().copied().map(MemberId).collect()).collect();
     let occasion = pod.comparison_requested.clone();
-    pod.stamp.comparison = Some(Comparison { occasion, verdict, groups, message: format!("{verdict:?}") });
+    let message = format!("{verdict:?}");
+    pod.stamp.comparison = Some(Comparison { occasion, verdict, groups, message, scope: None });
 }
 
 impl World {
@@ -84,8 +85,8 @@ fn difference_keeps_the_source_until_a_person_chooses() {
 }
 
 #[test]
-fn differing_member_leaves_if_the_spec_drops_only_it() {
-    assert_eq!(compared(&["src-1"], Verdict::Different, SRC_0_DIFFERS).next_to_go().unwrap(), "src-0");
+fn edit_from_before_a_difference_is_no_choice() {
+    assert_eq!(compared(&["src-1"], Verdict::Different, SRC_0_DIFFERS).next_to_go(), None);
     assert_eq!(compared(&["src-0"], Verdict::Different, SRC_0_DIFFERS).next_to_go(), None);
     assert_eq!(compared(&["src-1"], Verdict::Different, &[&[3, 4], &[0, 1, 2]]).next_to_go(), None);
 }
@@ -112,8 +113,23 @@ fn result_for_other_members_or_an_older_spec_is_no_proof() {
 
 #[test]
 fn difference_blocks_no_repair_and_no_cancellation() {
-    let changes: [(Change, &str); 3] = [
-        (|world| world.pods.iter_mut().for_each(|pod| of(pod).members[4].unhealthy = true), "src-1"),
+    let changes: [(Change, &str); 4] = [
+        (
+            |world| {
+                go_down(world, 4);
+                world.etcd.is_terminating = true;
+            },
+            "main-2",
+        ),
+        (
+            |world| {
+                go_down(world, 4);
+                go_down(world, 1);
+                world.pods[1].is_ready = false;
+                world.request("a", &json!({"replaceMember": {"member": "main-1"}}));
+            },
+            "main-1",
+        ),
         (|world| world.etcd.spec.replicas = 2, "main-2"),
         (|world| world.etcd.is_terminating = true, "main-2"),
     ];
@@ -267,26 +283,169 @@ fn difference_does_not_hide_the_way_out_of_a_stateful_set() {
     assert!(next.is_none() && stalled.2.contains("from the spec"), "{stalled:?}");
 }
 
+pub(super) fn go_down(world: &mut World, member: usize) {
+    set_unhealthy(world, member, true);
+    for pod in &mut world.pods {
+        pod.stamp.unhealthy_since.insert(MemberId(member as u64), world.now.to_string());
+    }
+}
+
 #[test]
-fn source_that_differs_survives_a_restart() {
+fn dead_or_stopped_source_stays_during_a_difference() {
     let mut world = compared(&[], Verdict::Different, SOURCE_DIFFERS);
     world.settle();
-    set_unhealthy(&mut world, 3, true);
-    world.pods[1].stamp.unhealthy_since.insert(MemberId(3), world.now.to_string());
+    let object = json!({"metadata": {"name": "src", "namespace": "shop"}, "spec": {"replicas": 1}});
+    world.source_sets = vec![SourceSet { member: "src-1".to_owned(), ordinal: 1, object }];
+    go_down(&mut world, 4);
+    world.pass(3600);
+
+    assert_eq!(world.next_to_go(), None);
+    assert!(world.condition("Stalled").2.contains(ALLOW_SOURCE_REMOVAL));
+    world.allow("src-1");
+    assert_eq!(world.next_to_go().unwrap(), "src-1");
+}
+
+#[test]
+fn source_is_dead_five_minutes_after_the_last_observer() {
+    let mut world = compared(&[], Verdict::Undecided, &[]);
+    go_down(&mut world, 3);
+    world.pods[0].stamp.unhealthy_since.insert(MemberId(3), "2026-01-01T00:00:00Z".to_owned());
+
     world.pass(290);
     assert_eq!(world.next_to_go(), None);
+    assert_eq!(world.condition("MembersAgree").1, "NotCompared");
     world.pass(20);
+    assert_eq!(world.next_to_go().unwrap(), "src-0");
+
+    world.pods.iter_mut().for_each(|pod| drop(of(pod).members.remove(3)));
+    answer(&mut world.pods[2], Verdict::Equal, &[&[0, 1, 2, 4]]);
+    assert_eq!(world.next_to_go().unwrap(), "src-1");
+    assert_eq!(world.condition("MembersAgree").1, "LeftUncompared");
+}
+
+#[test]
+fn request_survives_the_pause_of_its_own_member() {
+    let mut world = compared(&[], Verdict::Undecided, &[]);
+    world.pods[2].is_ready = false;
+    of(&mut world.pods[2]).waiting = waits(WaitReason::Unhealthy);
+    assert_eq!(world.settle(), []);
+}
+
+#[test]
+fn annotation_requests_a_comparison_and_allows_its_pause() {
+    for (value, action) in [("keys", Action::CompareMembers), ("allow-pause", Action::HashMembers)] {
+        let mut world = with_two_sources();
+        world.record("9");
+        world.settle();
+        world.etcd.annotations.insert("etcd-warden.dev/compare".to_owned(), value.to_owned());
+
+        let [Write::RequestTask(_, request)] = &world.settle()[..] else { panic!("nothing is requested") };
+        assert_eq!(request.task, action);
+        agree(&mut world.pods[2], request.occasion.clone());
+        assert_eq!(world.settle(), []);
+        assert_eq!(world.condition("MembersAgree").1, "EqualOnRequest");
+    }
+}
+
+const ALL_EQUAL: &[&[u64]] = &[&[0, 1, 2, 3, 4]];
+
+fn unlist(world: &mut World, name: &str) {
+    world.pods.iter_mut().for_each(|pod| of(pod).members.retain(|member| member.name != name));
+}
+
+/// Sets the annotation, and lets main-2 hold the request that follows from it.
+fn wish(world: &mut World, value: Option<&str>) {
+    let name = crate::etcd::annotations::COMPARE;
+    world.etcd.annotations.remove(name);
+    world.etcd.annotations.extend(value.map(|value| (name.to_owned(), value.to_owned())));
+    let occasion = Derived::new(world.clone()).comparison_occasion();
+    world.pods[2].comparison_requested = occasion;
+}
+
+/// Returns an Etcd from which src-0 has left as dead.
+fn without_dead_source(kept: &[&str]) -> World {
+    let mut world = compared(kept, Verdict::Undecided, &[]);
+    go_down(&mut world, 3);
+    world.pass(310);
+    assert_eq!(world.next_to_go().unwrap(), "src-0");
+    unlist(&mut world, "src-0");
+    world.settle();
+    world
+}
+
+#[test]
+fn equal_keys_do_not_end_a_difference_of_the_hashes() {
+    let mut world = compared(&[], Verdict::Undecided, &[]);
+    wish(&mut world, Some("allow-pause"));
+    answer(&mut world.pods[2], Verdict::Different, SRC_0_DIFFERS);
+    world.pods[2].stamp.comparison.as_mut().unwrap().scope = Some(Scope::History);
+    assert_eq!(world.next_to_go(), None);
+
+    wish(&mut world, None);
+    answer(&mut world.pods[2], Verdict::Equal, ALL_EQUAL);
+    world.pods[2].stamp.comparison.as_mut().unwrap().scope = Some(Scope::PresentKeys);
+    assert_eq!(world.next_to_go(), None);
+
+    wish(&mut world, Some("allow-pause"));
+    answer(&mut world.pods[2], Verdict::Equal, ALL_EQUAL);
     assert_eq!(world.next_to_go().unwrap(), "src-0");
 }
 
 #[test]
-fn source_that_is_busy_with_its_hash_is_not_dead() {
+fn healthy_voter_stays_while_its_successor_could_not_join() {
+    let mut world = compared(&[], Verdict::Different, SRC_0_DIFFERS);
+    world.settle();
+    go_down(&mut world, 4);
+    world.request("a", &json!({"replaceMember": {"member": "main-1"}}));
+    assert_eq!(world.next_to_go(), None);
+}
+
+#[test]
+fn cancellation_goes_on_once_a_source_is_dead() {
     let mut world = compared(&[], Verdict::Undecided, &[]);
-    set_unhealthy(&mut world, 3, true);
-    world.pods[1].stamp.unhealthy_since.insert(MemberId(3), world.now.to_string());
+    go_down(&mut world, 4);
+    world.etcd.is_terminating = true;
+    world.pass(310);
+    assert!(world.next_to_go().is_some(), "{:?}", world.etcd.status);
+}
+
+#[test]
+fn cancellation_goes_on_once_a_down_source_is_named() {
+    let mut world = compared(&[], Verdict::Different, SRC_0_DIFFERS);
+    world.settle();
+    go_down(&mut world, 4);
+    world.allow("src-1");
+    world.etcd.is_terminating = true;
+    assert!(world.next_to_go().is_some(), "{:?}", world.etcd.status);
+}
+
+#[test]
+fn difference_counts_although_the_spec_has_just_changed() {
+    let mut world = compared(&[], Verdict::Different, SRC_0_DIFFERS);
+    world.etcd.generation += 1;
+    world.settle();
+    world.pods[2].set_task(None);
+    go_down(&mut world, 3);
+    world.pass(310);
     assert_eq!(world.next_to_go(), None);
-    world.pass(70);
-    assert_eq!(world.clone().next_to_go().unwrap(), "src-0");
-    world.pods[2].stamp.comparison = None;
-    assert_eq!(world.next_to_go(), None);
+}
+
+#[test]
+fn request_is_answered_after_a_dead_source_has_left() {
+    let mut world = without_dead_source(&["src-1"]);
+    let before = world.condition("MembersAgree");
+    wish(&mut world, Some("keys"));
+    answer(&mut world.pods[2], Verdict::Equal, &[&[0, 1, 2, 4]]);
+    assert_ne!(world.condition("MembersAgree"), before);
+}
+
+#[test]
+fn advised_command_keeps_the_names_that_are_allowed() {
+    let mut world = compared(&[], Verdict::Different, SOURCE_DIFFERS);
+    world.settle();
+    world.allow("src-0");
+    go_down(&mut world, 4);
+    world.settle();
+    let advice = format!("{:?}", world.decide().progress);
+    assert!(advice.contains("allow-source-removal=src-0,src-1"), "{advice}");
 }

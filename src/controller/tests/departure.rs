@@ -297,7 +297,8 @@ fn source_stays_while_a_member_is_unhealthy() {
     );
     // A dead member of the source doesn't keep itself from being removed.
     world.pods[2].is_ready = true;
-    world.pods.iter_mut().for_each(|pod| of(pod).members[3].unhealthy = true);
+    comparison::go_down(&mut world, 3);
+    world.pass(310);
     assert!(matches!(&world.settle()[..], [Write::RequestEviction(..)]));
 }
 

@@ -13,6 +13,7 @@ mod effects;
 mod gate;
 mod hibernation;
 mod model;
+mod needed_objects;
 mod operations;
 mod ops_task;
 mod recommendations;

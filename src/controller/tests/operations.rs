@@ -140,7 +140,7 @@ fn impossible_request_is_rejected_at_once() {
         (3, json!({"reboot": {}}), "write one of"),
         (3, json!({"onDemandSnapshot": {"type": "full"}}), "isn't backed up"),
         (0, json!({"restart": {}}), "is hibernated"),
-        (1, replace, "the only copy of the data"),
+        (1, replace, "only member"),
     ] {
         let mut world = World::new(&json!({"replicas": replicas}));
         world.request("a", &config);

@@ -137,6 +137,7 @@ fn each_kind_of_request_is_stored_and_read_whole() {
         Action::Compact { .. },
         Action::Compare { .. },
         Action::CompareMembers,
+        Action::HashMembers,
         Action::ClearCorruption,
         Action::Inspect { .. },
         Action::Prepare(_),

@@ -317,19 +317,47 @@ fn deleted_joiner_has_a_way_past_a_lost_node() {
 }
 
 #[test]
-fn new_volume_is_not_advised_for_a_wrong_node_selector() {
+fn new_volume_is_advised_only_if_the_scheduler_is_clear() {
     let selector = "1 node(s) didn't match Pod's node affinity/selector";
-    for (others, is_advised) in
-        [("2 Insufficient cpu", false), ("2 node(s) had volume node affinity conflict", true)]
-    {
+    let volume = "2 node(s) had volume node affinity conflict";
+    let named_taint = "1 node(s) had untolerated taint {node.kubernetes.io/out-of-service: nodeshutdown}";
+    let unnamed_taint = "1 node(s) had untolerated taint(s)";
+    for (reasons, advice) in [
+        ([selector, "2 Insufficient cpu"], "Insufficient cpu"),
+        ([selector, volume], "spec.schedulingConstraints"),
+        (["1 Insufficient memory", volume], "lower the memory"),
+        (["1 Insufficient memory", named_taint], "docs/lost-nodes.md"),
+        (["1 Insufficient memory", unnamed_taint], "docs/lost-nodes.md"),
+        ([named_taint, volume], "--delete-volume"),
+        ([unnamed_taint, volume], "--delete-volume"),
+    ] {
         let mut world = at_rest(&three());
         let pod = &mut world.pods[2];
         pod.is_ready = false;
         pod.report_state = ReportState::Missing;
         pod.placement = Placement::Unschedulable;
-        pod.trouble = Some(format!("can't be scheduled: 0/3 nodes are available: {selector}, {others}."));
-        assert_eq!(json!(world.decide().status).to_string().contains("--delete-volume"), is_advised);
+        pod.trouble = Some(format!("can't be scheduled: 0/3 nodes are available: {}.", reasons.join(", ")));
+
+        let status = json!(world.decide().status).to_string();
+        assert!(status.contains(advice), "{status}");
+        assert_eq!(status.contains("--delete-volume"), advice == "--delete-volume", "{status}");
     }
+}
+
+#[test]
+fn crash_just_after_a_removal_fails_no_replacement() {
+    let mut world = at_rest(&three());
+    world.request("a", &json!({"replaceMember": {"member": "main-1"}}));
+    assert!(matches!(&world.settle()[..], [Write::RequestRemoval(..)]));
+    let pod = &mut world.pods[1];
+    pod.removal_requested = Some(MemberId(1));
+    pod.is_ready = false;
+    pod.is_running = false;
+    pod.trouble = Some("was OOM-killed".to_owned());
+    assert!(pod.is_unresponsive());
+
+    world.settle();
+    assert_eq!(world.operation("a").0, "InProgress");
 }
 
 #[test]
@@ -363,4 +391,153 @@ fn refusal_names_a_new_volume_before_the_kubelet_notices_the_failing_disk() {
     world.settle();
     let message = &world.etcd.status.operations[0].message;
     assert!(message.contains("by itself") && message.contains("--delete-volume"), "{message}");
+}
+
+#[test]
+fn scale_in_onto_a_dead_disk_is_first_taken_back() {
+    let mut world = among(3, &["main-0", "main-1", "main-2"]);
+    stop_etcd(&mut world, 0, WaitReason::Configuration);
+    world.pods[0].stamp.disk_fails = true;
+    world.etcd.spec.replicas = 1;
+
+    world.settle();
+
+    let message = world.condition("Stalled").2;
+    assert!(message.contains("kubectl scale etcd main -n shop --replicas=3"), "{message}");
+}
+
+/// Returns an Etcd that was created again. main-0 waits with data that lists `stored` voters, and the other volumes are empty.
+fn created_over(spec: &Value, stored: u32) -> World {
+    let mut world = World::new(spec);
+    let pod = &mut world.pods[0];
+    pod.stamp.stored_replicas = Some(stored);
+    of(pod).volume = Volume::Data { member: MemberId(0), cluster: ClusterId(9), starts: 1 };
+    of(pod).id = Some(MemberId(0));
+    of(pod).waiting = waits(WaitReason::DataLost);
+    world
+}
+
+fn settled_status(world: &mut World) -> String {
+    world.settle();
+    json!(world.decide().status).to_string()
+}
+
+fn settled_pods(world: &mut World) -> Option<u32> {
+    world.settle();
+    world.make();
+    world.stateful_set().and_then(LiveObject::replicas)
+}
+
+#[test]
+fn advised_scale_in_drops_the_empty_pods() {
+    let mut world = created_over(&three(), 1);
+    let status = settled_status(&mut world);
+    assert!(status.contains("--replicas=1") && !status.contains("has lost its data"), "{status}");
+    world.etcd.spec.replicas = 1;
+    assert_eq!(settled_pods(&mut world), Some(1));
+}
+
+#[test]
+fn missing_pod_is_no_proof_of_an_empty_volume() {
+    let mut world = created_over(&three(), 1);
+    world.settle();
+    world.pods.truncate(1);
+    world.etcd.spec.replicas = 1;
+    assert_eq!(settled_pods(&mut world), Some(3), "main-0 would start alone, perhaps on older data");
+}
+
+#[test]
+fn fewer_replicas_are_not_advised_before_all_pods_report() {
+    let mut world = created_over(&three(), 1);
+    world.pods[1].report_state = ReportState::Missing;
+    world.pods[2].report_state = ReportState::Missing;
+    let status = settled_status(&mut world);
+    assert!(!status.contains("--replicas=1"), "{status}");
+}
+
+#[test]
+fn older_member_list_does_not_outvote_those_that_fit() {
+    let mut world = created_over(&three(), 2);
+    for pod in &mut world.pods[1..] {
+        let member = MemberId(pod.ordinal.into());
+        of(pod).volume = Volume::Data { member, cluster: ClusterId(9), starts: 1 };
+        of(pod).waiting = waits(WaitReason::Unhealthy);
+    }
+    let status = settled_status(&mut world);
+    assert!(!status.contains("--replicas=2"), "{status}");
+}
+
+#[test]
+fn scale_in_is_advised_only_if_it_takes_effect() {
+    let mut world = created_over(&three(), 1);
+    // It was added as a learner, and never started.
+    of(&mut world.pods[1]).id = Some(MemberId(1));
+    let is_advised = settled_status(&mut world).contains("--replicas=1");
+    world.etcd.spec.replicas = 1;
+    assert!(!is_advised || settled_pods(&mut world) == Some(1));
+}
+
+#[test]
+fn bootstrap_from_a_backup_gets_no_advice_to_scale_in() {
+    let mut world = created_over(&three(), 1);
+    world.etcd.status.bootstrap_attempt = Some(1);
+    of(&mut world.pods[0]).waiting = waits(WaitReason::CatchingUp);
+    let status = settled_status(&mut world);
+    assert!(!status.contains("kubectl scale"), "{status}");
+}
+
+#[test]
+fn scaling_is_not_advised_while_a_join_freezes_the_replicas() {
+    let mut world = created_over(&joining(), 5);
+    of(&mut world.pods[0]).waiting = waits(WaitReason::Unreachable);
+    let status = settled_status(&mut world);
+    assert!(!status.contains("kubectl scale"), "{status}");
+}
+
+#[test]
+fn foreign_data_decides_no_size() {
+    let mut world = among(1, &["main-0"]);
+    stop_etcd(&mut world, 0, WaitReason::ForeignData);
+    of(&mut world.pods[0]).volume = Volume::Data { member: MemberId(7), cluster: ClusterId(8), starts: 1 };
+    world.pods[0].stamp.stored_replicas = Some(3);
+    let status = settled_status(&mut world);
+    assert!(!status.contains("kubectl scale"), "{status}");
+}
+
+#[test]
+fn scaling_is_named_before_an_agents_advice_to_recover() {
+    let mut world = among(2, &["main-0", "main-1"]);
+    for at in 0..2 {
+        stop_etcd(&mut world, at, WaitReason::RolledBack);
+        world.pods[at].stamp.stored_replicas = Some(3);
+        of(&mut world.pods[at]).waiting.as_mut().unwrap().message =
+            "go on without it: etcd-warden recover main -n shop".to_owned();
+    }
+    world.settle();
+    world.pass(120);
+    let message = world.condition("Stalled").2;
+    assert!(message.split("etcd-warden recover").next().unwrap().contains("--replicas=3"), "{message}");
+}
+
+#[test]
+fn scaling_back_promises_no_data_if_all_volumes_are_empty() {
+    let mut world = at_rest(&three());
+    for at in 0..3 {
+        stop_etcd(&mut world, at, WaitReason::DataLost);
+        of(&mut world.pods[at]).volume = Volume::Empty;
+    }
+    world.etcd.spec.replicas = 1;
+    world.settle();
+    world.pass(120);
+    let status = settled_status(&mut world);
+    assert!(!status.contains("keeps all data"), "{status}");
+}
+
+#[test]
+fn restart_during_a_scale_in_does_not_take_it_back() {
+    let mut world = at_rest(&three());
+    stop_etcd(&mut world, 0, WaitReason::CatchingUp);
+    world.etcd.spec.replicas = 1;
+    let status = settled_status(&mut world);
+    assert!(!status.contains("kubectl scale"), "{status}");
 }

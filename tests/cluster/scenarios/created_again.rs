@@ -33,6 +33,30 @@ fn security_that_was_forgotten_is_added_back() {
 
 #[test]
 #[ignore = "needs a test bed: tests/run scenarios"]
+fn too_many_replicas_lose_nothing_by_the_advised_command() {
+    let shop = Installed::with_controller().namespace();
+    let main = Etcd::create(&shop, "main", &spec(1, IMAGE_3_6));
+    main.until_ready();
+    main.etcdctl(0, &["put", "kept", "yes"]).ok();
+    create_again(&main, &spec(3, IMAGE_3_6));
+
+    let advice = eventually(ROLLOUTS, "a command is advised", || {
+        Some(main.object()["status"]["recommendations"][0].clone())
+            .filter(|first| first["type"] == "QuorumLost")
+    });
+    assert!(!main.shown().contains("has lost its data"), "{}", main.shown());
+    let mut dry_run = main.program(&["recover", "main", "--dry-run", "--namespace", &shop.name]);
+    assert!(Output::of(&mut dry_run, "").rejected().contains("has no cluster yet"));
+    let words: Vec<&str> =
+        advice["command"].as_str().unwrap().strip_prefix("kubectl ").unwrap().split(' ').collect();
+    shop.kubectl(&words).ok();
+
+    main.until_ready();
+    assert_eq!(main.get(0, "kept"), "yes");
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn too_few_replicas_are_named_with_the_number_to_write() {
     let shop = Installed::with_controller().namespace();
     let main = Etcd::create(&shop, "main", &spec(3, IMAGE_3_6));

@@ -105,6 +105,8 @@ fn a_cluster_moves_to_an_etcd_and_leaves_its_former_members_behind() {
     let warnings = patched.stderr.clone();
     patched.ok();
     assert!(warnings.contains("leave the cluster one by one: src-0, src-1, src-2"), "{warnings}");
+    c2.until(SCALED, "False", "allow-source-removal=src-0");
+    shop.kubectl(&["annotate", "etcd/c2", "etcd-warden.dev/allow-source-removal=src-0"]).ok();
     c2.until("SourcesLeft", "True", "belongs to this Etcd alone");
     c2.until(SCALED, "True", "");
     assert_eq!(c2.voters(0), ["c2-0", "c2-1", "c2-2"]);

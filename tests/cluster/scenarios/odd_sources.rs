@@ -1,11 +1,14 @@
 //! Moves from clusters that no operator has shaped, and the comparison of their members.
 
 use std::process::Command;
+use std::time::{Duration, Instant};
 
 use serde_json::json;
 
 use super::releases::install_release;
-use crate::harness::{Etcd, IMAGE_3_5, IMAGE_3_6, Installed, Shell, Source, Writer, joining};
+use crate::harness::{
+    Etcd, IMAGE_3_5, IMAGE_3_6, Installed, Namespace, Shell, Source, Writer, eventually, joining,
+};
 
 const IMAGE_3_4: &str = "docker.io/local/etcd:3.4";
 const AS_ROOT: &str = "--user=root:secret";
@@ -95,7 +98,17 @@ fn diverged_source_stalls_and_moves_after_its_restore() {
 #[test]
 #[ignore = "needs a test bed and the image: tests/run rollouts"]
 fn join_that_54c50447_began_completes_after_an_upgrade() {
-    let installed = install_release("54c50447");
+    complete_join_of("54c50447");
+}
+
+#[test]
+#[ignore = "needs a test bed and the image: tests/run rollouts"]
+fn join_that_580a9374_began_completes_after_an_upgrade() {
+    complete_join_of("580a9374");
+}
+
+fn complete_join_of(commit: &str) {
+    let installed = install_release(commit);
     let shop = installed.namespace();
     let source = Source::serving(&shop, "old", 3, IMAGE_3_6);
     let writer = Writer::start(&shop, &format!("{},http://main-client:2379", source.endpoint()), None);
@@ -110,7 +123,60 @@ fn join_that_54c50447_began_completes_after_an_upgrade() {
     shop.kubectl(&["delete", "quota", "two"]).ok();
     main.until_joined();
     main.change(&json!({"etcd": {"bootstrapWithExistingCluster": null}}));
-    main.until_within(std::time::Duration::from_mins(6), "SourcesLeft", "True", "");
+    main.until_within(Duration::from_mins(6), "SourcesLeft", "True", "");
     main.until("MembersAgree", "True", "members agreed");
     println!("{} acknowledged writes, none lost", writer.nothing_is_lost_by(&main, 0).0);
+}
+
+fn join_machines<'a>(shop: &'a Namespace<'a>) -> (Source<'a>, Etcd<'a>) {
+    let source = Source::on_machines(shop, "old", 3, IMAGE_3_6);
+    source.etcdctl(0, &["put", "kept", "value-that-may-rot"]);
+    let mut shell = Shell::new(shop, IMAGE_3_6);
+    shell.variables.push(("ETCDCTL_ENDPOINTS", source.endpoint()));
+    shell.run("etcd-warden import main -n shop --replicas 1 | kubectl apply -f -").ok();
+    let main = Etcd::named(shop, "main");
+    main.until_joined();
+    (source, main)
+}
+
+fn drop_last_source(main: &Etcd<'_>) {
+    let patch = r#"--patch=[{"op":"remove","path":"/spec/etcd/bootstrapWithExistingCluster/members/2"}]"#;
+    main.shop.kubectl(&["patch", "etcd/main", "--type=json", patch]).ok();
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn dropped_source_with_other_data_stays_until_it_is_named() {
+    let shop = Installed::with_controller().namespace();
+    let (source, main) = join_machines(&shop);
+    let change = "sed -i s/value-that-may-rot/VALUE-that-may-rot/g /data/member/snap/db";
+    source.while_stopped(2, change);
+    assert!(source.etcdctl(2, &["get", "kept"]).contains("VALUE"));
+
+    drop_last_source(&main);
+
+    main.until("Stalled", "True", "different data");
+    assert_eq!(source.voters().len(), 4);
+    shop.kubectl(&["annotate", "etcd/main", "etcd-warden.dev/allow-source-removal=old-2.example.org"]).ok();
+    main.until("MembersAgree", "True", "3 members agreed");
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn dropped_source_that_is_down_stays_for_five_minutes() {
+    let shop = Installed::with_controller().namespace();
+    let (source, main) = join_machines(&shop);
+    shop.kubectl(&["annotate", "etcd/main", "etcd-warden.dev/compare=allow-pause"]).ok();
+    let reason = r#"--for=jsonpath={.status.conditions[?(@.type=="MembersAgree")].reason}=EqualOnRequest"#;
+    shop.kubectl(&["wait", "etcd/main", reason, "--timeout=2m"]).ok();
+    shop.kubectl(&["annotate", "etcd/main", "etcd-warden.dev/compare-"]).ok();
+    let stopped = Instant::now();
+    shop.kubectl(&["delete", "pod/old-2", "--grace-period=1"]).ok();
+
+    drop_last_source(&main);
+
+    main.until_within(Duration::from_mins(8), "MembersAgree", "Unknown", "down for five minutes");
+    assert!(stopped.elapsed() > Duration::from_secs(290));
+    eventually(Duration::from_mins(1), "it has left", || source.voters().len() == 3);
+    main.until("MembersAgree", "Unknown", "wasn't compared");
 }

@@ -162,7 +162,8 @@ mod tests {
     fn lint(example: &str) -> (Option<i32>, String) {
         let mut command = process::program();
         let command = command.args(["lint", &format!("examples/{example}")]);
-        let output = command.output().unwrap();
+        let is_for_controller = ["production.yaml", "cluster.yaml", "join-tls.yaml"].contains(&example);
+        let output = command.args(is_for_controller.then_some("--with-controller")).output().unwrap();
         (output.status.code(), String::from_utf8(output.stdout).unwrap())
     }
 
@@ -180,7 +181,7 @@ mod tests {
         let mut examples = BTreeSet::new();
         for entry in fs::read_dir(path("examples")).unwrap() {
             let name = entry.unwrap().file_name().into_string().unwrap();
-            if ["demo", "demo-cluster.sh", "verdict.jq"].contains(&name.as_str()) {
+            if ["demo", "demo-cluster.sh", "rejected.jq", "verdict.jq"].contains(&name.as_str()) {
                 continue;
             }
             let (status, output) = lint(&name);

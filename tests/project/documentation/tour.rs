@@ -11,7 +11,7 @@ use super::sample::{printed, with_times};
 use crate::support::client;
 use crate::support::process::{Process, spawn};
 
-/// The manifest that the README sends.
+/// The manifest in the README's picture. `tests/scripts/readme` runs the README's own commands.
 const MANIFEST: &str = "examples/join-broken.yaml";
 
 /// Makes an answer readable. [`post`] does the same without jq, which the tests don't require. `tests/scripts/verdict`
@@ -56,7 +56,7 @@ fn readme_server(folder: &TempDir) -> Process {
     spawn(folder.path(), &flags.split(' ').collect::<Vec<_>>())
 }
 
-/// What a reader of the README has after its `curl` command.
+/// What the README's server leaves after it has rejected that manifest.
 pub(crate) struct Tour {
     /// The folder with the audit log.
     pub(crate) folder: TempDir,
@@ -83,7 +83,7 @@ impl Tour {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn readme_shows_the_answer_and_its_record() {
+async fn broken_example_is_rejected_and_recorded() {
     let review: Value = serde_json::from_str(&read("examples/join-broken.review.json")).unwrap();
     let example: Value = serde_saphyr::from_str(&read(MANIFEST)).unwrap();
     assert_eq!(review["request"]["object"], example);
@@ -94,12 +94,11 @@ async fn readme_shows_the_answer_and_its_record() {
     for rule in ["bootstrap-peer-url-scheme", "bootstrap-peer-url-host"] {
         assert!(tour.exchange.contains(rule) && list.contains(rule), "{}{list}", tour.exchange);
     }
-    check_part("README.md", "answer", &tour.exchange);
-    check_part(
-        "README.md",
-        "audit",
-        &format!("```sh\ncargo run -q -- {arguments}\n```\n\n```text\n{list}```\n"),
-    );
+}
+
+#[test]
+fn readme_shows_the_manifest_that_it_sends() {
+    check_part("README.md", "manifest", &format!("```yaml\n{}```\n", read("examples/join-tls.yaml")));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -128,21 +127,31 @@ async fn fixtures_of_the_readme_break_the_rule_of_their_row() {
         for link in row.split("](fixtures/").skip(1) {
             let (fixture, _) = link.split_once(')').unwrap();
             let (id, _) = fixture.split_once('/').unwrap();
-            assert!(row.contains(&format!("[`{id}`](docs/rules/{id}.md)")), "{row}");
+            assert!(row.contains(&format!("](docs/rules/{id}.md)")), "{row}");
             let shown = exchange(&server, &format!("fixtures/{fixture}")).await;
             assert!(shown.contains("allowed: false") && shown.contains(&format!("[{id}]")), "{shown}");
         }
     }
 }
 
-/// The README leaves out only comments. Without `matchConditions`, for example, an outage would block every status update.
 #[test]
-fn registration_of_the_readme_is_the_installed_one() {
-    let installed = read("manifests/base/registration.yaml");
-    let mut documents = installed.split("---\n");
-    let validating = documents.find(|it| it.contains("kind: ValidatingWebhookConfiguration")).unwrap();
-    let lines: Vec<&str> = validating.lines().filter(|line| !line.trim_start().starts_with('#')).collect();
-    check_part("README.md", "registration", &format!("```yaml\n{}\n```\n", lines.join("\n")));
+fn registration_of_the_readme_is_part_of_the_installed_one() {
+    let parse = |text: &str, separator: &str| -> Value {
+        let part = text.split(separator).find(|it| it.contains("kind: ValidatingWebhookConfiguration"));
+        serde_saphyr::from_str::<Value>(part.unwrap().trim_start_matches("yaml")).unwrap()["webhooks"][0]
+            .take()
+    };
+    let mut hooks =
+        [parse(&read("README.md"), "```"), parse(&read("manifests/base/registration.yaml"), "---\n")];
+    for hook in &mut hooks {
+        hook["rules"] = hook["rules"][0].take();
+    }
+    let [shown, installed] = hooks;
+
+    let mut merged = installed.clone();
+    json_patch::merge(&mut merged, &shown);
+
+    assert_eq!(merged, installed);
 }
 
 /// Returns the Etcds of the guides and the examples, except the broken ones.

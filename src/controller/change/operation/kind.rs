@@ -1,7 +1,7 @@
 //! What a kind of operation has to decide, and what kinds share.
 
 use crate::controller::etcd::Etcd;
-use crate::controller::observe::node::command_to_replace;
+use crate::controller::observe::node::{CHECK_REQUESTS, command_to_replace};
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Progress, Proposal, Write};
 use crate::etcd::operation::Stage;
@@ -224,6 +224,9 @@ pub(super) fn available_pods(observed: &Observed) -> impl Iterator<Item = &Pod> 
 /// Says why a member doesn't vote.
 pub(super) fn why_no_voter(observed: &Observed, member: &str) -> String {
     match observed.pod_of(member) {
+        Some(pod) if observed.may_only_lack_room(pod) => {
+            format!("{} {CHECK_REQUESTS}", pod.waits_for().unwrap_or_default())
+        }
         Some(pod) if observed.is_stranded(pod) => format!(
             "if the volume of {member} is lost with its node, run {} ({})",
             command_to_replace(&observed.etcd, member),

@@ -21,6 +21,7 @@ mod kind;
 mod lead;
 mod records;
 mod recover;
+mod remedy;
 mod replace_member;
 mod replace_volumes;
 mod restart;
@@ -48,6 +49,8 @@ pub(super) use authenticate::{authentication, shape_users};
 pub(in crate::controller) use defragment::NAME as DEFRAGMENTATION;
 pub(crate) use kind::{Fault, NO_MEMBER};
 pub(super) use records::advance;
+pub(in crate::controller) use records::preflight;
+pub(in crate::controller) use remedy::Remedy;
 pub(super) use rotate_ca::Rotation;
 pub(crate) use sources::annotation_of;
 pub(in crate::controller) use sources::unusable_requests;
@@ -112,7 +115,9 @@ impl Request {
 
     /// Checks that it is possible for an Etcd, and returns what would happen.
     pub(crate) fn admit(&self, etcd: &Etcd) -> Result<String, Fault> {
-        self.admit_with(etcd, etcd.spec.replicas)
+        // During a scale-in, the members that have yet to leave keep their pods.
+        let replicas = etcd.spec.replicas;
+        self.admit_with(etcd, if replicas == 0 { 0 } else { replicas.max(etcd.pods_of_known_members()) })
     }
 
     fn admit_with(&self, etcd: &Etcd, pods: u32) -> Result<String, Fault> {

@@ -75,13 +75,36 @@ fn record(observed: &Observed, new: &Requested, records: &[Operation]) -> Operat
     operation
 }
 
-/// Checks that a request is possible, and that its queue has room.
-fn check_request(observed: &Observed, new: &Requested, records: &[Operation]) -> Result<(), Fault> {
+/// Checks that the controller would accept a request now: its admission, and then its first step.
+pub(in crate::controller) fn preflight(observed: &Observed, request: &Request) -> Result<(), Fault> {
+    check_admission(observed, request)?;
+    if observed.succession().is_some_and(Succession::is_stopped) {
+        return Ok(());
+    }
+    let queued = Operation {
+        kind: request.kind.clone(),
+        parameters: request.parameters.to_string(),
+        state: State::Pending.name().to_owned(),
+        ..Operation::default()
+    };
+    match request.read()?.next(observed, &queued, &observed.etcd.status.operations) {
+        Next::Failed(fault) => Err(fault),
+        _ => Ok(()),
+    }
+}
+
+fn check_admission(observed: &Observed, request: &Request) -> Result<(), Fault> {
     // Between two clusters, the Etcd is observed as if it were hibernated. The operation is checked when its turn comes.
     let is_stopped = observed.succession().is_some_and(Succession::is_stopped);
     if !is_stopped {
-        new.request.admit_with(&observed.etcd, observed.target.pods)?;
+        request.admit_with(&observed.etcd, observed.target.pods)?;
     }
+    Ok(())
+}
+
+/// Checks that a request is possible, and that its queue has room.
+fn check_request(observed: &Observed, new: &Requested, records: &[Operation]) -> Result<(), Fault> {
+    check_admission(observed, &new.request)?;
     let queued = records.iter().filter(|other| other.is_active() && other.kind == new.request.kind).count();
     if new.source == Source::Task && queued >= QUEUE_MAX {
         let message = format!("{queued} such operations are queued already: wait for them, or cancel some");

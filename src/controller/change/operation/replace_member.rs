@@ -16,7 +16,7 @@ use super::kind::{
 };
 use crate::controller::change::tls::failed_handshake;
 use crate::controller::etcd::Etcd;
-use crate::controller::observe::membership::{has_quorum, seen_in_cluster};
+use crate::controller::observe::membership::{has_quorum, is_down, seen_in_cluster};
 use crate::controller::observe::node::{command_to_delete, command_to_replace};
 use crate::controller::observe::{CORRUPT, NOSPACE, Observed, Pod};
 use crate::controller::plan::{Cost, Priority, Proposal, Write};
@@ -63,7 +63,7 @@ impl Kind for ReplaceMember {
         ordinal(etcd, pods, &self.member)?;
         if pods == 1 && etcd.status.other_voters.is_empty() {
             let message = format!(
-                "{} is the only voter, and has the only copy of the data: scale out first, or restore a backup",
+                "{} is this Etcd's only member, so no other could give it the data: scale out first, or restore a backup",
                 self.member
             );
             return Err(Fault::new(NOT_READY, message));
@@ -103,6 +103,16 @@ impl Kind for ReplaceMember {
             return self.begin(observed, operation, ordinal);
         };
         if operation.stage() == Some(Stage::Remove) && !is_removed(observed, ordinal, former) {
+            // A member that crashes just after its removal can't say so. Only the others' lists can.
+            if let Some(pod) = observed.pod(ordinal)
+                && pod.is_unresponsive()
+                && !pod.stamp.disk_fails
+                && pod.removal_requested == Some(former)
+                && !self.has_had_no_effect(observed, operation)
+            {
+                let why = why_no_voter(observed, &self.member);
+                return Next::Waits(format!("{} may have left the cluster already: {why}", self.member));
+            }
             return self.remove(observed, ordinal, former);
         }
         if let Some(next) = self.compare(observed, operation, Stage::ClearAlarm, Action::ClearCorruption) {
@@ -274,14 +284,12 @@ impl ReplaceMember {
             stage.deletes = Some(claim.uid.clone());
         }
         // The removal of a dead voter costs no vote. No member could join while a second dead one stays.
-        let is_dead = own.is_some_and(|pod| observed.is_broken(pod))
-            && has_quorum(observed)
-            && seen_in_cluster(observed)
-                .all(|list| list.iter().all(|listed| listed.id != id || listed.unhealthy));
+        let is_lost =
+            own.is_some_and(|pod| observed.is_broken(pod)) && has_quorum(observed) && is_down(observed, id);
         let proposal = Proposal {
             excused: vec![name.clone()],
             replaces: own.filter(|pod| gets_volume && pod.is_ready).map(|pod| pod.name.clone()),
-            ..Proposal::new(write, if is_dead { Cost::Turn } else { Cost::Voter }, Priority::Operation)
+            ..Proposal::new(write, if is_lost { Cost::Turn } else { Cost::Voter }, Priority::Operation)
         };
         Next::Propose(stage, proposal)
     }

@@ -7,7 +7,7 @@ use super::reason::Reason;
 use super::{Finding, finding, stopped};
 use crate::controller::change::bootstrap::incomplete_bootstrap;
 use crate::controller::change::operation::DEFRAGMENTATION;
-use crate::controller::observe::membership::{dead, has_quorum, missing_quorum};
+use crate::controller::observe::membership::{has_quorum, missing_quorum, unhealthy_others};
 use crate::controller::observe::{CORRUPT, Observed, Pod, clusters};
 use crate::controller::plan::{Mechanism, Plan};
 use crate::controller::safeguard::Safeguard;
@@ -60,7 +60,8 @@ pub(super) fn ready(observed: &Observed, plan: &Plan) -> Option<Finding> {
 
 /// Names voters of others that don't answer: the cluster survives fewer further failures with them.
 fn dead_voters(observed: &Observed) -> String {
-    let dead: Vec<String> = dead(observed).iter().map(|(id, name)| format!("{name} ({id})")).collect();
+    let dead: Vec<String> =
+        unhealthy_others(observed).iter().map(|(id, name)| format!("{name} ({id})")).collect();
     if dead.is_empty() {
         return String::new();
     }

@@ -1,5 +1,7 @@
 //! The conditions about a migration: the join, the comparison of the members' keys, and the removal of the source.
 
+use std::collections::BTreeSet;
+
 use super::reason::Reason;
 use super::{Finding, finding};
 use crate::controller::observe::membership::has_only_own_members;
@@ -7,6 +9,8 @@ use crate::controller::observe::{Join, Observed};
 use crate::controller::plan::Plan;
 use crate::etcd::{MEMBERS_AGREE, SOURCES_LEFT};
 use crate::member::comparison::Verdict;
+
+const OF_THE_OTHERS: &str = ". The others: ";
 
 /// `True` only on proof, and after the cluster is recorded. It stays so once the record of the join exists.
 pub(super) fn bootstrapped(observed: &Observed, _: &Plan) -> Option<Finding> {
@@ -32,14 +36,45 @@ pub(super) fn bootstrapped(observed: &Observed, _: &Plan) -> Option<Finding> {
 /// Keeps the last result of a migration, which a pod reports only for a while.
 pub(super) fn members_agree(observed: &Observed, _: &Plan) -> Option<Finding> {
     if let Some(difference) = observed.difference() {
-        return Some(finding(Reason::DataDiffers, difference));
+        let reason =
+            if observed.has_difference_in_hashes() { Reason::HashesDiffer } else { Reason::DataDiffers };
+        return Some(finding(reason, difference));
     }
+    let before = observed.etcd.status.condition(MEMBERS_AGREE);
+    if let Some(message) = explain_uncompared(observed) {
+        let others = observed.latest_comparison().map(|it| format!("{OF_THE_OTHERS}{}", it.message));
+        return Some(finding(Reason::LeftUncompared, message + &others.unwrap_or_default()));
+    }
+    let down = observed.held_and_down_sources();
+    if !down.is_empty() {
+        return Some(finding(Reason::NotCompared, format!("not compared, and down: {}", down.join(", "))));
+    }
+
     let reason = |is_equal| if is_equal { Reason::HashesEqual } else { Reason::NotCompared };
-    if let Some(comparison) = observed.latest_comparison() {
-        return Some(finding(reason(comparison.verdict == Verdict::Equal), &comparison.message));
+    match observed.latest_comparison() {
+        Some(comparison)
+            if comparison.verdict == Verdict::Equal && observed.wished_comparison().is_some() =>
+        {
+            Some(finding(Reason::EqualOnRequest, &comparison.message))
+        }
+        Some(comparison) => Some(finding(reason(comparison.verdict == Verdict::Equal), &comparison.message)),
+        None => before.map(|before| finding(reason(before.status == "True"), &before.message)),
     }
-    let before = observed.etcd.status.condition(MEMBERS_AGREE)?;
-    Some(finding(reason(before.status == "True"), &before.message))
+}
+
+/// Names the members that leave or have left as dead. No later comparison says anything about them.
+fn explain_uncompared(observed: &Observed) -> Option<String> {
+    let mut sentences = BTreeSet::new();
+    if let Some(before) = observed.etcd.status.condition(MEMBERS_AGREE)
+        && before.reason == "LeftUncompared"
+        && !observed.has_all_sources()
+    {
+        let uncompared = before.message.split(OF_THE_OTHERS).next().unwrap_or_default();
+        sentences.extend(uncompared.split("; ").map(str::to_owned));
+    }
+    let dead = observed.dead_sources().into_iter();
+    sentences.extend(dead.map(|name| format!("{name} was down for five minutes, and wasn't compared")));
+    sentences.into_iter().reduce(|all, sentence| format!("{all}; {sentence}"))
 }
 
 /// Stays `True`: a member that joins the cluster later doesn't belong to the source.

@@ -161,8 +161,14 @@ reasons! {
         "At the revision in the message, the members of a migration had the same keys.";
     DataDiffers: "False", "MembersAgree", "members-differ.md",
         "The members have different keys, so no learner of the join gets a vote, and the source stays. You must choose the right copy.";
+    HashesDiffer: "False", "MembersAgree", "members-differ.md#request-a-comparison",
+        "A comparison with `allow-pause` has found a difference, perhaps only in old revisions. Only another such comparison ends it.";
     NotCompared: "Unknown", "MembersAgree", "members-differ.md#nothing-was-compared",
-        "A member offers no hash. The join goes on, but source members leave only after you have allowed it.";
+        "A member is down, or can't be compared without stopping it. The join goes on, but that member doesn't leave yet.";
+    LeftUncompared: "Unknown", "MembersAgree", "members-differ.md#when-a-source-member-leaves",
+        "A source member was dead, and left without a comparison. Keep its data directory until you have checked your keys.";
+    EqualOnRequest: "True", "MembersAgree", "",
+        "The comparison that the annotation `etcd-warden.dev/compare` requests has found the same keys on all voters.";
     SourceMembersRemoved: "True", "SourcesLeft", "",
         "The source's members have left, and the cluster belongs to this Etcd alone.";
     LeaveInProgress: "False", "Left", "migrate.md#cancel-a-move",

@@ -165,7 +165,7 @@ impl Cluster {
                 let wanted: Users = decode(self.world.object_text("main-config", Users::KEY)).unwrap();
                 (self.root, self.users) = (Some(wanted.root), wanted.declared);
             }
-            Action::CompareMembers => {
+            Action::CompareMembers | Action::HashMembers => {
                 return comparison::agree(self.pod(pod), occasion);
             }
             Action::DisableAuthentication => self.root = None,

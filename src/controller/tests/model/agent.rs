@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use crate::agent::decide::facts::{ControllerView, Data, Facts, Live, Member, Sibling, Unseen};
 use crate::agent::decide::restored::{Restored, Voters};
-use crate::agent::decide::{Blocked, ROWS, Step, decide_by, note_of_rollback};
+use crate::agent::decide::{Blocked, ROWS, Step, decide_by, note_of_removal, note_of_rollback};
 use crate::agent::membership::first_start::FirstStart;
 use crate::agent::membership::leave::{blocker_of_leave, evicted};
 use crate::agent::membership::preflight::{Room, blocker_of_rejoin};
@@ -14,7 +14,7 @@ use crate::agent::membership::promotion::{PromotionCheck, View};
 use crate::agent::report::reporter::describe_volume;
 use crate::agent::supervise::PROMOTION;
 use crate::agent::volume::record::{MembershipState, Record, RecordState};
-use crate::agent::withdrawal::can_withdraw;
+use crate::agent::withdrawal::{can_withdraw, must_stay_closed};
 use crate::member::stamp::RestoredVolume;
 use crate::member::{
     Action, ActionRequest, BootstrapPermit, ClusterId, Config, Eviction, EvictionRequest, Listed, MemberId,
@@ -134,6 +134,10 @@ impl Agent {
                 }
             }
         }
+        if let Some(record) = note_of_removal(&facts, |id| self.has_applied_removal(id)) {
+            self.write(&record);
+            return None;
+        }
         if let Some(record) = note_of_rollback(&facts) {
             self.write(&record);
         }
@@ -184,6 +188,12 @@ impl Agent {
             Step::Add => return self.add(&facts).await,
         }
         None
+    }
+
+    fn has_applied_removal(&self, id: MemberId) -> bool {
+        let Some(log) = self.log() else { return false };
+        let world = self.world.borrow();
+        !world.lacks("note_of_removal") && world.clusters[&log.cluster].has_removed(id, log.length)
     }
 
     fn check_room(&self, facts: &Facts) -> Option<Blocked> {
@@ -689,6 +699,11 @@ impl Agent {
         {
             return false;
         }
+        if !is_needed
+            && self.observe_cluster().is_ok_and(|live| must_stay_closed(&live, &facts.config, log.member))
+        {
+            return false;
+        }
         self.event(if is_needed { "restarts etcd without clients" } else { "restarts etcd for clients" });
         self.set_withdrawn(is_needed);
         self.world.borrow_mut().stop(&self.volume);
@@ -796,7 +811,7 @@ impl Agent {
 
     /// Carries out a task. The probes don't notice that a member defragments, since that is often over too soon.
     async fn carry_out(&mut self, log: Log, ActionRequest { occasion, task, .. }: ActionRequest) {
-        if task == Action::CompareMembers || self.report.as_ref().unwrap().result_of(&occasion).is_some() {
+        if task.is_comparison() || self.report.as_ref().unwrap().result_of(&occasion).is_some() {
             return;
         }
         self.event(&format!("{task:?} for {occasion}"));
@@ -833,7 +848,11 @@ impl Agent {
                 clusters.extend((task != Action::CancelDowngrade).then_some(log.cluster));
                 true
             }
-            Action::CompareMembers | Action::Inspect { .. } | Action::Prepare(_) | Action::Discard { .. } => {
+            Action::CompareMembers
+            | Action::HashMembers
+            | Action::Inspect { .. }
+            | Action::Prepare(_)
+            | Action::Discard { .. } => {
                 panic!("{task:?} is done elsewhere")
             }
         };
@@ -867,6 +886,11 @@ impl Agent {
         let blocked = match self.observe_cluster() {
             Ok(live) if live.cluster == log.cluster => {
                 self.report.as_mut().unwrap().members = live.members.iter().map(Listed::from).collect();
+                self.world.borrow_mut().note_unhealthy(
+                    self.site,
+                    self.ordinal,
+                    &self.report.as_ref().unwrap().members,
+                );
                 None
             }
             _ => Some(Blocked::new(WaitReason::Unhealthy, "there is no quorum")),

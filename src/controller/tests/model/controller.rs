@@ -170,7 +170,11 @@ impl Environment for Controller {
     }
 
     fn decide(&mut self, inputs: Inputs) -> Outcome {
+        let in_outage = inputs.pods.iter().any(|pod| !pod.is_ready).then(|| inputs.clone());
         let outcome = decide(inputs);
+        if let Some(inputs) = in_outage {
+            super::advice::assert_accepted(&inputs, &outcome.status);
+        }
         self.world
             .borrow_mut()
             .seen

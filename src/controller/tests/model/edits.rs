@@ -172,7 +172,7 @@ impl Edits {
     }
 }
 
-fn begin(scenario: &Scenario, edits: Edits, without: &'static str) -> Run {
+pub(super) fn begin(scenario: &Scenario, edits: Edits, without: &'static str) -> Run {
     let mut choices = Choices::seeded(edits.seed);
     choices.calm = true;
     let mut run = Run::new(scenario, choices, without);

@@ -78,6 +78,11 @@ impl Cluster {
         }
     }
 
+    /// Whether one of so many entries removes a member.
+    pub(super) fn has_removed(&self, id: MemberId, length: usize) -> bool {
+        self.changes.iter().any(|(at, entry)| *at <= length && *entry == Entry::Remove(id))
+    }
+
     /// Returns the members after so many entries.
     pub(super) fn members(&self, length: usize) -> Vec<Member> {
         members(self.changes.iter().take_while(|(at, _)| *at <= length).map(|(_, entry)| entry))

@@ -14,6 +14,7 @@
 #![allow(clippy::print_stdout, reason = "a search says how much it has tried")]
 
 mod admission;
+mod advice;
 mod agent;
 mod changes;
 mod choices;
@@ -26,6 +27,7 @@ mod guards;
 mod harm;
 mod incidents;
 mod kubernetes;
+mod last_to_leave;
 mod namespace;
 mod obstacles;
 mod pairs;

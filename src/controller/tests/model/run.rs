@@ -401,6 +401,11 @@ impl Run {
         self.suffer(Fault::Lose(2));
     }
 
+    /// The agent of an Etcd's first member does nothing for a minute.
+    pub(super) fn freeze_first_agent(&mut self, site: usize) {
+        self.delayed.insert(Actor::Agent(site, 0), self.world.borrow().now + Duration::from_mins(1));
+    }
+
     pub(super) fn suffer(&mut self, fault: Fault) {
         let mut world = self.world.borrow_mut();
         let until = world.now + DELAY;

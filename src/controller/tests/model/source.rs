@@ -6,7 +6,7 @@ use super::world::{SOURCE, World};
 use crate::controller::Etcd;
 use crate::controller::observe::source_set::{REPLACED_BY, SourceSet, leaving, place};
 use crate::member::comparison::{Comparison, Verdict};
-use crate::member::{Action, ActionRequest, ClusterId, quorum};
+use crate::member::{ActionRequest, ClusterId, Listed, quorum};
 
 impl World {
     /// Lets a pod report the comparison that it is asked for.
@@ -17,7 +17,14 @@ impl World {
         cluster: ClusterId,
         request: Option<&ActionRequest>,
     ) {
-        let comparison = request.filter(|request| request.task == Action::CompareMembers).map(|request| {
+        let comparison = request.filter(|request| request.task.is_comparison()).map(|request| {
+            let last = self.sites[site].pods.get(&ordinal).and_then(|pod| pod.stamp.comparison.clone());
+            if let Some(last) = last
+                && last.verdict == Verdict::Equal
+                && last.occasion.as_ref() == Some(&request.occasion)
+            {
+                return last;
+            }
             let voters: Vec<_> = self.members(cluster).into_iter().filter(|member| !member.learner).collect();
             let mut groups = vec![Vec::new(), Vec::new()];
             for voter in &voters {
@@ -33,7 +40,8 @@ impl World {
             Comparison {
                 occasion: Some(request.occasion.clone()),
                 verdict,
-                groups,
+                scope: None,
+                groups: if all_run { groups } else { Vec::new() },
                 message: format!("{verdict:?}"),
             }
         });
@@ -43,6 +51,18 @@ impl World {
             let pod = site.pods.get_mut(&ordinal).unwrap();
             pod.version = version;
             pod.stamp.comparison = comparison;
+        }
+    }
+
+    /// Lets a pod note since when it has found each voter unhealthy.
+    pub(super) fn note_unhealthy(&mut self, site: usize, ordinal: u32, members: &[Listed]) {
+        let now = self.time();
+        let Some(pod) = self.sites[site].pods.get_mut(&ordinal) else { return };
+        let mut before = std::mem::take(&mut pod.stamp.unhealthy_since);
+        for member in members.iter().filter(|member| member.unhealthy) {
+            pod.stamp
+                .unhealthy_since
+                .insert(member.id, before.remove(&member.id).unwrap_or_else(|| now.to_string()));
         }
     }
 

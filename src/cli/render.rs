@@ -1,0 +1,128 @@
+//! `render`: prints what the controller would do with an Etcd.
+
+use std::path::{Path, PathBuf};
+
+use clap::ValueEnum;
+use jiff::Timestamp;
+
+use super::cluster::ControllerArgs;
+use super::format::{pretty_json, printable_yaml};
+use super::lint::namespace;
+use super::output::{ColorArgs, print_as_is};
+use super::review::read;
+use super::rules::LevelArgs;
+use super::{Failure, failed, run_until_done, usage};
+use crate::controller::preview;
+use crate::diagnostics::{Level, Report, Source, text};
+use crate::lint::discovery::files::STDIN;
+use crate::lint::objects::Objects;
+use crate::lint::{Filter, Lint};
+use crate::rules::Settings;
+use crate::telemetry;
+use crate::text::escaped;
+
+/// The images in `manifests/standalone`.
+const ETCD_IMAGE: &str = "gcr.io/etcd-development/etcd:v3.6.16";
+const AGENT_IMAGE: &str = concat!("etcd-warden:", env!("CARGO_PKG_VERSION"));
+
+const INPUT: &str = "Input";
+const OUTPUT: &str = "Output";
+
+/// The flags of `render`.
+#[derive(Debug, clap::Args)]
+#[command(
+    mut_arg("etcd_image", |flag| flag.default_value(ETCD_IMAGE).help("Image for Etcds without spec.etcd.image")),
+    mut_arg("agent_image", |flag| flag.default_value(AGENT_IMAGE)),
+    mut_arg("controller_lease", |flag| flag.hide(true)),
+    after_help = "\
+Examples:
+  etcd-warden render main.yaml
+  etcd-warden render observed.yaml --output json | jq .etcd.status
+  etcd-warden render edited.yaml observed.yaml
+
+The command sends nothing, and prints no Secret's data. See etcd-warden explain docs/render.md.
+
+Exit status: 0 with a result, 1 if the Etcd is rejected, 2 if a file can't be read."
+)]
+pub(super) struct Args {
+    /// Files with the Etcd, and with the objects that exist already. - means standard input
+    #[arg(value_name = "FILE", required = true)]
+    files: Vec<PathBuf>,
+    /// Name of the Etcd, if the files have several
+    #[arg(long, value_name = "NAME", help_heading = INPUT)]
+    name: Option<String>,
+    /// Namespace of the Etcd, and of objects without one [default: the Etcd's, or "default"]
+    #[arg(long, short, value_name = "NAME", help_heading = INPUT, value_parser = namespace)]
+    namespace: Option<String>,
+    /// Time of the reconciliation, such as 2026-11-28T12:00:00Z [default: the one in a recording, or now]
+    #[arg(long, value_name = "TIME", help_heading = INPUT)]
+    now: Option<Timestamp>,
+    /// Output format
+    #[arg(long, short, value_name = "FORMAT", help_heading = OUTPUT, default_value = "yaml")]
+    output: Format,
+    #[command(flatten, next_help_heading = OUTPUT)]
+    color: ColorArgs,
+    #[command(flatten)]
+    levels: LevelArgs,
+    #[command(flatten)]
+    controller: ControllerArgs,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum Format {
+    Yaml,
+    Json,
+}
+
+pub(super) fn run(args: &Args) -> Result<(), Failure> {
+    if args.files.iter().filter(|file| *file == Path::new(STDIN)).count() > 1 {
+        return Err(usage("standard input can be read once: write - only once"));
+    }
+    let sources: Vec<Source> = args.files.iter().map(|file| read(file)).collect::<Result<_, _>>()?;
+    let settings = Settings { controller_user: Some(String::new()), ..Settings::default() };
+    let mut lint = Lint::new(settings, Filter::default());
+    lint.namespace.clone_from(&args.namespace);
+    lint.filter.settings = args.levels.review_settings(&args.controller.allowed)?;
+
+    let objects = Objects::read(&sources, args.name.as_deref(), lint)
+        .map_err(|error| Failure::Unreadable(error.to_string()))?;
+    if let Some(report) = &objects.report {
+        print_findings(report, args.color)?;
+    }
+    let installation = args.controller.installation();
+    let (namespace, _) = &objects.etcd;
+    if !installation.platform.allowances.namespaces.contains(namespace) {
+        return Err(usage(format!(
+            "the controller ignores this Etcd: add {} to --namespaces",
+            escaped(namespace)
+        )));
+    }
+
+    let now = args.now.or(objects.recorded_at).unwrap_or_else(Timestamp::now);
+    run_until_done(async {
+        let preview = preview(objects.all, &objects.etcd, installation, now).await;
+        let preview = preview.map_err(|error| failed(escaped(&error.to_string())))?;
+        if !preview.missing_secrets.is_empty() {
+            let names = escaped(&preview.missing_secrets.join(", "));
+            telemetry::write(
+                format!("note: these Secrets are in no file, and count as missing: {names}\n").as_bytes(),
+            );
+        }
+        let text = match args.output {
+            Format::Yaml => printable_yaml(&preview)?,
+            Format::Json => pretty_json(&preview)?,
+        };
+        print_as_is(text.as_bytes())
+    })
+}
+
+/// Prints the findings on standard error, and fails if one of them rejects the Etcd.
+fn print_findings(report: &Report, color: ColorArgs) -> Result<(), Failure> {
+    for finding in &report.findings {
+        telemetry::write((text::render(&report.source, finding, color.into()) + "\n\n").as_bytes());
+    }
+    if report.findings.iter().any(|finding| finding.level == Level::Error) {
+        return Err(failed("the Etcd is rejected, so the controller never sees it"));
+    }
+    Ok(())
+}

@@ -1,0 +1,32 @@
+//! Runs the controller's preflight of an operation for a command.
+
+use std::sync::Arc;
+
+use kube::Client;
+
+use super::client::Namespaced;
+use super::collect::Collector;
+use super::health::{Health, Metrics};
+use super::watches;
+use crate::controller::change::operation::{Fault, Request, preflight};
+use crate::controller::change::shape;
+use crate::controller::etcd::Etcd;
+use crate::controller::observe::Derived;
+use crate::etcd::namespaces::Namespaces;
+use crate::kubernetes::CallError;
+
+/// Returns why the controller would refuse a request now. It reads no Secret, and no other Etcd.
+pub(crate) async fn find_refusal(
+    client: &Client,
+    etcd: &Etcd,
+    request: &Request,
+) -> Result<Option<Fault>, CallError> {
+    // These watches send nothing, since their changes aren't polled.
+    let (watches, _) =
+        watches::start(client, &Arc::new(Health::new(Metrics::default())), &Namespaces::default());
+    let api = Namespaced { client, namespace: &etcd.namespace };
+    let collector = Collector { api, watches: &watches, etcd: &etcd.key(), is_fresh: true };
+
+    let inputs = Box::pin(collector.collect_own(etcd.clone())).await?;
+    Ok(preflight(&shape(Derived::new(inputs)), request).err())
+}

@@ -1,0 +1,190 @@
+//! Runs the controller's reconciliation on objects from files, and records what it writes.
+
+mod store;
+
+use std::sync::Arc;
+
+use futures_util::StreamExt as _;
+use futures_util::future::ready;
+use jiff::Timestamp;
+use kube::runtime::events::Reporter;
+use serde::Serialize;
+use serde_json::Value;
+
+use super::cache::Name;
+use super::health::{Health, Metrics};
+use super::reconciler::{ReconcileError, Reconciler, Session};
+use super::recorder::EventRecorder;
+use super::watches;
+use crate::controller::decide::Outcome;
+use crate::controller::etcd::Etcd;
+use crate::controller::observe::Inputs;
+use crate::controller::observe::quota::Trial;
+use crate::controller::plan::Write;
+use crate::controller::problem::Problem;
+use crate::controller::reconcile::{Environment, Memory, WriteError, reconcile};
+use crate::controller::render::{Installation, MANAGER};
+use crate::controller::status::EtcdEvent;
+use crate::etcd::OwnedStatus;
+use store::{SentWrite, Store};
+
+/// A new Etcd with TLS needs half as many.
+const RECONCILIATIONS_MAX: usize = 16;
+
+/// What the controller does until it has to wait for Kubernetes or for a member.
+#[derive(Debug, Serialize)]
+pub(crate) struct Preview {
+    /// The Etcd with its next status.
+    etcd: Value,
+    /// The objects that are created or applied.
+    objects: Vec<Value>,
+    writes: Vec<SentWrite>,
+    /// The Secrets that the controller has looked for in vain.
+    #[serde(skip)]
+    pub(crate) missing_secrets: Vec<String>,
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error(transparent)]
+pub(crate) struct PreviewError(Cause);
+
+#[derive(Debug, thiserror::Error)]
+enum Cause {
+    #[error(transparent)]
+    Reconcile(ReconcileError),
+    #[error("the controller still writes after {RECONCILIATIONS_MAX} reconciliations: please report this")]
+    Restless,
+}
+
+/// Reconciles one Etcd among these objects, each of which has readable metadata.
+pub(crate) async fn preview(
+    objects: Vec<Value>,
+    etcd: &Name,
+    installation: Installation,
+    now: Timestamp,
+) -> Result<Preview, PreviewError> {
+    // Keys and passwords come only from the system's generator. A second run shows what depends on them.
+    let mut first = reconcile_until_rest(objects.clone(), etcd, installation.clone(), now).await?;
+    if first.writes.iter().any(SentWrite::is_of_secret) {
+        let second = reconcile_until_rest(objects, etcd, installation, now).await?;
+        mask_differences(&mut first.etcd, &second.etcd);
+        for (object, other) in first.objects.iter_mut().zip(&second.objects) {
+            mask_differences(object, other);
+        }
+        for (write, other) in first.writes.iter_mut().zip(&second.writes) {
+            mask_differences(&mut write.patch, &other.patch);
+        }
+    }
+    Ok(first)
+}
+
+/// Replaces each word that the other value doesn't have at the same place.
+fn mask_differences(value: &mut Value, other: &Value) {
+    match value {
+        Value::Object(fields) => {
+            fields.iter_mut().for_each(|(name, field)| mask_differences(field, &other[name]));
+        }
+        Value::Array(items) => {
+            items.iter_mut().enumerate().for_each(|(at, item)| mask_differences(item, &other[at]));
+        }
+        Value::String(text) => {
+            let is_separator = |character: char| !character.is_alphanumeric();
+            let mut others = other.as_str().unwrap_or_default().split_inclusive(is_separator);
+            let mut masked = String::new();
+            for word in text.split_inclusive(is_separator) {
+                if others.next() == Some(word) {
+                    masked += word;
+                } else {
+                    masked += "(random)";
+                    masked += word.trim_start_matches(char::is_alphanumeric);
+                }
+            }
+            *text = masked;
+        }
+        Value::Null | Value::Bool(_) | Value::Number(_) => {}
+    }
+}
+
+async fn reconcile_until_rest(
+    objects: Vec<Value>,
+    etcd: &Name,
+    installation: Installation,
+    now: Timestamp,
+) -> Result<Preview, PreviewError> {
+    let store = Store::new(objects);
+    let reconciler = start_reconciler(&store, installation).await;
+    let mut memory = Memory::default();
+
+    for _ in 0..RECONCILIATIONS_MAX {
+        let writes_before = store.lock().writes.len();
+        let memory_before = memory.clone();
+        let mut session = OfflineSession { session: Session::new(&reconciler, etcd), now };
+        let done = Box::pin(reconcile(&mut session, &mut memory)).await;
+        done.map_err(|error| PreviewError(Cause::Reconcile(error)))?;
+
+        let state = store.lock();
+        if state.awaits_kubernetes || (state.writes.len() == writes_before && memory == memory_before) {
+            return Ok(Preview {
+                etcd: state.etcd(etcd),
+                objects: state.written_objects(),
+                writes: state.writes.clone(),
+                missing_secrets: state.missing_secrets(),
+            });
+        }
+    }
+    Err(PreviewError(Cause::Restless))
+}
+
+/// Returns a reconciler whose watches have listed the store once.
+async fn start_reconciler(store: &Store, installation: Installation) -> Reconciler {
+    let client = store.client();
+    let health = Arc::new(Health::new(Metrics::default()));
+    let (watches, changes) = watches::start(&client, &health, &installation.platform.allowances.namespaces);
+    tokio::select! {
+        () = watches.are_ready() => {}
+        () = changes.for_each(|_| ready(())) => {}
+    }
+    let recorder = EventRecorder::new(client.clone(), Reporter::from(MANAGER));
+    Reconciler::new(client, installation, recorder, health, watches)
+}
+
+/// A session at a fixed time, which publishes no events.
+struct OfflineSession<'a> {
+    session: Session<'a>,
+    now: Timestamp,
+}
+
+impl Environment for OfflineSession<'_> {
+    type Error = ReconcileError;
+    type Lock = ();
+
+    async fn read(&mut self, _: bool) -> Result<Option<Inputs>, ReconcileError> {
+        // No watch brings the writes.
+        let is_fresh = true;
+        Ok(self.session.read(is_fresh).await?.map(|inputs| Inputs { now: self.now, ..inputs }))
+    }
+
+    fn decide(&mut self, inputs: Inputs) -> Outcome {
+        self.session.decide(inputs)
+    }
+
+    async fn try_pod(&mut self, pod: &Value) -> Trial {
+        self.session.try_pod(pod).await
+    }
+
+    async fn lock(&mut self) {}
+
+    async fn write_status(
+        &mut self,
+        etcd: &Etcd,
+        status: &OwnedStatus,
+    ) -> Result<Option<Problem>, ReconcileError> {
+        self.session.write_status(etcd, status).await
+    }
+
+    async fn publish(&mut self, _: &Etcd, _: &[EtcdEvent]) {}
+
+    async fn write(&mut self, etcd: &Etcd, write: &Write) -> Result<Option<Value>, WriteError> {
+        self.session.write(etcd, write).await
+    }
+}

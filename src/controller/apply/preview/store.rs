@@ -1,0 +1,278 @@
+//! Answers the controller's requests from objects in memory. It opens no socket, and runs no pod.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::future::pending;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use axum::Router;
+use axum::extract::DefaultBodyLimit;
+use axum::http::{Method, StatusCode, Uri};
+use bytes::Bytes;
+use kube::Client;
+use kube::core::{ApiResource, GroupVersionKind};
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use crate::controller::apply::cache::Name;
+use crate::controller::diff::contains;
+use crate::etcd::raw::{at, items_of};
+use crate::etcd::{GROUP, RESOURCE};
+
+const SECRETS: &str = "secrets";
+const HIDDEN: &str = "(hidden)";
+/// Stands for the UID that an API server would assign.
+const NO_UID: &str = "00000000-0000-0000-0000-000000000000";
+
+/// A request that changes something.
+#[derive(Clone, Debug, Serialize)]
+pub(super) struct SentWrite {
+    verb: &'static str,
+    resource: String,
+    namespace: String,
+    name: String,
+    #[serde(skip_serializing_if = "Value::is_null")]
+    pub(super) patch: Value,
+}
+
+impl SentWrite {
+    pub(super) fn is_of_secret(&self) -> bool {
+        self.resource == SECRETS
+    }
+}
+
+/// Names an object. That of a list has no name, and perhaps no namespace.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct Address {
+    resource: String,
+    group: String,
+    namespace: String,
+    name: String,
+}
+
+impl Address {
+    fn from_object(object: &Value) -> Self {
+        let (group, version) = text(object, "apiVersion").split_once('/').unwrap_or_default();
+        let kind = GroupVersionKind::gvk(group, version, text(object, "kind"));
+        Self {
+            resource: ApiResource::from_gvk(&kind).plural,
+            group: kind.group,
+            namespace: text(object, "metadata.namespace").to_owned(),
+            name: text(object, "metadata.name").to_owned(),
+        }
+    }
+
+    /// Also returns the subresource.
+    fn from_path(path: &str) -> Option<(Self, Option<&str>)> {
+        let segments: Vec<&str> = path.split('/').skip(1).collect();
+        let (group, rest) = match segments.as_slice() {
+            ["apis", group, _, rest @ ..] => (*group, rest),
+            all => ("", all.get(2..)?),
+        };
+        let (namespace, rest) = match rest {
+            ["namespaces", namespace, within @ ..] if !within.is_empty() => (*namespace, within),
+            _ => ("", rest),
+        };
+
+        let mut rest = rest.iter().copied();
+        let address = Self {
+            resource: rest.next()?.to_owned(),
+            group: group.to_owned(),
+            namespace: namespace.to_owned(),
+            // The name of the Role has colons.
+            name: rest.next().unwrap_or_default().replace("%3A", ":"),
+        };
+        Some((address, rest.next()))
+    }
+
+    fn lists(&self, object: &Self) -> bool {
+        let is_in_namespace = self.namespace.is_empty() || self.namespace == object.namespace;
+        self.resource == object.resource && self.group == object.group && is_in_namespace
+    }
+}
+
+fn text<'v>(object: &'v Value, path: &str) -> &'v str {
+    at(object, path).as_str().unwrap_or_default()
+}
+
+#[derive(Clone)]
+pub(super) struct Store(Arc<Mutex<State>>);
+
+#[derive(Default)]
+pub(super) struct State {
+    objects: BTreeMap<Address, Value>,
+    /// The objects that were created or applied, as they were sent.
+    written: BTreeMap<Address, Value>,
+    missed: BTreeSet<Address>,
+    pub(super) writes: Vec<SentWrite>,
+    /// Whether only Kubernetes can tell the effect of a write, such as a deletion.
+    pub(super) awaits_kubernetes: bool,
+}
+
+impl Store {
+    pub(super) fn new(objects: Vec<Value>) -> Self {
+        let objects = objects.into_iter().map(|object| (Address::from_object(&object), as_created(&object)));
+        Self(Arc::new(Mutex::new(State { objects: objects.collect(), ..State::default() })))
+    }
+
+    pub(super) fn lock(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn client(&self) -> Client {
+        let store = self.clone();
+        let routes: Router = Router::new().fallback(move |method, uri, body| store.answer(method, uri, body));
+        Client::new(routes.layer(DefaultBodyLimit::disable()), "default")
+    }
+
+    async fn answer(self, method: Method, uri: Uri, body: Bytes) -> (StatusCode, String) {
+        let query = url::form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes());
+        let query: BTreeMap<String, String> = query.into_owned().collect();
+        if query.contains_key("watch") {
+            return pending().await;
+        }
+
+        let body = serde_json::from_slice(&body).unwrap_or_default();
+        let Some(answer) = self.lock().answer(&method, uri.path(), &query, body) else {
+            let status =
+                json!({"status": "Failure", "reason": "NotFound", "message": "not found", "code": 404});
+            return (StatusCode::NOT_FOUND, status.to_string());
+        };
+        (StatusCode::OK, answer.to_string())
+    }
+}
+
+impl State {
+    fn answer(
+        &mut self,
+        method: &Method,
+        path: &str,
+        query: &BTreeMap<String, String>,
+        body: Value,
+    ) -> Option<Value> {
+        let (address, subresource) = Address::from_path(path)?;
+        match method.as_str() {
+            "GET" if address.name.is_empty() => Some(self.list(&address, query.get("labelSelector"))),
+            "GET" => self.get(address),
+            "POST" if query.contains_key("dryRun") => Some(body),
+            "POST" => {
+                let name = text(&body, "metadata.name").to_owned();
+                Some(self.put("create", Address { name, ..address }, body))
+            }
+            "PATCH" if query.contains_key("fieldManager") => Some(self.put("apply", address, body)),
+            "PATCH" => self.patch(&address, subresource, body),
+            _ => {
+                self.record("delete", &address, Value::Null);
+                self.awaits_kubernetes = true;
+                self.objects.remove(&address)
+            }
+        }
+    }
+
+    fn get(&mut self, address: Address) -> Option<Value> {
+        if let Some(object) = self.objects.get(&address) {
+            return Some(object.clone());
+        }
+        if address.resource == "namespaces" {
+            return Some(json!({"metadata": {"name": address.name}}));
+        }
+        self.missed.insert(address);
+        None
+    }
+
+    fn list(&self, list: &Address, selector: Option<&String>) -> Value {
+        let labels = selector.into_iter().flat_map(|selector| selector.split(','));
+        let labels: Vec<(&str, &str)> = labels.filter_map(|label| label.split_once('=')).collect();
+
+        let mut items = Vec::new();
+        for (address, object) in &self.objects {
+            let present = at(object, "metadata.labels");
+            if list.lists(address) && labels.iter().all(|(key, value)| present[key] == *value) {
+                items.push(object);
+            }
+        }
+        json!({"metadata": {"resourceVersion": "1"}, "items": items})
+    }
+
+    fn put(&mut self, verb: &'static str, address: Address, mut object: Value) -> Value {
+        json_patch::merge(&mut object, &json!({"metadata": {"uid": null, "namespace": address.namespace}}));
+        self.record(verb, &address, Value::Null);
+
+        let mut stored = as_created(&object);
+        if let Some(before) = self.objects.get(&address) {
+            let mut metadata = at(before, "metadata").clone();
+            json_patch::merge(&mut metadata, at(&object, "metadata"));
+            if !contains(at(before, "spec"), at(&object, "spec")) {
+                let generation = at(&metadata, "generation").as_u64().unwrap_or_default().saturating_add(1);
+                json_patch::merge(&mut metadata, &json!({"generation": generation}));
+            }
+            json_patch::merge(&mut stored, &json!({"metadata": metadata, "status": at(before, "status")}));
+        }
+        self.objects.insert(address.clone(), stored.clone());
+        self.written.insert(address, object);
+        stored
+    }
+
+    fn patch(&mut self, address: &Address, subresource: Option<&str>, mut patch: Value) -> Option<Value> {
+        json_patch::merge(&mut patch, &json!({"metadata": {"uid": null, "resourceVersion": null}}));
+        let object = self.objects.get_mut(address)?;
+        let data = patch.get_mut("data").and_then(Value::as_object_mut);
+        if data.is_some_and(|data| data.remove("$patch").is_some()) {
+            json_patch::merge(object, &json!({"data": null}));
+        }
+        json_patch::merge(object, &patch);
+        let object = object.clone();
+
+        let is_released = !at(&object, "metadata.deletionTimestamp").is_null()
+            && items_of(at(&object, "metadata.finalizers")).is_empty();
+        self.awaits_kubernetes |= is_released || patch.get("spec").is_some();
+        let mut shown = address.clone();
+        if let Some(subresource) = subresource {
+            shown.resource = format!("{}/{subresource}", address.resource);
+        }
+        // The Etcd is printed with its status.
+        self.record("patch", &shown, if subresource == Some("status") { Value::Null } else { patch });
+        Some(object)
+    }
+
+    fn record(&mut self, verb: &'static str, address: &Address, patch: Value) {
+        let patch = without_secrets(address, patch);
+        let Address { resource, namespace, name, .. } = address.clone();
+        self.writes.push(SentWrite { verb, resource, namespace, name, patch });
+    }
+
+    pub(super) fn etcd(&self, name: &Name) -> Value {
+        let (namespace, name) = name.clone();
+        let address = Address { resource: RESOURCE.to_owned(), group: GROUP.to_owned(), namespace, name };
+        let mut etcd = self.objects.get(&address).cloned().unwrap_or_default();
+        json_patch::merge(&mut etcd, &json!({"metadata": {"managedFields": null, "resourceVersion": null}}));
+        etcd
+    }
+
+    pub(super) fn written_objects(&self) -> Vec<Value> {
+        self.written.iter().map(|(address, object)| without_secrets(address, object.clone())).collect()
+    }
+
+    pub(super) fn missing_secrets(&self) -> Vec<String> {
+        let missed = self.missed.iter().filter(|address| address.resource == SECRETS);
+        missed
+            .filter(|address| !self.objects.contains_key(address))
+            .map(|address| address.name.clone())
+            .collect()
+    }
+}
+
+/// Adds the metadata that an API server assigns, unless the object has it.
+fn as_created(object: &Value) -> Value {
+    let mut created = json!({"metadata": {"uid": NO_UID, "resourceVersion": "1", "generation": 1}});
+    json_patch::merge(&mut created, object);
+    created
+}
+
+fn without_secrets(address: &Address, mut object: Value) -> Value {
+    if address.resource == SECRETS
+        && let Some(Value::Object(data)) = object.get_mut("data")
+    {
+        data.values_mut().for_each(|value| *value = HIDDEN.into());
+    }
+    object
+}

@@ -1,0 +1,305 @@
+//! Reads files as the objects of a cluster, after admitting the manifest of one Etcd.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use jiff::Timestamp;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use serde::Deserialize as _;
+use serde_json::{Value, json};
+
+use super::manifest::as_sent;
+use super::request::{NoEtcd, unreadable};
+use super::select::{self, Subject};
+use super::stored::{Key, own_key, shown};
+use super::{Lint, Stored, own};
+use crate::admission::{VALUES_MAX, rewrite};
+use crate::diagnostics::{Level, Report, Source};
+use crate::etcd::raw::at;
+use crate::etcd::{Etcd, GROUP, KIND, VERSION, crd};
+use crate::manifest::{self, Part, Span};
+use crate::text::{escaped, shortened};
+
+/// The objects of some files, one of which is the chosen Etcd.
+pub(crate) struct Objects {
+    pub(crate) all: Vec<Value>,
+    pub(crate) etcd: Key,
+    /// The findings about its manifest. An Etcd that is only stored was admitted already.
+    pub(crate) report: Option<Report>,
+    /// The latest `recordedAt` of the lists.
+    pub(crate) recorded_at: Option<Timestamp>,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ObjectsError {
+    #[error(transparent)]
+    Unreadable(#[from] NoEtcd),
+    #[error("the files have no Etcd: give a manifest with apiVersion {GROUP}/{VERSION} and kind {KIND}")]
+    NoEtcd,
+    #[error("exactly one Etcd must match --name and --namespace: {0}")]
+    Unchosen(String),
+}
+
+struct Object<'s> {
+    value: Value,
+    key: Key,
+    source: &'s Source,
+    span: Span,
+}
+
+impl Object<'_> {
+    fn is_etcd(&self) -> bool {
+        *at(&self.value, "kind") == KIND && *at(&self.value, "apiVersion") == format!("{GROUP}/{VERSION}")
+    }
+
+    fn is_stored(&self) -> bool {
+        at(&self.value, "metadata.uid").as_str().is_some_and(|uid| !uid.is_empty())
+    }
+
+    fn fail(&self, message: &str) -> NoEtcd {
+        fail_at(self.source, self.span, message)
+    }
+}
+
+fn fail_at(source: &Source, span: Span, message: &str) -> NoEtcd {
+    let line = source.position(span.start).line;
+    NoEtcd::Unreadable { file: escaped(&source.name), line, message: message.to_owned() }
+}
+
+impl Objects {
+    pub(crate) fn read(sources: &[Source], name: Option<&str>, mut lint: Lint) -> Result<Self, ObjectsError> {
+        let mut files = Files::default();
+        for source in sources {
+            files.add(source)?;
+        }
+        let etcd = choose_etcd(&files.objects, lint.namespace.as_deref(), name)?;
+        let (namespace, _) = &etcd;
+        lint.namespace = Some(namespace.clone());
+
+        let mut objects = each_once(files.objects, namespace)?;
+        let manifest = objects.iter().position(|it| it.is_etcd() && it.key == etcd && !it.is_stored());
+        let manifest = manifest.map(|index| objects.remove(index));
+        for object in &objects {
+            if ObjectMeta::deserialize(at(&object.value, "metadata")).is_err() {
+                return Err(object
+                    .fail("this object's metadata has a wrong type: put labels and annotations in quotes")
+                    .into());
+            }
+        }
+
+        let mut report = None;
+        if let Some(mut manifest) = manifest {
+            let stored = objects.iter().position(|it| it.is_etcd() && it.key == etcd);
+            let stored = stored.map(|index| objects.remove(index).value);
+            report = Some(validate(&lint, &manifest, stored.as_ref()));
+            manifest.value = admit(manifest.value, stored.as_ref());
+            objects.push(manifest);
+        }
+        let all = objects.into_iter().map(|object| with_encoded_data(object.value)).collect();
+        Ok(Self { all, etcd, report, recorded_at: files.recorded_at })
+    }
+}
+
+#[derive(Default)]
+struct Files<'s> {
+    objects: Vec<Object<'s>>,
+    recorded_at: Option<Timestamp>,
+}
+
+impl<'s> Files<'s> {
+    fn add(&mut self, source: &'s Source) -> Result<(), NoEtcd> {
+        let file = manifest::read(source.text());
+        if let Some(error) = file.errors.first() {
+            // The parser's message could quote a password.
+            if source.text().split(|it: char| !it.is_alphabetic()).any(|word| word == "Secret") {
+                return Err(fail_at(
+                    source,
+                    error.span,
+                    "this is no valid YAML or JSON: etcd-warden lint says why",
+                ));
+            }
+            return Err(unreadable(source, own::syntax(error)));
+        }
+        // The output of a failed kubectl must not look like a cluster without objects.
+        if file.documents.is_empty() {
+            return Err(fail_at(
+                source,
+                Span::new(0, 0),
+                "there is no object: check the command that wrote this",
+            ));
+        }
+
+        for document in &file.documents {
+            let root = document.root(source.text());
+            if let Some(twice) = own::duplicate_keys(document, root, source).into_iter().next() {
+                return Err(unreadable(source, twice));
+            }
+            for subject in select::subjects(root) {
+                if let Subject::Foreign { part, why } = subject {
+                    return Err(unreadable(source, own::foreign_etcd(part, &why)));
+                }
+            }
+            self.add_part(source, root)?;
+        }
+        Ok(())
+    }
+
+    fn add_part(&mut self, source: &'s Source, part: Part<'_>) -> Result<(), NoEtcd> {
+        if part.is_null() {
+            return Ok(());
+        }
+        if part.text_of("kind").is_some_and(|kind| kind.ends_with("List"))
+            && let Some(items) = part.field("items").filter(Part::is_list)
+        {
+            if let Some(time) = part.field("recordedAt") {
+                let Some(parsed) = time.text().and_then(|text| text.parse().ok()) else {
+                    return Err(fail_at(
+                        source,
+                        time.span(),
+                        "recordedAt is no time: write one such as 2026-11-28T12:00:00Z",
+                    ));
+                };
+                self.recorded_at = self.recorded_at.max(Some(parsed));
+            }
+            return items.items().try_for_each(|item| self.add_part(source, item));
+        }
+        if part.size() > VALUES_MAX {
+            return Err(unreadable(source, own::too_large(part, VALUES_MAX)));
+        }
+
+        let name = part.field("metadata").and_then(|metadata| metadata.text_of("name"));
+        if [name, part.text_of("kind"), part.text_of("apiVersion")].contains(&None) {
+            return Err(fail_at(
+                source,
+                part.span(),
+                "this is no whole object: write apiVersion, kind and metadata.name",
+            ));
+        }
+        self.objects.push(Object {
+            value: part.value(),
+            key: own_key(part, None),
+            source,
+            span: part.span(),
+        });
+        Ok(())
+    }
+}
+
+fn choose_etcd(
+    objects: &[Object<'_>],
+    namespace: Option<&str>,
+    name: Option<&str>,
+) -> Result<Key, ObjectsError> {
+    let keys: BTreeSet<&Key> = objects.iter().filter(|it| it.is_etcd()).map(|etcd| &etcd.key).collect();
+    let mut names = BTreeSet::new();
+    let mut namespaces = BTreeSet::from_iter(namespace);
+    for (own_namespace, own_name) in &keys {
+        let is_elsewhere =
+            !own_namespace.is_empty() && namespace.is_some_and(|wanted| wanted != own_namespace);
+        if !is_elsewhere && name.is_none_or(|wanted| wanted == own_name) {
+            names.insert(own_name);
+            namespaces.insert(own_namespace);
+        }
+    }
+    namespaces.remove("");
+
+    match names.pop_first() {
+        Some(name) if names.is_empty() && namespaces.len() <= 1 => {
+            Ok((namespaces.pop_first().unwrap_or("default").to_owned(), name.clone()))
+        }
+        _ if keys.is_empty() => Err(ObjectsError::NoEtcd),
+        _ => {
+            let all: Vec<String> = keys.into_iter().map(shown).collect();
+            Err(ObjectsError::Unchosen(escaped(&shortened(&all.join(", "), 300))))
+        }
+    }
+}
+
+/// Fills in the namespace, and drops repeated objects. Only an Etcd may be there as a manifest and as it is stored.
+fn each_once<'s>(objects: Vec<Object<'s>>, namespace: &str) -> Result<Vec<Object<'s>>, NoEtcd> {
+    let mut unique: BTreeMap<_, Object<'s>> = BTreeMap::new();
+    for mut object in objects {
+        let kind = ["apiVersion", "kind"].map(|field| at(&object.value, field).to_string());
+        let is_of_cluster =
+            matches!(at(&object.value, "kind").as_str(), Some("Namespace" | "CustomResourceDefinition"));
+        if object.key.0.is_empty() && !is_of_cluster {
+            namespace.clone_into(&mut object.key.0);
+            json_patch::merge(&mut object.value, &json!({"metadata": {"namespace": namespace}}));
+        }
+
+        let identity = (kind, object.key.clone(), object.is_etcd() && object.is_stored());
+        if unique.get(&identity).is_some_and(|earlier| earlier.value != object.value) {
+            return Err(object.fail("the files have two versions of this object: give only one"));
+        }
+        unique.insert(identity, object);
+    }
+    Ok(unique.into_values().collect())
+}
+
+/// Returns `lint`'s findings about one manifest.
+fn validate(lint: &Lint, manifest: &Object<'_>, stored: Option<&Value>) -> Report {
+    let mut before = Stored::default();
+    before.objects.extend(stored.map(|stored| (manifest.key.clone(), stored.clone())));
+    let source = Source::new(manifest.source.name.clone(), manifest.source.text());
+    let described = format!("{KIND} {}", shown(&manifest.key));
+
+    let mut report = lint.text(source, &before).report;
+    report.findings.retain(|finding| {
+        let is_within = finding
+            .place
+            .is_none_or(|place| (manifest.span.start..=manifest.span.end).contains(&place.span.start));
+        is_within || finding.object.as_ref() == Some(&described)
+    });
+    // No API server would get a manifest with a variable.
+    for finding in report.findings.iter_mut().filter(|finding| finding.rule == own::VARIABLE) {
+        finding.level = Level::Error;
+    }
+    Report { source: blank_outside(manifest.source, manifest.span), ..report }
+}
+
+/// Keeps all positions. An excerpt would otherwise show a Secret that shares a line with the Etcd.
+fn blank_outside(source: &Source, span: Span) -> Source {
+    let mut text = String::with_capacity(source.text().len());
+    for (at, character) in source.text().char_indices() {
+        if character == '\n' || (span.start..span.end).contains(&at) {
+            text.push(character);
+        } else {
+            text.extend(std::iter::repeat_n(' ', character.len_utf8()));
+        }
+    }
+    Source::new(source.name.clone(), text)
+}
+
+/// Returns a manifest as the API server stores it, after the mutating webhook.
+fn admit(mut manifest: Value, stored: Option<&Value>) -> Value {
+    json_patch::merge(&mut manifest, &json!({"metadata": {"uid": null}}));
+    let mut new = as_sent(manifest, stored);
+    let text = new.to_string();
+    let stored_text = stored.map(Value::to_string);
+    if let Some(mut etcd) = Etcd::parse(&text) {
+        let mutation = rewrite(&mut etcd, stored_text.as_deref().and_then(Etcd::parse).as_ref());
+        // The patch was made from this object, so every path exists.
+        let _ = json_patch::patch(&mut new, &mutation.patch);
+    }
+
+    let Some(mut stored) = stored.cloned() else { return new };
+    crd::fill_in(&mut stored);
+    let is_changed = at(&stored, "spec") != at(&new, "spec");
+    let generation =
+        at(&stored, "metadata.generation").as_u64().unwrap_or(1).saturating_add(is_changed.into());
+    json_patch::merge(&mut new, &json!({"metadata": {"generation": generation}}));
+    new
+}
+
+/// Moves the `stringData` of a Secret to its `data`, as the API server does.
+fn with_encoded_data(mut object: Value) -> Value {
+    if let Some(Value::Object(texts)) = object.as_object_mut().and_then(|fields| fields.remove("stringData"))
+    {
+        let data: Value = texts
+            .iter()
+            .filter_map(|(key, text)| Some((key, BASE64_STANDARD.encode(text.as_str()?))))
+            .collect();
+        json_patch::merge(&mut object, &json!({"data": data}));
+    }
+    object
+}

@@ -1,0 +1,143 @@
+//! `render` on the examples and on the recordings of a join.
+
+use std::fs;
+use std::process::Output;
+
+use serde_json::{Value, json};
+
+use crate::support::process::program;
+
+fn read(file: &str) -> String {
+    fs::read_to_string(format!("{}/{file}", env!("CARGO_MANIFEST_DIR"))).unwrap()
+}
+
+fn recording(name: &str) -> String {
+    read(&format!("fixtures/recorded-join/{name}.yaml"))
+}
+
+fn manifest(spec: &str) -> String {
+    format!("apiVersion: druid.gardener.cloud/v1alpha1\nkind: Etcd\nmetadata: {{name: main}}\nspec: {spec}\n")
+}
+
+fn run(words: &str, texts: &[&str]) -> Output {
+    let folder = tempfile::tempdir().unwrap();
+    let mut command = program();
+    command.current_dir(&folder).args(words.split(' '));
+    for (number, text) in texts.iter().enumerate() {
+        fs::write(folder.path().join(format!("{number}.yaml")), text).unwrap();
+        command.arg(format!("{number}.yaml"));
+    }
+    command.output().unwrap()
+}
+
+fn render(texts: &[&str]) -> Value {
+    let output = run("render -o json", texts);
+    assert!(output.status.success(), "{output:?}");
+    serde_json::from_slice(&output.stdout).unwrap()
+}
+
+fn condition(rendered: &Value, kind: &str) -> Value {
+    let mut conditions = rendered["etcd"]["status"]["conditions"].as_array().unwrap().iter();
+    conditions.find(|condition| condition["type"] == kind).unwrap()["status"].clone()
+}
+
+#[test]
+fn join_completes_with_its_last_voter_and_stays_complete() {
+    for (name, joined, all_ready) in [
+        ("1-created", "False", false),
+        ("2-learner", "False", false),
+        ("3-joined", "True", true),
+        ("4-restarted", "True", false),
+    ] {
+        let rendered = render(&[&recording(name)]);
+
+        assert_eq!(condition(&rendered, "BootstrappedWithExistingCluster"), joined, "{name}");
+        assert_eq!(condition(&rendered, "AllMembersReady") == "True", all_ready, "{name}");
+    }
+    assert!(!recording("3-joined").contains("joinedAt"));
+}
+
+#[test]
+fn default_images_are_those_of_the_manifests() {
+    let rendered = render(&[&manifest("{replicas: 1}")]).to_string();
+    let images: Vec<&str> =
+        rendered.split(r#""image":""#).skip(1).map(|rest| rest.split('"').next().unwrap()).collect();
+
+    assert_eq!(images.len(), 2);
+    for image in images {
+        assert!(read("manifests/standalone/controller.yaml").contains(&format!(" {image}\n")), "{image}");
+    }
+}
+
+#[test]
+fn random_keys_are_hidden_and_change_no_output() {
+    let secure = manifest(
+        "{replicas: 3, security: {tls: {}, authentication: {users: [{name: app, readWrite: [/app/]}]}}}",
+    );
+    let [first, second] = [(); 2].map(|()| run("render -o json --now 2026-11-28T12:00:00Z", &[&secure]));
+
+    assert_eq!(first, second);
+    let rendered: Value = serde_json::from_slice(&first.stdout).unwrap();
+    let secrets = rendered["objects"].as_array().unwrap().iter().filter(|object| object["kind"] == "Secret");
+    let mut values: Vec<&Value> =
+        secrets.flat_map(|secret| secret["data"].as_object().unwrap().values()).collect();
+    values.dedup();
+    assert_eq!(values, ["(hidden)"]);
+}
+
+#[test]
+fn edit_is_admitted_against_the_stored_etcd() {
+    let stored: Value = serde_saphyr::from_str(&recording("4-restarted")).unwrap();
+    let mut spec = stored["items"][0]["spec"].clone();
+    spec["replicas"] = json!(4);
+    let edited = manifest(&spec.to_string());
+
+    let during = run("render", &[&edited, &recording("2-learner")]);
+    let after = render(&[&edited, &recording("4-restarted")]);
+
+    assert_eq!(during.status.code(), Some(1));
+    assert!(String::from_utf8_lossy(&during.stderr).contains("bootstrap-frozen"));
+    assert_eq!(after["etcd"]["status"]["observedGeneration"], 2);
+}
+
+#[test]
+fn unusable_files_are_named_and_give_no_output() {
+    let good = manifest("{replicas: 1}");
+    for (other, message) in [
+        (String::new(), "1.yaml:1: there is no object"),
+        ("kind: Pod".to_owned(), "1.yaml:1: this is no whole object"),
+        (good.replace("main", "other"), "--name and --namespace: main, other"),
+        (good.replace("1}", "3}"), "two versions"),
+        (good.replace("Etcd", "etcd"), "has no kind"),
+        (format!("a: {}", "[".repeat(500)), "1.yaml:1:"),
+    ] {
+        let output = run("render", &[&good, &other]);
+
+        assert_eq!(output.status.code(), Some(2), "{other}");
+        assert!(output.stdout.is_empty());
+        assert!(String::from_utf8_lossy(&output.stderr).contains(message), "{output:?}");
+    }
+}
+
+#[test]
+fn lint_passes_over_no_join_outside_an_etcd() {
+    let bare = "spec: {etcd: {bootstrapWithExistingCluster: {members: []}}}\n";
+    let other_kind = format!("apiVersion: druid.gardener.cloud/v1alpha1\nkind: EtcdCluster\n{bare}");
+
+    assert_eq!(run("lint", &[bare]).status.code(), Some(0));
+    assert_eq!(run("lint --deny warnings", &[bare]).status.code(), Some(1));
+    assert_eq!(run("lint", &[&other_kind]).status.code(), Some(1));
+}
+
+#[test]
+fn no_message_shows_a_secret_of_the_input() {
+    let secret = "{apiVersion: v1, kind: Secret, metadata: {name: a}, stringData: {p: SEKRET}}";
+    let etcd = "{spec: {replicas: 2}, apiVersion: druid.gardener.cloud/v1alpha1, kind: Etcd, metadata: {name: main}}";
+    let list = format!("kind: List\nitems: [{secret}, {etcd}]");
+
+    for text in [list.replace("SEKRET", "*SEKRET"), list] {
+        let shown = format!("{:?}", run("render", &[&text]));
+        assert!(shown.contains("0.yaml:2"), "{shown}");
+        assert!(!shown.contains("SEKRET"), "{shown}");
+    }
+}
