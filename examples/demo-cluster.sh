@@ -16,9 +16,22 @@ find_engine() {
   engine=''
 }
 
+builds_on_host() { [ "$(uname)" = Linux ] && command -v dpkg >/dev/null; }
+
+check_builder() {
+  local memory field=.Host.MemTotal
+  if [ "$engine" = docker ]; then
+    docker buildx version >/dev/null 2>&1 || die 'the build needs the plugin buildx: install docker-buildx, or use Podman'
+    field=.MemTotal
+  fi
+  memory=$("$engine" info --format "{{$field}}" 2>/dev/null) || return 0
+  [[ ! $memory =~ ^[0-9]+$ ]] || ((memory >= 3500000000)) || die "the build needs more memory: give $engine's machine 5 GB"
+}
+
 announce_kind() {
   [ -n "$engine" ] || die 'kind needs a container engine: start Docker or Podman, or use --bed'
   require cargo kind kubectl
+  builds_on_host || check_builder
   echo "This builds etcd-warden in target/, and creates the kind cluster $name."
   echo "It installs nothing. $engine keeps the images that it pulls, and its build cache."
 }
@@ -27,18 +40,20 @@ create_kind() {
   local version archive=${KUBECONFIG%/*}/image.tar
   export KIND_EXPERIMENTAL_PROVIDER=$engine
   cargo build --locked
-  kind create cluster --name "$name" --kubeconfig "$KUBECONFIG" --wait 5m
-  if [ "$(uname)" = Linux ] && command -v dpkg >/dev/null; then
+  # The build comes first, so that it doesn't share the memory with the cluster.
+  if builds_on_host; then
     tests/cluster/quick-image >/dev/null
-    kind load image-archive target/image/quick.tar --name "$name"
-    return
+    archive=target/image/quick.tar
+  else
+    "$engine" build --build-arg IMAGE_PROFILE=dev --tag "localhost/$name:dev" .
+    "$engine" save --output "$archive" "localhost/$name:dev"
   fi
-  # Other systems compile the static program in a container. The image gets its real name only in the node, so that it
-  # replaces none of the user's.
-  version=$(etcd-warden --version | cut -d ' ' -f 2)
-  "$engine" build --build-arg IMAGE_PROFILE=dev --tag "localhost/$name:dev" .
-  "$engine" save --output "$archive" "localhost/$name:dev"
+  kind create cluster --name "$name" --kubeconfig "$KUBECONFIG" --wait 5m
   kind load image-archive "$archive" --name "$name"
+  if builds_on_host; then return; fi
+
+  # The image gets its real name only in the node, so that it replaces none of the user's.
+  version=$(etcd-warden --version | cut -d ' ' -f 2)
   "$engine" exec "$name-control-plane" ctr -n k8s.io images tag "localhost/$name:dev" "docker.io/library/etcd-warden:$version"
 }
 

@@ -5,5 +5,6 @@
     $response
     | "allowed: \(.allowed)",
       (.status // empty | .details.causes // [{message}] | .[] | "", .field // empty, .message),
+      (.patch // empty | @base64d),
       (.warnings[]? | "", "Warning: \(.)")
   end
