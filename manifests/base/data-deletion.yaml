@@ -100,7 +100,8 @@ items:
     # Such a StatefulSet keeps the Etcd from getting members, and labels its own PVCs.
     - name: isNamesakesClaim
       expression: >-
-        size(variables.members) == 0 && params.?status.?lastErrors.orValue([]).exists(last, last.?code.orValue('') == 'ERR_FOREIGN_OBJECT')
+        size(variables.members) == 0 && params.?status.?lastErrors.orValue([]).exists(last, last.?code.orValue('') == 'ERR_FOREIGN_OBJECT'
+        && last.?description.orValue('').startsWith('the StatefulSet ') && last.?description.orValue('').contains('rename it'))
         && oldObject.metadata.?labels.hasValue()
         && !(oldObject.metadata.?labels[?'app.kubernetes.io/managed-by'].orValue('') in ['etcd-druid', 'etcd-warden'])
     # A PVC that isn't bound has no data.

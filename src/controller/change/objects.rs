@@ -175,6 +175,7 @@ pub(super) fn apply(
     writes
 }
 
+/// The policies in `data-deletion.yaml` recognize a foreign `StatefulSet` by this message.
 fn explain_foreign_object(observed: &Observed, live: &LiveObject) -> Problem {
     let kind = live.kind;
     let name = &live.name;

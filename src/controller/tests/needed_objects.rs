@@ -17,12 +17,14 @@ fn every_secret_that_the_policies_name_is_listed() {
     let mut world = World::new(&json!({
         "replicas": 1, "security": {"tls": {"caSecretName": "caSecretName"}},
         "etcd": {"authSecretRef": {"name": "authSecretRef"}, "clientUrlTls": tls("client"), "peerUrlTls": tls("peer")},
-        "backup": {"store": {"prefix": "a", "secretRef": {"name": "secretRef"}}},
+        "backup": {"tls": tls("backup"), "store": {"prefix": "a", "secretRef": {"name": "secretRef"}}},
     }));
 
     let needs = read_annotation(&mut world, "needs").to_string();
 
-    assert!(needs.contains("secret/client-serverTLS") && needs.contains("secret/peer-serverTLS"), "{needs}");
+    for port in ["client", "peer", "backup"] {
+        assert!(needs.contains(&format!("secret/{port}-serverTLS")), "{needs}");
+    }
     let words =
         include_str!("../../../manifests/base/data-deletion.yaml").split(|it: char| !it.is_alphabetic());
     for field in words.filter(|word| word.ends_with("ecretRef") || word.ends_with("ecretName")) {

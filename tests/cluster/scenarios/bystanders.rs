@@ -149,7 +149,6 @@ fn shared_namespace_is_left_as_it_was() {
     let sources = Chart::sources();
     let overlay = format!(
         "cat >kustomization.yaml <<Y
-namespace: platform
 resources: [etcd-warden/manifests/standalone]
 components: [etcd-warden/manifests/components/existing-namespace]
 Y

@@ -189,6 +189,21 @@ fn protected_etcd_holds_no_foreign_namesake() {
     expect(&shop, "pvc/main-main-0", Allowed);
 }
 
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn foreign_service_takes_no_protection_from_a_pvc() {
+    let shop = Installed::with_controller().namespace();
+    shop.kubectl(&["create", "service", "clusterip", "main-peer", "--clusterip=None"]).ok();
+    create_claim(&shop, "main-main-0", true);
+    shop.kubectl(&["label", "pvc/main-main-0", "team=shop"]).ok();
+    let main = Etcd::create(&shop, "main", &secure(1, IMAGE_3_6));
+    main.until("Stalled", "True", "isn't this Etcd's");
+
+    protect(&shop, "true");
+
+    expect(&shop, "pvc/main-main-0", Rejected);
+}
+
 fn stateful_set_keeps_its_pods_and_pvcs(shop: &Namespace<'_>) {
     create_stateful_set(shop, "main", "etcd-warden");
     create_stateful_set(shop, "other", "Helm");
