@@ -8,10 +8,10 @@ use tokio_util::sync::CancellationToken;
 use crate::agent::logins::LoginCheck;
 use crate::member::{TlsFiles, WaitReason};
 
+use crate::agent::copy::CopyWatch;
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::Facts;
 use crate::agent::membership::comparison::Comparer;
-use crate::agent::membership::copy::CopyWatch;
 use crate::agent::membership::handshake::Handshakes;
 use crate::agent::membership::join::has_foreign_voter;
 use crate::agent::membership::promotion::PromotionCheck;

@@ -12,6 +12,7 @@
 //! | `tasks` | what the controller asks a member to do once |
 //! | `membership` | how a member is added, promoted and removed |
 //! | `state`, `background` | what all these steps share, and the work that outlasts one |
+//! | `copy` | how far a learner's snapshot is, and whether it fills the sender's quota |
 //! | `etcd` | talks to clusters: as a client, and as a peer |
 //! | `process` | etcd as a process: its configuration, its log, its end |
 //! | `volume` | what is in the volume, and the record beside the data |
@@ -19,6 +20,7 @@
 //! | `install` | copies this program to where the container of etcd can run it |
 
 mod background;
+mod copy;
 pub mod decide;
 pub mod etcd;
 mod handover;

@@ -7,12 +7,12 @@ use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
 
 use crate::agent::background::VolumeTask;
+use crate::agent::copy::WriteCount;
 use crate::agent::decide::facts::Facts;
 use crate::agent::decide::{Blocked, Step};
 use crate::agent::etcd::local::Local;
 use crate::agent::etcd::observe::{Observer, Seen};
 use crate::agent::etcd::tls::Mounted;
-use crate::agent::membership::copy::WriteCount;
 use crate::agent::process::child::Binary;
 use crate::agent::report::api::ApiServer;
 use crate::agent::report::reporter::Reporter;

@@ -7,11 +7,12 @@ use tokio::time::sleep;
 
 use crate::member::{MemberId, Owner, WaitReason};
 
+use crate::agent::copy;
 use crate::agent::decide::facts::{Facts, Live};
 use crate::agent::decide::{Blocked, entry};
 use crate::agent::etcd::observe::Seen;
 use crate::agent::membership::preflight::{Candidate, Room};
-use crate::agent::membership::{copy, preflight, reach};
+use crate::agent::membership::{preflight, reach};
 use crate::agent::state::{Agent, Next};
 use crate::agent::volume::record::{MembershipState, Record};
 use crate::etcd::Release;

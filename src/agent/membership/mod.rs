@@ -8,14 +8,12 @@
 //! | `preflight`, `reach` | check before a member is added what etcd itself would check too late |
 //! | `promotion` | whether a learner may be promoted; `supervise::learner` then promotes it |
 //! | `comparison` | whether members have the same keys |
-//! | `copy` | how far a snapshot is, and whether it fills the sender's quota |
 //! | `stall` | whether a join makes progress |
 //! | `peer_scheme` | switches this member between `http` and `https` |
 //! | `handshake` | proves that peers accept each other's certificates |
 //! | `leave` | removes this member, and chooses the next leader |
 
 pub(crate) mod comparison;
-pub(in crate::agent) mod copy;
 pub mod first_start;
 pub(in crate::agent) mod join;
 pub mod leave;

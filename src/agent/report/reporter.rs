@@ -138,6 +138,10 @@ impl Reporter {
         // A voter may be back with other data. No report may show it as healthy and as compared.
         if self.report.members.iter().any(|member| before.contains_key(&member.id)) {
             self.stamp.comparison.take_if(|comparison| comparison.occasion.is_some());
+            // Later learners don't read the members that this one has found equal.
+            for group in self.stamp.comparison.iter_mut().flat_map(|comparison| &mut comparison.groups) {
+                group.retain(|id| !before.contains_key(id));
+            }
         }
     }
 

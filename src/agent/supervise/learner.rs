@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
 use super::{PROMOTION, REACHED_WITHIN, RESOLVED_WITHIN, Run};
+use crate::agent::copy::{self, CopyWatch};
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::{Facts, Live};
 use crate::agent::etcd::observe::Seen;
 use crate::agent::membership::comparison::Subject;
-use crate::agent::membership::copy::{self, CopyWatch};
 use crate::agent::membership::join::Removal;
 use crate::agent::membership::promotion::{View, blocker_of_data, not_reached};
 use crate::agent::membership::stall::Stage;

@@ -24,12 +24,12 @@ use tokio_util::sync::CancellationToken;
 
 pub(super) use self::usage::Applied;
 use crate::agent::background::Running;
+use crate::agent::copy::CopyWatch;
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::Facts;
 use crate::agent::etcd::tls::Authorities;
 use crate::agent::logins::LoginCheck;
 use crate::agent::membership::comparison::Comparer;
-use crate::agent::membership::copy::CopyWatch;
 use crate::agent::membership::handshake::Handshakes;
 use crate::agent::membership::promotion::PromotionCheck;
 use crate::agent::membership::stall::Stall;

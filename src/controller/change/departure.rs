@@ -3,7 +3,7 @@
 
 use std::cmp::Reverse;
 
-use crate::controller::observe::membership::{is_down, is_own, listed};
+use crate::controller::observe::membership::{has_quorum, is_down, is_own, listed};
 use crate::controller::observe::node::how_to_fence;
 use crate::controller::observe::source_set::leaving;
 use crate::controller::observe::{Observed, Pod};
@@ -133,8 +133,15 @@ fn evict(observed: &Observed, draft: &mut Draft, evictions: &[Eviction]) -> Prog
     };
     // The removal of a dead member needs none of the dead ones, and they come first.
     let dead = evictions.iter().take_while(|eviction| eviction.is_down);
+    let mut excused: Vec<String> = dead.map(|dead| dead.request.name.clone()).collect();
+    // etcd may refuse a member's return until the source member is removed.
+    if observed.is_retired_and_down(&request.name) && has_quorum(observed) {
+        let is_absent = |ordinal: &u32| !observed.pod(*ordinal).is_some_and(Pod::proves_quorum);
+        let absent = (0..observed.target.pods).filter(is_absent);
+        excused.extend(absent.map(|ordinal| observed.etcd.member(ordinal)));
+    }
     let proposal = Proposal {
-        excused: dead.map(|dead| dead.request.name.clone()).collect(),
+        excused,
         preface: format!("{} is removed once all others are healthy: ", request.name),
         ..Proposal::new(Write::RequestEviction(pod.into(), request.clone()), Cost::Voter, Priority::Departure)
     };

@@ -104,9 +104,18 @@ impl Derived {
                     "{message}.{check} A source member leaves only if {ALLOW_SOURCE_REMOVAL} names it. {SEE_PAGE}"
                 ))
             }
-            Some(Comparison { verdict: Verdict::Equal, scope, .. }) if scope.is_none() || !needs_hash => None,
+            Some(comparison) if self.ends_difference(comparison) => None,
             _ => self.recorded_difference().cloned(),
         }
+    }
+
+    /// A learner compares only the healthy voters, and the one that differs may be down.
+    fn ends_difference(&self, comparison: &Comparison) -> bool {
+        let voters = self.listed_members().filter(|member| !member.learner);
+        let voters: Vec<MemberId> = voters.map(|voter| voter.id).collect();
+        comparison.verdict == Verdict::Equal
+            && comparison.group_of(&voters).is_some()
+            && (comparison.scope.is_none() || !self.has_difference_in_hashes())
     }
 
     /// Returns a difference that answers a standing request, even if the spec has changed since.

@@ -62,7 +62,7 @@ impl Blame {
     pub(super) fn from_message(message: &str) -> Self {
         let has_any = |words: &[&str]| words.iter().any(|word| message.contains(word));
         let lacks_room = has_any(&["Insufficient", "Too many pods", "exceed max volume count"]);
-        let is_constrained = has_any(&["node affinity/selector"]);
+        let is_constrained = has_any(&["node affinity/selector", "affinity rules", "topology spread"]);
         let names_lost_node = has_any(&["node.kubernetes.io/"]);
         // Newer schedulers don't name a taint.
         let may_be_node = names_lost_node || has_any(&["volume", "Volume", "untolerated taint(s)"]);

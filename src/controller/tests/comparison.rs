@@ -449,3 +449,73 @@ fn advised_command_keeps_the_names_that_are_allowed() {
     let advice = format!("{:?}", world.decide().progress);
     assert!(advice.contains("allow-source-removal=src-0,src-1"), "{advice}");
 }
+
+/// Lets main-1 wait outside the cluster, as it does after its removal while a voter is down.
+fn await_rejoin(world: &mut World) {
+    unlist(world, "main-1");
+    world.pods[2].set_task(None);
+    let pod = &mut world.pods[1];
+    pod.is_ready = false;
+    of(pod).role = None;
+    of(pod).id = None;
+    of(pod).volume = Volume::Empty;
+    of(pod).waiting = waits(WaitReason::Unhealthy);
+}
+
+#[test]
+fn dead_source_leaves_while_a_member_waits_for_that() {
+    let mut world = compared(&[], Verdict::Undecided, &[]);
+    go_down(&mut world, 4);
+    await_rejoin(&mut world);
+    world.pass(310);
+    let next = world.next_to_go();
+    assert_eq!(next.as_deref(), Some("src-1"), "{:?}", world.etcd.status);
+}
+
+#[test]
+fn named_source_leaves_while_a_member_waits_for_that() {
+    let mut world = compared(&[], Verdict::Different, SRC_0_DIFFERS);
+    world.settle();
+    go_down(&mut world, 4);
+    await_rejoin(&mut world);
+    world.allow("src-1");
+    let next = world.next_to_go();
+    assert_eq!(next.as_deref(), Some("src-1"), "{:?}", world.etcd.status);
+}
+
+#[test]
+fn dead_source_and_repair_do_not_wait_for_each_other() {
+    let mut world = compared(&[], Verdict::Undecided, &[]);
+    go_down(&mut world, 4);
+    go_down(&mut world, 1);
+    world.pods[1].is_ready = false;
+    world.pass(310);
+    world.request("a", &json!({"replaceMember": {"member": "main-1"}}));
+    assert!(world.next_to_go().is_some(), "{:?}", world.etcd.status);
+}
+
+#[test]
+fn difference_outlasts_a_comparison_without_its_member() {
+    let mut world = with_two_sources();
+    answer(&mut world.pods[2], Verdict::Different, SRC_0_DIFFERS);
+    of(&mut world.pods[2]).role = Some(Role::Learner);
+    world.settle();
+    assert_eq!(world.condition("MembersAgree").0, "False");
+
+    // A learner compares itself only with the healthy voters.
+    go_down(&mut world, 3);
+    answer(&mut world.pods[2], Verdict::Equal, &[&[0, 1, 2, 4]]);
+    assert_eq!(world.condition("MembersAgree").0, "False");
+}
+
+#[test]
+fn later_difference_does_not_hide_an_uncompared_member() {
+    let mut world = without_dead_source(&[]);
+    answer(&mut world.pods[2], Verdict::Different, &[&[4], &[0, 1, 2]]);
+    world.settle();
+    assert_eq!(world.condition("MembersAgree").0, "False");
+
+    unlist(&mut world, "src-1");
+    answer(&mut world.pods[2], Verdict::Equal, &[&[0, 1, 2]]);
+    assert_eq!(world.condition("MembersAgree").1, "LeftUncompared");
+}

@@ -10,6 +10,7 @@ use crate::controller::plan::Plan;
 use crate::etcd::{MEMBERS_AGREE, SOURCES_LEFT};
 use crate::member::comparison::Verdict;
 
+const UNCOMPARED: &str = " was down for five minutes, and wasn't compared";
 const OF_THE_OTHERS: &str = ". The others: ";
 
 /// `True` only on proof, and after the cluster is recorded. It stays so once the record of the join exists.
@@ -35,13 +36,17 @@ pub(super) fn bootstrapped(observed: &Observed, _: &Plan) -> Option<Finding> {
 
 /// Keeps the last result of a migration, which a pod reports only for a while.
 pub(super) fn members_agree(observed: &Observed, _: &Plan) -> Option<Finding> {
+    let uncompared = explain_uncompared(observed);
     if let Some(difference) = observed.difference() {
         let reason =
             if observed.has_difference_in_hashes() { Reason::HashesDiffer } else { Reason::DataDiffers };
-        return Some(finding(reason, difference));
+        let Some(uncompared) = uncompared else { return Some(finding(reason, difference)) };
+        // A difference that only the last status has begins with those members already.
+        let difference = difference.rsplit(OF_THE_OTHERS).next().unwrap_or_default();
+        return Some(finding(reason, format!("{uncompared}{OF_THE_OTHERS}{difference}")));
     }
     let before = observed.etcd.status.condition(MEMBERS_AGREE);
-    if let Some(message) = explain_uncompared(observed) {
+    if let Some(message) = uncompared {
         let others = observed.latest_comparison().map(|it| format!("{OF_THE_OTHERS}{}", it.message));
         return Some(finding(Reason::LeftUncompared, message + &others.unwrap_or_default()));
     }
@@ -66,14 +71,13 @@ pub(super) fn members_agree(observed: &Observed, _: &Plan) -> Option<Finding> {
 fn explain_uncompared(observed: &Observed) -> Option<String> {
     let mut sentences = BTreeSet::new();
     if let Some(before) = observed.etcd.status.condition(MEMBERS_AGREE)
-        && before.reason == "LeftUncompared"
         && !observed.has_all_sources()
     {
         let uncompared = before.message.split(OF_THE_OTHERS).next().unwrap_or_default();
-        sentences.extend(uncompared.split("; ").map(str::to_owned));
+        sentences.extend(uncompared.split("; ").filter(|it| it.ends_with(UNCOMPARED)).map(str::to_owned));
     }
     let dead = observed.dead_sources().into_iter();
-    sentences.extend(dead.map(|name| format!("{name} was down for five minutes, and wasn't compared")));
+    sentences.extend(dead.map(|name| format!("{name}{UNCOMPARED}")));
     sentences.into_iter().reduce(|all, sentence| format!("{all}; {sentence}"))
 }
 

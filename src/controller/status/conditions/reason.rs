@@ -160,7 +160,7 @@ reasons! {
     HashesEqual: "True", "MembersAgree", "",
         "At the revision in the message, the members of a migration had the same keys.";
     DataDiffers: "False", "MembersAgree", "members-differ.md",
-        "The members have different keys, so no learner of the join gets a vote, and the source stays. You must choose the right copy.";
+        "The members have different keys, so the source stays, and a learner that finds this gets no vote. You must choose the right copy.";
     HashesDiffer: "False", "MembersAgree", "members-differ.md#request-a-comparison",
         "A comparison with `allow-pause` has found a difference, perhaps only in old revisions. Only another such comparison ends it.";
     NotCompared: "Unknown", "MembersAgree", "members-differ.md#nothing-was-compared",
