@@ -111,6 +111,11 @@ pub(super) fn differences(wanted: &Value, existing: &Value) -> Vec<Difference> {
 fn compare(wanted: &Value, existing: &Value, keys: &[&str], found: &mut Vec<Difference>) {
     // In these lists an added element takes effect, so they must be equal as a whole.
     let is_whole = matches!(keys, ["rules" | "subjects"]);
+    for (key, value) in existing.as_object().into_iter().flatten() {
+        if is_conflicting_field(wanted, key, value) {
+            found.push(Difference::at(&[keys, &[key.as_str()]].concat(), value));
+        }
+    }
     match (wanted, existing) {
         (Value::Object(wanted), _) => {
             for (key, wanted) in wanted {
@@ -174,17 +179,35 @@ fn is_edited_copy(list: &str, wanted: &Value, entry: &Value) -> bool {
     }
 }
 
+/// Whether no pod can have a field next to the wanted ones. An apply would keep it, since it isn't rendered.
+fn is_conflicting_field(wanted: &Value, name: &str, value: &Value) -> bool {
+    let is_wanted = |field: &str| wanted.get(field).is_some();
+    let conflicts = match name {
+        "exec" | "tcpSocket" | "grpc" => is_wanted("httpGet"),
+        "successThreshold" => is_wanted("httpGet") && value.as_u64() != Some(1),
+        "value" => is_wanted("valueFrom"),
+        _ => false,
+    };
+    conflicts && !is_wanted(name)
+}
+
 /// Returns a value in which the wanted entries replace their edited copies. `name` is that of its field.
 pub(super) fn without_edited_copies(name: &str, wanted: &Value, existing: &Value) -> Value {
     match (wanted, existing) {
         (Value::Object(_), Value::Object(fields)) => fields
             .iter()
+            .filter(|(name, field)| !is_conflicting_field(wanted, name, field))
             .map(|(name, field)| (name, without_edited_copies(name, &wanted[name], field)))
             .collect(),
         (Value::Array(wanted), Value::Array(entries)) => {
             let mut kept = Vec::new();
             let mut originals = Vec::new();
             for entry in entries {
+                // A template that is kept wants others' additions too, which may resemble each other.
+                if wanted.contains(entry) {
+                    kept.push(entry.clone());
+                    continue;
+                }
                 let namesake = wanted.iter().find(|wanted| wanted.get("name") == entry.get("name"));
                 match wanted.iter().find(|wanted| is_edited_copy(name, wanted, entry)) {
                     Some(original) => originals.push(original),
@@ -298,5 +321,35 @@ mod tests {
             assert_eq!(without_edited_copies("", &wanted, &edited), sound);
         }
         assert!(contains(&sound, &wanted));
+    }
+
+    #[test]
+    fn fields_with_which_no_pod_can_be_created_go() {
+        let get = json!({"path": "/livez"});
+        let probe = json!({"httpGet": get});
+        let variable = json!({"name": "POD_NAME", "valueFrom": {"fieldRef": {}}});
+        let set = |probe: &Value, variable: &Value| json!({"containers": [{"name": "etcd", "livenessProbe": probe, "env": [variable]}]});
+        let wanted = set(&probe, &variable);
+
+        for edited in [
+            set(&json!({"httpGet": get, "successThreshold": 2}), &variable),
+            set(&json!({"httpGet": get, "exec": {"command": ["true"]}}), &variable),
+            set(&probe, &json!({"name": "POD_NAME", "valueFrom": {"fieldRef": {}}, "value": "a"})),
+        ] {
+            assert!(!contains(&edited, &wanted), "{edited}");
+            assert_eq!(without_edited_copies("", &wanted, &edited), wanted);
+        }
+        assert!(contains(&set(&json!({"httpGet": get, "successThreshold": 1}), &variable), &wanted));
+    }
+
+    #[test]
+    fn kept_template_is_no_edited_copy_of_itself() {
+        let ports = json!([{"containerPort": 8080}, {"containerPort": 9090}]);
+        for kept in [
+            json!({"containers": [{"name": "proxy", "image": "envoy", "ports": ports}]}),
+            json!({"containers": [{"name": "a", "image": "envoy"}, {"name": "b", "image": "envoy"}]}),
+        ] {
+            assert_eq!(without_edited_copies("", &kept, &kept), kept);
+        }
     }
 }

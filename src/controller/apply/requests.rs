@@ -159,7 +159,9 @@ impl Namespaced<'_> {
         let applied = self.apply(resource, object, uid).await;
         let has_copy = match &applied {
             Ok(stored) => without_edited_copies("", wanted, at(stored, "spec")) != *at(stored, "spec"),
-            Err(error) => error.answer().is_some_and(|rejection| rejection.contains("Duplicate value")),
+            Err(error) => error.answer().is_some_and(|rejection| {
+                ["Duplicate value", "may not"].into_iter().any(|words| rejection.contains(words))
+            }),
         };
         let Some(uid) = uid else { return applied };
         if !has_copy {

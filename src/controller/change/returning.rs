@@ -93,14 +93,15 @@ fn find_remedy(observed: &Observed, ordinal: u32) -> Option<String> {
     if survivors >= quorum(members) || !is_lost(&pod) {
         return None;
     }
-    Some(if !etcd.status.other_voters.is_empty() {
+    let remedy = if !etcd.status.other_voters.is_empty() {
         "If its volume stays unusable, see docs/lost-nodes.md#a-shared-cluster".to_owned()
     } else if survivors > 0 {
         advise(observed, "If the lost volumes won't return, go on from a surviving member", Remedy::Recover)
     } else {
         "No other member of this Etcd has the data. If its volume stays unusable, see docs/recover.md"
             .to_owned()
-    })
+    };
+    Some(if observed.may_only_lack_room(pod) { format!("{CHECK_REQUESTS}. {remedy}") } else { remedy })
 }
 
 fn advise(observed: &Observed, purpose: &str, remedy: Remedy<'_>) -> String {

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use crate::controller::observe::membership::{has_lost_quorum, has_vote, others, seen_in_cluster};
 use crate::controller::observe::{Derived, LiveObject, Pod, ReportState};
 use crate::etcd::MemberNames;
-use crate::member::{MemberId, Volume, WaitReason};
+use crate::member::{MemberId, Volume, WaitReason, quorum};
 
 pub(super) fn shape(observed: &mut Derived) {
     if observed.target.members > 0 && observed.held_pods().is_none() {
@@ -40,11 +40,13 @@ fn needed_pods(observed: &Derived) -> u32 {
 /// Whether an Etcd was created over fewer volumes than it has pods, and nothing has started since.
 fn are_further_pods_unused(observed: &Derived, wanted: u32) -> bool {
     let existing = observed.stateful_set().and_then(LiveObject::replicas).unwrap_or_default();
+    let fits = |pod: &Pod| pod.stamp.stored_replicas == Some(wanted);
+    let volumes = observed.pods.iter().filter(|pod| fits(pod)).count();
     let is_unused = |ordinal: u32| {
         let Some(pod) = observed.pod(ordinal) else { return false };
         let Some(report) = pod.report() else { return false };
         if ordinal < wanted {
-            report.role.is_none() && pod.stamp.stored_replicas == Some(wanted)
+            report.role.is_none() && (fits(pod) || report.volume == Volume::Empty)
         } else {
             report.volume == Volume::Empty && report.id.is_none()
         }
@@ -52,6 +54,7 @@ fn are_further_pods_unused(observed: &Derived, wanted: u32) -> bool {
     observed.cluster_record().is_none()
         && observed.etcd.status.bootstrap_attempt.is_none()
         && observed.etcd.spec.source().is_none()
+        && volumes >= quorum(usize::try_from(wanted).unwrap_or(usize::MAX))
         && (0..existing.max(observed.etcd.pods_of_known_members())).all(is_unused)
 }
 

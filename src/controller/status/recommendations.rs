@@ -156,6 +156,9 @@ fn describe_loss(facts: Facts<'_>, member: &str) -> Option<String> {
     let ordinal = facts.etcd.ordinal(member)?;
     let pod = facts.pods.iter().find(|pod| pod.ordinal == ordinal)?;
     if pod.wait_reason() == Some(WaitReason::DataLost) {
+        if matches!(pod.report()?.volume, Volume::Unreadable(_)) {
+            return Some(format!("the data of {} can't be read", pod.name));
+        }
         // A volume of a former Etcd waits for the others with the same reason.
         let is_intact =
             matches!(pod.report()?.volume, Volume::Data { .. }) && facts.inputs.cluster_record().is_none();
@@ -184,7 +187,10 @@ fn quorum_lost(facts: Facts<'_>) -> Option<Advice> {
         return None;
     }
     let evidence = lost.join("; ");
-    let action = |step| format!("if the lost members won't return, {step}");
+    let may_lack_room = facts.pods.iter().any(|pod| facts.inputs.may_only_lack_room(pod));
+    let first =
+        if may_lack_room { "first lower spec.etcd.resources if a pod requests too much; " } else { "" };
+    let action = |step| format!("{first}if the lost members won't return, {step}");
     let (step, page) = if facts.pods.iter().any(Pod::keeps_deleted_claim) {
         // `recover` and `restore` refuse to end such a pod.
         ("first secure the data of the deleted PVC", "deleted-pvc.md#without-a-quorum")

@@ -325,6 +325,8 @@ fn new_volume_is_advised_only_if_the_scheduler_is_clear() {
     for (reasons, advice) in [
         ([selector, "2 Insufficient cpu"], "Insufficient cpu"),
         ([selector, volume], "spec.schedulingConstraints"),
+        (["1 node(s) didn't match pod anti-affinity rules", volume], "spec.schedulingConstraints"),
+        (["1 node(s) didn't match pod topology spread constraints", volume], "spec.schedulingConstraints"),
         (["1 Insufficient memory", volume], "lower the memory"),
         (["1 Insufficient memory", named_taint], "docs/lost-nodes.md"),
         (["1 Insufficient memory", unnamed_taint], "docs/lost-nodes.md"),
@@ -540,4 +542,66 @@ fn restart_during_a_scale_in_does_not_take_it_back() {
     world.etcd.spec.replicas = 1;
     let status = settled_status(&mut world);
     assert!(!status.contains("kubectl scale"), "{status}");
+}
+
+/// Leaves a pod without a node, for these reasons of the scheduler.
+fn unschedule(world: &mut World, at: usize, reasons: &str) {
+    let pod = &mut world.pods[at];
+    pod.is_ready = false;
+    pod.is_running = false;
+    pod.report_state = ReportState::Missing;
+    pod.placement = Placement::Unschedulable;
+    pod.trouble = Some(format!("can't be scheduled: 0/2 nodes are available: {reasons}."));
+}
+
+#[test]
+fn scale_in_takes_effect_with_a_quorum_of_the_volumes() {
+    let mut world = created_over(&json!({"replicas": 5}), 3);
+    let pod = &mut world.pods[2];
+    pod.stamp.stored_replicas = Some(3);
+    of(pod).volume = Volume::Data { member: MemberId(2), cluster: ClusterId(9), starts: 1 };
+    of(pod).id = Some(MemberId(2));
+    of(pod).waiting = waits(WaitReason::DataLost);
+
+    let status = settled_status(&mut world);
+    world.etcd.spec.replicas = 3;
+
+    assert_eq!(settled_pods(&mut world), Some(3));
+    assert!(status.contains("--replicas=3"), "{status}");
+}
+
+#[test]
+fn only_member_without_room_is_advised_to_request_less() {
+    let mut world = among(1, &["main-0"]);
+    unschedule(&mut world, 0, "1 Insufficient memory, 1 node(s) had volume node affinity conflict");
+
+    world.settle();
+
+    let advice = &world.etcd.status.recommendations[0];
+    assert!(advice.action.contains("spec.etcd.resources"), "{advice:?}");
+    let message = world.condition("Stalled").2;
+    assert!(message.contains("lower the memory"), "{message}");
+}
+
+#[test]
+fn waiting_operation_advises_no_refused_replacement() {
+    let mut world = among(1, &["main-0"]);
+    unschedule(&mut world, 0, "2 node(s) had volume node affinity conflict");
+    world.settle();
+    world.request("a", &json!({"recover": {"member": "main-0"}}));
+
+    let status = settled_status(&mut world);
+
+    assert!(!status.contains("replace-member"), "{status}");
+}
+
+#[test]
+fn unreadable_data_is_not_called_lost() {
+    let mut world = among(1, &["main-0"]);
+    stop_etcd(&mut world, 0, WaitReason::DataLost);
+    of(&mut world.pods[0]).volume = Volume::Unreadable("Permission denied".to_owned());
+
+    let status = settled_status(&mut world);
+
+    assert!(!status.contains("has lost its data"), "{status}");
 }

@@ -1,5 +1,8 @@
 //! What a kind of operation has to decide, and what kinds share.
 
+use serde_json::json;
+
+use super::{Request, replace_member};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::node::{CHECK_REQUESTS, command_to_replace};
 use crate::controller::observe::{Observed, Pod};
@@ -223,17 +226,20 @@ pub(super) fn available_pods(observed: &Observed) -> impl Iterator<Item = &Pod> 
 
 /// Says why a member doesn't vote.
 pub(super) fn why_no_voter(observed: &Observed, member: &str) -> String {
+    // The preflight calls this function, so only the admission can be asked.
+    let request = Request::new(replace_member::NAME, json!({"member": member}));
+    let is_replaceable = request.admit_with(&observed.etcd, observed.target.pods).is_ok();
     match observed.pod_of(member) {
         Some(pod) if observed.may_only_lack_room(pod) => {
             format!("{} {CHECK_REQUESTS}", pod.waits_for().unwrap_or_default())
         }
-        Some(pod) if observed.is_stranded(pod) => format!(
+        Some(pod) if is_replaceable && observed.is_stranded(pod) => format!(
             "if the volume of {member} is lost with its node, run {} ({})",
             command_to_replace(&observed.etcd, member),
             pod.waits_for().unwrap_or_default()
         ),
         // The kubelet may not have noticed it yet.
-        Some(pod) if pod.stamp.disk_fails && pod.role().is_none() => format!(
+        Some(pod) if is_replaceable && pod.stamp.disk_fails && pod.role().is_none() => format!(
             "if the volume of {member} stays unusable, run {} ({})",
             command_to_replace(&observed.etcd, member),
             pod.waits_for().unwrap_or_default()
