@@ -96,7 +96,7 @@ fn edit_is_admitted_against_the_stored_etcd() {
     let after = render(&[&edited, &recording("4-restarted")]);
 
     assert_eq!(during.status.code(), Some(1));
-    assert!(String::from_utf8_lossy(&during.stderr).contains("bootstrap-frozen"));
+    assert!(String::from_utf8_lossy(&during.stderr).contains("bootstrap-replicas-frozen"));
     assert_eq!(after["etcd"]["status"]["observedGeneration"], 2);
 }
 

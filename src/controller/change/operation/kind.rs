@@ -1,8 +1,5 @@
 //! What a kind of operation has to decide, and what kinds share.
 
-use serde_json::json;
-
-use super::{Request, replace_member};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::node::{CHECK_REQUESTS, command_to_replace};
 use crate::controller::observe::{Observed, Pod};
@@ -224,11 +221,14 @@ pub(super) fn available_pods(observed: &Observed) -> impl Iterator<Item = &Pod> 
     observed.pods.iter().filter(is_able).filter(|pod| !observed.is_to_leave(pod))
 }
 
+/// Whether no other member could give the data to a replaced one.
+pub(super) const fn has_only_one_member(etcd: &Etcd, pods: u32) -> bool {
+    pods == 1 && etcd.status.other_voters.is_empty()
+}
+
 /// Says why a member doesn't vote.
 pub(super) fn why_no_voter(observed: &Observed, member: &str) -> String {
-    // The preflight calls this function, so only the admission can be asked.
-    let request = Request::new(replace_member::NAME, json!({"member": member}));
-    let is_replaceable = request.admit_with(&observed.etcd, observed.target.pods).is_ok();
+    let is_replaceable = !has_only_one_member(&observed.etcd, observed.target.pods);
     match observed.pod_of(member) {
         Some(pod) if observed.may_only_lack_room(pod) => {
             format!("{} {CHECK_REQUESTS}", pod.waits_for().unwrap_or_default())

@@ -11,8 +11,8 @@ use jiff::SignedDuration;
 use serde::Deserialize;
 
 use super::kind::{
-    Entry, Fault, Kind, NO_MEMBER, NOT_READY, Next, available_pods, end_with, follow_task, ordinal,
-    why_no_voter,
+    Entry, Fault, Kind, NO_MEMBER, NOT_READY, Next, available_pods, end_with, follow_task,
+    has_only_one_member, ordinal, why_no_voter,
 };
 use crate::controller::change::tls::failed_handshake;
 use crate::controller::etcd::Etcd;
@@ -61,7 +61,7 @@ impl Kind for ReplaceMember {
 
     fn admit(&self, etcd: &Etcd, pods: u32) -> Result<(), Fault> {
         ordinal(etcd, pods, &self.member)?;
-        if pods == 1 && etcd.status.other_voters.is_empty() {
+        if has_only_one_member(etcd, pods) {
             let message = format!(
                 "{} is this Etcd's only member, so no other could give it the data: scale out first, or restore a backup",
                 self.member

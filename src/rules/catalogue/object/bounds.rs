@@ -87,7 +87,7 @@ fn check_room(view: &View<'_>) -> Option<Finding> {
         return None;
     }
     let draft = invalid(CAPACITY, &capacity.text).because(phrase!(
-        "has no room for {} ({})",
+        "has no room for {} ({}) on the volumes that the controller changes",
         QUOTA,
         bare(quota.text)
     ));

@@ -93,7 +93,7 @@ pub(super) const RULES: &[Rule] = &[
     .beyond_crd("it checks only that the settings are an object"),
     rule!(
         "bounds", &[Object(bounds::bounds)],
-        "Bounds of autoscaling must not contradict each other, and volumes that change must have room for the quota.",
+        "Bounds of autoscaling must not contradict each other, and if the controller may grow or replace the volumes, `storageCapacity` must exceed the quota.",
     )
     .beyond_crd("it doesn't compare quantities"),
     rule!(
