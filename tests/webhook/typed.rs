@@ -247,6 +247,27 @@ fn violation_for_only_one_operator_names_it() {
 }
 
 #[test]
+fn omitted_block_gets_the_verdict_of_an_empty_one() {
+    let with_controller = Settings { controller_user: Some("controller".to_owned()), ..Settings::default() };
+    let mut compared = 0;
+    for (file, review) in fixtures() {
+        for block in ["/object/spec/etcd", "/object/spec/backup"] {
+            let mut emptied = review.clone();
+            let Some(value) = emptied["request"].pointer_mut(block) else { continue };
+            *value = json!({});
+            if emptied["request"]["operation"] != "UPDATE" {
+                continue;
+            }
+
+            let rules = |review: &Value| respond(review, &with_controller)["auditAnnotations"].take();
+            assert_eq!(rules(&without(&review, &[block])), rules(&emptied), "{}: {block}", file.display());
+            compared += 1;
+        }
+    }
+    assert!(compared > 100);
+}
+
+#[test]
 fn review_without_a_user_is_not_the_controllers() {
     let mut new = joining();
     new["status"] = json!({"members": [{"name": "main-0"}]});

@@ -7,6 +7,7 @@ use crate::etcd::{
     MemberNames, Place, SourceMember, Spec, Status, Store, StoreType, Text, is_rfc1123_label,
 };
 use std::fmt;
+use std::sync::LazyLock;
 
 /// Field path of the block that names the existing cluster.
 pub const BOOTSTRAP: &str = "spec.etcd.bootstrapWithExistingCluster";
@@ -136,9 +137,11 @@ impl<'a> View<'a> {
         self.etcd.spec.get()
     }
 
-    /// Returns `spec.etcd`.
+    /// Returns `spec.etcd`. If a spec omits the block, it counts as empty, as in the CRD.
     pub fn config(&self) -> Option<&'a EtcdConfig<'a>> {
-        self.spec().and_then(|spec| spec.etcd.get())
+        static EMPTY: LazyLock<EtcdConfig<'static>> = LazyLock::new(EtcdConfig::default);
+        let config = &self.spec()?.etcd;
+        if config.is_absent() { Some(&*EMPTY) } else { config.get() }
     }
 
     /// Returns `spec.etcd.image`.
@@ -146,9 +149,11 @@ impl<'a> View<'a> {
         self.config()?.image.text()
     }
 
-    /// Returns `spec.backup`.
+    /// Returns `spec.backup`. If a spec omits the block, it counts as empty, as in the CRD.
     pub fn backup(&self) -> Option<&'a Backup<'a>> {
-        self.spec().and_then(|spec| spec.backup.get())
+        static EMPTY: LazyLock<Backup<'static>> = LazyLock::new(Backup::default);
+        let backup = &self.spec()?.backup;
+        if backup.is_absent() { Some(&*EMPTY) } else { backup.get() }
     }
 
     /// Returns `spec.backup.store`.
