@@ -197,7 +197,7 @@ fn foreign_service_takes_no_protection_from_a_pvc() {
     create_claim(&shop, "main-main-0", true);
     shop.kubectl(&["label", "pvc/main-main-0", "team=shop"]).ok();
     let main = Etcd::create(&shop, "main", &secure(1, IMAGE_3_6));
-    main.until("Stalled", "True", "isn't this Etcd's");
+    main.until("Stalled", "Unknown", "isn't this Etcd's");
 
     protect(&shop, "true");
 
