@@ -25,6 +25,9 @@ use crate::text::escaped;
 const ETCD_IMAGE: &str = "gcr.io/etcd-development/etcd:v3.6.16";
 const AGENT_IMAGE: &str = concat!("etcd-warden:", env!("CARGO_PKG_VERSION"));
 
+/// The start of the year 9000. A certificate can name no year after 9999.
+const LATEST_SECOND: i64 = 221_845_392_000;
+
 const INPUT: &str = "Input";
 const OUTPUT: &str = "Output";
 
@@ -99,6 +102,10 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     }
 
     let now = args.now.or(objects.recorded_at).unwrap_or_else(Timestamp::now);
+    if now.as_second() > LATEST_SECOND {
+        return Err(usage(format!("{now} is too late for a certificate's dates: correct --now")));
+    }
+
     run_until_done(async {
         let preview = preview(objects.all, &objects.etcd, installation, now).await;
         let preview = preview.map_err(|error| failed(escaped(&error.to_string())))?;

@@ -82,7 +82,7 @@ impl Objects {
         for object in &objects {
             if ObjectMeta::deserialize(at(&object.value, "metadata")).is_err() {
                 return Err(object
-                    .fail("this object's metadata has a wrong type: put labels and annotations in quotes")
+                    .fail("this object's metadata has a wrong type: put labels and annotations in quotes, but no other numbers")
                     .into());
             }
         }
@@ -229,7 +229,12 @@ fn each_once<'s>(objects: Vec<Object<'s>>, namespace: &str) -> Result<Vec<Object
 
         let identity = (kind, object.key.clone(), object.is_etcd() && object.is_stored());
         if unique.get(&identity).is_some_and(|earlier| earlier.value != object.value) {
-            return Err(object.fail("the files have two versions of this object: give only one"));
+            let message = if object.is_etcd() && object.is_stored() {
+                "the files have two versions of this Etcd: remove metadata.uid from the edited one"
+            } else {
+                "the files have two versions of this object: give only one"
+            };
+            return Err(object.fail(message));
         }
         unique.insert(identity, object);
     }

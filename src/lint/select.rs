@@ -170,9 +170,9 @@ fn other<'d>(part: Part<'d>, kind: Option<&'d str>) -> Vec<Subject<'d>> {
     if hidden.is_empty() { vec![Subject::Other(kind.to_owned())] } else { hidden }
 }
 
-/// Finds `bootstrapWithExistingCluster`. Deeper in an object with a kind, it is a schema or a chart's value.
+/// Finds `bootstrapWithExistingCluster`, as deep as a template has it. A CRD's schema has it deeper.
 fn find_join(object: Part<'_>) -> Option<Part<'_>> {
-    search_join(object, if object.field("kind").is_some() { 2 } else { 4 })
+    search_join(object, 4)
 }
 
 fn search_join(part: Part<'_>, depth: usize) -> Option<Part<'_>> {
@@ -180,7 +180,7 @@ fn search_join(part: Part<'_>, depth: usize) -> Option<Part<'_>> {
         return (!join.is_null()).then_some(join);
     }
     let depth = depth.checked_sub(1)?;
-    let fields = part.fields().filter(|(name, _)| *name != "values").map(|(_, field)| field);
+    let fields = part.fields().filter(|(name, _)| !name.starts_with("values")).map(|(_, field)| field);
     fields.chain(part.items()).find_map(|child| search_join(child, depth))
 }
 

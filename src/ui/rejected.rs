@@ -3,8 +3,9 @@
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
+use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::rejection::Rejection;
@@ -16,7 +17,7 @@ use crate::audit::report::Groups;
 const ENTRIES_MAX: usize = 200;
 /// Number of records that wait for the collector. Each can have 8 MiB.
 const WAITING_MAX: usize = 8;
-/// After this time without a record, one of `/mutate` has no partner: the CRD has rejected its request.
+/// If a record of `/mutate` has no partner after this time, the CRD has rejected its request.
 const QUIET: Duration = Duration::from_secs(1);
 
 /// Why audit logs can't be followed.
@@ -70,9 +71,18 @@ impl Rejected {
 
     fn collect(&self, receiver: &Receiver<Item>) {
         let mut pairs = Pairs::default();
+        let started = Timestamp::now();
+        let mut quiet_since = Instant::now();
         loop {
             let next = receiver.recv_timeout(QUIET);
-            let (is_quiet, is_over) = (next.is_err(), matches!(next, Err(RecvTimeoutError::Disconnected)));
+            // While old records are read, the partner may still come from another log.
+            if let Ok(Ok(recorded)) = &next
+                && (recorded.entry.decision == Decision::Found || recorded.entry.time.at < started)
+            {
+                quiet_since = Instant::now();
+            }
+            let is_quiet = next.is_err() || quiet_since.elapsed() >= QUIET;
+            let is_over = matches!(next, Err(RecvTimeoutError::Disconnected));
             match next {
                 Ok(Ok(recorded)) => pairs.add(recorded).iter().for_each(|recorded| self.add(recorded)),
                 Ok(Err(_)) => self.found().skipped += 1,
@@ -132,6 +142,36 @@ fn read(mut log: Log, sender: &SyncSender<Item>) -> String {
             }
             Ok(None) => std::thread::sleep(Duration::from_millis(200)),
             Err(error) => return format!("Later rejections are missing: {error}"),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write as _;
+
+    use super::*;
+
+    fn record(stage: &str, decision: &str) -> Value {
+        let sample = include_str!("../../tests/compat/580a9374/audit.log");
+        let mut record: Value = serde_json::from_str(sample.lines().next().unwrap()).unwrap();
+        let changes = json!({"stage": stage, "decision": decision, "code": null, "provisional": null});
+        json_patch::merge(&mut record, &changes);
+        record["time"] = json!(format!("{:.3}", Timestamp::now()));
+        record
+    }
+
+    #[test]
+    fn busy_log_hides_no_rejection_by_the_crd() {
+        let mut log = tempfile::NamedTempFile::new().unwrap();
+        writeln!(log, "{}", record("mutate", "found")).unwrap();
+        let rejected = Rejected::follow(&[log.path().to_owned()]).unwrap();
+
+        let started = Instant::now();
+        while rejected.to_json()["count"] == 0 {
+            assert!(started.elapsed() < 30 * QUIET);
+            writeln!(log, "{}", record("validate", "allowed")).unwrap();
+            std::thread::sleep(QUIET / 10);
         }
     }
 }

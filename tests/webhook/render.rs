@@ -58,6 +58,19 @@ fn join_completes_with_its_last_voter_and_stays_complete() {
 }
 
 #[test]
+fn hold_on_evictions_is_released() {
+    let mut stored: Value = serde_saphyr::from_str(&recording("3-joined")).unwrap();
+    let mut items = stored["items"].as_array_mut().unwrap().iter_mut();
+    let budget = items.find(|item| item["kind"] == "PodDisruptionBudget").unwrap();
+    budget["metadata"]["annotations"]["etcd-warden.dev/evictions-held"] = json!("member-of-another-etcd");
+    budget["spec"]["minAvailable"] = json!(2);
+
+    let rendered = render(&[&stored.to_string()]);
+
+    assert!(!rendered["objects"].to_string().contains("evictions-held"));
+}
+
+#[test]
 fn default_images_are_those_of_the_manifests() {
     let rendered = render(&[&manifest("{replicas: 1}")]).to_string();
     let images: Vec<&str> =
@@ -101,6 +114,26 @@ fn edit_is_admitted_against_the_stored_etcd() {
 }
 
 #[test]
+fn edit_keeps_the_annotations_of_others() {
+    let mut stored: Value = serde_saphyr::from_str(&recording("4-restarted")).unwrap();
+    let applied = json!({"metadata": {"annotations": {"removed": "a"}}}).to_string();
+    stored["items"][0]["metadata"]["annotations"] = json!({
+        "kubectl.kubernetes.io/last-applied-configuration": applied,
+        "removed": "a",
+        "etcd-warden.dev/allow-quorum-loss": "true",
+    });
+    let mut spec = stored["items"][0]["spec"].clone();
+    spec["replicas"] = json!(0);
+
+    let after = render(&[&manifest(&spec.to_string()), &stored.to_string()]);
+
+    assert_eq!(
+        after["etcd"]["metadata"]["annotations"],
+        json!({"etcd-warden.dev/allow-quorum-loss": "true"})
+    );
+}
+
+#[test]
 fn unusable_files_are_named_and_give_no_output() {
     let good = manifest("{replicas: 1}");
     for (other, message) in [
@@ -120,6 +153,15 @@ fn unusable_files_are_named_and_give_no_output() {
 }
 
 #[test]
+fn edited_copy_of_a_stored_etcd_is_told_to_drop_its_uid() {
+    let stored = recording("1-created");
+
+    let output = run("render", &[&stored.replace("replicas: 2", "replicas: 4"), &stored]);
+
+    assert!(String::from_utf8_lossy(&output.stderr).contains("remove metadata.uid"), "{output:?}");
+}
+
+#[test]
 fn lint_passes_over_no_join_outside_an_etcd() {
     let bare = "spec: {etcd: {bootstrapWithExistingCluster: {members: []}}}\n";
     let other_kind = format!("apiVersion: druid.gardener.cloud/v1alpha1\nkind: EtcdCluster\n{bare}");
@@ -127,6 +169,15 @@ fn lint_passes_over_no_join_outside_an_etcd() {
     assert_eq!(run("lint", &[bare]).status.code(), Some(0));
     assert_eq!(run("lint --deny warnings", &[bare]).status.code(), Some(1));
     assert_eq!(run("lint", &[&other_kind]).status.code(), Some(1));
+    let template = format!("apiVersion: example.com/v1\nkind: EtcdCluster\nspec:\n  template:\n    {bare}");
+    assert_eq!(run("lint --deny warnings", &[&template]).status.code(), Some(1));
+}
+
+#[test]
+fn time_after_any_certificate_is_refused() {
+    let secure = manifest("{replicas: 1, security: {tls: {}}}");
+
+    assert_eq!(run("render --now 9999-12-01T00:00:00Z", &[&secure]).status.code(), Some(2));
 }
 
 #[test]

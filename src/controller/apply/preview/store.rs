@@ -200,6 +200,10 @@ impl State {
         let mut stored = as_created(&object);
         if let Some(before) = self.objects.get(&address) {
             let mut metadata = at(before, "metadata").clone();
+            // An apply removes what it no longer sets, such as the hold on evictions.
+            if address.resource == "poddisruptionbudgets" {
+                json_patch::merge(&mut metadata, &json!({"annotations": null}));
+            }
             json_patch::merge(&mut metadata, at(&object, "metadata"));
             if !contains(at(before, "spec"), at(&object, "spec")) {
                 let generation = at(&metadata, "generation").as_u64().unwrap_or_default().saturating_add(1);
