@@ -50,13 +50,6 @@ fn needed_secrets(render: Render<'_>) -> BTreeSet<String> {
     names.extend(spec.backup.store.as_ref().and_then(|store| Some(store.secret_ref.as_ref()?.name.clone())));
     names.extend(spec.security.tls.as_ref().and_then(|tls| tls.ca_secret_name.clone()));
 
-    let of_peers = spec.etcd.peer_url_tls.as_ref().map(|tls| &tls.secrets);
-    for tls in [spec.etcd.client_url_tls.as_ref(), of_peers, spec.backup.tls.as_ref()].into_iter().flatten() {
-        names.insert(tls.tls_ca_secret_ref.secret.name.clone());
-        names.insert(tls.server_tls_secret_ref.name.clone());
-        names.extend(tls.client_tls_secret_ref.as_ref().map(|secret| secret.name.clone()));
-    }
-
     for mounted in Port::ALL.iter().filter_map(|port| render.target.protection.side(*port).secrets()) {
         names.extend([&mounted.ca, &mounted.server].into_iter().chain(&mounted.client).cloned());
     }

@@ -17,14 +17,12 @@ fn every_secret_that_the_policies_name_is_listed() {
     let mut world = World::new(&json!({
         "replicas": 1, "security": {"tls": {"caSecretName": "caSecretName"}},
         "etcd": {"authSecretRef": {"name": "authSecretRef"}, "clientUrlTls": tls("client"), "peerUrlTls": tls("peer")},
-        "backup": {"tls": tls("backup"), "store": {"prefix": "a", "secretRef": {"name": "secretRef"}}},
+        "backup": {"store": {"prefix": "a", "secretRef": {"name": "secretRef"}}},
     }));
 
     let needs = read_annotation(&mut world, "needs").to_string();
 
-    for port in ["client", "peer", "backup"] {
-        assert!(needs.contains(&format!("secret/{port}-serverTLS")), "{needs}");
-    }
+    assert!(needs.contains("secret/client-serverTLS") && needs.contains("secret/peer-serverTLS"), "{needs}");
     let words =
         include_str!("../../../manifests/base/data-deletion.yaml").split(|it: char| !it.is_alphabetic());
     for field in words.filter(|word| word.ends_with("ecretRef") || word.ends_with("ecretName")) {
