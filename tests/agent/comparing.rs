@@ -59,6 +59,20 @@ async fn idle_source_agrees_at_its_compacted_revision() {
     }
 }
 
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
+async fn compaction_at_revision_zero_makes_no_difference() {
+    let mut shop = Shop::open(1, &etcd("3.5")).await;
+    shop.source(1, &etcd("3.4")).await;
+    shop.start(0);
+    shop.until_voter(0).await;
+
+    // From now on, only the member of 3.5 has a cached hash of no keys.
+    shop.etcdctl(&shop.source_url(1), &["compact", "--physical", "0"]);
+
+    assert_eq!(shop.compare(0, "compacted").await["verdict"], "equal");
+}
+
 /// Each join blocks a thread at times, and the API servers need one too.
 #[tokio::test(flavor = "multi_thread", worker_threads = 6)]
 #[ignore = "needs root and etcd: tests/run sources"]

@@ -387,7 +387,11 @@ impl Shop {
 
     /// Asks a member to compare all voters, as the controller does. Returns the first result that decides something.
     pub async fn compare(&self, ordinal: u32, occasion: &str) -> serde_json::Value {
-        let request = serde_json::json!({"occasion": occasion, "task": "compareMembers"});
+        self.compare_by("compareMembers", ordinal, occasion).await
+    }
+
+    pub async fn compare_by(&self, task: &str, ordinal: u32, occasion: &str) -> serde_json::Value {
+        let request = serde_json::json!({"occasion": occasion, "task": task});
         self.api.annotate(&self.config.pod(ordinal), etcd_warden::member::TASK_REQUEST, &encode(&request));
         let is_decided =
             |result: serde_json::Value| result["occasion"] == occasion && result["verdict"] != "undecided";

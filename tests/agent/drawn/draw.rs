@@ -156,6 +156,11 @@ impl Draw {
         self.client_tls.url(&self.host(number), 2379)
     }
 
+    /// Whether only a hash that pauses the members can compare all of them.
+    pub const fn needs_consent(&self) -> bool {
+        self.hides_client_port && self.members > 1 && self.strain.megabytes > 8
+    }
+
     /// Whether a message names what is wrong with this source.
     pub fn is_explained_by(&self, message: &str) -> bool {
         if self.strain.would_fill_quota() && message.contains("fill its quota") {

@@ -108,6 +108,9 @@ async fn migrate(draw: Draw) -> String {
         }
     };
     site.assert_source_writes();
+    if site.draw.flaw == Some(Flaw::DivergedAfterImport) && site.draw.needs_consent() {
+        return site.find_difference_with_consent().await + &noticed;
+    }
     let assert_equal = |site: &Site, endpoint| {
         let content = site.client.content(endpoint);
         assert!(
@@ -163,11 +166,20 @@ impl Site {
     async fn compare(&self, dropped: Option<u8>) {
         let result = self.shop.compare(0, "before the source leaves").await;
         let message = result["message"].as_str().unwrap();
-        let is_named = dropped.is_some_and(|number| message.contains(&self.draw.name(number)));
+        let unreachable = dropped.or_else(|| self.draw.needs_consent().then_some(self.draw.members));
+        let is_named = unreachable.is_some_and(|number| message.contains(&self.draw.name(number)));
         assert!(
             result["verdict"] == "equal" || (message.starts_with("not compared") && is_named),
             "{result}"
         );
+    }
+
+    /// Checks that a difference behind private client ports keeps the source, and that a hash finds it.
+    async fn find_difference_with_consent(&self) -> String {
+        assert_eq!(self.shop.comparison(0)["verdict"], "noHash");
+        assert_eq!(self.shop.compare(0, "before the source leaves").await["verdict"], "noHash");
+        assert_eq!(self.shop.compare_by("hashMembers", 0, "with consent").await["verdict"], "different");
+        "not compared, and found different with consent".to_owned()
     }
 
     /// Runs `import`, and follows its manifest and its notes.

@@ -8,7 +8,7 @@ use tokio::time::sleep;
 
 use super::verdict::{Sample, are_comparable, decide};
 use crate::agent::etcd::contact::Contact;
-use crate::etcd_client::endpoint::Hashed;
+use crate::etcd_client::endpoint::{Hashed, KeyHash};
 use crate::etcd_client::{Endpoint, Fault};
 use crate::member::MemberId;
 use crate::member::comparison::Verdict;
@@ -57,9 +57,20 @@ async fn hash_if_idle(
         return Ok(None);
     }
     let fresh = hash_all(members, Hashed::LATEST, behind).await;
+    if fresh.iter().filter_map(Sample::keys).any(|keys| is_of_revision_zero(keys, target)) {
+        return Ok(None);
+    }
+
     let is_compacted = fresh.iter().filter_map(Sample::keys).any(|keys| keys.compacted == target);
     let has_grown = fresh.iter().filter_map(Sample::latest).any(|latest| latest > target);
     Ok((is_compacted || !has_grown || are_comparable(&fresh)).then_some(fresh))
+}
+
+/// Revision 0 means the latest one. But after a compaction at revision 0, etcd 3.5 and later answer
+/// with the hash that they cached then, which covers no key.
+const fn is_of_revision_zero(keys: KeyHash, latest: i64) -> bool {
+    const HASH_OF_NO_KEYS: u32 = 1_084_519_789;
+    keys.hash == HASH_OF_NO_KEYS && keys.compacted <= 0 && latest > 1
 }
 
 pub(super) async fn highest_revision(members: &[Contact]) -> Result<i64, Fault> {
