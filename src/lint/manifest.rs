@@ -11,6 +11,7 @@ use super::{Lint, Validated, advice, metadata, own, placeholder};
 use crate::admission::{ReviewSettings, find_mistyped_status, rewrite, validate_write};
 use crate::diagnostics::Finding;
 use crate::etcd::annotations::LAST_APPLIED;
+use crate::etcd::raw::at;
 use crate::etcd::{BackupPlace, BackupPlaces, Etcd, Operator, crd};
 use crate::manifest::Part;
 use crate::rules::{self, Findings, NAMESPACE, View, bare_keys, overlapping_prefix};
@@ -180,13 +181,13 @@ pub(super) fn as_sent(mut manifest: Value, old: Option<&Value>) -> Value {
 
 /// Adds the stored annotations that `kubectl apply` keeps, because it hasn't written them.
 fn keep_annotations_of_others(manifest: &mut Value, old: &Value) {
-    let Some(stored) = old["metadata"]["annotations"].as_object() else { return };
+    let Some(stored) = at(old, "metadata.annotations").as_object() else { return };
     let Some(applied) = stored.get(LAST_APPLIED).and_then(Value::as_str) else { return };
     let Ok(applied) = serde_json::from_str::<Value>(applied) else { return };
     let Some(metadata) = manifest.get_mut("metadata").and_then(Value::as_object_mut) else { return };
 
     for (name, value) in stored {
-        if name == LAST_APPLIED || applied["metadata"]["annotations"].get(name).is_some() {
+        if name == LAST_APPLIED || at(&applied, "metadata.annotations").get(name).is_some() {
             continue;
         }
         let annotations = metadata.entry("annotations").or_insert_with(|| serde_json::Map::new().into());

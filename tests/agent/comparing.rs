@@ -73,6 +73,21 @@ async fn compaction_at_revision_zero_makes_no_difference() {
     assert_eq!(shop.compare(0, "compacted").await["verdict"], "equal");
 }
 
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
+async fn repeated_request_gets_a_new_comparison() {
+    let mut shop = Shop::open(1, &etcd("3.6")).await;
+    shop.source(1, &etcd("3.6")).await;
+    shop.start(0);
+    shop.until_voter(0).await;
+    let first = shop.compare(0, "the same").await;
+    shop.api.annotate("main-0", etcd_warden::member::TASK_REQUEST, "");
+    shop.until(0, "dropped the result", |_| shop.comparison(0).is_null()).await;
+    shop.etcdctl(&shop.source_url(1), &["put", "later", "key"]);
+
+    assert_ne!(shop.compare(0, "the same").await["message"], first["message"]);
+}
+
 /// Each join blocks a thread at times, and the API servers need one too.
 #[tokio::test(flavor = "multi_thread", worker_threads = 6)]
 #[ignore = "needs root and etcd: tests/run sources"]

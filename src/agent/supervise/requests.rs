@@ -98,7 +98,7 @@ impl Agent {
         let Some(reporter) = &mut self.reporter else { return };
         comparer.note_members(&reporter.report().members);
         let Some(request) = pod.action_request().filter(|request| request.task.is_comparison()) else {
-            comparer.stop();
+            comparer.reset();
             reporter.stamp().comparing = None;
             reporter.stamp().comparison.take_if(|reported| reported.occasion.is_some());
             return;

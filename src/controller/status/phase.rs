@@ -48,7 +48,7 @@ impl Phase {
             Self::Bootstrapping
         } else if plan.status.active_operations().any(is_maintenance) {
             Self::Maintaining
-        } else if departure(plan).is_some() || new_members(observed).next().is_some() {
+        } else if departure(observed, plan).is_some() || new_members(observed).next().is_some() {
             Self::Scaling
         } else if updates || plan.is_open(Mechanism::Objects) || plan.is_open(Mechanism::Authentication) {
             Self::Updating
@@ -90,7 +90,11 @@ pub(super) fn updates(plan: &Plan) -> impl Iterator<Item = (Mechanism, &Progress
 }
 
 /// Says what is next for the members that leave a cluster which goes on.
-pub(super) fn departure(plan: &Plan) -> Option<&str> {
-    let steps = [Mechanism::SourceStop, Mechanism::Departure, Mechanism::Comparison];
+pub(super) fn departure<'p>(observed: &Observed, plan: &'p Plan) -> Option<&'p str> {
+    let mut steps = vec![Mechanism::SourceStop, Mechanism::Departure];
+    // A comparison that a person has requested lets no member leave.
+    if observed.wished_comparison().is_none() || !observed.held_sources().is_empty() {
+        steps.push(Mechanism::Comparison);
+    }
     steps.into_iter().find_map(|step| plan.progress(step).message())
 }

@@ -341,6 +341,7 @@ fn annotation_requests_a_comparison_and_allows_its_pause() {
 
         let [Write::RequestTask(_, request)] = &world.settle()[..] else { panic!("nothing is requested") };
         assert_eq!(request.task, action);
+        assert_eq!(world.condition("ScaleOperationComplete").1, "NoScaleOperation");
         agree(&mut world.pods[2], request.occasion.clone());
         assert_eq!(world.settle(), []);
         assert_eq!(world.condition("MembersAgree").1, "EqualOnRequest");

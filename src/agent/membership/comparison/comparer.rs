@@ -64,8 +64,7 @@ impl Comparer {
     pub(in crate::agent) fn result(&mut self, occasion: Option<&str>) -> Option<Comparison> {
         if self.occasion.as_deref() != occasion {
             self.occasion = occasion.map(str::to_owned);
-            self.running = None;
-            self.last = None;
+            self.reset();
         }
         if let Some(attempt) = &mut self.running
             && let Some(ended) = (&mut attempt.task).now_or_never()
@@ -82,9 +81,10 @@ impl Comparer {
         Some(Comparison { occasion: self.occasion.clone(), ..last.comparison.clone() })
     }
 
-    /// Ends a running comparison. The last result stays, since the same request may come again.
-    pub(in crate::agent) fn stop(&mut self) {
+    /// Ends a running comparison, and drops the last result: a person who asks again wants a new one.
+    pub(in crate::agent) fn reset(&mut self) {
         self.running = None;
+        self.last = None;
     }
 
     /// Drops a result that may be outdated: a voter is new or back, perhaps with other data, or one
@@ -98,7 +98,7 @@ impl Comparer {
         let has_left = !self.voters.is_subset(&voters);
         self.last.take_if(|last| has_arrived || (has_left && last.comparison.verdict != Verdict::Equal));
         if has_arrived {
-            self.stop();
+            self.reset();
         }
 
         self.unhealthy = listed.filter(|voter| voter.unhealthy).map(|voter| voter.id).collect();

@@ -112,7 +112,7 @@ pub(super) fn scale_operation_complete(observed: &Observed, plan: &Plan) -> Opti
     }
     let new: Vec<String> = new_members(observed).collect();
     let is_growing = observed.record.is_some() && !new.is_empty();
-    Some(match departure(plan) {
+    Some(match departure(observed, plan) {
         Some(next) if wanted < present => {
             finding(Reason::ScalingIn, format!("{present} members become {wanted}: {next}"))
         }
