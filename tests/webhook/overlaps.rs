@@ -103,14 +103,20 @@ fn one_mistake_is_one_violation_on_create() {
             ),
             vec!["bootstrap-peer-url-own@spec.etcd.bootstrapWithExistingCluster.members[0].peerUrls[0]"],
         ),
-        (
-            "a missing block has no default port",
-            with(etcd(), &[("/spec/backup", Value::Null), ("/spec/etcd/serverPort", json!(8080))]),
-            vec!["required@spec.backup"],
-        ),
     ] {
         assert_eq!(violations(&create(&object)), expected, "{what}");
     }
+}
+
+#[test]
+fn first_answer_names_the_conflict_that_its_fix_would_bring() {
+    let object = |backup| with(etcd(), &[("/spec/backup", backup), ("/spec/etcd/serverPort", json!(8080))]);
+
+    assert_eq!(violations(&create(&object(json!({})))), ["ports@spec.etcd.serverPort"]);
+    assert_eq!(
+        violations(&create(&object(Value::Null))),
+        ["required@spec.backup", "ports@spec.etcd.serverPort"]
+    );
 }
 
 #[test]
