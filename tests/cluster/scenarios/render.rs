@@ -1,4 +1,4 @@
-//! Compares `render` with the running controller, and the audit log with what kubectl was told.
+//! Compares `render` with the running controller, and the audit log with what kubectl printed.
 
 use std::fmt::Write as _;
 
