@@ -129,7 +129,6 @@ impl Agent {
         if let Some(record) = note_of_rollback(&observation.facts) {
             self.context.volume.record().write(&record)?;
         }
-        self.report_stored_replicas(facts);
         let (row, step) = decide(&observation.facts);
         let decided = match self.check_restored(facts, &step).await {
             Ok(None) => Decision { row, step },

@@ -94,6 +94,7 @@ impl Agent {
             facts.peers = reach::peers(&self.context.mounted, &urls).await;
         }
         self.prepare_report(&facts);
+        self.report_stored_replicas(&facts);
         self.report_volume_health(disk_fails, seen.as_ref().ok());
         self.check_certificates(&facts.config, ordinal, None);
         if let Some(denied) = denied {

@@ -28,7 +28,7 @@ use crate::controller::render::{
     Destination, Frozen, Installation, claim_name, names, selector, verification_name,
 };
 use crate::etcd::raw::at;
-use crate::etcd::{ALLOW_DELETION, DEFINITION};
+use crate::etcd::{ALLOW_DELETION, DEFINITION, REPLICAS_MAX};
 use crate::kubernetes::{CallError, Target};
 use crate::member::{ClusterId, Config};
 
@@ -175,7 +175,19 @@ impl Collector<'_> {
         for pod in &mut inputs.pods {
             pod.set_claim(inputs.claims.get(&pod.name).cloned());
         }
+        if inputs.cluster_record().is_none() {
+            inputs.last_claimed_ordinal = self.find_last_claimed_ordinal(&inputs.etcd);
+        }
         Ok(())
+    }
+
+    fn find_last_claimed_ordinal(&self, etcd: &Etcd) -> Option<u32> {
+        let has_volume = |ordinal: &u32| {
+            let name = claim_name(etcd, &etcd.pod_name(*ordinal));
+            let claim = self.watches.claims.get(&etcd.namespace, &name).and_then(|claim| Claim::read(&claim));
+            claim.is_some_and(|claim| claim.capacity.is_some() && !claim.is_deleted)
+        };
+        (0..u32::try_from(REPLICAS_MAX).ok()?).rfind(has_volume)
     }
 
     /// The watch doesn't have a claim that a person has created, without the controller's label.

@@ -48,7 +48,7 @@ fn are_further_pods_unused(observed: &Derived, wanted: u32) -> bool {
         if ordinal < wanted {
             report.role.is_none() && (fits(pod) || report.volume == Volume::Empty)
         } else {
-            report.volume == Volume::Empty && report.id.is_none()
+            report.volume == Volume::Empty
         }
     };
     observed.cluster_record().is_none()
@@ -62,6 +62,16 @@ fn are_further_pods_unused(observed: &Derived, wanted: u32) -> bool {
 fn stored_replicas(observed: &Derived) -> Option<u32> {
     let waits = |pod: &&Pod| pod.wait_reason().is_some_and(|why| why != WaitReason::ForeignData);
     observed.pods.iter().filter(waits).filter_map(|pod| pod.stamp.stored_replicas).max()
+}
+
+/// Returns how many pods the PVCs of a former Etcd need, if no present pod can read its member list.
+fn find_pods_of_former_etcd(observed: &Derived) -> Option<u32> {
+    let reads_data =
+        |pod: &Pod| pod.report().is_some_and(|report| matches!(report.volume, Volume::Data { .. }));
+    if observed.cluster_record().is_some() || observed.pods.iter().any(reads_data) {
+        return None;
+    }
+    Some(observed.last_claimed_ordinal? + 1).filter(|pods| *pods > observed.target.pods)
 }
 
 /// Another `spec.replicas`, without which the cluster can't return with all its data.
@@ -100,6 +110,9 @@ pub(in crate::controller) fn advise_size(observed: &Derived) -> Option<SizeAdvic
         }
         None if is_stuck && observed.target.members < observed.target.pods => {
             (observed.target.pods, "no member that would remain has a quorum")
+        }
+        None if is_stuck && let Some(pods) = find_pods_of_former_etcd(observed) => {
+            (pods, "further members' PVCs exist, and may have the data")
         }
         _ => return None,
     };

@@ -43,6 +43,8 @@ pub(in crate::controller) struct Inputs {
     pub(in crate::controller) pods: Vec<Pod>,
     /// The claims of the pods, by pod. Those of a spare member, and in a deletion of all members, are here without their pods too.
     pub(in crate::controller) claims: BTreeMap<String, Claim>,
+    /// The highest ordinal with a bound PVC. Looked up until the cluster is recorded.
+    pub(in crate::controller) last_claimed_ordinal: Option<u32>,
     /// The last reports of pods that are gone, by pod.
     pub(in crate::controller) last_reports: Vec<(String, SeenStarts)>,
     /// Whether the namespace is being deleted. Looked up for a deletion, and before an irreversible write.

@@ -408,6 +408,24 @@ fn scale_in_onto_a_dead_disk_is_first_taken_back() {
     assert!(message.contains("kubectl scale etcd main -n shop --replicas=3"), "{message}");
 }
 
+#[test]
+fn further_pvcs_are_tried_before_a_backup() {
+    for (last_claimed_ordinal, command) in [(2, "--replicas=3"), (0, "docs/recover.md")] {
+        let mut world = World::new(&json!({"replicas": 1}));
+        world.last_claimed_ordinal = Some(last_claimed_ordinal);
+        let pod = &mut world.pods[0];
+        pod.stamp.disk_fails = true;
+        of(pod).volume = Volume::Unreadable("Input/output error".to_owned());
+        of(pod).id = Some(MemberId(0));
+        of(pod).waiting = waits(WaitReason::Configuration);
+
+        world.settle();
+
+        let advice = &world.etcd.status.recommendations[0];
+        assert!(advice.command.ends_with(command), "{advice:?}");
+    }
+}
+
 /// Returns an Etcd that was created again. main-0 waits with data that lists `stored` voters, and the other volumes are empty.
 fn created_over(spec: &Value, stored: u32) -> World {
     let mut world = World::new(spec);
@@ -470,13 +488,15 @@ fn older_member_list_does_not_outvote_those_that_fit() {
 }
 
 #[test]
-fn scale_in_is_advised_only_if_it_takes_effect() {
+fn scale_in_drops_a_learner_without_data() {
     let mut world = created_over(&three(), 1);
     // It was added as a learner, and never started.
     of(&mut world.pods[1]).id = Some(MemberId(1));
-    let is_advised = settled_status(&mut world).contains("--replicas=1");
+    let status = settled_status(&mut world);
     world.etcd.spec.replicas = 1;
-    assert!(!is_advised || settled_pods(&mut world) == Some(1));
+
+    assert!(status.contains("--replicas=1"), "{status}");
+    assert_eq!(settled_pods(&mut world), Some(1));
 }
 
 #[test]
