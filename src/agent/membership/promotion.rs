@@ -163,7 +163,7 @@ pub fn not_reached(unreached: &[String], rejected: Option<&str>) -> Option<Block
             format!("{missing}; one was rejected: {rejected}"),
         ));
     }
-    let message = format!("{missing}: does its host name resolve there, and its port answer?");
+    let message = format!("{missing}: check the network from there, and that this pod's name resolves there");
     Some(Blocked::new(WaitReason::Unreachable, message))
 }
 

@@ -40,3 +40,9 @@ func TestAFailedCommandGivesWayToItsAlternative(t *testing.T) {
 	}
 	expect(t, tried.choose(alternatives, 2), "[]")
 }
+
+func TestAMissingConnectionPointsToALink(t *testing.T) {
+	expect(t, linkCause.MatchString("main-1: no connection to its peer URL comes from main-0"), "true")
+	expect(t, linkCause.MatchString("main-2: its node node-2 doesn't answer"), "false")
+	expect(t, linkCause.MatchString("http://127.0.0.1:2379: Connection refused"), "false")
+}

@@ -9,7 +9,7 @@ import (
 )
 
 var (
-	linkCause      = regexp.MustCompile(`(?i)\[Unreachable\]|(can't|cannot|doesn't|don't) (reach|connect)|\bnetwork\b|\blinks?\b`)
+	linkCause      = regexp.MustCompile(`(?i)\[Unreachable\]|(can't|cannot|doesn't|don't) (reach|connect)|\bno connection\b|\bnetwork\b|\blinks?\b`)
 	apiServerCause = regexp.MustCompile(`(?i)API ?server|(hasn't|has not) reported`)
 )
 
