@@ -78,7 +78,8 @@ pub fn spawn_controller(directory: &Path, arguments: &[&str]) -> Process {
     started(command, directory)
 }
 
-fn listen(mut command: Command, directory: &Path, host: &str, arguments: &[&str]) -> Process {
+/// Starts a command that runs the server, such as a profiler.
+pub fn listen(mut command: Command, directory: &Path, host: &str, arguments: &[&str]) -> Process {
     let address = format!("{host}:0");
     command.args(["--listen", &address, "--probes-listen", &address, "--log-format", "json"]).args(arguments);
     started(command, directory)
