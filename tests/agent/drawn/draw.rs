@@ -7,7 +7,7 @@ use fastrand::Rng;
 use super::strain::Strain;
 
 /// Sources in full size, each with one strain.
-pub const NAMED: [&str; 6] = ["cold", "tight", "backlog", "distant", "firewall", "kubernetes"];
+pub const NAMED: [&str; 7] = ["cold", "tight", "backlog", "outrun", "distant", "firewall", "kubernetes"];
 
 #[derive(Debug)]
 #[allow(clippy::struct_excessive_bools, reason = "each is drawn by itself")]
@@ -60,6 +60,7 @@ impl Draw {
     /// Takes a seed, or one of `NAMED`.
     pub fn new(name: &str) -> Self {
         let usual = Strain { writes_per_second: 50, ..Strain::NONE };
+        let backlog = Strain { megabytes: 40, bytes_per_second: Some(2_000_000), value_bytes: 2500, ..usual };
         let strain = match name {
             "cold" => Strain { megabytes: 200, reads_per_second: Some(3000), ..usual },
             "tight" => Strain {
@@ -69,9 +70,8 @@ impl Draw {
                 ..Strain::NONE
             },
             // The learner needs long to apply what was written during its copy.
-            "backlog" => {
-                Strain { megabytes: 40, bytes_per_second: Some(1_000_000), value_bytes: 2500, ..usual }
-            }
+            "backlog" => backlog,
+            "outrun" => Strain { bytes_per_second: Some(1_000_000), outruns_learner: true, ..backlog },
             "distant" => Strain { writes_per_second: 280, round_trip: Duration::from_millis(80), ..usual },
             "firewall" => Strain { drops_packets: true, ..usual },
             "kubernetes" => {
@@ -94,7 +94,7 @@ impl Draw {
             has_large_requests: false,
             sends_snapshot: true,
             flaw: None,
-            replicas: if name == "backlog" { 1 } else { 3 },
+            replicas: if matches!(name, "backlog" | "outrun") { 1 } else { 3 },
             is_cancelled: false,
             strain,
         }
@@ -164,6 +164,9 @@ impl Draw {
     /// Whether a message names what is wrong with this source.
     pub fn is_explained_by(&self, message: &str) -> bool {
         if self.strain.would_fill_quota() && message.contains("fill its quota") {
+            return true;
+        }
+        if self.strain.outruns_learner && message.contains("the link may be too slow") {
             return true;
         }
         match self.flaw {

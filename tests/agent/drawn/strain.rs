@@ -16,6 +16,7 @@ pub const SOURCE_GROUP: u32 = 61_001;
 pub const TEST_GROUP: u32 = 61_002;
 
 #[derive(Clone, Copy, Debug)]
+#[allow(clippy::struct_excessive_bools, reason = "each is drawn by itself")]
 pub struct Strain {
     pub megabytes: u32,
     /// With a limit, the databases aren't cached either.
@@ -30,6 +31,8 @@ pub struct Strain {
     pub value_bytes: u32,
     /// Whether the pods' packets to one follower's client port are dropped.
     pub drops_packets: bool,
+    /// Whether the link is so slow that a learner which is added by hand doesn't catch up either.
+    pub outruns_learner: bool,
     pub defragments: bool,
     pub has_kubernetes: bool,
 }
@@ -44,6 +47,7 @@ impl Strain {
         writes_per_second: 10,
         value_bytes: 5,
         drops_packets: false,
+        outruns_learner: false,
         defragments: false,
         has_kubernetes: false,
     };
