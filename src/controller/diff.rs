@@ -172,6 +172,8 @@ fn is_edited_copy(list: &str, wanted: &Value, entry: &Value) -> bool {
             is_same(&"name")
                 && (!["port", "containerPort"].iter().all(is_same) || protocols[0] != protocols[1])
         }
+        // Of two variables with one name, the later one counts.
+        "env" => is_same(&"name") && !contains(entry, wanted),
         "containers" | "initContainers" => {
             !is_same(&"name") && ["image", "command", "args"].iter().all(is_same)
         }
@@ -179,11 +181,14 @@ fn is_edited_copy(list: &str, wanted: &Value, entry: &Value) -> bool {
     }
 }
 
-/// Whether no pod can have a field next to the wanted ones. An apply would keep it, since it isn't rendered.
+/// Whether an added field invalidates the wanted ones, or changes what they mean. An apply would keep it, since it isn't rendered.
 fn is_conflicting_field(wanted: &Value, name: &str, value: &Value) -> bool {
     let is_wanted = |field: &str| wanted.get(field).is_some();
     let conflicts = match name {
-        "exec" | "tcpSocket" | "grpc" => is_wanted("httpGet"),
+        // The API server adds no default to a mount.
+        _ if is_wanted("mountPath") => true,
+        "exec" | "tcpSocket" | "grpc" | "initialDelaySeconds" => is_wanted("httpGet"),
+        "host" => is_wanted("path") && is_wanted("port"),
         "successThreshold" => is_wanted("httpGet") && value.as_u64() != Some(1),
         "value" => is_wanted("valueFrom"),
         _ => false,
@@ -208,7 +213,10 @@ pub(super) fn without_edited_copies(name: &str, wanted: &Value, existing: &Value
                     kept.push(entry.clone());
                     continue;
                 }
-                let namesake = wanted.iter().find(|wanted| wanted.get("name") == entry.get("name"));
+                // A volume can be mounted at several paths.
+                let namesake = wanted
+                    .iter()
+                    .find(|wanted| ["name", "mountPath"].iter().all(|key| wanted.get(key) == entry.get(key)));
                 match wanted.iter().find(|wanted| is_edited_copy(name, wanted, entry)) {
                     Some(original) => originals.push(original),
                     None => kept.push(without_edited_copies("", namesake.unwrap_or(&Value::Null), entry)),
@@ -340,6 +348,41 @@ mod tests {
             assert_eq!(without_edited_copies("", &wanted, &edited), wanted);
         }
         assert!(contains(&set(&json!({"httpGet": get, "successThreshold": 1}), &variable), &wanted));
+    }
+
+    #[test]
+    fn additions_that_change_an_own_entry_go() {
+        let wanted = json!({
+            "env": [{"name": "POD_NAME", "value": "main-0"}],
+            "readinessProbe": {"httpGet": {"path": "/readyz", "port": 8080}},
+            "volumeMounts": [{"name": "data", "mountPath": "/var/etcd/data"}],
+        });
+        for (path, value) in [
+            ("/volumeMounts/0/subPath", json!("sub")),
+            ("/volumeMounts/0/readOnly", json!(true)),
+            ("/env/-", json!({"name": "POD_NAME", "value": "x"})),
+            ("/readinessProbe/httpGet/host", json!("10.0.0.1")),
+            ("/readinessProbe/initialDelaySeconds", json!(3000)),
+        ] {
+            let mut edited = wanted.clone();
+            let patch = json!([{"op": "add", "path": path, "value": value}]);
+            json_patch::patch(&mut edited, &serde_json::from_value::<json_patch::Patch>(patch).unwrap())
+                .unwrap();
+
+            assert!(!contains(&edited, &wanted), "{path}");
+            assert_eq!(without_edited_copies("", &wanted, &edited), wanted);
+        }
+    }
+
+    #[test]
+    fn further_mount_of_an_own_volume_stays_as_it_is() {
+        let own = json!({"name": "data", "mountPath": "/var/etcd/data"});
+        let further = json!({"name": "data", "mountPath": "/look", "readOnly": true});
+        let wanted = json!({"volumeMounts": [own]});
+        let existing = json!({"volumeMounts": [further, own]});
+
+        assert!(contains(&existing, &wanted));
+        assert_eq!(without_edited_copies("", &wanted, &existing), existing);
     }
 
     #[test]

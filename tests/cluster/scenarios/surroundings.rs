@@ -254,3 +254,30 @@ fn changed_ports_are_put_back() {
     main.until_ready();
     assert_eq!(main.pod_uid(0), pod);
 }
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn additions_to_own_entries_are_taken_out() {
+    let shop = Installed::with_controller().namespace();
+    let main = Etcd::create(&shop, "main", &spec(1, IMAGE_3_6));
+    main.until_ready();
+    let pod = main.pod_uid(0);
+    let read = || shop.kubectl(&["get", "statefulset/main", "--output=jsonpath={.spec}"]).ok();
+    let before = read();
+
+    for (path, value) in [
+        ("volumeMounts/0/subPath", json!("sub")),
+        ("volumeMounts/0/readOnly", json!(true)),
+        ("env/-", json!({"name": "POD_NAME", "value": "x"})),
+        ("readinessProbe/httpGet/host", json!("127.0.0.2")),
+        ("readinessProbe/initialDelaySeconds", json!(3000)),
+    ] {
+        let pointer = format!("/spec/template/spec/containers/0/{path}");
+        let patch = json!([{"op": "add", "path": pointer, "value": value}]);
+        shop.kubectl(&["patch", "statefulset/main", "--type=json", "--patch", &patch.to_string()]).ok();
+        eventually(SOON, path, || read() == before);
+    }
+
+    main.until_ready();
+    assert_eq!(main.pod_uid(0), pod);
+}
