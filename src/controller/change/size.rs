@@ -82,7 +82,7 @@ pub(in crate::controller) struct SizeAdvice {
 }
 
 impl SizeAdvice {
-    pub(super) fn sentence(&self) -> String {
+    pub(in crate::controller) fn sentence(&self) -> String {
         format!("Since {}, {}: {}", self.evidence, self.action, self.command)
     }
 }

@@ -8,6 +8,7 @@ use crate::controller::change::operation::Fault;
 use crate::controller::change::operation::kind::{
     Entry, MEMBER_FAILED, NOT_READY, Next, follow_task, why_no_voter,
 };
+use crate::controller::change::size::advise_size;
 use crate::controller::observe::copies::Loss;
 use crate::controller::observe::node::command_to_delete;
 use crate::controller::observe::{Observed, Pod};
@@ -114,6 +115,9 @@ fn present_cluster(observed: &Observed) -> Result<ClusterId, Fault> {
         Some(Ok(record)) => Ok(record.cluster),
         Some(Err(why)) => {
             Err(Fault::new(NOT_READY, format!("the record of its cluster can't be read: {why}")))
+        }
+        None if let Some(advice) = advise_size(observed) => {
+            Err(Fault::new(NOT_READY, format!("{} has no cluster yet. {}", etcd.name, advice.sentence())))
         }
         None => {
             let message = format!(
