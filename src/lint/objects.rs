@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use jiff::Timestamp;
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, Secret};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
@@ -56,6 +57,29 @@ impl Object<'_> {
         at(&self.value, "metadata.uid").as_str().is_some_and(|uid| !uid.is_empty())
     }
 
+    /// The controller would take an object that it can't parse for a missing one. No message quotes a Secret.
+    fn check_types(&self) -> Result<(), NoEtcd> {
+        let value = &self.value;
+        let fault = match (at(value, "apiVersion").as_str(), at(value, "kind").as_str()) {
+            (Some("v1"), Some("Pod")) => serde_json::from_value::<Pod>(value.clone()).err(),
+            (Some("v1"), Some("PersistentVolumeClaim")) => {
+                serde_json::from_value::<PersistentVolumeClaim>(value.clone()).err()
+            }
+            (Some("v1"), Some("Secret")) if serde_json::from_value::<Secret>(value.clone()).is_err() => {
+                return Err(self.fail(
+                    "this Secret has a value of a wrong type: write base64 in data, and put numbers in stringData in quotes",
+                ));
+            }
+            _ => None,
+        };
+        let Some(fault) = fault else { return Ok(()) };
+
+        let fault = escaped(&shortened(&fault.to_string(), 200));
+        Err(self.fail(&format!(
+            "this object has a value of a wrong type ({fault}): write it as kubectl get prints it"
+        )))
+    }
+
     fn fail(&self, message: &str) -> NoEtcd {
         fail_at(self.source, self.span, message)
     }
@@ -85,6 +109,7 @@ impl Objects {
                     .fail("this object's metadata has a wrong type: put labels and annotations in quotes, but no other numbers")
                     .into());
             }
+            object.check_types()?;
         }
 
         let mut report = None;

@@ -136,6 +136,7 @@ fn edit_keeps_the_annotations_of_others() {
 #[test]
 fn unusable_files_are_named_and_give_no_output() {
     let good = manifest("{replicas: 1}");
+    let object = |kind, field| format!("apiVersion: v1\nkind: {kind}\nmetadata: {{name: main-0}}\n{field}\n");
     for (other, message) in [
         (String::new(), "1.yaml:1: there is no object"),
         ("kind: Pod".to_owned(), "1.yaml:1: this is no whole object"),
@@ -143,6 +144,10 @@ fn unusable_files_are_named_and_give_no_output() {
         (good.replace("1}", "3}"), "two versions"),
         (good.replace("Etcd", "etcd"), "has no kind"),
         (format!("a: {}", "[".repeat(500)), "1.yaml:1:"),
+        (object("Pod", "spec: {containers: 3}"), "wrong type (invalid type: integer `3`"),
+        (object("PersistentVolumeClaim", "status: Bound"), "wrong type"),
+        (object("Secret", "stringData: {password: 1234}"), "put numbers in stringData in quotes"),
+        (object("Secret", "data: {password: not base64}"), "write base64 in data"),
     ] {
         let output = run("render", &[&good, &other]);
 
