@@ -188,7 +188,12 @@ func grow(etcd *clientv3.Client, megabytes int) {
 			puts = append(puts, putGrown(key))
 			key++
 		}
-		must(etcd.Txn(context.Background()).Then(puts...).Commit())
+		commit := func() (*clientv3.TxnResponse, error) { return etcd.Txn(context.Background()).Then(puts...).Commit() }
+		// On a busy disk, a write can time out.
+		if _, err := commit(); err != nil {
+			log.Print("not grown: ", err)
+			must(commit())
+		}
 	}
 }
 

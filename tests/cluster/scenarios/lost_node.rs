@@ -7,6 +7,7 @@ use serde_json::json;
 use super::emergencies::follow;
 use super::operations::refused;
 use super::repairs::assert_one_screen;
+use super::surroundings::until_hindered;
 use super::upkeep::asked;
 use crate::harness::installed::{manifests, with_image};
 use crate::harness::{
@@ -17,9 +18,14 @@ const SOON: Duration = Duration::from_mins(3);
 
 /// Creates three members, of which the first has its volume on the first node, and the last on the second.
 fn spread<'a>(shop: &'a Namespace<'a>, second: &str) -> Etcd<'a> {
+    spread_by(shop, "kubernetes.io/hostname", second)
+}
+
+/// Does the same by another label of the nodes, whose values are their names.
+fn spread_by<'a>(shop: &'a Namespace<'a>, label: &str, second: &str) -> Etcd<'a> {
     for (ordinal, node) in ["node-1", second, "node-2"].into_iter().enumerate() {
         let (name, claim) = (format!("{}-{ordinal}", shop.name), format!("main-main-{ordinal}"));
-        let term = json!({"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": [node]}]});
+        let term = json!({"matchExpressions": [{"key": label, "operator": "In", "values": [node]}]});
         let (modes, size) = (["ReadWriteOnce"], json!({"storage": "64Mi"}));
         let items = json!([
             {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": name}, "spec": {
@@ -162,4 +168,49 @@ fn repairs_wait_for_no_pod_on_a_lost_node() {
     for (etcd, writer) in etcds.iter().zip(writers) {
         writer.nothing_is_lost_by(etcd, 0);
     }
+}
+
+fn leave_a_gibibyte_on_second_node(shop: &Namespace<'_>) {
+    let allocatable =
+        shop.kubectl(&["get", "node/node-2", "--output=jsonpath={.status.allocatable.memory}"]).ok();
+    let kibibytes: u64 = allocatable.trim_end_matches("Ki").parse().unwrap();
+    let container = json!({
+        "name": "filler", "image": IMAGE_3_6, "imagePullPolicy": "Never", "command": ["sleep", "600"],
+        "resources": {"requests": {"memory": format!("{}Ki", kibibytes - (1 << 20))}},
+    });
+    let spec = json!({"nodeName": "node-2", "terminationGracePeriodSeconds": 0, "containers": [container]});
+    shop.apply(
+        &json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "filler"}, "spec": spec}).to_string(),
+    );
+    shop.kubectl(&["wait", "pod/filler", "--for=condition=Ready", "--timeout=2m"]).ok();
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn pod_that_requests_too_much_keeps_its_volume() {
+    let installed = install_on_first_node();
+    let shop = installed.namespace();
+    let zone = "topology.kubernetes.io/zone";
+    for node in ["node-1", "node-2"] {
+        installed.bed.kubectl(&["label", "node", node, &format!("{zone}={node}")]).ok();
+    }
+    let main = spread_by(&shop, zone, "node-1");
+    main.until_ready();
+    let writer = Writer::of(&main, 1);
+    leave_a_gibibyte_on_second_node(&shop);
+    let request = |memory: &str| json!({"etcd": {"resources": {"requests": {"memory": memory}}}});
+
+    main.change(&request("1200Mi"));
+
+    until_hindered(&main, "Insufficient memory");
+    let message = main.condition("Stalled").1;
+    let shown = main.shown();
+    assert!(message.contains("volume node affinity conflict"), "{message}");
+    assert!(!shown.contains("--delete-volume"), "{shown}");
+    assert!(message.contains("lower the memory"), "{message}");
+
+    main.change(&request("64Mi"));
+    main.until_within(SOON, "AllMembersUpdated", "True", "");
+    main.until_ready();
+    writer.nothing_is_lost_by(&main, 0);
 }

@@ -3,6 +3,7 @@
 use std::process::Command;
 use std::time::{Duration, Instant};
 
+use etcd_warden::member::{MEMBER_REPORT, TASK_REQUEST};
 use serde_json::json;
 
 use super::releases::install_release;
@@ -179,4 +180,48 @@ fn dropped_source_that_is_down_stays_for_five_minutes() {
     assert!(stopped.elapsed() > Duration::from_secs(290));
     eventually(Duration::from_mins(1), "it has left", || source.voters().len() == 3);
     main.until("MembersAgree", "Unknown", "wasn't compared");
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn comparison_outlasts_a_pause_of_its_member() {
+    let shop = Installed::with_controller().namespace();
+    let source = Source::serving(&shop, "old", 1, IMAGE_3_6);
+    let mut wanted = joining(3, IMAGE_3_6, &source.bootstrap());
+    wanted["etcd"]["quota"] = "256Mi".into();
+    wanted["storageCapacity"] = "1Gi".into();
+    let main = Etcd::create(&shop, "main", &wanted);
+    main.until_joined();
+    main.until_ready();
+    main.script(0, "for key in $(seq 60); do head -c 1000000 /dev/zero | etcdctl put $key || exit; done")
+        .ok();
+    let request_of =
+        |ordinal| main.pod(ordinal)["metadata"]["annotations"][TASK_REQUEST].as_str().map(str::to_owned);
+
+    main.change(&json!({"etcd": {"bootstrapWithExistingCluster": null}}));
+    let (ordinal, request) = eventually(Duration::from_mins(3), "a comparison is requested", || {
+        let mut requests = (0..3).filter_map(|ordinal| Some((ordinal, request_of(ordinal)?)));
+        requests.find(|(_, request)| request.contains("compareMembers"))
+    });
+    eventually(Duration::from_mins(1), "the comparison has begun", || {
+        main.pod(ordinal)["metadata"]["annotations"][MEMBER_REPORT].to_string().contains("comparing")
+    });
+
+    main.script(ordinal, "kill -STOP $(pidof etcd)").ok();
+    let paused = Instant::now();
+    while paused.elapsed() < Duration::from_secs(8) {
+        assert_eq!(request_of(ordinal).as_ref(), Some(&request));
+        std::thread::sleep(Duration::from_millis(200));
+    }
+    assert_eq!(source.voters().len(), 4, "the comparison ended before the pause");
+    main.script(ordinal, "kill -CONT $(pidof etcd)").ok();
+
+    eventually(Duration::from_mins(5), "the members agree", || {
+        let is_requested = request_of(ordinal).as_ref() == Some(&request);
+        let has_left = main.voters(ordinal).len() == 3;
+        let agreement = main.condition("MembersAgree");
+        assert!(is_requested || has_left || agreement.0 == "True", "the request is revoked: {agreement:?}");
+        has_left
+    });
+    main.until("MembersAgree", "True", "4 members agreed");
 }

@@ -55,6 +55,28 @@ fn member_on_a_read_only_disk_gets_a_new_volume() {
 
 #[test]
 #[ignore = "needs a test bed: tests/run scenarios"]
+fn single_replica_on_a_read_only_disk_is_advised_to_scale_out() {
+    let shop = Installed::with_controller().namespace();
+    let (main, volumes) = create_on_small_disks(&shop, 400);
+    main.delete();
+    main.until_gone();
+    eventually(SOON, "the pods are gone", || shop.kubectl(&["get", "pods", "--output=name"]).ok().is_empty());
+    volumes[0].remount("ro");
+
+    let mut single = spec(1, IMAGE_3_6);
+    single["storageCapacity"] = "1Gi".into();
+    Etcd::create(&shop, "main", &single);
+
+    until_hindered(&main, "the stored data lists another number of voters, first set spec.replicas to 3");
+    main.change(&json!({"replicas": 3}));
+    until_hindered(&main, "--delete-volume");
+    asked(&main, &["replace-member", "main", "main-0", "--yes", "--delete-volume", "--timeout=3m"]);
+    main.until_ready();
+    assert_eq!(main.get(0, "kept"), "yes");
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn voter_with_a_new_pvc_keeps_its_data_until_it_has_room() {
     let shop = Installed::with_controller().namespace();
     let (main, volumes) = create_on_small_disks(&shop, 170);
