@@ -6,7 +6,7 @@ use crate::etcd::Release;
 use crate::member::{MemberId, WaitReason, quorum};
 
 use crate::agent::decide::entry;
-use crate::agent::decide::facts::{Facts, Live, Member};
+use crate::agent::decide::facts::{Facts, Live, Member, describe_awaited};
 
 /// How long voters must have been connected before etcd changes the membership (etcd's `HealthInterval`).
 pub const SETTLED: Duration = Duration::from_secs(5);
@@ -117,11 +117,11 @@ fn too_few(
     if healthy >= needed {
         return None;
     }
-    let unhealthy = voters.iter().filter(|voter| !is_healthy(voter)).map(|voter| voter.trouble());
+    let unhealthy: Vec<&Member> = voters.iter().copied().filter(|voter| !is_healthy(voter)).collect();
     let message = format!(
         "{healthy} of {} voters are well, and an add needs {needed}: waits for {}",
         voters.len(),
-        unhealthy.collect::<Vec<_>>().join("; ")
+        describe_awaited(&unhealthy)
     );
     Some(Blocked::new(WaitReason::Unhealthy, message))
 }

@@ -166,6 +166,15 @@ impl Member {
     }
 }
 
+/// Names the voters that a step waits for. This pod can't tell a member that is down from a broken link.
+pub(in crate::agent) fn describe_awaited(voters: &[&Member]) -> String {
+    let troubles: Vec<String> = voters.iter().map(|voter| voter.trouble()).collect();
+    let has_fault = voters.iter().any(|voter| voter.unhealthy.is_some());
+    let advice =
+        if has_fault { ". If a named member runs, check the network from this pod to it" } else { "" };
+    troubles.join("; ") + advice
+}
+
 impl Facts {
     /// Whether its cluster may have members without an agent: it joins a source, or takes over a volume of etcd-druid.
     pub(in crate::agent) fn came_from_elsewhere(&self) -> bool {

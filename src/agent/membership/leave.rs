@@ -2,7 +2,7 @@
 
 use crate::member::{Config, EvictionRequest, MemberId, WaitReason, quorum};
 
-use crate::agent::decide::facts::{Live, Member};
+use crate::agent::decide::facts::{Live, Member, describe_awaited};
 use crate::agent::decide::{Blocked, entry};
 use crate::agent::etcd::observe::Seen;
 use crate::etcd::source_names::needs_alias;
@@ -63,12 +63,11 @@ pub fn blocker_of_leave(live: &Live, id: MemberId) -> Option<Blocked> {
     if healthy >= needed {
         return None;
     }
-    let down: Vec<String> =
-        rest.iter().filter(|voter| voter.healthy_for.is_none()).map(|voter| voter.trouble()).collect();
+    let down: Vec<&Member> = rest.iter().copied().filter(|voter| voter.healthy_for.is_none()).collect();
     let message = format!(
         "is to leave; {healthy} of the {} other voters are well, and {needed} must be: waits for {}",
         rest.len(),
-        down.join("; ")
+        describe_awaited(&down)
     );
     Some(Blocked::new(WaitReason::Unhealthy, message))
 }

@@ -9,7 +9,7 @@ use crate::member::comparison::{Comparison, SEE_PAGE, Verdict};
 use crate::member::{MemberId, WaitReason, quorum};
 
 use crate::agent::decide::Blocked;
-use crate::agent::decide::facts::{Live, Member};
+use crate::agent::decide::facts::{Live, Member, describe_awaited};
 use crate::pb::etcdserverpb::StatusResponse;
 
 /// Number of entries that the learner may be behind the leader.
@@ -137,12 +137,11 @@ fn enough_voters(view: &View<'_>) -> Option<Blocked> {
     if healthy + joiner >= needed {
         return None;
     }
-    let rest: Vec<String> =
-        voters.iter().filter(|voter| voter.healthy_for.is_none()).map(|voter| voter.trouble()).collect();
+    let rest: Vec<&Member> = voters.iter().copied().filter(|voter| voter.healthy_for.is_none()).collect();
     let message = format!(
         "{healthy} of {} voters are well, and its promotion needs {needed}: waits for {}",
         voters.len(),
-        rest.join("; ")
+        describe_awaited(&rest)
     );
     Some(Blocked::new(WaitReason::Unhealthy, message))
 }

@@ -122,6 +122,8 @@ fn complete_join_of(commit: &str) {
     installed.apply("standalone");
     installed.kubectl(&["rollout", "status", "deployment"]).ok();
     shop.kubectl(&["delete", "quota", "two"]).ok();
+    // After its failures, the StatefulSet controller would otherwise wait for minutes.
+    shop.kubectl(&["annotate", "statefulset/main", "example.com/retry=now"]).ok();
     main.until_joined();
     main.change(&json!({"etcd": {"bootstrapWithExistingCluster": null}}));
     main.until_within(Duration::from_mins(6), "SourcesLeft", "True", "");
