@@ -159,7 +159,11 @@ fn dropped_source_with_other_data_stays_until_it_is_named() {
     drop_last_source(&main);
 
     main.until("Stalled", "True", "different data");
-    assert_eq!(source.voters().len(), 4);
+    let found = Instant::now();
+    while found.elapsed() < Duration::from_secs(45) {
+        assert_eq!(source.voters().len(), 4);
+        std::thread::sleep(Duration::from_secs(3));
+    }
     shop.kubectl(&["annotate", "etcd/main", "etcd-warden.dev/allow-source-removal=old-2.example.org"]).ok();
     main.until("MembersAgree", "True", "3 members agreed");
 }
