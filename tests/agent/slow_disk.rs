@@ -1,10 +1,9 @@
 //! Limits the reads of a process, and takes its files out of the page cache.
 
 use std::fs;
-use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{major, minor};
+use rustix::fs::{major, minor, stat};
 
 const ROOT: &str = "/sys/fs/cgroup";
 
@@ -37,7 +36,7 @@ impl SlowDisk {
 
     /// Empties the cache, and limits the disk that holds this path.
     pub fn chill(&self, path: &Path, reads_per_second: u32) {
-        let device = path.metadata().unwrap().dev();
+        let device = stat(path).unwrap().st_dev;
         let block = PathBuf::from(format!("/sys/dev/block/{}:{}", major(device), minor(device)));
         let disk = block.join(if block.join("partition").exists() { "../dev" } else { "dev" });
         let disk = fs::read_to_string(disk).expect("TMPDIR is on a disk");
