@@ -144,12 +144,12 @@ fn compare(wanted: &Value, existing: &Value, keys: &[&str], found: &mut Vec<Diff
 }
 
 /// Compares each wanted object that a list lacks with the entry of the same name.
-fn compare_in_any_order(wanted: &[Value], existing: &Value, keys: &[&str], found: &mut Vec<Difference>) {
+fn compare_in_any_order(entries: &[Value], existing: &Value, keys: &[&str], found: &mut Vec<Difference>) {
     let all = items_of(existing);
-    for (index, wanted) in wanted.iter().enumerate() {
+    for (index, wanted) in entries.iter().enumerate() {
         let list = keys.last().copied().unwrap_or_default();
         if all.iter().any(|one| contains(one, wanted)) {
-            if all.iter().any(|one| is_edited_copy(list, wanted, one)) {
+            if all.iter().any(|one| is_edited_copy(list, wanted, one) && !entries.contains(one)) {
                 found.push(Difference::at(keys, existing));
             }
             continue;
@@ -391,8 +391,14 @@ mod tests {
         for kept in [
             json!({"containers": [{"name": "proxy", "image": "envoy", "ports": ports}]}),
             json!({"containers": [{"name": "a", "image": "envoy"}, {"name": "b", "image": "envoy"}]}),
+            json!({"env": [{"name": "TZ", "value": "UTC"}, {"name": "TZ", "value": "CET"}]}),
         ] {
             assert_eq!(without_edited_copies("", &kept, &kept), kept);
+            // Equal lists aren't compared by their entries.
+            let mut longer = kept.clone();
+            let list = longer.as_object_mut().unwrap().values_mut().next().unwrap();
+            list.as_array_mut().unwrap().push(json!({"name": "added"}));
+            assert!(contains(&longer, &kept), "{kept}");
         }
     }
 }
