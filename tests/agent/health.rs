@@ -83,6 +83,8 @@ async fn a_killed_etcd_is_not_blamed_on_its_data() {
 #[ignore = "needs root and etcd: tests/run agent"]
 async fn answer_of_another_member_is_no_sign_of_life() {
     let mut shop = Shop::open(1, &etcd("3.6")).await;
+    // This gives the source members names. Otherwise all their URLs would be loopback URLs.
+    shop.connect(3).await;
     shop.source(3, &etcd("3.6")).await;
     shop.start(0);
     shop.until_voter(0).await;
