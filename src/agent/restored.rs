@@ -3,7 +3,7 @@
 use crate::agent::decide::facts::Facts;
 use crate::agent::decide::peer::PeerMember;
 use crate::agent::decide::restored::{Restored, Voters};
-use crate::agent::decide::{Blocked, Step};
+use crate::agent::decide::{Blocked, Step, was_rolled_back};
 use crate::agent::state::Agent;
 use crate::data_dir::{database, wal};
 use crate::member::stamp::RestoredVolume;
@@ -19,11 +19,14 @@ impl Agent {
         let last = self.context.volume.last_claim();
         let claim = self.claim.get().cloned().flatten();
         let known = self.reporter()?.stamp().restored.take();
-        let Some(claim) = claim else { return Ok(None) };
-        let has_new_claim = last.is_some_and(|last| last != claim);
-        if *step != Step::Start || !has_new_claim {
+        let has_new_claim = last.is_some() && claim.is_some() && last != claim;
+        let is_restored = has_new_claim || was_rolled_back(facts);
+        if *step != Step::Start || !is_restored {
             return Ok(None);
         }
+
+        // Without access to its PVC, the pod's name identifies the volume.
+        let claim = claim.unwrap_or_else(|| facts.pod());
         let members = self.read_members();
         let is_learner = members.iter().any(|member| member.learner && member.name == facts.name());
         let volume = match known {

@@ -116,6 +116,8 @@ async fn a_claim_restored_from_a_copy_of_the_present_run_is_a_lost_disk() {
 async fn restored_claims_of_all_members_have_a_working_remedy() {
     let mut shop = three().await;
     for ordinal in 0..3 {
+        // Snapshots are of different moments.
+        shop.etcdctl(&shop.client_url(ordinal), &["put", "copy", &ordinal.to_string()]);
         copy_running(&shop, ordinal, &shop.volume(10 + ordinal));
     }
     shop.etcdctl(&shop.client_url(0), &["put", "k", "later"]);
@@ -131,11 +133,14 @@ async fn restored_claims_of_all_members_have_a_working_remedy() {
     // Follows the advice: a new object with the same claims.
     (0..3).for_each(|ordinal| shop.end(ordinal, Signal::TERM));
     shop.create_again();
-    (0..3).for_each(|ordinal| shop.start(ordinal));
+    (0..2).for_each(|ordinal| shop.start(ordinal));
+    shop.until_waiting(0, WaitReason::RolledBack, &["main-2, whose data may be newer"]).await;
+    shop.start(2);
     for ordinal in 0..3 {
         shop.until_voter(ordinal).await;
     }
     three_with_the_value(&shop, 1);
+    assert_eq!(shop.etcdctl(&shop.client_url(0), &["get", "copy", "--print-value-only"]).trim(), "2");
 }
 
 type Damage = (&'static str, fn(&std::path::Path));

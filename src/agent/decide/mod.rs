@@ -38,6 +38,7 @@ use common::wait;
 use facts::Facts;
 pub(crate) use removal::note_of_removal;
 pub use rollback::note_of_rollback;
+pub(crate) use rollback::was_rolled_back;
 
 /// How long the API server must have failed to answer before the agent starts etcd on existing data without it. The API
 /// server may need this very cluster.

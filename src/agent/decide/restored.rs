@@ -11,7 +11,7 @@ use super::rollback::replace_data;
 use crate::member::stamp::{RestoredVolume, Stamp};
 use crate::member::{Owner, Volume, WaitReason, quorum};
 
-/// What is known about a volume that has another PVC than when etcd last started on it.
+/// What is known about a volume that has a new PVC, or was rolled back, since etcd last started on it.
 #[derive(Debug)]
 pub(crate) struct Restored {
     pub(crate) volume: RestoredVolume,

@@ -28,6 +28,12 @@ fn is_rollback_recorded(facts: &Facts, member: MemberId) -> bool {
     record.etcd == facts.config.owner.uid && record.rolled_back == Some(member)
 }
 
+/// Whether the volume was found to be rolled back, under this or an earlier Etcd, and etcd hasn't run on it since.
+pub(crate) fn was_rolled_back(facts: &Facts) -> bool {
+    let Some((member, _)) = ids_in_log(facts) else { return false };
+    facts.own_record().is_some_and(|record| record.rolled_back == Some(member))
+}
+
 /// Sets a listed member's data aside, as soon as the cluster would accept its replacement.
 pub(super) fn replace_data(facts: &Facts, live: &Live, member: MemberId, why: &str) -> Option<Step> {
     let own = live.member(member)?;

@@ -241,7 +241,8 @@ impl Observer {
         }
         let list =
             found.first().map(|answer| answer.list.clone()).ok_or_else(|| explain(faults, self.has_past))?;
-        Ok((found.into_iter().map(|answer| answer.client).collect(), list))
+        let clients = found.into_iter().map(|answer| answer.client).collect();
+        Ok((without_unlisted(clients, &list), list))
     }
 
     async fn ask(&self, url: &str) -> Result<Answer, Fault> {
@@ -367,6 +368,17 @@ impl Observer {
     }
 }
 
+/// Drops the endpoints whose members aren't in the first endpoint's member list. etcd derives a cluster's id from URLs
+/// and a token, so a source that was created again has this cluster's id, and a leader of its own.
+fn without_unlisted(mut clients: Vec<AtClientPort>, list: &List) -> Vec<AtClientPort> {
+    let others = clients.split_off(clients.len().min(1));
+    clients.extend(others.into_iter().filter(|client| {
+        let id = client.status.header.as_ref().map(|header| header.member_id);
+        list.members.iter().any(|member| Some(member.id) == id)
+    }));
+    clients
+}
+
 /// Stores a member's status as its answer, unless it has given one.
 fn insert_status(probes: &mut BTreeMap<MemberId, Probe>, status: StatusResponse) {
     if let Some(id) = status.header.as_ref().map(|header| header.member_id)
@@ -453,6 +465,24 @@ mod tests {
         assert_eq!(private.reference().unwrap().raft_applied_index, 95);
         assert_eq!(private.private().len(), 1);
         assert!(seen(&[]).reference().is_none());
+    }
+
+    #[tokio::test]
+    async fn endpoint_of_an_unlisted_member_is_ignored() {
+        let client = |member_id| {
+            let header = Some(etcdserverpb::ResponseHeader { member_id, ..Default::default() });
+            AtClientPort {
+                endpoint: Endpoint::new(&format!("http://member-{member_id}:2379"), None, None).unwrap(),
+                status: StatusResponse { header, ..StatusResponse::default() },
+            }
+        };
+        let members = [7, 8].map(|id| etcdserverpb::Member { id, ..Default::default() }).to_vec();
+        let list = List { cluster: ClusterId(1), members };
+
+        let kept = without_unlisted([7, 3, 8].map(client).into(), &list);
+
+        let urls: Vec<_> = kept.iter().map(|client| client.endpoint.url()).collect();
+        assert_eq!(urls, ["http://member-7:2379", "http://member-8:2379"]);
     }
 
     #[tokio::test]

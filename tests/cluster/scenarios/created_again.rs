@@ -46,7 +46,9 @@ fn too_many_replicas_lose_nothing_by_the_advised_command() {
     });
     assert!(!main.shown().contains("has lost its data"), "{}", main.shown());
     let mut dry_run = main.program(&["recover", "main", "--dry-run", "--namespace", &shop.name]);
-    assert!(Output::of(&mut dry_run, "").rejected().contains("--replicas=1"));
+    let refusal = Output::of(&mut dry_run, "").rejected();
+    assert!(refusal.contains("has no cluster yet"), "{refusal}");
+    assert!(refusal.contains("--replicas=1"), "{refusal}");
     let words: Vec<&str> =
         advice["command"].as_str().unwrap().strip_prefix("kubectl ").unwrap().split(' ').collect();
     shop.kubectl(&words).ok();

@@ -6,7 +6,9 @@ use std::time::{Duration, Instant};
 
 use crate::agent::decide::facts::{ControllerView, Data, Facts, Live, Member, Sibling, Unseen};
 use crate::agent::decide::restored::{Restored, Voters};
-use crate::agent::decide::{Blocked, ROWS, Step, decide_by, note_of_removal, note_of_rollback};
+use crate::agent::decide::{
+    Blocked, ROWS, Step, decide_by, note_of_removal, note_of_rollback, was_rolled_back,
+};
 use crate::agent::membership::first_start::FirstStart;
 use crate::agent::membership::leave::{blocker_of_leave, evicted};
 use crate::agent::membership::preflight::{Room, blocker_of_rejoin};
@@ -208,8 +210,9 @@ impl Agent {
     }
 
     fn check_restored(&mut self, facts: &Facts, step: Step) -> Step {
-        let is_restored =
+        let has_new_claim =
             self.volume(|volume| volume.claim.as_ref().is_some_and(|last| *last != self.volume));
+        let is_restored = has_new_claim || was_rolled_back(facts);
         let log = self.log();
         let world = &mut *self.world.borrow_mut();
         let is_checked = is_restored && step == Step::Start && !world.lacks("restored");
