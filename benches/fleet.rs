@@ -213,7 +213,7 @@ fn measure(count: u32) -> Figures {
 
 fn get(process: &Process, path: &str) -> Result<String, String> {
     let url = format!("http://{}{path}", process.probes);
-    Output::of(std::process::Command::new("curl").args(["--silent", "--fail", "--noproxy", "*", &url]), "")
+    Output::run(std::process::Command::new("curl").args(["--silent", "--fail", "--noproxy", "*", &url]), "")
         .attempt()
 }
 

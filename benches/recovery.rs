@@ -51,13 +51,13 @@ fn measure(installed: &Installed) -> (Duration, Duration) {
     let (created, main) = (Instant::now(), Etcd::create(&shop, "main", &spec(3, IMAGE_3_6)));
     let formed = until_written(&main, created);
     main.until_ready();
-    (0..2).for_each(|ordinal| Volume::of(&main, ordinal).empty());
+    (0..2).for_each(|ordinal| Volume::for_member(&main, ordinal).empty());
     shop.kubectl(&["delete", "pods", "main-0", "main-1"]).ok();
     for pod in ["main-0", "main-1"] {
         main.until("Ready", "False", &format!("pod {pod} is empty"));
     }
     let requested = Instant::now();
-    Output::of(&mut main.program(&["recover", "main", "--yes", "--no-wait", "--namespace", &shop.name]), "")
+    Output::run(&mut main.program(&["recover", "main", "--yes", "--no-wait", "--namespace", &shop.name]), "")
         .ok();
     let recovered = until_written(&main, requested);
     main.delete();

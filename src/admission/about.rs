@@ -48,7 +48,7 @@ impl<'a> About<'a> {
             body,
             manifests: OnceCell::new(),
             stage,
-            target: Target::of(&request),
+            target: Target::from_request(&request),
             operation: request.operation.text().unwrap_or_default().to_owned(),
             subresource: first_text(&[&request.subresource]),
             uid: request.uid.text().unwrap_or_default().to_owned(),
@@ -67,7 +67,7 @@ impl<'a> About<'a> {
 
     /// Whether an update leaves `spec` as it is.
     pub(super) fn keeps_spec(&self) -> bool {
-        self.manifests.get_or_init(|| Manifests::of(self.body)).same_spec()
+        self.manifests.get_or_init(|| Manifests::from_body(self.body)).same_spec()
     }
 }
 

@@ -65,7 +65,7 @@ pub(super) struct PrintedViolation<'f> {
 }
 
 impl<'f> PrintedViolation<'f> {
-    pub(super) fn of(finding: &'f Finding) -> Self {
+    pub(super) fn from_finding(finding: &'f Finding) -> Self {
         Self { finding, message: finding.message() }
     }
 }

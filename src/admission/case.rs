@@ -34,7 +34,7 @@ pub(super) struct Change<'a> {
 
 impl<'a> Case<'a> {
     /// Returns the request, or an error if it is incomplete, or about something else.
-    pub(super) fn of(request: Request<'a>, target: Target) -> Result<Self, Mistake> {
+    pub(super) fn from_request(request: Request<'a>, target: Target) -> Result<Self, Mistake> {
         let object = |value, kind, field| -> Result<_, Mistake> {
             check_request_kind(&request.kind, kind)?;
             let object = require_object(value, kind, field, target.operation)?;

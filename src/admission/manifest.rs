@@ -19,7 +19,7 @@ pub(super) struct Manifests<'a> {
 
 impl<'a> Manifests<'a> {
     /// Returns the objects of a body that was parsed before.
-    pub(super) fn of(body: &'a str) -> Self {
+    pub(super) fn from_body(body: &'a str) -> Self {
         #[derive(Deserialize)]
         struct Review<'a> {
             #[serde(borrow)]
@@ -59,7 +59,10 @@ mod tests {
     use super::*;
 
     fn new(object: &Value) -> Option<Value> {
-        Manifests::of(&json!({"request": {"object": object}}).to_string()).new.as_ref().map(Tree::to_value)
+        Manifests::from_body(&json!({"request": {"object": object}}).to_string())
+            .new
+            .as_ref()
+            .map(Tree::to_value)
     }
 
     #[test]

@@ -50,7 +50,7 @@ struct List<'t> {
 /// Mutates an object in place, and returns the patch that does the same. On UPDATE, `old` is the stored object.
 pub fn mutate(new: &mut Etcd<'_>, old: Option<&Etcd<'_>>) -> Mutation {
     let Rewrite { patch, warnings, .. } = rewrite(new, old);
-    Mutation { patch, warnings: warnings.iter().map(|finding| Warning::of(finding, "")).collect() }
+    Mutation { patch, warnings: warnings.iter().map(|finding| Warning::from_finding(finding, "")).collect() }
 }
 
 /// Does what [`mutate`] describes.

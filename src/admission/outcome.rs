@@ -55,7 +55,7 @@ pub struct Outcome {
 }
 
 impl Outcome {
-    pub(crate) fn of(Reply { body, facts, record, warnings, .. }: Reply) -> Self {
+    pub(crate) fn from_reply(Reply { body, facts, record, warnings, .. }: Reply) -> Self {
         Self { body, facts, record: record.map(|record| Box::new(record.into_released())), warnings }
     }
 
@@ -69,7 +69,7 @@ impl Outcome {
 
 /// Answers a webhook call.
 pub fn review(stage: Stage, body: &[u8], policy: &Policy<'_>) -> Result<Outcome, NoReview> {
-    reply(stage, body, &policy.review_settings(), policy.stored).map(Outcome::of)
+    reply(stage, body, &policy.review_settings(), policy.stored).map(Outcome::from_reply)
 }
 
 /// Answers a review that wasn't validated in time: `/validate` rejects it with code 504 and reason Timeout, `/mutate`
@@ -80,5 +80,5 @@ pub fn timed_out(
     limit: Duration,
     policy: &Policy<'_>,
 ) -> Result<Outcome, NoReview> {
-    reply_too_late(stage, body, limit, &policy.review_settings()).map(Outcome::of)
+    reply_too_late(stage, body, limit, &policy.review_settings()).map(Outcome::from_reply)
 }

@@ -57,7 +57,7 @@ pub(super) fn record(mut about: About<'_>, decided: DecidedReview<'_>, levels: &
         as_warnings,
         warnings,
     } = decided;
-    let manifests = about.manifests.take().unwrap_or_else(|| Manifests::of(about.body));
+    let manifests = about.manifests.take().unwrap_or_else(|| Manifests::from_body(about.body));
     let objects = Objects::clean(manifests, &about.patch, about.scaled.as_deref());
 
     let found = violations.len() + left_out;
@@ -66,7 +66,7 @@ pub(super) fn record(mut about: About<'_>, decided: DecidedReview<'_>, levels: &
 
     // Key order and white space make no difference to the JSON and its hash. A hash that included the credentials would
     // let a reader of the log test guesses.
-    let mut manifest = objects.manifest.as_ref().and_then(Manifest::of);
+    let mut manifest = objects.manifest.as_ref().and_then(Manifest::from_serializable);
     let json = manifest.as_ref().map(Manifest::json);
     let hash = json.map(manifest::hash).unwrap_or_default();
     let manifest_bytes = json.map(str::len).filter(|bytes| *bytes > RECORDED_BYTES);
@@ -174,7 +174,7 @@ fn apply_patch<'a>(manifest: Tree<'a>, patch: &[PatchOperation]) -> Tree<'a> {
     let mut value = manifest.to_value();
     // The patch was created from this manifest, so all its paths exist.
     let _ = json_patch::patch(&mut value, patch);
-    Tree::of(value)
+    Tree::from_value(value)
 }
 
 /// Whether the stored values that differ from the new ones are too large for a record.

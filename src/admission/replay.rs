@@ -120,8 +120,9 @@ pub(crate) fn decide_again(
     let levels = settings.levels.in_namespace(&entry.object.namespace);
     let then: Places<'_> = entry.violations.iter().map(|found| (&*found.rule, &*found.field)).collect();
     let now: Places<'_> = found.violations().map(|found| (found.id, &*found.field)).collect();
-    let objects =
-        LazyCell::new(|| ["request.object", "request.oldObject"].map(|object| Tree::of(at(&body, object))));
+    let objects = LazyCell::new(|| {
+        ["request.object", "request.oldObject"].map(|object| Tree::from_value(at(&body, object)))
+    });
     let is_undecided = |place: &(&str, &str)| {
         let (rule, field) = *place;
         // A record has no copy of the manifest, which is where kubectl keeps a key without a value.

@@ -80,15 +80,15 @@ impl Counts {
             }
             (Replayed::Rejected(then), Replayed::Rejected(now)) => {
                 self.other_rules += 1;
-                Some(Difference::of(entry, Change::OtherRules, &then, &now))
+                Some(Difference::new(entry, Change::OtherRules, &then, &now))
             }
             (Replayed::Rejected(then), Replayed::Accepted) => {
                 self.now_accepted += 1;
-                Some(Difference::of(entry, Change::NowAccepted, &then, &[]))
+                Some(Difference::new(entry, Change::NowAccepted, &then, &[]))
             }
             (Replayed::Accepted, Replayed::Rejected(now)) => {
                 self.now_rejected += 1;
-                Some(Difference::of(entry, Change::NowRejected, &[], &now))
+                Some(Difference::new(entry, Change::NowRejected, &[], &now))
             }
             (Replayed::Accepted, Replayed::Accepted) => None,
         }
@@ -96,7 +96,7 @@ impl Counts {
 }
 
 impl<'e> Difference<'e> {
-    fn of(entry: &'e Entry, change: Change, then: &[String], now: &[String]) -> Self {
+    fn new(entry: &'e Entry, change: Change, then: &[String], now: &[String]) -> Self {
         let without = |some: &[String], others: &[String]| {
             some.iter().filter(|rule| !others.contains(rule)).cloned().collect()
         };

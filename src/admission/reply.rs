@@ -95,8 +95,9 @@ fn build_reply(result: Result<Findings, Rejection>, about: About<'_>, settings: 
     let not_validated = rejection.as_ref().map(not_validated_warning);
     let as_warnings = list_warnings(&found, not_validated.as_ref(), decision);
     let warnings: Vec<Warning> =
-        as_warnings.iter().map(|prefixed| Warning::of(prefixed.finding, prefixed.prefix)).collect();
-    let violations: Vec<PrintedViolation<'_>> = found.violations().map(PrintedViolation::of).collect();
+        as_warnings.iter().map(|prefixed| Warning::from_finding(prefixed.finding, prefixed.prefix)).collect();
+    let violations: Vec<PrintedViolation<'_>> =
+        found.violations().map(PrintedViolation::from_finding).collect();
 
     let audit = if settings.audits_after_mutation && about.has_metadata {
         AuditStep::with_reinvocation(about.stage, decision, about.body)
@@ -112,7 +113,7 @@ fn build_reply(result: Result<Findings, Rejection>, about: About<'_>, settings: 
         _ => Answer::allowed(&patch),
     };
     let reported = if is_deferred { Decision::Allowed } else { decision };
-    let facts = Facts::of(&about, reported, answer.code(), &found, &warnings);
+    let facts = Facts::new(&about, reported, answer.code(), &found, &warnings);
     let hint = hint(decision, &rejecting_rules(&found), settings.docs_url.as_deref());
     let body = answer.into_body(&about.uid, &warnings, hint);
 
@@ -183,7 +184,7 @@ fn list_warnings<'f>(
 }
 
 impl Facts {
-    fn of(about: &About<'_>, decision: Decision, code: u16, found: &Findings, warnings: &[Warning]) -> Self {
+    fn new(about: &About<'_>, decision: Decision, code: u16, found: &Findings, warnings: &[Warning]) -> Self {
         let logged = |text: &str| shortened(&escaped(text), LOGGED_MAX);
         Self {
             stage: about.stage,

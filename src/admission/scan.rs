@@ -32,7 +32,7 @@ pub(crate) struct Scanned {
 }
 
 impl Scanned {
-    fn of(finding: Finding) -> Self {
+    fn from_finding(finding: Finding) -> Self {
         let message = if finding.is_violation() { finding.message() } else { finding.warning("") };
         Self { rule: finding.id, level: finding.level, field: finding.field, message }
     }
@@ -67,7 +67,7 @@ impl ReviewSettings {
         view.backup_place_of = neighbours.same;
         let more = neighbours.near.iter().map(|other| rules::overlapping_prefix(other)).collect();
         let found = validate_write(&view, None, "", self, more);
-        Some(found.all.into_iter().map(Scanned::of).collect())
+        Some(found.all.into_iter().map(Scanned::from_finding).collect())
     }
 
     /// Lists the findings that [`Self::scan`] would add because of these neighbours. It runs no rule, since a scrape

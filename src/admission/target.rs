@@ -16,7 +16,7 @@ pub(super) struct Target {
 
 impl Target {
     /// Returns the operation and the resource of a request.
-    pub(super) fn of(request: &Request<'_>) -> Self {
+    pub(super) fn from_request(request: &Request<'_>) -> Self {
         Self { operation: operation(request), resource: resource(request) }
     }
 }

@@ -37,7 +37,7 @@ pub(super) fn validate(
     settings: &ReviewSettings,
     stored: Option<&dyn Stored>,
 ) -> Result<Findings, Rejection> {
-    let mut case = Case::of(request, about.target).map_err(Rejection::bad_request)?;
+    let mut case = Case::from_request(request, about.target).map_err(Rejection::bad_request)?;
     if let Case::UpdateScale(change) = &case {
         about.scaled = look_up(change, &about.namespace, stored)?;
     }

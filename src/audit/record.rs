@@ -79,7 +79,7 @@ pub struct Manifest(Box<RawValue>);
 
 impl Manifest {
     /// Converts a manifest. Returns `None` if it can't be written as JSON, which parsed JSON always can.
-    pub(crate) fn of(manifest: &impl Serialize) -> Option<Self> {
+    pub(crate) fn from_serializable(manifest: &impl Serialize) -> Option<Self> {
         to_raw_value(manifest).ok().map(Self)
     }
 

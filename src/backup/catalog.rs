@@ -93,7 +93,9 @@ impl Catalog {
         let Some(id) = id else { return all().collect() };
         match all().find(|history| history.id.selector() == id) {
             Some(history) => vec![history],
-            None => all().filter(|history| TimelineId::of(id, history.directory()).is_some()).collect(),
+            None => {
+                all().filter(|history| TimelineId::for_directory(id, history.directory()).is_some()).collect()
+            }
         }
     }
 
@@ -109,7 +111,10 @@ impl Catalog {
 
     /// Returns the timeline of a cluster with the highest number, which may have no objects yet.
     pub(super) fn current(&self, cluster: ClusterId) -> TimelineId {
-        let ids = self.histories.iter().filter_map(|history| TimelineId::of(cluster, history.directory()));
+        let ids = self
+            .histories
+            .iter()
+            .filter_map(|history| TimelineId::for_directory(cluster, history.directory()));
         ids.max_by_key(|id| id.number).unwrap_or(TimelineId { cluster, number: 1 })
     }
 

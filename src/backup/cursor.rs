@@ -237,7 +237,9 @@ impl<'r> Cursor<'r> {
         }));
         // Two members can upload the same indices at once, and one of them may have gone on alone.
         let mut repeated = self.overlap.iter().zip(&self.entries);
-        if let Some((_, entry)) = repeated.find(|(earlier, entry)| **earlier != Fingerprint::of(entry)) {
+        if let Some((_, entry)) =
+            repeated.find(|(earlier, entry)| **earlier != Fingerprint::from_entry(entry))
+        {
             let cause = format!(
                 "its entry {} differs from that in the part before it, so the backup mixes two histories",
                 entry.index
@@ -246,7 +248,8 @@ impl<'r> Cursor<'r> {
             return Err(ReplayError::Part { name: part.name(recovery.cluster), fault });
         }
         let next = self.wal.parts.front().map_or(u64::MAX, |next| next.first);
-        self.overlap = self.entries.iter().filter(|entry| entry.index >= next).map(Fingerprint::of).collect();
+        self.overlap =
+            self.entries.iter().filter(|entry| entry.index >= next).map(Fingerprint::from_entry).collect();
         Ok(())
     }
 

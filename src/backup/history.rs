@@ -35,7 +35,7 @@ impl History {
     /// Puts the objects of one directory together. `exists` says whether the store has a snapshot.
     pub(super) fn new(mut timeline: Timeline, labels: Vec<Label>, exists: impl Fn(&Full) -> bool) -> Self {
         let of_label = labels.iter().find_map(|label| match label {
-            Label::TimelineOf(cluster) => TimelineId::of(*cluster, timeline.cluster),
+            Label::TimelineOf(cluster) => TimelineId::for_directory(*cluster, timeline.cluster),
             _ => None,
         });
         let id = of_label.unwrap_or(TimelineId { cluster: timeline.cluster, number: 1 });
@@ -48,7 +48,7 @@ impl History {
             unusable.extend((!is_usable).then_some(*full));
             is_usable
         });
-        let runs = Runs::of(&timeline.parts);
+        let runs = Runs::from_parts(&timeline.parts);
         Self { id, timeline, unusable, labels, sizes: BTreeMap::new(), last_revision: None, runs }
     }
 

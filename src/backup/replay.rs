@@ -178,7 +178,7 @@ pub(crate) fn parse_part(
     let content = PartContent::read(bytes).and_then(|content| {
         let cluster = ClusterId(content.header.cluster);
         let foreign = || io::Error::other(format!("it has the WAL of cluster {cluster}")).into();
-        TimelineId::of(cluster, directory).map(|_| content).ok_or_else(foreign)
+        TimelineId::for_directory(cluster, directory).map(|_| content).ok_or_else(foreign)
     });
     content.map_err(|fault| ReplayError::Part { name: part.name(directory), fault })
 }

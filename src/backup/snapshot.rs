@@ -111,7 +111,7 @@ pub(super) struct Fingerprint {
 }
 
 impl Fingerprint {
-    pub(super) fn of(entry: &Entry) -> Self {
+    pub(super) fn from_entry(entry: &Entry) -> Self {
         Self { index: entry.index, term: entry.term, sha256: sha256(&entry.data) }
     }
 }

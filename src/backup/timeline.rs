@@ -162,7 +162,7 @@ impl Timeline {
 
     /// Returns the periods that its snapshots and its WAL cover, the oldest first.
     pub fn periods(&self) -> Vec<Period> {
-        Runs::of(&self.parts).periods(&self.fulls)
+        Runs::from_parts(&self.parts).periods(&self.fulls)
     }
 }
 
@@ -172,7 +172,7 @@ pub(super) struct Runs(Vec<Part>);
 
 impl Runs {
     /// Joins parts that are in the order of their entries.
-    pub(super) fn of(parts: &[Part]) -> Self {
+    pub(super) fn from_parts(parts: &[Part]) -> Self {
         let mut runs: Vec<Part> = Vec::new();
         for part in parts {
             match runs.last_mut().filter(|run| part.first <= run.last.saturating_add(1)) {
@@ -299,7 +299,7 @@ mod tests {
                 prop_assert!(chain.parts.iter().any(|part| part.first <= index && index <= part.last));
             }
             // Nothing that continues it was left out.
-            prop_assert_eq!(Runs::of(&timeline.parts).reach(&chain.full).0, chain.last());
+            prop_assert_eq!(Runs::from_parts(&timeline.parts).reach(&chain.full).0, chain.last());
             let next = chain.last() + 1;
             prop_assert!(!timeline.parts.iter().any(|part| part.first <= next && part.last >= next));
         }

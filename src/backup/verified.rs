@@ -38,7 +38,7 @@ pub(crate) struct Verified {
 
 impl Verified {
     /// Verifies these snapshots of a timeline, the oldest first, and all that their WAL leads to.
-    pub(crate) async fn of(
+    pub(crate) async fn verify(
         recovery: &Recovery<'_>,
         history: &History,
         fulls: &[Full],

@@ -68,7 +68,7 @@ pub async fn verify(
     let recovery = Recovery { store, cluster: timeline.cluster, tools, scratch, progress };
     let verified = async {
         let newest = choose_fulls(&history, Target::Latest)?;
-        Verified::of(&recovery, &history, newest.get(..1).unwrap_or_default()).await
+        Verified::verify(&recovery, &history, newest.get(..1).unwrap_or_default()).await
     };
     match verified.await {
         Ok(Verified { recovered, until, compared, .. }) => {

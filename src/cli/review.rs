@@ -72,7 +72,7 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
 }
 
 pub(super) fn read(file: &Path) -> Result<Source, Failure> {
-    let input = Input::of(file);
+    let input = Input::from_path(file);
     let text = input.read().map_err(|why| Failure::Unreadable(format!("{}: {why}", escaped(&input.name))))?;
     Ok(Source::new(input.name, text))
 }

@@ -79,7 +79,7 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
             ..Settings::default()
         };
         let settings = ReviewSettings { rules, ..settings };
-        let scan = Scan::of(&etcds, &settings);
+        let scan = Scan::new(&etcds, &settings);
         let text = args.output.document(&scan)?.unwrap_or_else(|| describe(&scan, &settings));
         print_as_is(text.as_bytes())?;
         if args.cluster.namespace().is_none() {

@@ -219,7 +219,7 @@ enum Output {
 }
 
 impl Output {
-    fn of(args: &Args) -> Self {
+    fn from_args(args: &Args) -> Self {
         match (io::stdout().is_terminal(), args.prints_audit_log()) {
             (true, _) => Self::Terminal,
             (false, true) => Self::AuditLog,
@@ -231,7 +231,7 @@ impl Output {
 /// Runs the server until a shutdown signal.
 pub(super) fn run(mut args: Args) -> Result<(), Failure> {
     check(&args).map_err(usage)?;
-    if args.prints_audit_log() && Output::of(&args) == Output::Terminal {
+    if args.prints_audit_log() && Output::from_args(&args) == Output::Terminal {
         args.logs.omit("etcd_warden::server::log");
     }
     args.logs.start()?;
@@ -247,7 +247,7 @@ async fn serve(args: Args) -> Result<(), Failure> {
     let of_file = args.stored_etcds.as_deref().map(stored::read).transpose()?;
     let mut background =
         BackgroundTasks::serving(&args.cluster, managed, controller).await.map_err(failed)?;
-    let output = Output::of(&args);
+    let output = Output::from_args(&args);
     settings.rules = args.rules.settings(background.controller_user.clone());
     background.keep_etcds(settings.clone(), of_file);
     log_levels(&settings);

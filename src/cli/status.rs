@@ -53,7 +53,7 @@ async fn show(args: &Args) -> Result<(), Failure> {
         )));
     }
     let etcd = args.which.connect().await?;
-    let mut screen = Screen::of(args);
+    let mut screen = Screen::from_args(args);
     if args.which.name.is_none() {
         return list(args, &etcd, &mut screen).await;
     }
@@ -110,7 +110,7 @@ struct Screen<'a> {
 }
 
 impl<'a> Screen<'a> {
-    fn of(args: &'a Args) -> Self {
+    fn from_args(args: &'a Args) -> Self {
         Self { args, color: args.color.on_stdout(), shown: Vec::new(), document: String::new() }
     }
 

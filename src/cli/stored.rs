@@ -14,7 +14,7 @@ use crate::stored_etcds::Watched;
 /// Reads Etcds that are documents, the items of a `List`, or those of an array.
 pub(super) fn read(file: &Path) -> Result<Vec<Watched>, Failure> {
     let unreadable = |why: &str| Failure::Unreadable(format!("--stored-etcds {}: {why}", file.display()));
-    let text = Input::of(file).read().map_err(|why| unreadable(&why))?;
+    let text = Input::from_path(file).read().map_err(|why| unreadable(&why))?;
     let read = manifest::read(&text);
     if let Some(error) = read.errors.first() {
         return Err(unreadable(&error.message));
@@ -25,7 +25,7 @@ pub(super) fn read(file: &Path) -> Result<Vec<Watched>, Failure> {
         .flat_map(|root| [root].into_iter().chain(items_of(root)).chain(items_of(at(root, "items"))));
     let etcds: Vec<Watched> = objects
         .filter(|object| at(object, "kind") == KIND)
-        .map(|etcd| Watched::of(&etcd.to_string()))
+        .map(|etcd| Watched::from_json(&etcd.to_string()))
         .collect();
     if etcds.is_empty() || etcds.iter().any(|etcd| etcd.key().is_none()) {
         return Err(unreadable(

@@ -71,7 +71,7 @@ pub(super) struct Untried {
 pub(super) fn decide(inputs: Inputs) -> Outcome {
     // What is collected depends on the status, so the next reconciliation goes on from here.
     if let Some(status) = inputs.recall_status() {
-        return Outcome::of(inputs.etcd, Plan::default(), status, Risk::Irreversible, Duration::ZERO);
+        return Outcome::new(inputs.etcd, Plan::default(), status, Risk::Irreversible, Duration::ZERO);
     }
     let mut derived = Derived::new(inputs);
     takeover::shape(&mut derived);
@@ -80,7 +80,7 @@ pub(super) fn decide(inputs: Inputs) -> Outcome {
     }
     if derived.etcd.is_terminating && !derived.etcd.has_finalizer() {
         let status = derived.etcd.status.clone();
-        return Outcome::of(derived.into_etcd(), Plan::default(), status, Risk::Reversible, IDLE);
+        return Outcome::new(derived.into_etcd(), Plan::default(), status, Risk::Reversible, IDLE);
     }
     let observed = change::shape(derived);
     let mut plan = change::plan(&observed);
@@ -104,7 +104,7 @@ pub(super) fn decide(inputs: Inputs) -> Outcome {
         record,
         events,
         untried,
-        ..Outcome::of(observed.derived.into_etcd(), plan, status, risk, again)
+        ..Outcome::new(observed.derived.into_etcd(), plan, status, risk, again)
     }
 }
 
@@ -138,12 +138,12 @@ fn decide_takeover(derived: &Derived) -> Option<Outcome> {
         record: record_status(derived, &status),
         events,
         untried,
-        ..Outcome::of(derived.etcd.clone(), plan, status, risk.max(least), again)
+        ..Outcome::new(derived.etcd.clone(), plan, status, risk.max(least), again)
     })
 }
 
 impl Outcome {
-    fn of(etcd: Etcd, plan: Plan, status: OwnedStatus, risk: Risk, again: Duration) -> Self {
+    fn new(etcd: Etcd, plan: Plan, status: OwnedStatus, risk: Risk, again: Duration) -> Self {
         let progress = plan.open().map(|(mechanism, progress)| (mechanism, progress.clone())).collect();
         let waits = plan.waits.clone();
         Self {

@@ -278,7 +278,7 @@ impl Database {
     fn bucket(&self, name: &[u8]) -> Result<Bucket<'_>, Fault> {
         let value = Bucket { database: self, tree: Tree::Page(self.root.page) }.get(name)?;
         let value = value.ok_or(Fault::Damaged("a bucket is missing"))?;
-        let tree = Tree::of(&value).ok_or(Fault::Damaged("a bucket is cut off"))?;
+        let tree = Tree::parse(&value).ok_or(Fault::Damaged("a bucket is cut off"))?;
         Ok(Bucket { database: self, tree })
     }
 }

@@ -246,7 +246,7 @@ pub(super) enum Tree {
 
 impl Tree {
     /// Reads the value of a bucket's entry.
-    pub(super) fn of(value: &[u8]) -> Option<Self> {
+    pub(super) fn parse(value: &[u8]) -> Option<Self> {
         Some(match u64_at(value, 0)? {
             0 => Self::Inline(value.get(HEADER..)?.to_vec()),
             page => Self::Page(page),

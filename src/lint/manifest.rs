@@ -134,7 +134,7 @@ fn find(
         found.remove_ratcheted();
     }
     found.all.splice(..0, mutation.warnings);
-    Unknowns::of(&new, old).excuse(&mut found, || validate_write(&view, None, "", settings, Vec::new()));
+    Unknowns::new(&new, old).excuse(&mut found, || validate_write(&view, None, "", settings, Vec::new()));
     found.enforce();
     found
 }

@@ -130,9 +130,9 @@ impl Lint {
         let file = reader::read(source.text());
         let none = BackupPlaces::default();
         let Run { mut findings, mut counts, mut found_backups, keys, .. } =
-            Run::of(self, &file, &source, stored, &none);
+            Run::validate_text(self, &file, &source, stored, &none);
         if found_backups.compare() {
-            Run { findings, counts, .. } = Run::of(self, &file, &source, stored, &found_backups);
+            Run { findings, counts, .. } = Run::validate_text(self, &file, &source, stored, &found_backups);
         }
         (self.report(source, findings, counts, &file), keys)
     }
@@ -227,7 +227,7 @@ impl Validated {
 
 impl<'l> Run<'l> {
     /// Validates all documents of a text.
-    fn of(
+    fn validate_text(
         lint: &'l Lint,
         file: &reader::File,
         source: &Source,
@@ -321,7 +321,7 @@ impl<'l> Run<'l> {
 
     fn etcd(&mut self, etcd: Manifest<'_>) -> Vec<Finding> {
         let part = etcd.part;
-        let old = match self.stored.of(etcd, self.lint.namespace.as_deref()) {
+        let old = match self.stored.find_replaced(etcd, self.lint.namespace.as_deref()) {
             Ok(old) => old,
             Err(ambiguous) => {
                 self.counts.not_validated += 1;

@@ -63,7 +63,7 @@ impl Stored {
     }
 
     /// Returns the object that a manifest replaces, or `None` if there is none. One of the two may have no namespace.
-    pub(super) fn of(
+    pub(super) fn find_replaced(
         &self,
         manifest: Manifest<'_>,
         namespace: Option<&str>,

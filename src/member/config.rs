@@ -95,14 +95,14 @@ impl Scheme {
     }
 
     /// Returns the scheme of a URL.
-    pub(crate) fn of(url: &str) -> Self {
+    pub(crate) fn from_url(url: &str) -> Self {
         Self::with_tls(url.split_once("://").is_some_and(|(scheme, _)| scheme.eq_ignore_ascii_case("https")))
     }
 
     /// Returns a URL with this scheme.
     pub(crate) fn applied_to(self, url: &str) -> String {
         match url.split_once("://") {
-            Some((_, rest)) if Self::of(url) != self => format!("{}://{rest}", self.name()),
+            Some((_, rest)) if Self::from_url(url) != self => format!("{}://{rest}", self.name()),
             _ => url.to_owned(),
         }
     }

@@ -57,7 +57,7 @@ macro_rules! convert {
 impl Overview {
     /// Summarizes an Etcd, its pods and its events.
     pub fn of(etcd: &Etcd, pods: &[Pod], events: Option<&[KubernetesEvent]>) -> Self {
-        let summary = Summary::of(etcd.clone(), &pods.iter().map(Pod::to_own).collect::<Vec<_>>(), events);
+        let summary = Summary::new(etcd.clone(), &pods.iter().map(Pod::to_own).collect::<Vec<_>>(), events);
         convert!(summary => Self)
     }
 }

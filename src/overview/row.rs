@@ -41,7 +41,7 @@ pub(crate) struct Row {
 impl Row {
     pub(crate) fn read(object: &DynamicObject) -> Self {
         match Etcd::read(object) {
-            Ok(etcd) => Self::of(&etcd),
+            Ok(etcd) => Self::from_etcd(&etcd),
             Err(error) => Self {
                 namespace: object.namespace().unwrap_or_default(),
                 name: object.name_any(),
@@ -53,7 +53,7 @@ impl Row {
         }
     }
 
-    pub(crate) fn of(etcd: &Etcd) -> Self {
+    pub(crate) fn from_etcd(etcd: &Etcd) -> Self {
         let status = &etcd.status;
         let phase = status.phase.clone().unwrap_or_default();
         let is_bad = |condition: &&OwnedCondition| condition.is_bad();

@@ -87,7 +87,7 @@ pub struct Event {
 
 impl Summary {
     /// Summarizes an Etcd, its pods and its events.
-    pub(crate) fn of(etcd: Etcd, pods: &[Pod], events: Option<&[KubernetesEvent]>) -> Self {
+    pub(crate) fn new(etcd: Etcd, pods: &[Pod], events: Option<&[KubernetesEvent]>) -> Self {
         let (members, recommendations) = (members::members(&etcd, pods), recommendations(&etcd, pods));
         let outage = find_outage(&etcd, pods).cloned();
         let (votes, status) = (members::votes(pods, &members), etcd.status);

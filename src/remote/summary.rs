@@ -29,7 +29,7 @@ impl Named {
             None => Vec::new(),
         };
         let events = self.events(&event_selectors(&etcd, set.as_deref(), &pods)).await?;
-        let mut summary = Summary::of(etcd, &pods, events.as_deref());
+        let mut summary = Summary::new(etcd, &pods, events.as_deref());
         if let Some(lease) = ControllerLease::find(&self.cluster.client).await
             && (summary.phase.is_some() || !lease.managed.contains(&self.namespace))
         {

@@ -24,17 +24,17 @@ pub struct Verdict {
 
 /// Validates a request of `user`, with the default levels.
 pub fn validate(request: &Request<'_>, settings: &Settings, user: &str) -> Verdict {
-    Verdict::of(&find(request, settings, user, &InForce::default(), Vec::new()))
+    Verdict::from_findings(&find(request, settings, user, &InForce::default(), Vec::new()))
 }
 
 impl Verdict {
-    fn of(findings: &Findings) -> Self {
+    fn from_findings(findings: &Findings) -> Self {
         let warnings = |origin| {
             let found = findings.warnings().filter(|finding| finding.origin == origin);
-            found.map(|finding| Warning::of(finding, "")).collect()
+            found.map(|finding| Warning::from_finding(finding, "")).collect()
         };
         Self {
-            violations: findings.rejecting().map(Violation::of).collect(),
+            violations: findings.rejecting().map(Violation::from_finding).collect(),
             more_violations: findings.left_out,
             warnings: warnings(Origin::Warning),
             ratcheted: warnings(Origin::Ratcheted),
@@ -44,7 +44,7 @@ impl Verdict {
 
 impl From<Report> for Verdict {
     fn from(report: Report) -> Self {
-        Self::of(&report.found)
+        Self::from_findings(&report.found)
     }
 }
 
@@ -63,13 +63,13 @@ pub struct Violation {
 }
 
 impl Violation {
-    fn of(finding: &Finding) -> Self {
+    fn from_finding(finding: &Finding) -> Self {
         Self {
             rule: finding.id,
             field: finding.field.clone(),
             cause: finding.cause,
             message: finding.message(),
-            warning: Warning::of(finding, WOULD_BE_REJECTED),
+            warning: Warning::from_finding(finding, WOULD_BE_REJECTED),
         }
     }
 
@@ -93,7 +93,7 @@ pub struct Warning {
 impl Warning {
     /// Creates a warning of one line.
     pub fn new(id: &'static str, sentence: impl Display) -> Self {
-        Self::of(&warning("", plain(sentence)).without_fix().with_id(id), "")
+        Self::from_finding(&warning("", plain(sentence)).without_fix().with_id(id), "")
     }
 
     /// Sets the field that the warning is about.
@@ -103,7 +103,7 @@ impl Warning {
     }
 
     /// Prints a finding as a warning that begins with `prefix`.
-    pub(crate) fn of(finding: &Finding, prefix: &str) -> Self {
+    pub(crate) fn from_finding(finding: &Finding, prefix: &str) -> Self {
         let field = Some(finding.field.clone()).filter(|field| !field.is_empty());
         Self { id: finding.id, text: finding.warning(prefix), field }
     }

@@ -90,7 +90,7 @@ impl Closed {
 }
 
 impl Counts {
-    fn of(self, proven: bool) -> usize {
+    fn count(self, proven: bool) -> usize {
         if proven { self.proven } else { self.unproven }
     }
 }
@@ -259,7 +259,7 @@ impl Open {
 
     /// Returns the address with the most such connections, if it has more than `FEW`.
     fn crowded_address(&self, proven: bool) -> Option<IpAddr> {
-        let counts = self.by_address.iter().map(|(address, counts)| (counts.of(proven), address));
+        let counts = self.by_address.iter().map(|(address, counts)| (counts.count(proven), address));
         let (count, address) = counts.max()?;
         (count > FEW).then_some(*address)
     }

@@ -33,11 +33,11 @@ pub(crate) struct Rules {
 
 impl Validator for Rules {
     fn review(&self, stage: Stage, body: &[u8]) -> Result<Outcome, NoReview> {
-        reply(stage, body, &self.settings, self.stored.as_deref()).map(Outcome::of)
+        reply(stage, body, &self.settings, self.stored.as_deref()).map(Outcome::from_reply)
     }
 
     fn timed_out(&self, stage: Stage, body: &[u8], limit: Duration) -> Result<Outcome, NoReview> {
-        reply_too_late(stage, body, limit, &self.settings).map(Outcome::of)
+        reply_too_late(stage, body, limit, &self.settings).map(Outcome::from_reply)
     }
 }
 

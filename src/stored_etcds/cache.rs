@@ -386,7 +386,7 @@ mod tests {
     const SMALL: Bounds = Bounds { objects: 2, bytes: 1000, object_bytes: 300 };
 
     fn etcd(name: &str, uid: &str, version: &str, more: &str) -> Watched {
-        Watched::of(&format!(
+        Watched::from_json(&format!(
             r#"{{"metadata":{{"name":"{name}","namespace":"shop","uid":"{uid}","resourceVersion":"{version}"}},"spec":{{"storageClass":"{more}"}}}}"#
         ))
     }
@@ -455,15 +455,16 @@ mod tests {
                 r#"{{"metadata":{{"name":"{name}","namespace":"shop"}},"spec":{{"backup":{{"store":{{"provider":"S3","container":"b","prefix":"{prefix}"}}}}}}}}"#
             )
         };
-        let etcds = cache(&[Watched::of(&backed_up("old", "x")), Watched::of(&backed_up("new", "y"))]);
+        let etcds =
+            cache(&[Watched::from_json(&backed_up("old", "x")), Watched::from_json(&backed_up("new", "y"))]);
         let other = |prefix: &str, name: &str| {
-            let place = Watched::of(&backed_up(name, prefix)).backup_place().unwrap();
+            let place = Watched::from_json(&backed_up(name, prefix)).backup_place().unwrap();
             etcds.with_backups_at(&place, ("shop", name))
         };
         assert_eq!(other("x", "new").as_deref(), Some("shop/old"));
         assert_eq!(other("x", "old"), None);
         assert_eq!(other("z", "new"), None);
-        etcds.take(Event::Delete(Watched::of(&backed_up("old", "x"))));
+        etcds.take(Event::Delete(Watched::from_json(&backed_up("old", "x"))));
         assert_eq!(other("x", "new"), None);
     }
 

@@ -31,7 +31,7 @@ pub(crate) struct Finding {
 }
 
 impl Scan {
-    pub(crate) fn of(etcds: &[Watched], settings: &ReviewSettings) -> Self {
+    pub(crate) fn new(etcds: &[Watched], settings: &ReviewSettings) -> Self {
         let operator = settings.rules.operator().name();
         let mut scan = Self { operator, etcds: etcds.len(), ..Self::default() };
         let with_place =

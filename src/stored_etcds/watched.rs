@@ -24,7 +24,7 @@ pub(crate) struct Watched {
 }
 
 impl Watched {
-    pub(crate) fn of(json: &str) -> Self {
+    pub(crate) fn from_json(json: &str) -> Self {
         let object = fields(json);
         let metadata = object.get("metadata").map(|raw| fields(raw.get())).unwrap_or_default();
         let text = |name: &str| metadata.get(name).and_then(|raw| serde_json::from_str(raw.get()).ok());
@@ -125,7 +125,7 @@ fn known<'a>(mut fields: Fields<'a>, names: &[(&str, &str)]) -> Fields<'a> {
 
 impl<'de> Deserialize<'de> for Watched {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        Box::<RawValue>::deserialize(deserializer).map(|raw| Self::of(raw.get()))
+        Box::<RawValue>::deserialize(deserializer).map(|raw| Self::from_json(raw.get()))
     }
 }
 
@@ -164,7 +164,7 @@ mod tests {
 
     #[test]
     fn watched_drops_fields_that_no_rule_reads() {
-        let watched = Watched::of(
+        let watched = Watched::from_json(
             r#"{"apiVersion":"druid.gardener.cloud/v1alpha1","kind":"Etcd",
                 "metadata":{"name":"main","namespace":"shop","uid":"u","resourceVersion":"7","managedFields":[{"a":1}],
                   "annotations":{"kubectl.kubernetes.io/last-applied-configuration":"{}","etcd-warden.dev/x":"true"}},
@@ -188,7 +188,7 @@ mod tests {
         let deep = format!("{}1{}", r#"{"a":"#.repeat(500), "}".repeat(500));
         for (spec, kept) in [("3", "3"), ("[1]", "[1]"), (r#"{"replicas":"x"}"#, r#"{"replicas":"x"}"#)] {
             let json = format!(r#"{{"metadata":{{"name":"m","namespace":"n","labels":3}},"spec":{spec}}}"#);
-            let watched = Watched::of(&json);
+            let watched = Watched::from_json(&json);
             assert_eq!(watched.key(), Some(("n", "m")));
             assert!(watched.json().ends_with(&format!(r#""spec":{kept}}}"#)), "{}", watched.json());
         }

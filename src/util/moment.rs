@@ -104,7 +104,7 @@ pub(crate) struct TimelineId {
 
 impl TimelineId {
     /// Returns the timeline of a cluster that has this directory, if there is one.
-    pub(crate) fn of(cluster: ClusterId, directory: ClusterId) -> Option<Self> {
+    pub(crate) fn for_directory(cluster: ClusterId, directory: ClusterId) -> Option<Self> {
         let offset = directory.0.wrapping_sub(cluster.0);
         (offset <= TIMELINES_MAX).then_some(Self { cluster, number: offset.max(1) })
     }

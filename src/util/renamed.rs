@@ -71,7 +71,7 @@ pub(crate) struct WithFormerKeys<T> {
 }
 
 impl<T: Serialize> WithFormerKeys<T> {
-    pub(crate) fn of(object: T) -> Self {
+    pub(crate) fn new(object: T) -> Self {
         let fields = serde_json::to_value(&object).unwrap_or_default();
         let former = JSON_KEYS.iter().filter_map(|(key, former)| Some((*former, fields.get(key)?.clone())));
         Self { former: former.collect(), object }

@@ -27,7 +27,7 @@ fn as_map<S: Serializer>(fields: &[(Cow<'_, str>, Tree<'_>)], serializer: S) -> 
 
 impl<'a> Tree<'a> {
     /// Converts a [`Value`], or a reference to one. That can't fail.
-    pub(crate) fn of(value: impl Deserializer<'a>) -> Self {
+    pub(crate) fn from_value(value: impl Deserializer<'a>) -> Self {
         Self::deserialize(value).unwrap_or(Self::Scalar(Value::Null))
     }
 
@@ -164,7 +164,7 @@ mod tests {
             let (tree, value): (Tree<'_>, Value) =
                 (serde_json::from_str(&json).unwrap(), serde_json::from_str(&json).unwrap());
             prop_assert_eq!(serde_json::to_string(&tree).unwrap(), value.to_string());
-            prop_assert_eq!(&tree, &Tree::of(&value));
+            prop_assert_eq!(&tree, &Tree::from_value(&value));
             for (name, field) in value.as_object().into_iter().flatten() {
                 prop_assert_eq!(&tree.get(name).unwrap().to_value(), field);
             }

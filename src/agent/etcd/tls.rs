@@ -106,7 +106,7 @@ impl Mounted {
         let is_of_etcd = own_host.is_some()
             || host == format!("{name}-client")
             || host.ends_with(&format!(".{name}-peer.{namespace}.svc"));
-        match Scheme::of(url) {
+        match Scheme::from_url(url) {
             Scheme::Http => self.clients.connect(url, Trust::Nobody, is_of_etcd),
             Scheme::Https if self.modes.clients.is_automatic => {
                 self.clients.connect(url, Trust::Anybody, is_of_etcd)

@@ -80,7 +80,7 @@ impl Agent {
         if let Some(blocked) = preflight::mistake_in_spec(&facts.config, &seen.live, own) {
             return Ok(Some(blocked));
         }
-        let mut candidate = Candidate::of(&facts.config, &seen.live, own, room);
+        let mut candidate = Candidate::new(&facts.config, &seen.live, own, room);
         if candidate.begins_join {
             candidate.finds_v2_keys = V2Keys::find(&seen.endpoints).await == V2Keys::Present;
         }

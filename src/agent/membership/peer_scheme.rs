@@ -17,7 +17,7 @@ use crate::member::{ClusterId, Config, MemberId, Scheme};
 /// Returns the scheme of the pod's own URL among those of its entry.
 fn scheme_of_own_url(facts: &Facts, urls: &[String]) -> Option<Scheme> {
     let own = places(facts.config.peer_urls(facts.ordinal).get(..1)?);
-    urls.iter().find(|url| places(std::slice::from_ref(url)) == own).map(|url| Scheme::of(url))
+    urls.iter().find(|url| places(std::slice::from_ref(url)) == own).map(|url| Scheme::from_url(url))
 }
 
 /// Returns the member's scheme in the list of a running cluster.
@@ -84,7 +84,7 @@ impl Agent {
     /// without the controller, and must not follow one that rejects it.
     async fn check_switched_peers(&self, list: &List) -> Result<(), Fault> {
         for other in &list.members {
-            let has_switched = other.peer_urls.iter().all(|url| Scheme::of(url) == Scheme::Https);
+            let has_switched = other.peer_urls.iter().all(|url| Scheme::from_url(url) == Scheme::Https);
             if has_switched
                 && let Err(fault) = dial(&self.context.mounted, &other.peer_urls).await
                 && fault.kind == Kind::Certificate
@@ -127,7 +127,7 @@ impl Agent {
             ));
         }
         let needs_tls =
-            voters.flat_map(|voter| &voter.peer_urls).any(|url| !self.can_listen(Scheme::of(url)));
+            voters.flat_map(|voter| &voter.peer_urls).any(|url| !self.can_listen(Scheme::from_url(url)));
         if !needs_tls {
             return None;
         }

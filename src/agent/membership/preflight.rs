@@ -39,7 +39,7 @@ pub(crate) struct Candidate {
 }
 
 impl Candidate {
-    pub(super) fn of(config: &Config, live: &Live, own: Release, room: Room) -> Self {
+    pub(super) fn new(config: &Config, live: &Live, own: Release, room: Room) -> Self {
         let has_sibling = live.members.iter().any(|member| is_sibling(config, member));
         let begins_join = config.source.is_some() && !has_sibling;
         Self {
@@ -62,7 +62,7 @@ pub(crate) fn blocker_of_rejoin(facts: &Facts, own: Release, room: Room) -> Opti
     let Data::Log { member, .. } = facts.data else { return None };
     let live = facts.live()?;
     live.voters().find(|voter| voter.id == member)?;
-    let misfit = misfits(live, &Candidate::of(&facts.config, live, own, room)).into_iter().next()?;
+    let misfit = misfits(live, &Candidate::new(&facts.config, live, own, room)).into_iter().next()?;
     let message = format!(
         "its volume counts as restored, and keeps its data until the member can join again: {}",
         misfit.message
@@ -113,7 +113,7 @@ pub(super) fn mistake_in_spec(config: &Config, live: &Live, own: Release) -> Opt
 
 /// Returns why this member must not be added yet, although etcd would accept it, or `None`.
 pub fn blocker(config: &Config, live: &Live, own: Release, room: Room) -> Option<Blocked> {
-    let candidate = Candidate::of(config, live, own, room);
+    let candidate = Candidate::new(config, live, own, room);
     mistake_in_spec(config, live, own).or_else(|| misfits(live, &candidate).into_iter().next())
 }
 

@@ -10,7 +10,7 @@ pub(super) fn without_credentials(line: &[u8]) -> Option<Vec<u8>> {
     let mut record = parse_value(str::from_utf8(line).ok()?);
     let (mut credentials, mut is_changed) = (Credentials::default(), false);
     if let Some(manifest) = record.get_mut("manifest") {
-        let mut tree = Tree::of(&*manifest);
+        let mut tree = Tree::from_value(&*manifest);
         credentials.remove_from_manifest(&mut tree);
         *manifest = tree.to_value();
     }
@@ -20,7 +20,7 @@ pub(super) fn without_credentials(line: &[u8]) -> Option<Vec<u8>> {
             credentials.remove_from_stored(&path, value);
         }
     }
-    let words = SecretWords::of(&credentials);
+    let words = SecretWords::from_credentials(&credentials);
     let mut clean = |field: &str, message: Option<&mut Value>| {
         if let Some(Value::String(message)) = message {
             let former = message.clone();

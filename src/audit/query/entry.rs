@@ -203,7 +203,7 @@ pub(in crate::audit) mod tests {
             violations: vec![finding("replicas-range")],
             violations_left_out: 2,
             warnings: vec!["w".into()],
-            manifest: Manifest::of(&json!({"a": 1})),
+            manifest: Manifest::from_serializable(&json!({"a": 1})),
             before: Some(vec![]),
             ..record()
         }
@@ -213,7 +213,8 @@ pub(in crate::audit) mod tests {
     fn key_that_serde_json_reserves_is_read_as_written() {
         let map = json!({"$serde_json::private::RawValue": "1"});
         let before = vec![Before { path: "/a".parse().unwrap(), value: Some(map.clone()) }];
-        let written = Record { manifest: Manifest::of(&map), before: Some(before), ..record() };
+        let written =
+            Record { manifest: Manifest::from_serializable(&map), before: Some(before), ..record() };
         let evidence: Evidence = serde_json::from_str(&serde_json::to_string(&written).unwrap()).unwrap();
         assert_eq!(written.manifest.unwrap().value(), map);
         assert_eq!((evidence.manifest, evidence.before), (Some(map), written.before));

@@ -44,7 +44,7 @@ pub(super) fn before(html: &mut Html, before: &[Before]) {
 
 /// Writes the manifest as YAML, and marks the lines of the violations.
 pub(super) fn manifest(html: &mut Html, entry: &Entry, manifest: &Value) {
-    let Yaml { text, bytes } = Yaml::of(manifest);
+    let Yaml { text, bytes } = Yaml::from_manifest(manifest);
     let shown = beginning(&text, MANIFEST_MAX);
     let wrong = if text.len() == bytes { wrong_lines(&text, shown, entry) } else { BTreeSet::new() };
     html.markup("<h3>Manifest</h3><pre>");
@@ -83,7 +83,7 @@ struct Yaml {
 }
 
 impl Yaml {
-    fn of(manifest: &Value) -> Self {
+    fn from_manifest(manifest: &Value) -> Self {
         let mut yaml = Self::default();
         if serde_saphyr::to_fmt_writer(&mut yaml, manifest).is_err() {
             yaml = Self::default();

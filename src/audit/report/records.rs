@@ -150,7 +150,8 @@ mod tests {
             record.warnings = vec![HOSTILE.into()];
             let text = || HOSTILE.to_owned();
             record.violations = vec![Finding { rule: "<i>\"", field: text(), cause: "<i>", message: text() }];
-            record.manifest = Manifest::of(&json!({HOSTILE: HOSTILE, "long": "<b>".repeat(MANIFEST_MAX)}));
+            record.manifest =
+                Manifest::from_serializable(&json!({HOSTILE: HOSTILE, "long": "<b>".repeat(MANIFEST_MAX)}));
             let path = jsonptr::PointerBuf::from_tokens([HOSTILE]);
             record.before = Some(vec![Before { path, value: Some(json!(HOSTILE)) }]);
         });
@@ -211,7 +212,7 @@ mod tests {
             record.warnings = vec!["w".into(); 50_000];
             let before = Before { path: jsonptr::PointerBuf::from_tokens([&long]), value: None };
             record.before = Some(vec![before; 50]);
-            record.manifest = Manifest::of(&json!({"a": vec![&long; 60]}));
+            record.manifest = Manifest::from_serializable(&json!({"a": vec![&long; 60]}));
         });
         assert!(html.len() < 300_000, "{} bytes", html.len());
         assert_eq!(html.matches("more, which <code>etcd-warden audit show").count(), 3);
@@ -239,7 +240,8 @@ mod tests {
                 cause: "FieldValueInvalid",
                 message: "no".into(),
             }];
-            record.manifest = Manifest::of(&json!({"kind": "Etcd", "spec": {"replicas": -1, "z": "<"}}));
+            record.manifest =
+                Manifest::from_serializable(&json!({"kind": "Etcd", "spec": {"replicas": -1, "z": "<"}}));
         });
         let expected = "<pre>kind: Etcd\nspec:\n  <mark>replicas: -1</mark>\n  z: &lt;\n</pre>";
         assert!(html.contains(expected), "{html}");
@@ -247,10 +249,10 @@ mod tests {
 
     #[test]
     fn long_manifest_is_cut_after_a_line() {
-        let short = written(|record| record.manifest = Manifest::of(&json!({"a": 1})));
+        let short = written(|record| record.manifest = Manifest::from_serializable(&json!({"a": 1})));
         assert!(short.contains("<pre>a: 1\n</pre>") && !short.contains("bytes more"), "{short}");
         let lines: Vec<u32> = (0..10_000).collect();
-        let long = written(|record| record.manifest = Manifest::of(&json!({"a": lines})));
+        let long = written(|record| record.manifest = Manifest::from_serializable(&json!({"a": lines})));
         assert!(long.contains(" bytes more: <code>etcd-warden audit show 705ab4f5"), "{}", long.len());
         assert!(long.len() < 2 * MANIFEST_MAX);
         assert_eq!(

@@ -116,7 +116,7 @@ mod tests {
             let recorded = recorded(|record| {
                 record.time = format!("2026-11-29T16:{minute:02}:00.000Z");
                 record.object.hash = record.time.clone();
-                record.manifest = Manifest::of(&json!({
+                record.manifest = Manifest::from_serializable(&json!({
                     "metadata": {"uid": minute, "creationTimestamp": record.time, "resourceVersion": minute},
                     "spec": {"replicas": replicas},
                     "status": {"observedGeneration": minute},

@@ -132,7 +132,7 @@ impl Running {
     async fn remembers(&self, key: &[u8], version: &Version, revision: i64) -> Result<bool, Discontinuity> {
         let found = match self.endpoint.get_at(key, revision).await {
             Err(fault) if fault.kind == Kind::Authentication || fault.says(COMPACTED) => return Ok(false),
-            found => found?.as_ref().map(|pair| Version::of(pair.into())),
+            found => found?.as_ref().map(|pair| Version::from_pair(pair.into())),
         };
         let is_same =
             found.is_some_and(|it| it.mod_revision == version.mod_revision && it.has_value_of(version));
@@ -165,5 +165,5 @@ impl Running {
 }
 
 fn versions(pairs: &[KeyValue]) -> Keys {
-    pairs.iter().map(|pair| (pair.key.clone(), Version::of(pair.into()))).collect()
+    pairs.iter().map(|pair| (pair.key.clone(), Version::from_pair(pair.into()))).collect()
 }

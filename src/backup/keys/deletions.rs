@@ -29,7 +29,7 @@ impl Deletions {
             let deletion = change.is_deletion.then_some(change.revision);
             let (_, last) = found.entry(pair.key.to_vec()).or_insert((deletion, None));
             if last.is_none() && !change.is_deletion {
-                *last = Some(Version::of(pair));
+                *last = Some(Version::from_pair(pair));
             }
             Ok(())
         })?;
@@ -46,10 +46,10 @@ impl Deletions {
                 *counts.entry(revision).or_default() += 1;
             }
         }
-        Ok(Self::of(&counts))
+        Ok(Self::from_counts(&counts))
     }
 
-    fn of(counts: &BTreeMap<i64, usize>) -> Option<Self> {
+    fn from_counts(counts: &BTreeMap<i64, usize>) -> Option<Self> {
         let all: usize = counts.values().sum();
         match counts.iter().find(|(_, keys)| **keys * 2 > all) {
             Some((&revision, &keys)) => Some(Self { keys, first: revision, last: revision }),

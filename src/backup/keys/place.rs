@@ -129,10 +129,10 @@ impl<'k> Reading<'k> {
         splits
             .flat_map(|split| [(split, false), (split, true)])
             .filter(move |((prefix, _), is_kcp)| allows(prefix, *is_kcp))
-            .filter_map(|((prefix, rest), is_kcp)| Self::of(prefix, rest, is_kcp))
+            .filter_map(|((prefix, rest), is_kcp)| Self::parse(prefix, rest, is_kcp))
     }
 
-    fn of(prefix: &'k str, rest: &'k str, is_kcp: bool) -> Option<Self> {
+    fn parse(prefix: &'k str, rest: &'k str, is_kcp: bool) -> Option<Self> {
         let segments: Vec<&str> = rest.split('/').collect();
         let (workspace, resource, rest) = match (is_kcp, segments.as_slice()) {
             (true, [group, plural, identity, workspace, rest @ ..]) if is_identity(identity) => {

@@ -59,7 +59,7 @@ pub(crate) struct Version {
 }
 
 impl Version {
-    pub(super) fn of(pair: Pair<'_>) -> Self {
+    pub(super) fn from_pair(pair: Pair<'_>) -> Self {
         let hash = HASHER.hash_one(pair.value);
         let object = Object::read(pair.key, pair.value).map(Box::new);
         let readable = object.as_deref().filter(|object| object.uid.is_some() && object.plane.is_some());
@@ -200,7 +200,7 @@ pub(crate) struct Reader<'a> {
 
 impl Reader<'_> {
     pub(super) fn version(self, pair: Pair<'_>) -> Result<Version, KeysError> {
-        let version = Version::of(pair);
+        let version = Version::from_pair(pair);
         let offset = (self.keeps)(pair.key, &version).then(|| self.values.add(pair.value));
         Ok(Version { offset: offset.transpose().map_err(KeysError::Scratch)?, ..version })
     }

@@ -110,8 +110,12 @@ impl Undo<'_> {
             sleep(NOTICED).await;
         }
         for (written, step) in objects {
-            let now =
-                self.running.endpoint.get(step.change.key).await?.map(|pair| Version::of((&pair).into()));
+            let now = self
+                .running
+                .endpoint
+                .get(step.change.key)
+                .await?
+                .map(|pair| Version::from_pair((&pair).into()));
             if now.is_none_or(|now| now.create_revision != written.create_revision || now.is_terminating()) {
                 step.verdict =
                     step.overtaken("was written, and Kubernetes has deleted it again: select its owner or its ServiceAccount too");
@@ -148,7 +152,7 @@ impl Undo<'_> {
         };
         let Some(planned) = self.live.get(key) else { return write(None).await };
         for _ in 0..ATTEMPTS {
-            let is_as_planned = |pair: &KeyValue| Version::of(pair.into()).is_still(planned);
+            let is_as_planned = |pair: &KeyValue| Version::from_pair(pair.into()).is_still(planned);
             let Some(present) = endpoint.get(key).await?.filter(is_as_planned) else { break };
             self.save(&present)?;
             if let Some(revision) = write(Some(&present)).await? {

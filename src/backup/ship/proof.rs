@@ -124,7 +124,7 @@ impl Link {
             for record in content.records.iter().rev() {
                 let Some(Content::Entry(entry)) = &record.content else { continue };
                 if tail.entries.first().is_none_or(|later| entry.index + 1 == later.index) {
-                    tail.entries.insert(0, Fingerprint::of(entry));
+                    tail.entries.insert(0, Fingerprint::from_entry(entry));
                     if is_request(entry) {
                         return Ok(Some(Tail { has_request: true, ..tail }));
                     }
@@ -143,13 +143,16 @@ impl Link {
             Err(error @ FollowError::Wal(_)) => return Err(error.into()),
             Err(_) => return Ok(Proof::Unknown),
         };
-        Ok(if found.iter().zip(expected).any(|(found, expected)| Fingerprint::of(found) != *expected) {
-            Proof::Differs
-        } else if found.len() < expected.len() {
-            Proof::Unknown
-        } else {
-            Proof::Same
-        })
+        Ok(
+            if found.iter().zip(expected).any(|(found, expected)| Fingerprint::from_entry(found) != *expected)
+            {
+                Proof::Differs
+            } else if found.len() < expected.len() {
+                Proof::Unknown
+            } else {
+                Proof::Same
+            },
+        )
     }
 
     /// Returns the last request up to an entry, if the member's WAL has one.
@@ -160,7 +163,7 @@ impl Link {
                 Err(FollowError::Gap { found, .. }) => read_entries(&wal, (found, index)),
                 read => read,
             });
-        read.await.ok()?.ok()?.iter().rfind(|entry| is_request(entry)).map(Fingerprint::of)
+        read.await.ok()?.ok()?.iter().rfind(|entry| is_request(entry)).map(Fingerprint::from_entry)
     }
 }
 

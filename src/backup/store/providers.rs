@@ -178,7 +178,7 @@ pub(super) fn s3(
     if let Some(key) = credentials.get("sseCustomerKey") {
         builder = builder.with_ssec_encryption(customer_key(key)?);
     }
-    if let Some(connector) = Connector::of(credentials)? {
+    if let Some(connector) = Connector::from_credentials(credentials)? {
         builder = builder.with_http_connector(connector);
     }
     Ok(builder.with_client_options(options))
@@ -192,7 +192,7 @@ pub(super) fn azure(
     let has_identity = credentials.has_only(AZURE_SETTINGS);
     let builder = if has_identity { MicrosoftAzureBuilder::from_env() } else { MicrosoftAzureBuilder::new() };
     let (mut builder, mut account) = (builder.with_client_options(options), None);
-    if let Some(connector) = Connector::of(credentials)? {
+    if let Some(connector) = Connector::from_credentials(credentials)? {
         builder = builder.with_http_connector(connector);
     }
     // AKS ends the URL with a slash, and the client adds another.

@@ -22,7 +22,7 @@ pub(super) struct Connector(ClientConfig);
 
 impl Connector {
     /// Returns `None` if the Secret has no certificates, or switches their verification off.
-    pub(super) fn of(credentials: &Credentials) -> Result<Option<Self>, StoreError> {
+    pub(super) fn from_credentials(credentials: &Credentials) -> Result<Option<Self>, StoreError> {
         let pem = credentials.get("trustedCaCert").filter(|_| !credentials.is("insecureSkipVerify"));
         pem.map(Self::trusting)
             .transpose()

@@ -183,13 +183,13 @@ impl Printer {
                 table.below(&describe(counts))
             }
             Self::Yaml { out, is_first } => {
-                let summary = yaml(&serde_json::json!({"summary": WithFormerKeys::of(counts)}))
+                let summary = yaml(&serde_json::json!({"summary": WithFormerKeys::new(counts)}))
                     .map_err(io::Error::other)?;
                 write!(out, "{}{summary}", if *is_first { " []\n" } else { "" })?;
                 out.flush()
             }
             Self::Json { out, .. } => {
-                writeln!(out, "],\n\"summary\":{}}}", serde_json::to_string(&WithFormerKeys::of(counts))?)?;
+                writeln!(out, "],\n\"summary\":{}}}", serde_json::to_string(&WithFormerKeys::new(counts))?)?;
                 out.flush()
             }
         }

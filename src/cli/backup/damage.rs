@@ -50,7 +50,7 @@ fn wal_directory(text: &str) -> Result<PathBuf, &'static str> {
 
 impl WalArgs {
     pub(super) fn witnesses(&self, database: &Path) -> Witnesses {
-        Witnesses::of(database, self.wal_dir.clone())
+        Witnesses::find(database, self.wal_dir.clone())
     }
 
     /// Returns the command that saves the most.

@@ -115,7 +115,7 @@ pub(in crate::cli) fn run(args: Args) -> Result<(), Failure> {
         if groups.is_empty() && args.prefix.is_some() {
             return Err(failed("no key has that prefix: --by prefix lists the prefixes"));
         }
-        groups.sort_by_key(|(_, usage)| Reverse(args.sort_by.of(usage)));
+        groups.sort_by_key(|(_, usage)| Reverse(args.sort_by.value(usage)));
         let loss = found.file.as_ref().map(|file| file.loss()).unwrap_or_default();
         match args.output.document(&add_to_json(found.to_json(&groups), &loss))? {
             Some(document) => print_line(document.trim_end())?,
@@ -126,7 +126,7 @@ pub(in crate::cli) fn run(args: Args) -> Result<(), Failure> {
 }
 
 impl Column {
-    const fn of(self, usage: &Usage) -> u64 {
+    const fn value(self, usage: &Usage) -> u64 {
         match self {
             Self::Size => usage.live_bytes + usage.history_bytes,
             Self::Keys => usage.keys,
@@ -265,7 +265,7 @@ impl Found {
             print_line(&format!(
                 "{} more rows have {}: --limit 0 shows them.",
                 rest.len(),
-                size(Column::Size.of(&sum(rest)))
+                size(Column::Size.value(&sum(rest)))
             ))?;
         }
         let total = sum(groups);

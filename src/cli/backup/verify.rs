@@ -111,7 +111,7 @@ impl Args {
             };
             let recovery =
                 Recovery { store, cluster: history.directory(), tools, scratch, progress: &show_progress };
-            let verified = Verified::of(&recovery, history, fulls).await?;
+            let verified = Verified::verify(&recovery, history, fulls).await?;
             findings.text.push_str(&describe(history, fulls.len(), &verified));
             timelines.push(to_json(history, fulls.len(), &verified));
             if is_newest {

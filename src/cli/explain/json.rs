@@ -77,7 +77,7 @@ pub(super) fn one(entry: &Entry) -> Value {
     let page = entry.page();
     let text = |title: &str| page.section(title).map(Section::markdown).unwrap_or_default();
     let by = Enforcement::of(entry.id);
-    json!(WithFormerKeys::of(Explained {
+    json!(WithFormerKeys::new(Explained {
         listed: entry.into(),
         crd: Crd { schema: by.schema, cel: by.cel, structural: by.structural, not_seen: entry.beyond_crd },
         why: text("Why"),

@@ -92,7 +92,7 @@ fn document(found: &Found) -> Document<'_> {
     });
     Document {
         version: JSON_VERSION,
-        summary: WithFormerKeys::of(summary(found)),
+        summary: WithFormerKeys::new(summary(found)),
         findings: entries.collect(),
     }
 }

@@ -40,7 +40,7 @@ const STEPS_BACK: [&str; 4] = [
 pub(super) async fn take_over(common: &Common, image: Option<String>) -> Result<(), Failure> {
     let (named, etcd) = common.connect().await?;
     let name = &etcd.name;
-    let (change, steps): (Value, &[&str]) = match State::of(&etcd) {
+    let (change, steps): (Value, &[&str]) = match State::from_etcd(&etcd) {
         Some(State::ManagedByDruid | State::ChecksFailed) => {
             (check(common, &named, &etcd, image).await?, &STEPS)
         }
@@ -64,7 +64,8 @@ pub(super) async fn take_over(common: &Common, image: Option<String>) -> Result<
     if !request(common, &named, &change, steps).await? {
         return Ok(());
     }
-    let is_done = |etcd: &Etcd| State::of(etcd) == Some(State::Complete) && etcd.status.ready == Some(true);
+    let is_done =
+        |etcd: &Etcd| State::from_etcd(etcd) == Some(State::Complete) && etcd.status.ready == Some(true);
     let etcd = follow(&named, &common.wait, is_done).await?;
     release_secrets(&named, &etcd).await?;
     common.wait.say(&format!("{name} is taken over. Write the same spec.etcd.image into your manifest\n"))?;
@@ -175,7 +176,7 @@ async fn follow(named: &Named, wait: &WaitArgs, is_done: impl Fn(&Etcd) -> bool)
         }
         let message = etcd.status.condition(TAKEN_OVER).map_or("", |condition| &condition.message);
         let is_requested = etcd.annotations.contains_key(HAND_BACK);
-        match State::of(&etcd) {
+        match State::from_etcd(&etcd) {
             Some(State::InProgress | State::HandingBack) => at_work = Instant::now(),
             Some(State::Complete) if !is_requested => at_work = Instant::now(),
             _ if at_work.elapsed() > REFUSED => {
@@ -198,7 +199,10 @@ async fn follow(named: &Named, wait: &WaitArgs, is_done: impl Fn(&Etcd) -> bool)
 pub(super) async fn hand_back(common: &Common, image: Option<String>) -> Result<(), Failure> {
     let (named, etcd) = common.connect().await?;
     let (name, namespace) = (&etcd.name, &etcd.namespace);
-    if matches!(State::of(&etcd), None | Some(State::InProgress | State::Complete | State::HandBackWaits)) {
+    if matches!(
+        State::from_etcd(&etcd),
+        None | Some(State::InProgress | State::Complete | State::HandBackWaits)
+    ) {
         let preview = preview_takeover(&named.cluster.client, &etcd).await?;
         let minor = etcd.spec.etcd.image.as_deref().and_then(Minor::of_image);
         let later = (image.is_none() && minor != Some(Minor::new(3, 5))).then(|| {
@@ -217,7 +221,8 @@ pub(super) async fn hand_back(common: &Common, image: Option<String>) -> Result<
             "run the command again to restore spec.etcd.image\n"
         });
     }
-    let etcd = follow(&named, &common.wait, |etcd| State::of(etcd) == Some(State::ManagedByDruid)).await?;
+    let etcd =
+        follow(&named, &common.wait, |etcd| State::from_etcd(etcd) == Some(State::ManagedByDruid)).await?;
     // Until now, the controller would have rolled it out.
     let former = etcd.annotations.get(FORMER_IMAGE).cloned();
     let image = image.or(former).or_else(|| image_for_druid(&etcd));

@@ -24,7 +24,7 @@ struct Server {
 }
 
 impl Server {
-    fn of(folder: &Path) -> Self {
+    fn from_folder(folder: &Path) -> Self {
         let flags = fs::read_to_string(folder.join("FLAGS")).unwrap_or_default();
         let command = Args::augment_args(clap::Command::new("serve").no_binary_name(true));
         let command = command.mut_args(|flag| flag.env(None::<&str>));
@@ -52,7 +52,7 @@ fn visit_fixtures(mut visit: impl FnMut(&mut Server, &str, &Value)) {
         fs::read_dir(folder).unwrap().map(|it| it.unwrap().path()).collect()
     };
     for folder in entries(&root).iter().filter(|path| path.is_dir()) {
-        let mut server = Server::of(folder);
+        let mut server = Server::from_folder(folder);
         for file in entries(folder) {
             let Ok(review) = serde_json::from_slice::<Value>(&fs::read(&file).unwrap()) else { continue };
             if review["request"].is_object() {

@@ -47,7 +47,7 @@ impl Collector<'_> {
         inputs.awaited_source = self.awaited_source(&inputs).await?;
         self.secrets(&mut inputs).await?;
         self.platform(&mut inputs).await?;
-        inputs.last_reports = self.watches.last_reports.of(&inputs.etcd.key());
+        inputs.last_reports = self.watches.last_reports.for_etcd(&inputs.etcd.key());
         self.verification(&mut inputs).await;
         inputs.tasks = self.tasks(&inputs.etcd);
         Ok(Inputs { now: Timestamp::now(), ..inputs })
@@ -340,7 +340,7 @@ impl Collector<'_> {
                 listed => listed?,
             };
         }
-        let is_local = matches!(Destination::of(etcd), Destination::Store(_, "file"));
+        let is_local = matches!(Destination::from_etcd(etcd), Destination::Store(_, "file"));
         let sets = if is_local { self.watches.find(Kind::StatefulSet, &WITH_HOST_PATH) } else { Vec::new() };
         let sets = sets.iter().filter_map(|set| {
             Some((set.metadata.namespace.as_deref()?, set.metadata.name.as_deref()?, set.data.get("spec")?))

@@ -165,7 +165,7 @@ fn phase(etcd: &DynamicObject) -> &'static str {
 }
 
 fn has_deleted_claim(etcd: &DynamicObject) -> bool {
-    Condition::of(&etcd.data, "DataVolumesReady")
+    Condition::find(&etcd.data, "DataVolumesReady")
         .is_some_and(|volumes| volumes.reason == Some("ClaimDeleted"))
 }
 
@@ -178,7 +178,7 @@ fn is_without_quorum(etcd: &DynamicObject) -> bool {
 }
 
 fn has_condition(etcd: &DynamicObject, kind: &str, status: &str) -> bool {
-    Condition::of(&etcd.data, kind).is_some_and(|found| found.status == status)
+    Condition::find(&etcd.data, kind).is_some_and(|found| found.status == status)
 }
 
 #[cfg(test)]

@@ -207,13 +207,13 @@ impl Environment for Session<'_> {
 
     fn decide(&mut self, mut inputs: Inputs) -> Outcome {
         let Reconciler { upgrades, watches, installation, .. } = self.reconciler;
-        let is_queued = Turn::of(inputs.etcd.status.upgrade.as_ref()) == Some(Turn::Waiting);
+        let is_queued = Turn::from_upgrade(inputs.etcd.status.upgrade.as_ref()) == Some(Turn::Waiting);
         if is_queued && let Some(most) = installation.concurrent_upgrades {
             inputs.upgrade_waits = upgrades.take(&watches.etcds, self.name.clone(), most).err();
         }
         self.scope.extend(scope(&inputs));
         let outcome = decide(inputs);
-        if matches!(Turn::of(outcome.status.upgrade.as_ref()), None | Some(Turn::Waiting)) {
+        if matches!(Turn::from_upgrade(outcome.status.upgrade.as_ref()), None | Some(Turn::Waiting)) {
             upgrades.give_back(self.name);
         }
         outcome
@@ -324,7 +324,7 @@ mod tests {
             let object = json!({"metadata": {"name": name}, "data": {key: text}});
             LiveObject::read(Kind::ConfigMap, serde_json::from_value(object).unwrap())
         };
-        let config = render::config(&etcd, &Target::of(&etcd)).unwrap().text();
+        let config = render::config(&etcd, &Target::from_etcd(&etcd)).unwrap().text();
         let mut objects = vec![map(Config::name(name), Config::KEY, &config)];
         objects.extend(cluster.map(|id| map(ClusterRecord::name(name), ClusterRecord::KEY, id)));
         let owner = json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "name": name, "uid": "set", "controller": true});

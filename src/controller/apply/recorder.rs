@@ -66,13 +66,13 @@ impl EventRecorder {
         };
         let target =
             Target { namespace: about.namespace.clone(), ..Target::all("create", "events.events.k8s.io") };
-        if let Err(error) = target.call(self.of(&event.text).publish(&published, about)).await {
+        if let Err(error) = target.call(self.recorder_for(&event.text).publish(&published, about)).await {
             tracing::warn!(error = %causes(&error), "event not written");
         }
     }
 
     /// Returns the recorder of events with this text.
-    fn of(&self, text: &str) -> Recorder {
+    fn recorder_for(&self, text: &str) -> Recorder {
         let now = Instant::now();
         let mut recorders = self.recorders.lock().unwrap_or_else(PoisonError::into_inner);
         recorders.retain(|_, used| now.duration_since(used.last) < COUNTED);

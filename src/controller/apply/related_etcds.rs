@@ -103,7 +103,7 @@ mod tests {
 
     fn config(name: &str) -> DynamicObject {
         let etcd = Etcd::read(&etcd(name, "http://src:2380", &[])).unwrap();
-        let config = render::config(&etcd, &Target::of(&etcd)).unwrap();
+        let config = render::config(&etcd, &Target::from_etcd(&etcd)).unwrap();
         let data = json!({Config::KEY: serde_json::to_string(&config).unwrap()});
         let metadata = json!({"name": Config::name(name), "namespace": "shop"});
         object(json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data}))

@@ -106,7 +106,7 @@ impl LastReports {
     }
 
     /// Of an Etcd's pods, by pod.
-    pub(super) fn of(&self, etcd: &Name) -> Vec<(String, SeenStarts)> {
+    pub(super) fn for_etcd(&self, etcd: &Name) -> Vec<(String, SeenStarts)> {
         self.all().get(etcd).cloned().into_iter().flatten().collect()
     }
 

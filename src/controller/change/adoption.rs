@@ -19,7 +19,7 @@ pub(in crate::controller) fn adoptions(inputs: &Inputs) -> Vec<Write> {
         if let Some(entries) = managed_fields(&live.object) {
             json_patch::merge(&mut patch, &json!({"metadata": {"managedFields": entries}}));
         }
-        Write::Adopt(live.kind, MergePatch::of(Resource::Object(live.kind), &live.object, patch))
+        Write::Adopt(live.kind, MergePatch::for_object(Resource::Object(live.kind), &live.object, patch))
     };
     // The API server rejects each change of a RoleBinding whose Role is missing, and no Role is applied while an adoption is open.
     let is_writable =

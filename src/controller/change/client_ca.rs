@@ -136,6 +136,6 @@ pub(super) fn is_of(certificate: &Value, issuer: &OwnedIssuerRef) -> bool {
 /// Whether cert-manager has followed the present spec of a Certificate.
 fn is_issued(certificate: &Value) -> bool {
     let generation = certificate.pointer("/metadata/generation").and_then(Value::as_i64);
-    Condition::of(certificate, "Ready")
+    Condition::find(certificate, "Ready")
         .is_some_and(|ready| ready.is_true() && ready.observed_generation == generation)
 }

@@ -163,7 +163,7 @@ pub(super) fn apply(
             // The budget keeps its hold on evictions, which only the gate changes.
             Some(live) if wanted.kind == Kind::PodDisruptionBudget => {
                 let mut budget = wanted.clone();
-                Hold::of(&live.object).apply(&mut budget, observed.target.pods);
+                Hold::from_budget(&live.object).apply(&mut budget, observed.target.pods);
                 writes.extend(Write::apply(observed, &budget));
             }
             _ => writes.extend(Write::apply(observed, wanted)),

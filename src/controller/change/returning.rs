@@ -14,7 +14,8 @@ pub(super) fn next(observed: &Observed) -> Progress {
     let present = observed.pods.len();
     let wanted = observed.target.pods;
     let mut ordinals: Vec<u32> = (0..wanted).collect();
-    ordinals.sort_by_key(|ordinal| observed.pod(*ordinal).map_or(Cause::Pod, |pod| Cause::of(observed, pod)));
+    ordinals
+        .sort_by_key(|ordinal| observed.pod(*ordinal).map_or(Cause::Pod, |pod| Cause::find(observed, pod)));
     let absent =
         ordinals.into_iter().filter_map(|ordinal| Some((ordinal, progress_of_member(observed, ordinal)?)));
     match absent.min_by_key(|(_, progress)| !progress.is_stalled()) {
@@ -50,7 +51,7 @@ enum Cause {
 }
 
 impl Cause {
-    fn of(observed: &Observed, pod: &Pod) -> Self {
+    fn find(observed: &Observed, pod: &Pod) -> Self {
         match pod.wait_reason() {
             Some(WaitReason::RolledBack | WaitReason::DataLost | WaitReason::ForeignData) => Self::Data,
             _ if observed.is_stranded(pod) || pod.has_failing_disk() => Self::NodeOrDisk,
@@ -70,7 +71,7 @@ fn find_remedy(observed: &Observed, ordinal: u32) -> Option<String> {
     if !observed.is_broken(pod) || observed.succession().is_some() || observed.record.is_none() {
         return None;
     }
-    let is_lost = |pod: &&Pod| Cause::of(observed, pod) == Cause::NodeOrDisk;
+    let is_lost = |pod: &&Pod| Cause::find(observed, pod) == Cause::NodeOrDisk;
     let has_data = pod.report().is_some_and(|report| matches!(report.volume, Volume::Data { .. }));
     // A new volume is no larger, so it only helps if the member's own data takes the room.
     let frees_room = has_data && pod.usage.lacks_room;

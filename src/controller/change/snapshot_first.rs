@@ -21,7 +21,7 @@ struct SnapshotFirst {
 }
 
 pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
-    let Some(first) = SnapshotFirst::of(observed) else { return Progress::Done };
+    let Some(first) = SnapshotFirst::find(observed) else { return Progress::Done };
     if !first.is_requested {
         plan.write([Write::CreateOpsTask(first.task)]);
     }
@@ -30,15 +30,15 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
 
 /// Says for which snapshot a change waits.
 pub(super) fn awaited_snapshot(observed: &Derived) -> Option<String> {
-    SnapshotFirst::of(observed)?.wait
+    SnapshotFirst::find(observed)?.wait
 }
 
 impl SnapshotFirst {
     /// Returns the snapshot to take before the change that the spec asks for.
-    fn of(observed: &Derived) -> Option<Self> {
+    fn find(observed: &Derived) -> Option<Self> {
         let etcd = &observed.etcd;
         let tasks = observed.tasks.as_ref()?;
-        let has_store = matches!(Destination::of(etcd), Destination::Store(..));
+        let has_store = matches!(Destination::from_etcd(etcd), Destination::Store(..));
         if etcd.is_terminating || observed.held_pods().is_some() || !has_store {
             return None;
         }

@@ -25,7 +25,7 @@ pub(in crate::controller) enum Turn {
 }
 
 impl Turn {
-    pub(in crate::controller) fn of(upgrade: Option<&Upgrade>) -> Option<Self> {
+    pub(in crate::controller) fn from_upgrade(upgrade: Option<&Upgrade>) -> Option<Self> {
         upgrade?.state.parse().ok()
     }
 }
@@ -60,7 +60,7 @@ fn copy_resources(kept: &mut Value, rendered: &Value) {
 
 /// Whether the members wait for their turn to restart.
 pub(super) fn awaits_turn(upgrade: Option<&Upgrade>) -> bool {
-    Turn::of(upgrade) == Some(Turn::Waiting) && upgrade.is_some_and(is_only_reason_to_restart)
+    Turn::from_upgrade(upgrade) == Some(Turn::Waiting) && upgrade.is_some_and(is_only_reason_to_restart)
 }
 
 /// The status has a `revision` only while the restart can wait.
@@ -77,12 +77,12 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     // An Etcd that can't restart a member leaves its turn to others: turns are limited, so it would block their upgrades.
     if let Some(why) = stall
         && Safeguard::ReturnTurn.is_on()
-        && Turn::of(Some(upgrade)) == Some(Turn::Running)
+        && Turn::from_upgrade(Some(upgrade)) == Some(Turn::Running)
     {
         upgrade.state = Turn::Waiting.to_string();
         upgrade.message = why;
     }
-    match Turn::of(Some(upgrade)) {
+    match Turn::from_upgrade(Some(upgrade)) {
         Some(Turn::Running) => Progress::Working(upgrade.message.clone()),
         Some(Turn::Stalled) => Progress::Stalled(upgrade.message.clone()),
         _ => Progress::Waits(format!(
@@ -115,7 +115,7 @@ fn upgrade(observed: &Derived, rendered: &[Rendered]) -> Option<Upgrade> {
     }
     let revision = revision(observed, at(&wanted.object, "spec.template"));
     let is_urgent = !can_wait(observed, &revision);
-    let has_turn = is_urgent || matches!(Turn::of(before), Some(Turn::Running | Turn::Stalled));
+    let has_turn = is_urgent || matches!(Turn::from_upgrade(before), Some(Turn::Running | Turn::Stalled));
     let (turn, message) = next_turn(observed, has_turn);
     let revision = if is_urgent { None } else { Some(revision) };
     Some(Upgrade { state: turn.to_string(), message, generation: etcd.generation, revision })
@@ -203,7 +203,8 @@ fn can_wait(observed: &Derived, revision: &str) -> bool {
         Some(before) => {
             // A restart that was urgent stays so.
             let Some(recorded) = &before.revision else { return false };
-            let is_correction = Turn::of(Some(before)) == Some(Turn::Stalled) && has_former_agent(observed);
+            let is_correction =
+                Turn::from_upgrade(Some(before)) == Some(Turn::Stalled) && has_former_agent(observed);
             before.generation == etcd.generation
                 && !shows_template_change(recorded, revision)
                 && !is_correction

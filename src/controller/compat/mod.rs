@@ -81,7 +81,7 @@ pub fn reconcile(facts: &Facts<'_>, more: &MoreFacts) -> Reconciliation {
         _ => None,
     });
     let budget = budget.or_else(|| Some(&facts.object(Kind::PodDisruptionBudget, &facts.etcd.name)?.object));
-    let has_deadline = budget.is_some_and(|budget| Hold::of(budget) != Hold::None)
+    let has_deadline = budget.is_some_and(|budget| Hold::from_budget(budget) != Hold::None)
         || status.active_operations().next().is_some();
     let mut all = Reconciliation {
         decision: Decision { status, steps: Vec::new(), events },

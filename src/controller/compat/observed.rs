@@ -25,8 +25,8 @@ macro_rules! convert {
                 }
             }
 
-            pub(in crate::controller) fn of(own: observe::$name) -> Self {
-                Self { $($field: own.$field,)+ $($nested: own.$nested.map(Claim::of))? }
+            pub(in crate::controller) fn from_observed(own: observe::$name) -> Self {
+                Self { $($field: own.$field,)+ $($nested: own.$nested.map(Claim::from_observed))? }
             }
         }
 
@@ -100,11 +100,11 @@ convert! {
 impl Pod {
     /// Reads a pod of a StatefulSet. Returns nothing for a pod of another owner.
     pub fn read(pod: &KubernetesPod, etcd: &Etcd, stateful_set: &str) -> Option<Self> {
-        let read = match observe::replacement::of(etcd) {
+        let read = match observe::replacement::find_replacement(etcd) {
             Some(_) => observe::Pod::read_labelled(json!(pod), etcd),
             None => observe::Pod::read(json!(pod), etcd, stateful_set),
         };
-        read.map(Self::of)
+        read.map(Self::from_observed)
     }
 
     /// Returns the UID of its volume's claim.
@@ -187,7 +187,7 @@ convert! { Claim: name, uid, resource_version, requested, capacity, fault, await
 impl Claim {
     /// Reads a claim.
     pub fn read(claim: &PersistentVolumeClaim) -> Option<Self> {
-        observe::Claim::read(claim).map(Self::of)
+        observe::Claim::read(claim).map(Self::from_observed)
     }
 
     forward! {

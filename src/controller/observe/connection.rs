@@ -22,7 +22,7 @@ pub(in crate::controller) struct MemberIds {
 }
 
 impl MemberIds {
-    pub(in crate::controller) fn of(etcd: &Etcd, pods: &[Pod]) -> Self {
+    pub(in crate::controller) fn new(etcd: &Etcd, pods: &[Pod]) -> Self {
         let is_inside = |pod: &&Pod| !pod.is_out() && pod.wait_reason() != Some(WaitReason::ForeignData);
         let inside = || pods.iter().filter(is_inside);
         let known = etcd.status.members.iter().filter_map(|member| member.id.as_ref()?.parse().ok());

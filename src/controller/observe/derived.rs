@@ -250,6 +250,6 @@ fn existing(inputs: &Inputs, has_members: bool) -> Target {
         },
         former_accounts: former_accounts(inputs),
         refused_store: inputs.refused_store.clone(),
-        ..Target::of(etcd)
+        ..Target::from_etcd(etcd)
     }
 }

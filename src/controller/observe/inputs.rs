@@ -207,7 +207,7 @@ impl Inputs {
     }
 
     pub(in crate::controller) fn succession(&self) -> Option<Succession<'_>> {
-        Succession::of(&self.etcd)
+        Succession::from_etcd(&self.etcd)
     }
 
     /// Returns how many pods a succession needs, if it decides that.

@@ -22,7 +22,7 @@ pub(in crate::controller) enum Placement {
 }
 
 impl Placement {
-    pub(super) fn of(pod: &KubernetesPod) -> Self {
+    pub(super) fn from_pod(pod: &KubernetesPod) -> Self {
         // The node controller takes `Ready` away, and leaves what the kubelet has said about the containers.
         let is_marked = condition(pod, "Ready", "False")
             .is_some_and(|ready| ready.reason.as_deref() != Some("ReadinessGatesNotReady"));
@@ -102,7 +102,7 @@ pub(in crate::controller) fn command_to_delete(etcd: &Etcd, pod: &str, placement
 
 /// Returns the node of a pod, if that is lost.
 pub(crate) fn lost_node(pod: &KubernetesPod, now: Timestamp) -> Option<&str> {
-    if !Placement::of(pod).is_lost(now) {
+    if !Placement::from_pod(pod).is_lost(now) {
         return None;
     }
     pod.spec.as_ref()?.node_name.as_deref()

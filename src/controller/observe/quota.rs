@@ -37,7 +37,7 @@ fn entries(list: &Value) -> impl Iterator<Item = (&str, &str)> {
 
 impl Demand {
     /// Returns that of a pod, or of its template.
-    pub(in crate::controller) fn of(pod: &Value) -> Self {
+    pub(in crate::controller) fn from_pod(pod: &Value) -> Self {
         let mut running = Self::from_iter([("pods", "1")]);
         let mut peak = Self::default();
         for container in items_of(at(pod, "spec.initContainers")) {
@@ -71,7 +71,7 @@ impl Demand {
     }
 
     fn without(self, pods: &[&Value]) -> Self {
-        pods.iter().fold(self, |used, pod| used.merge(&Self::of(pod), u64::saturating_sub))
+        pods.iter().fold(self, |used, pod| used.merge(&Self::from_pod(pod), u64::saturating_sub))
     }
 
     pub(super) fn merge(mut self, other: &Self, both: fn(u64, u64) -> u64) -> Self {
@@ -169,7 +169,7 @@ impl Rejection {
     pub(super) fn rooms(&self, quotas: &[Value], gone: &[&Value]) -> Vec<Room<'_>> {
         let known = quotas.iter().find(|quota| name_of(quota) == self.quota);
         let is_counted = |pod: &&Value| {
-            let fits = |(name, used): (&String, &u64)| Demand::of(pod).get(name) <= *used;
+            let fits = |(name, used): (&String, &u64)| Demand::from_pod(pod).get(name) <= *used;
             known.is_none_or(|quota| covers(quota, pod)) && self.used.0.iter().all(fits)
         };
         let counted: Vec<&Value> = gone.iter().copied().filter(is_counted).collect();
@@ -219,7 +219,7 @@ mod tests {
         let container = |memory: &str, policy: &str| json!({"restartPolicy": policy, "resources": {"limits": {"memory": memory}}});
         for (init, expected) in [("1", 14_000), ("20", 24_000)] {
             let pod = json!({"spec": {"initContainers": [container("4", "Always"), container(init, "")], "containers": [container("10", "")]}});
-            assert_eq!(Demand::of(&pod).get("requests.memory"), expected);
+            assert_eq!(Demand::from_pod(&pod).get("requests.memory"), expected);
         }
     }
 

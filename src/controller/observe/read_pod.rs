@@ -102,7 +102,7 @@ impl Pod {
             security: counting.map(|report| SecurityReport::read(report)).unwrap_or_default(),
             stamp: counting.map(|report| Stamp::read(report)).unwrap_or_default(),
             node: pod.spec.as_ref().and_then(|spec| spec.node_name.clone()),
-            placement: Placement::of(pod),
+            placement: Placement::from_pod(pod),
             ready_since: ready.and_then(|ready| ready.last_transition_time.as_ref()).map(|time| time.0),
             whole: whole.into(),
             // Its webhook writes this on each pod that it may change.

@@ -62,7 +62,7 @@ impl RelatedEtcd {
             namespace: etcd.namespace.clone(),
             is_terminating: etcd.is_terminating,
             is_joiner: etcd.sources() > 0 && !etcd.status.members.is_empty() && !etcd.status.is_true("Left"),
-            ids: Some(MemberIds::of(etcd, pods)),
+            ids: Some(MemberIds::new(etcd, pods)),
             names: names().collect(),
             stopped: names().filter(|name| is_stopped(etcd, pods, name)).collect(),
             etcd: format!("{}/{}", etcd.namespace, etcd.name),
@@ -85,7 +85,7 @@ fn effective_hold(etcd: &Etcd, pods: &[Pod], budget: &Value) -> Option<Hold> {
     if etcd.is_terminating {
         return None;
     }
-    let hold = Hold::of(budget);
+    let hold = Hold::from_budget(budget);
     let has_ready_pod = pods.iter().any(|pod| pod.is_ready);
     (has_ready_pod || hold == Hold::Own).then_some(hold)
 }
@@ -99,7 +99,7 @@ pub(in crate::controller) fn connected(
     if candidates.is_empty() || !Safeguard::ProveConnection.is_on() {
         return candidates;
     }
-    let own = MemberIds::of(etcd, pods);
+    let own = MemberIds::new(etcd, pods);
     // Without a list, the last one counts.
     let last_known = if own.has_list() { &[][..] } else { &etcd.status.other_voters };
     candidates.retain(|other| match &other.ids {

@@ -14,7 +14,7 @@ pub(in crate::controller) fn is_under_way(operation: &Operation) -> bool {
 }
 
 /// Returns the first such operation that hasn't ended.
-pub(in crate::controller) fn of(etcd: &Etcd) -> Option<&Operation> {
+pub(in crate::controller) fn find_replacement(etcd: &Etcd) -> Option<&Operation> {
     etcd.status.operations.iter().find(|operation| is_under_way(operation))
 }
 

@@ -131,7 +131,7 @@ fn resources(sizes: &Sizes<'_>) -> Value {
 
 /// Returns how far a pod's node is, which has seen this generation of the pod.
 fn progress(live: &Value, seen: i64, now: Timestamp) -> Resize {
-    let find = |kind| Condition::of(live, kind).filter(Condition::is_true);
+    let find = |kind| Condition::find(live, kind).filter(Condition::is_true);
     let is_late = |condition: &Condition<'_>| {
         let since = condition.last_transition_time.and_then(|time| time.parse().ok());
         since.is_some_and(|since| now.duration_since(since) > WAITS_FOR_NODE)

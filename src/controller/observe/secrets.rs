@@ -85,7 +85,7 @@ pub(in crate::controller) struct Secrets<'a> {
 
 impl<'a> Secrets<'a> {
     /// Returns them, if they could be read.
-    pub(in crate::controller) fn of(inputs: &'a Inputs) -> Option<Self> {
+    pub(in crate::controller) fn from_inputs(inputs: &'a Inputs) -> Option<Self> {
         inputs.secrets.as_deref().map(|all| Self { inputs, all })
     }
 

@@ -13,7 +13,7 @@ pub(in crate::controller) struct Succession<'a> {
 
 impl<'a> Succession<'a> {
     /// Returns that of an Etcd. A later one may begin while members still join after an earlier one.
-    pub(in crate::controller) fn of(etcd: &'a Etcd) -> Option<Self> {
+    pub(in crate::controller) fn from_etcd(etcd: &'a Etcd) -> Option<Self> {
         let mut running = etcd.status.operations.iter().filter(|operation| operation.is(State::InProgress));
         let operation = running.rfind(|operation| operation.replicas.is_some())?;
         (!etcd.is_terminating).then_some(Self { operation })

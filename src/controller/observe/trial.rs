@@ -120,7 +120,7 @@ impl Inputs {
         let Some((_, trial)) = tried else { return Ok(()) };
         let verdict = trial.as_ref().map_err(String::clone)?;
         let (known, rooms) = match verdict {
-            Verdict::Admitted(pod) => (Demand::of(pod), rooms(&self.quotas, pod, gone)),
+            Verdict::Admitted(pod) => (Demand::from_pod(pod), rooms(&self.quotas, pod, gone)),
             Verdict::Unknown => (Demand::default(), self.expected_rooms(template, gone)),
             Verdict::OverQuota(rejection) => {
                 // The API server names only the first quota that is exceeded.
@@ -158,11 +158,14 @@ impl Inputs {
 
     /// Adds to a template's demand what admission has added to the present pods: defaults and sidecars.
     fn estimate(&self, template: &Value) -> Demand {
-        let least =
-            self.whole_pods().into_iter().map(Demand::of).reduce(|least, one| least.merge(&one, u64::min));
-        let present = self.template().map(Demand::of).unwrap_or_default();
+        let least = self
+            .whole_pods()
+            .into_iter()
+            .map(Demand::from_pod)
+            .reduce(|least, one| least.merge(&one, u64::min));
+        let present = self.template().map(Demand::from_pod).unwrap_or_default();
         let added = least.unwrap_or_default().merge(&present, u64::saturating_sub);
-        added.merge(&Demand::of(template), u64::saturating_add)
+        added.merge(&Demand::from_pod(template), u64::saturating_add)
     }
 }
 

@@ -52,7 +52,7 @@ pub(super) fn unmet(all: &Unmet, needs: &[Need]) -> Option<Progress> {
 /// Returns the hold of the Etcd's budget, or `None` if it has no budget of its own.
 fn present_hold(inputs: &Inputs) -> Option<Hold> {
     let budget = inputs.own_object(Kind::PodDisruptionBudget, &inputs.etcd.name)?;
-    Some(Hold::of(&budget.object))
+    Some(Hold::from_budget(&budget.object))
 }
 
 /// Returns the failures of a proposal's write, if evictions are held back for it.

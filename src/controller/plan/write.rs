@@ -334,7 +334,7 @@ pub(in crate::controller) struct MergePatch {
 
 impl MergePatch {
     /// Creates the patch of an object as the API server has returned it.
-    pub(in crate::controller) fn of(resource: Resource, object: &Value, patch: Value) -> Self {
+    pub(in crate::controller) fn for_object(resource: Resource, object: &Value, patch: Value) -> Self {
         let field = |name| at(at(object, "metadata"), name).as_str().unwrap_or_default().to_owned();
         let object = VersionedRef {
             name: field("name"),

@@ -57,7 +57,7 @@ pub(in crate::controller) enum Destination<'a> {
 
 impl<'a> Destination<'a> {
     /// Returns where an Etcd is backed up. As with etcd-druid, a store without a provider is none.
-    pub(in crate::controller) fn of(etcd: &'a Etcd) -> Self {
+    pub(in crate::controller) fn from_etcd(etcd: &'a Etcd) -> Self {
         let Some(store) = &etcd.spec.backup.store else { return Self::None };
         let provider = store.provider.as_deref().unwrap_or_default();
         if provider.is_empty() {
@@ -72,12 +72,16 @@ impl<'a> Destination<'a> {
 
 /// Whether an Etcd is backed up to a directory of its nodes.
 pub(in crate::controller) fn has_local_store(etcd: &Etcd) -> bool {
-    matches!(Destination::of(etcd), Destination::Store(_, "file"))
+    matches!(Destination::from_etcd(etcd), Destination::Store(_, "file"))
 }
 
 /// Returns where the pods back up to: nowhere, if they must not mount the store.
 fn destination(render: Render<'_>) -> Destination<'_> {
-    if render.target.refused_store.is_some() { Destination::None } else { Destination::of(render.etcd) }
+    if render.target.refused_store.is_some() {
+        Destination::None
+    } else {
+        Destination::from_etcd(render.etcd)
+    }
 }
 
 /// Returns the URL of a store with this prefix, as the container sees it.
@@ -111,7 +115,7 @@ fn store_with_prefix(
     etcd: &Etcd,
     prefix: for<'a> fn(&'a Etcd, &'a OwnedStore) -> &'a str,
 ) -> Result<BackupStore, String> {
-    let Destination::Store(store, scheme) = Destination::of(etcd) else {
+    let Destination::Store(store, scheme) = Destination::from_etcd(etcd) else {
         return Err(format!(
             "spec.backup.store of {} names no store of aws, azure, gcp or Local: write where the backup is",
             etcd.name

@@ -61,7 +61,7 @@ pub fn render(
         restores: inputs.restores,
         departed: inputs.departed,
 
-        ..Target::of(etcd)
+        ..Target::from_etcd(etcd)
     };
     // Registered members need stages to switch their peer URLs.
     let peers = &mut target.protection.peers;

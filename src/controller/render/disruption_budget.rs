@@ -26,7 +26,7 @@ impl Hold {
         [(Self::Own, "own-member"), (Self::ForNeighbour, "member-of-another-etcd")];
 
     /// Reads it from a budget.
-    pub(in crate::controller) fn of(budget: &Value) -> Self {
+    pub(in crate::controller) fn from_budget(budget: &Value) -> Self {
         let reason = budget.pointer("/metadata/annotations").and_then(|all| all.get(HELD)?.as_str());
         Self::REASONS.iter().find(|(_, text)| Some(*text) == reason).map_or(Self::None, |(hold, _)| *hold)
     }

@@ -38,7 +38,7 @@ impl LocalStores {
         etcd: &Etcd,
         sets: impl Iterator<Item = (&'s str, &'s str, &'s Value)>,
     ) -> Option<String> {
-        let Destination::Store(store, "file") = Destination::of(etcd) else { return None };
+        let Destination::Store(store, "file") = Destination::from_etcd(etcd) else { return None };
         if self == Self::None {
             return Some("the administrator has forbidden the provider Local (--local-stores=none): use an object store".to_owned());
         }

@@ -64,7 +64,7 @@ pub(crate) struct Target {
 
 impl Target {
     /// Returns what the spec asks of a new cluster.
-    pub(crate) fn of(etcd: &Etcd) -> Self {
+    pub(crate) fn from_etcd(etcd: &Etcd) -> Self {
         Self {
             members: etcd.spec.replicas,
             pods: etcd.spec.replicas,

@@ -174,7 +174,7 @@ fn no_field_is_silently_ignored() {
     installation.platform.allowances.service_accounts.push("*".to_owned());
     let rendered = |spec| {
         let etcd = etcd(spec);
-        render_for(&installation, &etcd, &Target::of(&etcd)).unwrap()
+        render_for(&installation, &etcd, &Target::from_etcd(&etcd)).unwrap()
     };
     let before = rendered(spec.clone());
     // `controller::tests::security` checks the fields that act on Secrets.
@@ -224,7 +224,8 @@ fn registered_peer_urls_and_claims_stay() {
     let grown = json!({"replicas": 3, "etcd": {"peerUrlTls": tls("peer"), "additionalAdvertisePeerURLs": [
         {"memberName": "main-2", "urls": ["https://10.0.0.2:2380"]}]}});
     let grown = etcd(grown);
-    let config = config(&grown, &Target { frozen: render_inputs.frozen, ..Target::of(&grown) }).unwrap();
+    let config =
+        config(&grown, &Target { frozen: render_inputs.frozen, ..Target::from_etcd(&grown) }).unwrap();
     assert_eq!(config.peer_urls(0)[1], "https://10.0.0.1:2380");
     assert_eq!(config.peer_urls(2)[1], "https://10.0.0.2:2380");
 }

@@ -28,7 +28,7 @@ pub(in crate::controller) fn wanted_users(etcd: &Etcd, root: &PasswordRef) -> Re
     }
     let declared = etcd.desired().users().iter().map(|user| DeclaredUser {
         name: user.name.clone(),
-        password: PasswordRef::new(Binding::of(user).secret(&etcd.name), PASSWORD),
+        password: PasswordRef::new(Binding::from_user(user).secret(&etcd.name), PASSWORD),
         read: user.read.clone(),
         read_write: user.read_write.clone(),
     });

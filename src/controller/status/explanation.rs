@@ -32,7 +32,7 @@ impl Explanation {
         Self { id: format!("{reason:?}"), conditions: Vec::new(), status: None, summary, steps, alarm: None }
     }
 
-    pub(super) fn of(self, conditions: &'static str, status: &'static str) -> Self {
+    pub(super) fn for_conditions(self, conditions: &'static str, status: &'static str) -> Self {
         Self { conditions: conditions.split(' ').collect(), status: Some(status), ..self }
     }
 }

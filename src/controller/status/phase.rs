@@ -25,14 +25,14 @@ pub(in crate::controller) enum Phase {
 }
 
 impl Phase {
-    pub(in crate::controller) fn of(status: &OwnedStatus) -> Option<Self> {
+    pub(in crate::controller) fn from_status(status: &OwnedStatus) -> Option<Self> {
         status.phase.as_ref()?.parse().ok()
     }
 
     /// Returns the first one that applies.
     pub(super) fn now(observed: &Observed, plan: &Plan, is_joined: bool) -> Self {
         // A member that fails in a cluster at rest is no update.
-        let was_at_rest = Self::of(&observed.etcd.status) == Some(Self::Running);
+        let was_at_rest = Self::from_status(&observed.etcd.status) == Some(Self::Running);
         let updates = updates(plan).any(|(mechanism, _)| mechanism != Mechanism::Return || !was_at_rest);
         if plan.is_open(Mechanism::Deletion) {
             Self::Deleting

@@ -24,7 +24,7 @@ fn explain_takeover(state: State) -> Explanation {
         State::HandBackWaits => "The cluster can't be handed back yet, and the controller still runs it.",
         State::HandingBack => "The controller hands the cluster back to etcd-druid.",
     };
-    Explanation::new(state, summary, "takeover.md").of(TAKEN_OVER, condition_status(state))
+    Explanation::new(state, summary, "takeover.md").for_conditions(TAKEN_OVER, condition_status(state))
 }
 
 #[rustfmt::skip]

@@ -72,7 +72,11 @@ const OLD_PASSWORD: SignedDuration = SignedDuration::from_hours(365 * 24);
 pub(crate) fn recommendations(etcd: &Etcd, pods: &[Pod], now: Timestamp) -> Vec<Recommendation> {
     // Advice about nodes and usage needs the PVCs and the target, which only the controller has.
     let pods = pods.iter().map(|pod| Pod { node: None, usage: Usage::default(), ..pod.clone() }).collect();
-    recommend(&Inputs { etcd: etcd.clone(), pods, now, ..Inputs::default() }, &Target::of(etcd), &etcd.status)
+    recommend(
+        &Inputs { etcd: etcd.clone(), pods, now, ..Inputs::default() },
+        &Target::from_etcd(etcd),
+        &etcd.status,
+    )
 }
 
 pub(in crate::controller) fn recommend(

@@ -164,7 +164,7 @@ mod tests {
         let metadata = json!({"name": "main", "namespace": "shop"});
         let object = json!({"apiVersion": "v", "kind": "Etcd", "metadata": metadata, "spec": spec});
         let etcd = Etcd::read(&serde_json::from_value(object).unwrap()).unwrap();
-        unsupported_fields(&etcd, &Target::of(&etcd))
+        unsupported_fields(&etcd, &Target::from_etcd(&etcd))
     }
 
     #[test]

@@ -15,7 +15,7 @@ fn writes_arrive_in_their_released_places() {
         let facts = Facts {
             etcd: &world.etcd,
             objects: &world.objects,
-            pods: &world.pods.iter().cloned().map(crate::controller::Pod::of).collect::<Vec<_>>(),
+            pods: &world.pods.iter().cloned().map(crate::controller::Pod::from_observed).collect::<Vec<_>>(),
             last_reports: &[],
             namespace_ends: false,
             ops_tasks: None,

@@ -47,15 +47,15 @@ fn unready_pod_blocks_permit_and_is_named() {
             world.pods[1].report_state = ReportState::Invalid("x".to_owned());
         }),
         ("main-1: because of ApiServer", |world| {
-            of(&mut world.pods[1]).waiting = waits(WaitReason::ApiServer);
+            report_mut(&mut world.pods[1]).waiting = waits(WaitReason::ApiServer);
         }),
-        ("main-1 is about to start", |world| of(&mut world.pods[1]).waiting = None),
+        ("main-1 is about to start", |world| report_mut(&mut world.pods[1]).waiting = None),
         ("main-1 has a volume that can't be read", |world| {
-            (of(&mut world.pods[1]).volume, of(&mut world.pods[1]).waiting) =
+            (report_mut(&mut world.pods[1]).volume, report_mut(&mut world.pods[1]).waiting) =
                 (Volume::Unreadable("half".to_owned()), None);
         }),
         ("main-1: because of AwaitingBootstrap", |world| {
-            of(&mut world.pods[1]).volume =
+            report_mut(&mut world.pods[1]).volume =
                 Volume::Data { member: MemberId(1), cluster: ClusterId(1), starts: 1 };
         }),
     ];
@@ -96,14 +96,14 @@ fn no_permit_if_cluster_exists_or_existed() {
 #[test]
 fn used_permit_blocks_next_attempt() {
     let (mut world, permit) = World::with_the_word();
-    let report = of(&mut world.pods[0]);
+    let report = report_mut(&mut world.pods[0]);
     (report.used_permit, report.waiting) = (Some(permit.token), None);
     assert_eq!(world.settle(), []);
     assert_eq!(world.etcd.status.bootstrap_attempt, Some(1));
     let (_, _, message) = world.condition("Ready");
     assert!(message.contains("main-0 is about to start"), "{message}");
     // The attempt failed: the volume is still empty, and the agent waits for a permit again.
-    of(&mut world.pods[0]).waiting = waits(WaitReason::AwaitingBootstrap);
+    report_mut(&mut world.pods[0]).waiting = waits(WaitReason::AwaitingBootstrap);
     world.revoke();
     assert_eq!(world.decide().status.bootstrap_attempt, Some(2));
 }
@@ -269,7 +269,7 @@ fn used_permit_is_never_granted_again() {
     let permit =
         BootstrapPermit { token: "5d1c/1".to_owned(), initial_cluster: "old".to_owned(), restore: None };
     world.pods[0].permit = Some(HeldPermit::Valid(permit));
-    of(&mut world.pods[2]).used_permit = Some("5d1c/4".to_owned());
+    report_mut(&mut world.pods[2]).used_permit = Some("5d1c/4".to_owned());
     // The permit was granted for another cluster. The next attempt gets a number above all known ones.
     let steps = world.settle();
     assert!(matches!(&steps[..], [Write::RevokeBootstrap(pod)] if pod.name == "main-0"), "{steps:?}");
@@ -278,7 +278,7 @@ fn used_permit_is_never_granted_again() {
     assert_eq!(given(&world.settle()).len(), 3);
     // All agents have used the permit, but their volumes are still empty.
     for pod in &mut world.pods {
-        of(pod).used_permit = Some("5d1c/5".to_owned());
+        report_mut(pod).used_permit = Some("5d1c/5".to_owned());
     }
     assert_eq!(world.decide().status.bootstrap_attempt, Some(6));
 }
@@ -320,7 +320,7 @@ fn backup_is_recovered_by_the_first_member_alone() {
 
     // While it is recovered, no other pod gets a permit, and the condition shows how far it is.
     world.pods[0].permit = Some(HeldPermit::Valid(permit.clone()));
-    of(&mut world.pods[0]).waiting = waits(WaitReason::Restoring);
+    report_mut(&mut world.pods[0]).waiting = waits(WaitReason::Restoring);
     assert_eq!(world.settle(), []);
     assert_eq!(world.condition("Ready").2, "main-0: because of Restoring [Restoring]");
 
@@ -331,7 +331,7 @@ fn backup_is_recovered_by_the_first_member_alone() {
 
     // The other members join the cluster that has begun, and none bootstraps.
     world.pods[0] = voter(0);
-    of(&mut world.pods[0]).members = list(&["main-0"]);
+    report_mut(&mut world.pods[0]).members = list(&["main-0"]);
     let steps = world.decide().writes;
     let bootstraps = |step: &Write| matches!(step, Write::GrantBootstrap(..) | Write::RevokeBootstrap(_));
     assert!(

@@ -45,7 +45,7 @@ fn is_idle(pod: &Pod) -> bool {
 
 fn initial_cluster() -> String {
     let world = World::new(&three());
-    let config: Config = config(&world.etcd, &Target::of(&world.etcd)).unwrap();
+    let config: Config = config(&world.etcd, &Target::from_etcd(&world.etcd)).unwrap();
     config.initial_cluster()
 }
 

@@ -13,7 +13,7 @@ const SRC_0_DIFFERS: &[&[u64]] = &[&[3], &[0, 1, 2, 4]];
 
 /// Lets a pod report that all members are equal.
 pub(super) fn agree(pod: &mut Pod, occasion: String) {
-    let all: Vec<u64> = of(pod).members.iter().map(|member| member.id.0).collect();
+    let all: Vec<u64> = report_mut(pod).members.iter().map(|member| member.id.0).collect();
     pod.comparison_requested = Some(occasion);
     answer(pod, Verdict::Equal, &[&all]);
 }
@@ -54,7 +54,7 @@ fn with_two_sources() -> World {
     let member = |name| json!({"name": name, "peerUrls": [format!("http://{name}.src.shop.svc:2380")]});
     spec["etcd"]["bootstrapWithExistingCluster"]["members"] = json!([member("src-0"), member("src-1")]);
     let mut world = World::running(&spec);
-    world.pods.iter_mut().for_each(|pod| of(pod).members = list(&MEMBERS));
+    world.pods.iter_mut().for_each(|pod| report_mut(pod).members = list(&MEMBERS));
     world
 }
 
@@ -146,7 +146,7 @@ fn difference_lasts_until_the_members_are_found_equal() {
     let mut world = compared(&[], Verdict::Different, SRC_0_DIFFERS);
     world.settle();
     world.pods[2].set_task(None);
-    world.pods.iter_mut().for_each(|pod| of(pod).members.truncate(3));
+    world.pods.iter_mut().for_each(|pod| report_mut(pod).members.truncate(3));
     assert_eq!(world.condition("MembersAgree").0, "False");
     world.find_members_equal();
     assert_eq!(world.condition("MembersAgree").0, "True");
@@ -170,7 +170,7 @@ fn learner_that_differs_stalls_the_join_at_once() {
     let mut world = with_two_sources();
     answer(&mut world.pods[1], Verdict::Equal, &[&[0, 1, 3, 4]]);
     answer(&mut world.pods[2], Verdict::Different, &[&[2], &[0, 1, 3, 4]]);
-    of(&mut world.pods[2]).role = Some(Role::Learner);
+    report_mut(&mut world.pods[2]).role = Some(Role::Learner);
     world.settle();
     // Its pod restarts.
     world.pods[2].report_state = ReportState::Missing;
@@ -183,7 +183,7 @@ fn member_with_an_alias_is_known_by_its_url_alone() {
         let mut world = with_two_sources();
         world.record("9");
         for pod in &mut world.pods {
-            of(pod).members[3].name = "cp1.example.org".to_owned();
+            report_mut(pod).members[3].name = "cp1.example.org".to_owned();
             pod.stamp.peer_checksums.insert(MemberId(3), vec![url_checksum(url)]);
             pod.use_aliases(&world.etcd);
         }
@@ -194,14 +194,14 @@ fn member_with_an_alias_is_known_by_its_url_alone() {
 const SOURCE_DIFFERS: &[&[u64]] = &[&[3, 4], &[0, 1, 2]];
 
 fn set_unhealthy(world: &mut World, member: usize, unhealthy: bool) {
-    world.pods.iter_mut().for_each(|pod| of(pod).members[member].unhealthy = unhealthy);
+    world.pods.iter_mut().for_each(|pod| report_mut(pod).members[member].unhealthy = unhealthy);
 }
 
 #[test]
 fn source_that_one_pod_cannot_reach_is_not_dead() {
     let mut world = compared(&[], Verdict::Different, SOURCE_DIFFERS);
     world.settle();
-    of(&mut world.pods[0]).members[3].unhealthy = true;
+    report_mut(&mut world.pods[0]).members[3].unhealthy = true;
     assert_eq!(world.next_to_go(), None);
 }
 
@@ -230,7 +230,7 @@ fn join_without_a_hash_of_one_source_is_not_green() {
 fn difference_does_not_hide_the_advice_for_no_hash() {
     let mut world = compared(&[], Verdict::Different, &[&[3], &[0, 1, 2]]);
     world.settle();
-    world.pods.iter_mut().for_each(|pod| of(pod).members.retain(|member| member.name != "src-0"));
+    world.pods.iter_mut().for_each(|pod| report_mut(pod).members.retain(|member| member.name != "src-0"));
     answer(&mut world.pods[2], Verdict::NoHash, &[&[0, 1, 2]]);
     world.settle();
     let stalled = world.condition("Stalled");
@@ -317,7 +317,7 @@ fn source_is_dead_five_minutes_after_the_last_observer() {
     world.pass(20);
     assert_eq!(world.next_to_go().unwrap(), "src-0");
 
-    world.pods.iter_mut().for_each(|pod| drop(of(pod).members.remove(3)));
+    world.pods.iter_mut().for_each(|pod| drop(report_mut(pod).members.remove(3)));
     answer(&mut world.pods[2], Verdict::Equal, &[&[0, 1, 2, 4]]);
     assert_eq!(world.next_to_go().unwrap(), "src-1");
     assert_eq!(world.condition("MembersAgree").1, "LeftUncompared");
@@ -327,7 +327,7 @@ fn source_is_dead_five_minutes_after_the_last_observer() {
 fn request_survives_the_pause_of_its_own_member() {
     let mut world = compared(&[], Verdict::Undecided, &[]);
     world.pods[2].is_ready = false;
-    of(&mut world.pods[2]).waiting = waits(WaitReason::Unhealthy);
+    report_mut(&mut world.pods[2]).waiting = waits(WaitReason::Unhealthy);
     assert_eq!(world.settle(), []);
 }
 
@@ -351,7 +351,7 @@ fn annotation_requests_a_comparison_and_allows_its_pause() {
 const ALL_EQUAL: &[&[u64]] = &[&[0, 1, 2, 3, 4]];
 
 fn unlist(world: &mut World, name: &str) {
-    world.pods.iter_mut().for_each(|pod| of(pod).members.retain(|member| member.name != name));
+    world.pods.iter_mut().for_each(|pod| report_mut(pod).members.retain(|member| member.name != name));
 }
 
 /// Sets the annotation, and lets main-2 hold the request that follows from it.
@@ -457,10 +457,10 @@ fn await_rejoin(world: &mut World) {
     world.pods[2].set_task(None);
     let pod = &mut world.pods[1];
     pod.is_ready = false;
-    of(pod).role = None;
-    of(pod).id = None;
-    of(pod).volume = Volume::Empty;
-    of(pod).waiting = waits(WaitReason::Unhealthy);
+    report_mut(pod).role = None;
+    report_mut(pod).id = None;
+    report_mut(pod).volume = Volume::Empty;
+    report_mut(pod).waiting = waits(WaitReason::Unhealthy);
 }
 
 #[test]
@@ -499,7 +499,7 @@ fn dead_source_and_repair_do_not_wait_for_each_other() {
 fn difference_outlasts_a_comparison_without_its_member() {
     let mut world = with_two_sources();
     answer(&mut world.pods[2], Verdict::Different, SRC_0_DIFFERS);
-    of(&mut world.pods[2]).role = Some(Role::Learner);
+    report_mut(&mut world.pods[2]).role = Some(Role::Learner);
     world.settle();
     assert_eq!(world.condition("MembersAgree").0, "False");
 

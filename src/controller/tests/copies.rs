@@ -27,7 +27,7 @@ fn voter_stays_while_another_etcd_has_deleted_pvcs() {
     for (endangered, leaves) in [(&["old-0"][..], true), (&["old-0", "old-1"], false)] {
         let mut world = mounted();
         for pod in &mut world.pods {
-            of(pod).members = list(&["main-0", "main-1", "main-2", "old-0", "old-1"]);
+            report_mut(pod).members = list(&["main-0", "main-1", "main-2", "old-0", "old-1"]);
         }
         let endangered = endangered.iter().map(ToString::to_string).collect();
         world.related_etcds = vec![RelatedEtcd { endangered, ..RelatedEtcd::default() }];
@@ -82,7 +82,7 @@ fn needed_copy_stays_while_its_member_is_down() {
     let mut world = mounted();
     world.etcd.spec.replicas = 1;
     world.pods[2].is_ready = false;
-    of(&mut world.pods[0]).members[2].unhealthy = true;
+    report_mut(&mut world.pods[0]).members[2].unhealthy = true;
     assert!(matches!(world.clone().settle()[..], [Write::RequestEviction(..)]));
     world.pods[0].claim = None;
     assert_eq!(world.settle(), []);

@@ -59,7 +59,7 @@ fn open_adoption_does_not_stop_the_deadline() {
 #[test]
 fn restore_of_a_backup_may_take_hours() {
     let (mut world, _) = World::with_the_word();
-    of(&mut world.pods[0]).waiting = waits(WaitReason::Restoring);
+    report_mut(&mut world.pods[0]).waiting = waits(WaitReason::Restoring);
     assert_eq!(after(&mut world, 300), "NotStalled");
     assert_eq!(after(&mut world, 60), "DeadlineExceeded");
 }
@@ -81,7 +81,7 @@ fn restore_is_named_only_with_a_store_and_without_any_data() {
         let mut world = at_rest(&json!({"replicas": 3, "backup": backup}));
         for pod in &mut world.pods[..empty_volumes] {
             pod.is_ready = false;
-            let report = of(pod);
+            let report = report_mut(pod);
             report.role = None;
             report.volume = Volume::Empty;
             report.waiting = waits(WaitReason::DataLost);

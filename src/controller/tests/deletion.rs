@@ -65,7 +65,7 @@ fn joined_etcd_whose_sources_left_keeps_its_members() {
     assert!(world.etcd.status.condition("SourcesLeft").is_none());
     world.etcd.is_terminating = false;
     for pod in &mut world.pods {
-        of(pod).members = list(&["main-0", "main-1", "main-2"]);
+        report_mut(pod).members = list(&["main-0", "main-1", "main-2"]);
     }
     world.settle();
     assert!(world.etcd.status.is_true("SourcesLeft"));
@@ -83,13 +83,13 @@ fn members_leave_only_after_joins_have_stopped() {
     let mut world = World::running(&joining());
     // One member is in the cluster, one is about to add itself, and the container of one doesn't run yet.
     let (empty, learner) = (Volume::Empty, Some(Role::Learner));
-    let report = of(&mut world.pods[1]);
+    let report = report_mut(&mut world.pods[1]);
     (report.volume, report.id, report.cluster, report.role) = (empty, None, None, None);
-    (of(&mut world.pods[0]).role, world.pods[0].is_ready) = (learner, false);
+    (report_mut(&mut world.pods[0]).role, world.pods[0].is_ready) = (learner, false);
     (world.pods[2].is_running, world.pods[2].report_state, world.pods[2].is_ready) =
         (false, ReportState::Missing, false);
     for at in [0, 1] {
-        of(&mut world.pods[at]).members = list(&["main-0", "src-0"]);
+        report_mut(&mut world.pods[at]).members = list(&["main-0", "src-0"]);
     }
     world.etcd.status = world.decide().status;
     world.etcd.status.members.retain(|member| member.name == "main-0");
@@ -102,23 +102,24 @@ fn members_leave_only_after_joins_have_stopped() {
     assert_eq!(world.decide().writes, []);
     let (_, _, message) = world.condition("Left");
     assert!(message.contains("main-1") && message.contains("no member joins any more"), "{message}");
-    of(&mut world.pods[1]).waiting = waits(WaitReason::Terminating);
+    report_mut(&mut world.pods[1]).waiting = waits(WaitReason::Terminating);
     assert_eq!(asked_to_leave(&world).as_deref(), Some("main-0"));
     // A pod that never became a member doesn't keep a voter from leaving either.
-    (of(&mut world.pods[0]).role, world.pods[0].is_ready) = (Some(Role::Leader), true);
+    (report_mut(&mut world.pods[0]).role, world.pods[0].is_ready) = (Some(Role::Leader), true);
     world.pods.remove(2);
     assert_eq!(asked_to_leave(&world).as_deref(), Some("main-0"));
     // Even if no member is in the cluster, the pods stay until none can join any more.
     world.etcd.status.members.clear();
     for at in [0, 1] {
-        of(&mut world.pods[at]).members = list(&["src-0"]);
+        report_mut(&mut world.pods[at]).members = list(&["src-0"]);
     }
-    let report = of(&mut world.pods[0]);
+    let report = report_mut(&mut world.pods[0]);
     (report.volume, report.id, report.role) = (Volume::Empty, None, None);
     assert_eq!(world.decide().writes, []);
-    of(&mut world.pods[0]).volume = Volume::Unreadable("no data, and a record of an earlier life".to_owned());
+    report_mut(&mut world.pods[0]).volume =
+        Volume::Unreadable("no data, and a record of an earlier life".to_owned());
     assert_eq!(world.decide().writes, [], "it may join again");
-    of(&mut world.pods[0]).waiting = waits(WaitReason::Terminating);
+    report_mut(&mut world.pods[0]).waiting = waits(WaitReason::Terminating);
     assert!(matches!(&world.decide().writes[..], [Write::Delete { kind: Kind::StatefulSet, .. }]));
 }
 
@@ -138,13 +139,13 @@ fn members_leave_one_by_one_before_anything_is_deleted() {
     let mut order = Vec::new();
     while let Some(name) = asked_to_leave(&world) {
         let at = world.pods.iter().position(|pod| pod.name == name).unwrap();
-        world.pods[at].removal_requested = of(&mut world.pods[at]).id;
+        world.pods[at].removal_requested = report_mut(&mut world.pods[at]).id;
         assert_eq!(world.decide().writes, [], "one at a time");
         let message = world.condition("Left").2;
         assert!(message.ends_with(" is leaving"), "it is on its way, and nothing else is advised: {message}");
         // The pod keeps running, without etcd.
         world.pods[at].is_ready = false;
-        let report = of(&mut world.pods[at]);
+        let report = report_mut(&mut world.pods[at]);
         (report.left, report.role, report.waiting) = (true, None, waits(WaitReason::Removed));
         order.push(name);
         world.etcd.status = world.decide().status;
@@ -165,7 +166,7 @@ fn unnamed_member_waits_for_missing_pod() {
         (0..2).map(|ordinal| pod(ordinal, Report { members: members.clone(), ..empty.clone() })).collect();
     assert_eq!(world.decide().writes, []);
     assert!(world.condition("Left").2.contains("main-2 has no pod"), "{:?}", world.condition("Left"));
-    world.pods.iter_mut().for_each(|pod| of(pod).members.truncate(1));
+    world.pods.iter_mut().for_each(|pod| report_mut(pod).members.truncate(1));
     assert!(matches!(&world.decide().writes[..], [Write::Delete { kind: Kind::StatefulSet, .. }]));
 }
 
@@ -192,14 +193,14 @@ fn member_reported_only_by_its_former_pod_stays_until_it_has_left() {
     assert_eq!(world.condition("Left").2, "main-2 is still in the cluster, by the id 102");
     world.etcd.status = world.decide().status;
     assert_eq!(world.etcd.status.members.len(), 1);
-    of(&mut world.pods[2]).id = Some(MemberId(0x102));
+    report_mut(&mut world.pods[2]).id = Some(MemberId(0x102));
     let steps = world.decide().writes;
     assert!(
         matches!(&steps[..], [Write::RequestRemoval(_, RemovalRequest { member: MemberId(0x102) })]),
         "{steps:?}"
     );
-    of(&mut world.pods[2]).id = None;
-    of(&mut world.pods[2]).left = true;
+    report_mut(&mut world.pods[2]).id = None;
+    report_mut(&mut world.pods[2]).left = true;
     assert!(matches!(&world.decide().writes[..], [Write::Delete { kind: Kind::StatefulSet, .. }]));
 }
 
@@ -207,9 +208,9 @@ fn member_reported_only_by_its_former_pod_stays_until_it_has_left() {
 #[test]
 fn member_with_new_id_is_asked_to_leave_again() {
     let mut world = joined();
-    world.pods[2].removal_requested = of(&mut world.pods[2]).id;
+    world.pods[2].removal_requested = report_mut(&mut world.pods[2]).id;
     assert_eq!(world.decide().writes, []);
-    let report = of(&mut world.pods[2]);
+    let report = report_mut(&mut world.pods[2]);
     report.id = Some(MemberId(0x104));
     if let Volume::Data { member, .. } = &mut report.volume {
         *member = MemberId(0x104);
@@ -227,14 +228,14 @@ fn member_with_new_id_is_asked_to_leave_again() {
 fn self_removed_member_is_skipped_once_it_is_unlisted() {
     let mut world = joined();
     world.pods[2].is_ready = false;
-    let report = of(&mut world.pods[2]);
+    let report = report_mut(&mut world.pods[2]);
     let id = report.id.unwrap();
     report.volume = Volume::Unreadable("no data, and a record of an earlier life".to_owned());
     (report.role, report.waiting, report.members) = (None, waits(WaitReason::Terminating), Vec::new());
     assert_eq!(asked_to_leave(&world), None, "who sees no list may be a member still");
-    of(&mut world.pods[2]).members = list(&["main-0", "main-1"]);
+    report_mut(&mut world.pods[2]).members = list(&["main-0", "main-1"]);
     assert_eq!(asked_to_leave(&world).as_deref(), Some("main-2"));
-    (0..3).for_each(|at| of(&mut world.pods[at]).left = true);
+    (0..3).for_each(|at| report_mut(&mut world.pods[at]).left = true);
     assert!(matches!(&world.decide().writes[..], [Write::Delete { kind: Kind::StatefulSet, .. }]));
 
     // An agent with an empty volume and no member list may still have a member, under an id that it doesn't know. If
@@ -262,16 +263,16 @@ fn self_removed_member_is_skipped_once_it_is_unlisted() {
 fn member_removed_by_others_leaves_at_once() {
     let mut world = joined();
     world.pods[0].is_ready = false;
-    let report = of(&mut world.pods[0]);
+    let report = report_mut(&mut world.pods[0]);
     (report.role, report.waiting) = (None, waits(WaitReason::Removed));
     for at in [1, 2] {
-        of(&mut world.pods[at]).members.retain(|member| member.name != "main-0");
+        report_mut(&mut world.pods[at]).members.retain(|member| member.name != "main-0");
     }
     world.pods[1].is_ready = false;
     assert_eq!(asked_to_leave(&world).as_deref(), Some("main-0"), "another member is unhealthy");
-    world.pods[0].removal_requested = of(&mut world.pods[0]).id;
+    world.pods[0].removal_requested = report_mut(&mut world.pods[0]).id;
     assert_eq!(world.decide().writes, [], "until it has noted it");
-    of(&mut world.pods[0]).left = true;
+    report_mut(&mut world.pods[0]).left = true;
     world.etcd.status = world.decide().status;
     assert_eq!(world.decide().writes, []);
     assert!(world.condition("Left").2.contains("main-1 is not ready"));
@@ -280,7 +281,7 @@ fn member_removed_by_others_leaves_at_once() {
 
     // If the member's volume was emptied then, as its message advises, it has nothing to record. It doesn't come back
     // once its pod is gone.
-    (1..3).for_each(|at| of(&mut world.pods[at]).left = true);
+    (1..3).for_each(|at| report_mut(&mut world.pods[at]).left = true);
     world.etcd.status.members = joined().etcd.status.members;
     let lost = Report { waiting: waits(WaitReason::Terminating), ..super::report(0) };
     let mut members = list(&["src-0"]);
@@ -327,7 +328,7 @@ fn hibernated_members_wake_up_to_leave() {
 fn member_that_left_is_removed_from_status() {
     let mut world = joined();
     let at = 2;
-    (of(&mut world.pods[at]).left, world.pods[at].is_ready) = (true, false);
+    (report_mut(&mut world.pods[at]).left, world.pods[at].is_ready) = (true, false);
     world.etcd.status = world.decide().status;
     assert_eq!(world.etcd.status.members.len(), 2);
 }
@@ -342,7 +343,9 @@ fn unsafe_leave_waits_and_names_the_reason() {
             }
         }),
         ("main-1 is not ready", |world| world.pods[1].is_ready = false),
-        ("because of Unhealthy", |world| of(&mut world.pods[1]).waiting = waits(WaitReason::Unhealthy)),
+        ("because of Unhealthy", |world| {
+            report_mut(&mut world.pods[1]).waiting = waits(WaitReason::Unhealthy)
+        }),
         ("main-1 has no pod that could take it out", |world| drop(world.pods.remove(1))),
         ("set spec.replicas to the number of its members", |world| {
             world.pods.clear();
@@ -383,7 +386,7 @@ fn members_leave_even_if_quorum_loss_is_allowed() {
     for name in ["main-2", "main-0"] {
         assert_eq!(asked_to_leave(&world).as_deref(), Some(name));
         let at = world.pods.iter().position(|pod| pod.name == name).unwrap();
-        let report = of(&mut world.pods[at]);
+        let report = report_mut(&mut world.pods[at]);
         (report.left, report.role, report.waiting) = (true, None, waits(WaitReason::Removed));
         world.pods[at].is_ready = false;
         world.etcd.status = world.decide().status;
@@ -396,7 +399,7 @@ fn members_leave_even_if_quorum_loss_is_allowed() {
     assert_eq!(at("2026-11-29T20:10:59Z").writes, []);
     // The configuration records how far the members are, which doesn't restart the wait.
     let mut further = world.clone();
-    of(&mut further.pods[2]).committed = Some(77);
+    report_mut(&mut further.pods[2]).committed = Some(77);
     let written = further.decide();
     assert!(matches!(&written.writes[..], [Write::Apply { kind: Kind::ConfigMap, .. }]), "{written:?}");
     assert_eq!(written.status.condition("Left"), world.etcd.status.condition("Left"));
@@ -447,7 +450,7 @@ fn members_without_pods_are_given_up_with_namespace() {
     world.pods.remove(1);
     for (at, name) in [(1, "main-2"), (0, "main-0")] {
         assert_eq!(asked_to_leave(&world).as_deref(), Some(name));
-        let report = of(&mut world.pods[at]);
+        let report = report_mut(&mut world.pods[at]);
         (report.left, report.role, report.waiting) = (true, None, waits(WaitReason::Removed));
         world.pods[at].is_ready = false;
     }
@@ -495,14 +498,14 @@ fn pod_without_member_does_not_block_others() {
         let mut world = World::running(&joining());
         hinder(&mut world);
         for pod in &mut world.pods[..2] {
-            of(pod).members = list(&["main-0", "main-1", "src-0"]);
+            report_mut(pod).members = list(&["main-0", "main-1", "src-0"]);
         }
         world.etcd.status = world.decide().status;
         world.etcd.is_terminating = true;
         world.make();
         assert_eq!(asked_to_leave(&world).as_deref(), Some("main-1"), "{expected}");
         // If the cluster has the member, the others wait for it, no matter which of them lists it.
-        of(&mut world.pods[0]).members = list(&["main-0", "main-1", "main-2", "src-0"]);
+        report_mut(&mut world.pods[0]).members = list(&["main-0", "main-1", "main-2", "src-0"]);
         assert_eq!(world.decide().writes, [], "{expected}");
         assert!(world.condition("Left").2.contains("main-2"), "{expected}");
     }
@@ -526,7 +529,7 @@ fn stuck_pod_is_replaced_after_spec_is_corrected() {
     // The pod is also replaced if its agent runs and reports that it can't run etcd.
     world.pods[2] = voter(2);
     (world.pods[2].is_ready, world.pods[2].revision) = (false, "main-old".to_owned());
-    let report = of(&mut world.pods[2]);
+    let report = report_mut(&mut world.pods[2]);
     (report.role, report.waiting) = (None, waits(WaitReason::Configuration));
     assert!(matches!(&world.decide().writes[..], [Write::ReplacePod { pod, .. }] if pod.name == "main-2"));
     // The member comes back and leaves. The others leave without being replaced first.

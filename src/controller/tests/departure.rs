@@ -9,7 +9,7 @@ fn shrinking() -> World {
     let mut world = World::running(&three());
     world.record("9");
     for pod in &mut world.pods {
-        of(pod).members = list(&["main-0", "main-1", "main-2"]);
+        report_mut(pod).members = list(&["main-0", "main-1", "main-2"]);
     }
     assert_eq!(world.settle(), []);
     world.etcd.spec.replicas = 1;
@@ -22,7 +22,7 @@ fn scaling(world: &World) -> (String, String, String) {
 
 /// Removes a member from the lists of all others.
 fn unlist(world: &mut World, id: MemberId) {
-    world.pods.iter_mut().for_each(|pod| of(pod).members.retain(|member| member.id != id));
+    world.pods.iter_mut().for_each(|pod| report_mut(pod).members.retain(|member| member.id != id));
 }
 
 fn replicas(world: &World) -> u64 {
@@ -40,7 +40,7 @@ fn members_leave_before_their_pods_go() {
         world.pods[at].removal_requested = Some(request.member);
         assert_eq!(world.decide().writes, [], "one at a time");
         world.pods[at].is_ready = false;
-        let report = of(&mut world.pods[at]);
+        let report = report_mut(&mut world.pods[at]);
         (report.left, report.role, report.waiting) = (true, None, waits(WaitReason::Removed));
         unlist(&mut world, request.member);
         order.push(pod.name.clone());
@@ -86,7 +86,7 @@ fn scale_out_is_complete_when_the_new_member_votes() {
     let mut world = World::running(&three());
     world.record("9");
     let list_all = |world: &mut World, names: &[&str]| {
-        world.pods.iter_mut().for_each(|pod| of(pod).members = list(names));
+        world.pods.iter_mut().for_each(|pod| report_mut(pod).members = list(names));
     };
     list_all(&mut world, &["main-0", "main-1", "main-2"]);
     world.settle();
@@ -96,22 +96,22 @@ fn scale_out_is_complete_when_the_new_member_votes() {
     let mut new = voter(3);
     new.is_ready = false;
     // It reports its id before its role, and the others' reports are some seconds old.
-    of(&mut new).role = None;
-    of(&mut new).members.clear();
+    report_mut(&mut new).role = None;
+    report_mut(&mut new).members.clear();
     world.pods.push(new);
     world.settle();
     assert_eq!(scaling(&world).1, "ScalingOut");
-    of(&mut world.pods[3]).role = Some(Role::Learner);
+    report_mut(&mut world.pods[3]).role = Some(Role::Learner);
     world.settle();
     assert_eq!(scaling(&world).1, "ScalingOut");
     world.pods[3].is_ready = true;
-    of(&mut world.pods[3]).role = Some(Role::Voter);
+    report_mut(&mut world.pods[3]).role = Some(Role::Voter);
     list_all(&mut world, &["main-0", "main-1", "main-2", "main-3"]);
     world.settle();
     assert_eq!(scaling(&world).1, "NoScaleOperation");
     // A voter that isn't seen for a while keeps its vote.
     world.pods[3].is_ready = false;
-    of(&mut world.pods[3]).role = None;
+    report_mut(&mut world.pods[3]).role = None;
     world.settle();
     assert_eq!(scaling(&world).1, "NoScaleOperation");
 }
@@ -137,10 +137,10 @@ fn dead_member_is_removed_by_one_that_remains() {
     assert_eq!(peer_urls, &["http://main-1.main-peer.shop.svc:2380"]);
     world.pods[0].eviction_requested = Some(evicted);
     let waiting = Some("main-1 is to leave; 1 of the 2 other voters are well".to_owned());
-    of(&mut world.pods[0]).eviction = Some(Eviction { member: evicted, waiting });
+    report_mut(&mut world.pods[0]).eviction = Some(Eviction { member: evicted, waiting });
     assert_eq!(world.settle(), []);
     assert!(scaling(&world).2.contains("1 of the 2 other voters"), "{:?}", scaling(&world));
-    of(&mut world.pods[0]).eviction = Some(Eviction { member: evicted, waiting: None });
+    report_mut(&mut world.pods[0]).eviction = Some(Eviction { member: evicted, waiting: None });
     unlist(&mut world, evicted);
     let steps = world.settle();
     assert!(matches!(&steps[..], [Write::RequestRemoval(pod, _)] if pod.name == "main-2"), "{steps:?}");
@@ -170,7 +170,7 @@ fn pod_without_a_member_goes_once_no_agent_can_add_one() {
         (pod.is_running, pod.is_ready, pod.report_state) = (false, false, ReportState::Missing);
     }
     world.etcd.status.members.truncate(1);
-    of(&mut world.pods[0]).members.truncate(1);
+    report_mut(&mut world.pods[0]).members.truncate(1);
     let steps = world.decide().writes;
     assert!(matches!(&steps[..], [Write::Apply { name, .. }] if name == "main-config"), "{steps:?}");
     assert_eq!(world.settle(), []);
@@ -201,14 +201,14 @@ fn pod_stays_until_its_agent_has_seen_that_it_is_not_wanted() {
     let mut world = shrinking();
     let id = MemberId(2);
     unlist(&mut world, id);
-    of(&mut world.pods[0]).eviction = Some(Eviction { member: id, waiting: None });
+    report_mut(&mut world.pods[0]).eviction = Some(Eviction { member: id, waiting: None });
     world.pods[2].is_ready = false;
-    let report = of(&mut world.pods[2]);
+    let report = report_mut(&mut world.pods[2]);
     report.volume = Volume::Unreadable("no data, and a record of an earlier life".to_owned());
     (report.role, report.waiting) = (None, waits(WaitReason::Unhealthy));
     world.settle();
     assert_eq!(replicas(&world), 3);
-    of(&mut world.pods[2]).waiting = waits(WaitReason::Terminating);
+    report_mut(&mut world.pods[2]).waiting = waits(WaitReason::Terminating);
     world.settle();
     assert_eq!(replicas(&world), 2);
 }
@@ -252,7 +252,7 @@ fn members_of_the_source_leave_when_the_spec_no_longer_lists_them() {
     assert_eq!(scaling(&world).1, "BootstrapMembersRemoval");
     assert!(!world.etcd.status.is_true("SourcesLeft"));
     world.pods[0].eviction_requested = Some(request.member);
-    of(&mut world.pods[0]).eviction = Some(Eviction { member: request.member, waiting: None });
+    report_mut(&mut world.pods[0]).eviction = Some(Eviction { member: request.member, waiting: None });
     unlist(&mut world, request.member);
     assert!(
         matches!(&world.settle()[..], [Write::RevokeRequests(pod), Write::RevokeTask(_)] if pod.name == "main-0")
@@ -271,7 +271,7 @@ fn endpoints_of_a_source_that_has_left_go_with_the_next_change() {
     let at = world.objects.iter().position(|object| object.kind == Kind::StatefulSet).unwrap();
     let set = world.objects[at].clone();
     assert!(set.object.to_string().contains("http://10.0.0.1:2379"));
-    world.pods.iter_mut().for_each(|pod| of(pod).members = list(&["main-0", "main-1", "main-2"]));
+    world.pods.iter_mut().for_each(|pod| report_mut(pod).members = list(&["main-0", "main-1", "main-2"]));
     world.settle();
     assert!(world.etcd.status.is_true("SourcesLeft"));
     world.objects[at] = set;
@@ -318,7 +318,7 @@ fn replacing(members: &[&str]) -> World {
     spec["replicas"] = json!(members.len() - 1);
     let mut world = World::running(&spec);
     world.record("9");
-    world.pods.iter_mut().for_each(|pod| of(pod).members = list(members));
+    world.pods.iter_mut().for_each(|pod| report_mut(pod).members = list(members));
     world.settle();
     world.etcd.spec.etcd.bootstrap_with_existing_cluster = None;
     let object = json!({"metadata": {"name": "src", "annotations": {REPLACED_BY: "shop/main"}}, "spec": {"replicas": 1}});
@@ -340,14 +340,14 @@ fn source_member_is_stopped_only_if_a_quorum_remains() {
 fn leadership_is_requested_once_before_a_source_member_stops() {
     for failed in [false, true] {
         let mut world = replacing(&["main-0", "main-1", "src-0"]);
-        of(&mut world.pods[0]).role = Some(Role::Voter);
+        report_mut(&mut world.pods[0]).role = Some(Role::Voter);
         let writes = world.settle();
         let [Write::RequestTask(pod, request)] = &writes[..] else { panic!("{writes:?}") };
         assert_eq!((pod.name.as_str(), &request.task), ("main-0", &Action::Task(Task::Lead)));
         let (kind, occasion) = (request.task.kind().to_owned(), request.occasion.clone());
         world.pods[0].task_requested = Some(occasion.clone());
         assert_eq!(world.settle(), []);
-        of(&mut world.pods[0]).tasks =
+        report_mut(&mut world.pods[0]).tasks =
             vec![TaskResult { kind, occasion, message: "ended".to_owned(), failed }];
         assert!(matches!(world.settle()[..], [Write::RevokeRequests(_)]));
         world.pods[0].task_requested = None;

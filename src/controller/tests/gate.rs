@@ -98,8 +98,8 @@ fn full_with_a_lost_disk() -> World {
     let mut world = at_rest(&three());
     world.pods[2] = pod(2, Report { waiting: waits(WaitReason::Unhealthy), ..report(2) });
     for pod in &mut world.pods[..2] {
-        of(pod).alarms = vec![Alarm { kind: "NOSPACE".to_owned(), member: MemberId(1) }];
-        of(pod).members[2].unhealthy = true;
+        report_mut(pod).alarms = vec![Alarm { kind: "NOSPACE".to_owned(), member: MemberId(1) }];
+        report_mut(pod).members[2].unhealthy = true;
     }
     world
 }

@@ -9,7 +9,7 @@ fn shared_with(others: usize) -> World {
     let mut world = at_rest(&three());
     let names = ["main-0", "main-1", "main-2", "other-0", "other-1", "other-2", "other-3", "other-4"];
     for pod in &mut world.pods {
-        of(pod).members = list(&names[..3 + others]);
+        report_mut(pod).members = list(&names[..3 + others]);
     }
     assert_eq!(world.settle(), []);
     world
@@ -52,8 +52,8 @@ fn hibernation_says_why_it_waits_until_it_is_allowed() {
 #[test]
 fn hibernation_counts_only_the_voters_that_are_present() {
     let absences: [Change; 2] = [
-        |world| of(&mut world.pods[2]).members[3].unhealthy = true,
-        |world| drop(of(&mut world.pods[2]).members.remove(3)),
+        |world| report_mut(&mut world.pods[2]).members[3].unhealthy = true,
+        |world| drop(report_mut(&mut world.pods[2]).members.remove(3)),
     ];
     for absence in absences {
         let mut world = shared_with(4);
@@ -114,7 +114,7 @@ fn hibernation_counts_no_voter_that_no_report_shows() {
 fn another_etcds_own_report_does_not_connect_it() {
     let mut other = at_rest(&json!({"replicas": 1}));
     other.etcd.status.members.clear();
-    of(&mut other.pods[0]).id = Some(MemberId(3));
+    report_mut(&mut other.pods[0]).id = Some(MemberId(3));
     let candidate = RelatedEtcd::new(&other.etcd, None, &other.pods, None, None);
     for others in [0, 1] {
         let world = shared_with(others);

@@ -142,7 +142,7 @@ fn voter(ordinal: u32) -> Pod {
     pod
 }
 
-fn of(pod: &mut Pod) -> &mut Report {
+fn report_mut(pod: &mut Pod) -> &mut Report {
     match &mut pod.report_state {
         ReportState::Current(report) => report,
         _ => panic!("{} has no report", pod.name),
@@ -194,7 +194,7 @@ impl World {
             .map(|mut rendered| {
                 let is_budget = rendered.kind == Kind::PodDisruptionBudget;
                 if is_budget {
-                    Hold::of(&budget).apply(&mut rendered, observed.target.pods);
+                    Hold::from_budget(&budget).apply(&mut rendered, observed.target.pods);
                 }
                 let mut object = with_hash(rendered.object);
                 if is_budget {
@@ -255,7 +255,7 @@ impl World {
         else {
             return decided;
         };
-        if Hold::of(object) == Hold::of(self.budget()) {
+        if Hold::from_budget(object) == Hold::from_budget(self.budget()) {
             return decided;
         }
         let status = self.budget()["status"].take();
@@ -329,7 +329,7 @@ fn at_rest(spec: &Value) -> World {
     world.record("9");
     for pod in &mut world.pods {
         pod.created = Some("2026-11-29T20:00:00Z".parse().unwrap());
-        of(pod).members = list(&["main-0", "main-1", "main-2"]);
+        report_mut(pod).members = list(&["main-0", "main-1", "main-2"]);
     }
     assert_eq!(world.settle(), []);
     world

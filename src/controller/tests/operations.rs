@@ -17,7 +17,7 @@ fn carried_out(world: &mut World) -> (Vec<String>, Option<ActionRequest>) {
         assert_eq!(world.settle(), [], "one at a time");
         let (occasion, message) = (request.occasion.clone(), "done".to_owned());
         let kind = request.task.kind().to_owned();
-        of(&mut world.pods[at]).tasks = vec![TaskResult { kind, occasion, message, failed: false }];
+        report_mut(&mut world.pods[at]).tasks = vec![TaskResult { kind, occasion, message, failed: false }];
         assert!(matches!(&world.settle()[..], [Write::RevokeRequests(done)] if done.name == pod.name));
         world.pods[at].task_requested = None;
         asked.push(pod.name.clone());
@@ -56,7 +56,7 @@ fn databases_are_defragmented_on_schedule_and_on_request() {
 fn full_databases_are_defragmented_before_a_person_is_asked() {
     let mut world = world();
     for pod in &mut world.pods {
-        of(pod).alarms = vec![Alarm { kind: "NOSPACE".to_owned(), member: MemberId(1) }];
+        report_mut(pod).alarms = vec![Alarm { kind: "NOSPACE".to_owned(), member: MemberId(1) }];
     }
     world.etcd.status = world.decide().status;
     assert!(
@@ -160,7 +160,7 @@ fn cancelled_operation_ends_after_the_member_at_work() {
     assert_eq!(world.settle(), []);
     assert_eq!(world.operation("a").0, "InProgress");
     let (kind, occasion, message) = (String::new(), request.occasion.clone(), "done".to_owned());
-    of(&mut world.pods[1]).tasks = vec![TaskResult { kind, occasion, message, failed: false }];
+    report_mut(&mut world.pods[1]).tasks = vec![TaskResult { kind, occasion, message, failed: false }];
     assert!(matches!(&world.settle()[..], [Write::RevokeRequests(_)]));
     assert_eq!(world.operation("a").0, "Cancelled");
 }
@@ -224,7 +224,8 @@ fn replacement_goes_on_once_the_removal_has_begun() {
     world.tasks = Some(Vec::new());
     assert_eq!(world.settle(), []);
     assert!(!world.operation("a").1.contains("kubectl delete"), "its data may still be needed");
-    of(&mut world.pods[0]).eviction = Some(crate::member::Eviction { member: MemberId(1), waiting: None });
+    report_mut(&mut world.pods[0]).eviction =
+        Some(crate::member::Eviction { member: MemberId(1), waiting: None });
     assert_eq!(world.settle(), []);
     let (state, message) = world.operation("a");
     assert!(
@@ -246,13 +247,13 @@ fn definition_of_tasks_has_every_kind_and_no_other() {
 #[test]
 fn failed_defragmentation_of_a_full_database_is_repeated_once() {
     let mut world = world();
-    of(&mut world.pods[0]).alarms = vec![Alarm { kind: "NOSPACE".to_owned(), member: MemberId(0) }];
+    report_mut(&mut world.pods[0]).alarms = vec![Alarm { kind: "NOSPACE".to_owned(), member: MemberId(0) }];
     for _ in 0..20 {
         let Some(Write::RequestTask(seen, ActionRequest { occasion, task })) = world.settle().pop() else {
             continue;
         };
         let pod = world.pods.iter_mut().find(|pod| pod.name == seen.name).unwrap();
-        of(pod).tasks = vec![TaskResult {
+        report_mut(pod).tasks = vec![TaskResult {
             kind: task.kind().to_owned(),
             occasion,
             message: "broken pipe".to_owned(),
@@ -279,7 +280,7 @@ fn member_without_room_to_return_is_not_removed() {
 fn leader_of_an_earlier_term_is_shown_as_a_voter() {
     let mut pods = [voter(0), voter(1)];
     for (pod, term) in pods.iter_mut().zip([7, 8]) {
-        (of(pod).role, pod.stamp.term) = (Some(Role::Leader), Some(term));
+        (report_mut(pod).role, pod.stamp.term) = (Some(Role::Leader), Some(term));
     }
     assert_eq!(pods.each_ref().map(|pod| pod.role_among(&pods)), [Some(Role::Voter), Some(Role::Leader)]);
 }

@@ -183,8 +183,8 @@ fn backed_up_world() -> World {
     world.record("9");
     for pod in &mut world.pods {
         pod.backup = Some(BackupReport::default());
-        of(pod).members = list(&["main-0", "main-1", "main-2"]);
-        of(pod).holds_v2 = Some(false);
+        report_mut(pod).members = list(&["main-0", "main-1", "main-2"]);
+        report_mut(pod).holds_v2 = Some(false);
     }
     world.tasks = Some(Vec::new());
     assert_eq!(world.settle(), []);
@@ -279,7 +279,7 @@ fn members_that_leave_are_not_wanted_again_before_a_hibernation() {
 #[test]
 fn no_snapshot_is_taken_while_another_minor_cannot_read_a_log() {
     let mut world = backed_up_world();
-    of(&mut world.pods[1]).holds_v2 = Some(true);
+    report_mut(&mut world.pods[1]).holds_v2 = Some(true);
     world.etcd.spec.etcd.image = Some("etcd:v3.7.1".to_owned());
     assert_eq!(world.settle(), []);
     assert!(world.condition("AllMembersUpdated").2.contains("the log of main-1 holds what etcd 3.5 wrote"));

@@ -12,10 +12,10 @@ fn each_recommendation_needs_its_evidence() {
     sound.etcd.spec.security = serde_json::from_value(json!({"tls": {}, "authentication": {}})).unwrap();
     sound.uses(&json!({"memoryBytes": 100 << 20}));
     for pod in &mut sound.pods {
-        of(pod).etcd_version = Some("3.6.12".to_owned());
+        report_mut(pod).etcd_version = Some("3.6.12".to_owned());
         pod.node = Some(pod.name.clone());
     }
-    let found = |world: &World| recommend(world, &Target::of(&world.etcd), &world.etcd.status);
+    let found = |world: &World| recommend(world, &Target::from_etcd(&world.etcd), &world.etcd.status);
     assert_eq!(found(&sound), []);
     let cases: [(&str, &str, Change); 10] = [
         ("UsersNotIsolated", "etcd:v3.6.14", |world| {
@@ -24,10 +24,10 @@ fn each_recommendation_needs_its_evidence() {
             world.etcd.spec.security = serde_json::from_value(users).unwrap();
         }),
         ("KnownDataFault", "etcd:v3.5.26", |world| {
-            of(&mut world.pods[1]).etcd_version = Some("3.5.21".to_owned());
+            report_mut(&mut world.pods[1]).etcd_version = Some("3.5.21".to_owned());
         }),
         ("QuotaNearlyFull", r#""storageCapacity":"32Gi""#, |world| {
-            of(&mut world.pods[1]).quota_used = Some(80);
+            report_mut(&mut world.pods[1]).quota_used = Some(80);
         }),
         ("VotersOnOneNode", "DoNotSchedule", |world| {
             world.pods[1].node = Some("main-0".to_owned());
@@ -69,9 +69,9 @@ fn expiring_certificate_leads_to_its_own_secret() {
         ("ssl-checked/client/tls", "server"),
         ("ssl-checked/client/client", "client"),
     ] {
-        of(&mut world.pods[0]).expiring =
+        report_mut(&mut world.pods[0]).expiring =
             Some(crate::member::Expiring { file: format!("/var/etcd/{file}.crt"), at: String::new() });
-        let found = recommend(&world, &Target::of(&world.etcd), &world.etcd.status);
+        let found = recommend(&world, &Target::from_etcd(&world.etcd), &world.etcd.status);
         assert!(
             found.iter().any(|it| it.command.contains(&format!("patch secret {secret} "))),
             "{file}: {found:?}"
@@ -88,11 +88,11 @@ fn member_without_node_and_data_is_lost_only_once() {
             world.pods[*ordinal].placement = Placement::Lost;
         }
         for ordinal in without_data {
-            of(&mut world.pods[*ordinal]).waiting = waits(WaitReason::DataLost);
+            report_mut(&mut world.pods[*ordinal]).waiting = waits(WaitReason::DataLost);
         }
         world.etcd.status.conditions.clear();
         world.etcd.status.members.truncate(members);
-        let found = recommend(&world, &Target::of(&world.etcd), &world.etcd.status);
+        let found = recommend(&world, &Target::from_etcd(&world.etcd), &world.etcd.status);
         found.into_iter().find(|it| it.kind == "QuorumLost").map(|it| it.action)
     };
     assert!(advise(&[1, 2], &[1], 3).unwrap().contains("a surviving member"));

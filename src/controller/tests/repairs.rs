@@ -12,7 +12,7 @@ fn among(replicas: u32, voters: &[&str]) -> World {
     world.record("9");
     for pod in &mut world.pods {
         pod.created = Some("2026-11-29T20:00:00Z".parse().unwrap());
-        of(pod).members = list(voters);
+        report_mut(pod).members = list(voters);
     }
     assert_eq!(world.settle(), []);
     world
@@ -32,7 +32,7 @@ fn silence_node(world: &mut World, at: usize) {
 
 fn list_as_unhealthy(world: &mut World, at: usize) {
     for pod in &mut world.pods {
-        of(pod).members[at].unhealthy = true;
+        report_mut(pod).members[at].unhealthy = true;
     }
 }
 
@@ -44,8 +44,8 @@ fn lose_node(world: &mut World, at: usize) {
 fn stop_etcd(world: &mut World, at: usize, why: WaitReason) {
     let pod = &mut world.pods[at];
     pod.is_ready = false;
-    of(pod).role = None;
-    of(pod).waiting = waits(why);
+    report_mut(pod).role = None;
+    report_mut(pod).waiting = waits(why);
     list_as_unhealthy(world, at);
 }
 
@@ -68,10 +68,10 @@ fn carry_out_eviction(world: &mut World) {
     let writes = world.settle();
     let [Write::RequestEviction(asked, request)] = &writes[..] else { panic!("{writes:?}") };
     for pod in world.pods.iter_mut().filter(|pod| pod.is_ready) {
-        of(pod).members.retain(|member| member.id != request.member);
+        report_mut(pod).members.retain(|member| member.id != request.member);
         if pod.name == asked.name {
             pod.eviction_requested = Some(request.member);
-            of(pod).eviction = Some(Eviction { member: request.member, waiting: None });
+            report_mut(pod).eviction = Some(Eviction { member: request.member, waiting: None });
         }
     }
 }
@@ -173,7 +173,8 @@ fn new_volume_is_not_advised_for_a_low_quota() {
     let mut world = at_rest(&three());
     world.uses(&json!({"databaseBytes": 9_u64 << 30}));
     stop_etcd(&mut world, 2, WaitReason::Space);
-    of(&mut world.pods[2]).waiting.as_mut().unwrap().message = "raise it in spec.etcd.quota".to_owned();
+    report_mut(&mut world.pods[2]).waiting.as_mut().unwrap().message =
+        "raise it in spec.etcd.quota".to_owned();
     let message = world.condition("Stalled").2;
     assert!(message.contains("spec.etcd.quota") && !message.contains("--delete-volume"), "{message}");
 }
@@ -182,7 +183,7 @@ fn new_volume_is_not_advised_for_a_low_quota() {
 fn voter_that_the_leader_reaches_is_not_removed_as_dead() {
     let mut world = at_rest(&three());
     silence_node(&mut world, 2);
-    of(&mut world.pods[1]).members[2].unhealthy = true;
+    report_mut(&mut world.pods[1]).members[2].unhealthy = true;
     world.pods[1].is_terminating = true;
     request_new_volume(&mut world, 2);
     assert!(!evicts(&mut world), "one of two voters would be left");
@@ -249,7 +250,7 @@ fn replacement_is_cancelled_only_while_its_member_is_listed() {
         world.settle();
         assert_eq!(world.operation("a").0, "InProgress");
         if has_left {
-            of(&mut world.pods[0]).members.remove(1);
+            report_mut(&mut world.pods[0]).members.remove(1);
         }
         world.pass(2);
         world.settle();
@@ -389,7 +390,7 @@ fn refusal_names_a_new_volume_before_the_kubelet_notices_the_failing_disk() {
     pod.removal_requested = Some(request.member);
     pod.is_ready = true;
     pod.stamp.disk_fails = true;
-    of(pod).volume = Volume::Unreadable("Read-only file system".to_owned());
+    report_mut(pod).volume = Volume::Unreadable("Read-only file system".to_owned());
     world.settle();
     let message = &world.etcd.status.operations[0].message;
     assert!(message.contains("by itself") && message.contains("--delete-volume"), "{message}");
@@ -415,9 +416,9 @@ fn further_pvcs_are_tried_before_a_backup() {
         world.last_claimed_ordinal = Some(last_claimed_ordinal);
         let pod = &mut world.pods[0];
         pod.stamp.disk_fails = true;
-        of(pod).volume = Volume::Unreadable("Input/output error".to_owned());
-        of(pod).id = Some(MemberId(0));
-        of(pod).waiting = waits(WaitReason::Configuration);
+        report_mut(pod).volume = Volume::Unreadable("Input/output error".to_owned());
+        report_mut(pod).id = Some(MemberId(0));
+        report_mut(pod).waiting = waits(WaitReason::Configuration);
 
         world.settle();
 
@@ -431,9 +432,9 @@ fn created_over(spec: &Value, stored: u32) -> World {
     let mut world = World::new(spec);
     let pod = &mut world.pods[0];
     pod.stamp.stored_replicas = Some(stored);
-    of(pod).volume = Volume::Data { member: MemberId(0), cluster: ClusterId(9), starts: 1 };
-    of(pod).id = Some(MemberId(0));
-    of(pod).waiting = waits(WaitReason::DataLost);
+    report_mut(pod).volume = Volume::Data { member: MemberId(0), cluster: ClusterId(9), starts: 1 };
+    report_mut(pod).id = Some(MemberId(0));
+    report_mut(pod).waiting = waits(WaitReason::DataLost);
     world
 }
 
@@ -480,8 +481,8 @@ fn older_member_list_does_not_outvote_those_that_fit() {
     let mut world = created_over(&three(), 2);
     for pod in &mut world.pods[1..] {
         let member = MemberId(pod.ordinal.into());
-        of(pod).volume = Volume::Data { member, cluster: ClusterId(9), starts: 1 };
-        of(pod).waiting = waits(WaitReason::Unhealthy);
+        report_mut(pod).volume = Volume::Data { member, cluster: ClusterId(9), starts: 1 };
+        report_mut(pod).waiting = waits(WaitReason::Unhealthy);
     }
     let status = settled_status(&mut world);
     assert!(!status.contains("--replicas=2"), "{status}");
@@ -491,7 +492,7 @@ fn older_member_list_does_not_outvote_those_that_fit() {
 fn scale_in_drops_a_learner_without_data() {
     let mut world = created_over(&three(), 1);
     // It was added as a learner, and never started.
-    of(&mut world.pods[1]).id = Some(MemberId(1));
+    report_mut(&mut world.pods[1]).id = Some(MemberId(1));
     let status = settled_status(&mut world);
     world.etcd.spec.replicas = 1;
 
@@ -503,7 +504,7 @@ fn scale_in_drops_a_learner_without_data() {
 fn bootstrap_from_a_backup_gets_no_advice_to_scale_in() {
     let mut world = created_over(&three(), 1);
     world.etcd.status.bootstrap_attempt = Some(1);
-    of(&mut world.pods[0]).waiting = waits(WaitReason::CatchingUp);
+    report_mut(&mut world.pods[0]).waiting = waits(WaitReason::CatchingUp);
     let status = settled_status(&mut world);
     assert!(!status.contains("kubectl scale"), "{status}");
 }
@@ -511,7 +512,7 @@ fn bootstrap_from_a_backup_gets_no_advice_to_scale_in() {
 #[test]
 fn scaling_is_not_advised_while_a_join_freezes_the_replicas() {
     let mut world = created_over(&joining(), 5);
-    of(&mut world.pods[0]).waiting = waits(WaitReason::Unreachable);
+    report_mut(&mut world.pods[0]).waiting = waits(WaitReason::Unreachable);
     let status = settled_status(&mut world);
     assert!(!status.contains("kubectl scale"), "{status}");
 }
@@ -520,7 +521,8 @@ fn scaling_is_not_advised_while_a_join_freezes_the_replicas() {
 fn foreign_data_decides_no_size() {
     let mut world = among(1, &["main-0"]);
     stop_etcd(&mut world, 0, WaitReason::ForeignData);
-    of(&mut world.pods[0]).volume = Volume::Data { member: MemberId(7), cluster: ClusterId(8), starts: 1 };
+    report_mut(&mut world.pods[0]).volume =
+        Volume::Data { member: MemberId(7), cluster: ClusterId(8), starts: 1 };
     world.pods[0].stamp.stored_replicas = Some(3);
     let status = settled_status(&mut world);
     assert!(!status.contains("kubectl scale"), "{status}");
@@ -532,7 +534,7 @@ fn scaling_is_named_before_an_agents_advice_to_recover() {
     for at in 0..2 {
         stop_etcd(&mut world, at, WaitReason::RolledBack);
         world.pods[at].stamp.stored_replicas = Some(3);
-        of(&mut world.pods[at]).waiting.as_mut().unwrap().message =
+        report_mut(&mut world.pods[at]).waiting.as_mut().unwrap().message =
             "go on without it: etcd-warden recover main -n shop".to_owned();
     }
     world.settle();
@@ -546,7 +548,7 @@ fn scaling_back_promises_no_data_if_all_volumes_are_empty() {
     let mut world = at_rest(&three());
     for at in 0..3 {
         stop_etcd(&mut world, at, WaitReason::DataLost);
-        of(&mut world.pods[at]).volume = Volume::Empty;
+        report_mut(&mut world.pods[at]).volume = Volume::Empty;
     }
     world.etcd.spec.replicas = 1;
     world.settle();
@@ -579,9 +581,9 @@ fn scale_in_takes_effect_with_a_quorum_of_the_volumes() {
     let mut world = created_over(&json!({"replicas": 5}), 3);
     let pod = &mut world.pods[2];
     pod.stamp.stored_replicas = Some(3);
-    of(pod).volume = Volume::Data { member: MemberId(2), cluster: ClusterId(9), starts: 1 };
-    of(pod).id = Some(MemberId(2));
-    of(pod).waiting = waits(WaitReason::DataLost);
+    report_mut(pod).volume = Volume::Data { member: MemberId(2), cluster: ClusterId(9), starts: 1 };
+    report_mut(pod).id = Some(MemberId(2));
+    report_mut(pod).waiting = waits(WaitReason::DataLost);
 
     let status = settled_status(&mut world);
     world.etcd.spec.replicas = 3;
@@ -619,7 +621,7 @@ fn waiting_operation_advises_no_refused_replacement() {
 fn unreadable_data_is_not_called_lost() {
     let mut world = among(1, &["main-0"]);
     stop_etcd(&mut world, 0, WaitReason::DataLost);
-    of(&mut world.pods[0]).volume = Volume::Unreadable("Permission denied".to_owned());
+    report_mut(&mut world.pods[0]).volume = Volume::Unreadable("Permission denied".to_owned());
 
     let status = settled_status(&mut world);
 

@@ -49,10 +49,12 @@ fn rollout_waits_if_quorum_is_at_risk() {
         ("main-1 is not ready", |world| {
             (world.pods[1].is_ready, world.pods[2].is_ready) = (false, false);
         }),
-        ("because of Unhealthy", |world| of(&mut world.pods[1]).waiting = waits(WaitReason::Unhealthy)),
-        ("(src-0) is a learner", |world| of(&mut world.pods[1]).members[3].learner = true),
+        ("because of Unhealthy", |world| {
+            report_mut(&mut world.pods[1]).waiting = waits(WaitReason::Unhealthy)
+        }),
+        ("(src-0) is a learner", |world| report_mut(&mut world.pods[1]).members[3].learner = true),
         ("src-0 (3) is not healthy", |world| {
-            of(&mut world.pods[1]).members[3].unhealthy = true;
+            report_mut(&mut world.pods[1]).members[3].unhealthy = true;
             world.make();
         }),
         ("the Etcd other/main", |world| {
@@ -66,7 +68,9 @@ fn rollout_waits_if_quorum_is_at_risk() {
                 ..RelatedEtcd::default()
             });
         }),
-        ("more than one minor away", |world| of(&mut world.pods[1]).etcd_version = Some("3.4.9".to_owned())),
+        ("more than one minor away", |world| {
+            report_mut(&mut world.pods[1]).etcd_version = Some("3.4.9".to_owned())
+        }),
         ("has not been seen by its controller", |world| {
             let set = world.objects.iter_mut().find(|object| object.kind == Kind::StatefulSet).unwrap();
             set.object["metadata"]["generation"] = 2.into();
@@ -95,7 +99,7 @@ fn changed_ca_restarts_members_one_by_one() {
     let mut world = World::running(&three());
     world.record("9");
     for at in [0, 2] {
-        of(&mut world.pods[at]).ca_changed = true;
+        report_mut(&mut world.pods[at]).ca_changed = true;
     }
     let steps = world.settle();
     assert!(
@@ -109,7 +113,7 @@ fn leader_with_changed_ca_is_restarted_last() {
     let mut world = World::running(&three());
     world.record("9");
     world.settle();
-    of(&mut world.pods[0]).ca_changed = true;
+    report_mut(&mut world.pods[0]).ca_changed = true;
     assert_eq!(replaced(&mut world), None);
     let (status, _, message) = world.condition("AllMembersUpdated");
     assert!(
@@ -129,9 +133,9 @@ fn leader_with_changed_ca_is_restarted_last() {
         "{later:?}"
     );
     for at in [1, 2] {
-        of(&mut world.pods[at]).ca_changed = true;
+        report_mut(&mut world.pods[at]).ca_changed = true;
         assert_eq!(replaced(&mut world), Some(format!("main-{at}")));
-        let back = of(&mut world.pods[at]);
+        let back = report_mut(&mut world.pods[at]);
         (back.ca_changed, back.started) = (false, "2026-11-29T20:11:00Z".to_owned());
     }
     assert_eq!(replaced(&mut world).as_deref(), Some("main-0"), "the leader last");
@@ -142,13 +146,13 @@ fn member_that_reaches_no_other_is_replaced_first() {
     let mut world = World::running(&three());
     world.record("9");
     world.pods.iter_mut().for_each(|pod| pod.revision = "main-old".to_owned());
-    of(&mut world.pods[1]).members[0].unhealthy = true;
+    report_mut(&mut world.pods[1]).members[0].unhealthy = true;
     assert_eq!(replaced(&mut world), None, "the fault may be that of main-0");
-    for member in &mut of(&mut world.pods[1]).members {
+    for member in &mut report_mut(&mut world.pods[1]).members {
         member.unhealthy = member.name != "main-1";
     }
     assert_eq!(replaced(&mut world).as_deref(), Some("main-1"));
-    of(&mut world.pods[2]).members[0].unhealthy = true;
+    report_mut(&mut world.pods[2]).members[0].unhealthy = true;
     assert_eq!(replaced(&mut world), None, "another member confirms it");
 }
 
@@ -168,11 +172,11 @@ fn stopped_pod_is_replaced_while_others_are_unhealthy() {
 fn broken_member_is_replaced_first() {
     let broken: [Change; 3] = [
         |world| {
-            let report = of(&mut world.pods[1]);
+            let report = report_mut(&mut world.pods[1]);
             (report.role, report.waiting) = (None, waits(WaitReason::Configuration));
         },
         |world| {
-            let report = of(&mut world.pods[1]);
+            let report = report_mut(&mut world.pods[1]);
             (report.role, report.waiting) = (None, waits(WaitReason::EtcdCrashLooping));
         },
         |_| {},
@@ -185,7 +189,7 @@ fn broken_member_is_replaced_first() {
         hinder(&mut world);
         world.pods[1].is_ready = false;
         // Another member reports it as unhealthy.
-        of(&mut world.pods[0]).members[1].unhealthy = true;
+        report_mut(&mut world.pods[0]).members[1].unhealthy = true;
         world.pods.iter_mut().for_each(|pod| pod.revision = "main-old".to_owned());
         assert_eq!(replaced(&mut world).as_deref(), Some("main-1"), "{at}");
         // If another member isn't ready either, only a pod that runs no etcd can be replaced.
@@ -196,7 +200,7 @@ fn broken_member_is_replaced_first() {
     let mut world = World::running(&three());
     world.record("9");
     for at in [1, 2] {
-        let report = of(&mut world.pods[at]);
+        let report = report_mut(&mut world.pods[at]);
         (report.role, report.waiting) = (None, waits(WaitReason::EtcdCrashLooping));
         world.pods[at].is_ready = false;
     }
@@ -205,13 +209,13 @@ fn broken_member_is_replaced_first() {
     // An unhealthy member isn't upgraded by more than one minor version either.
     let mut world = World::running(&three());
     world.record("9");
-    of(&mut world.pods[1]).etcd_version = Some("3.4.9".to_owned());
+    report_mut(&mut world.pods[1]).etcd_version = Some("3.4.9".to_owned());
     (world.pods[1].is_ready, world.pods[1].revision) = (false, "main-old".to_owned());
     assert_eq!(replaced(&mut world), None);
 
     let mut alone = World::running(&json!({"replicas": 1}));
     alone.record("9");
-    let report = of(&mut alone.pods[0]);
+    let report = report_mut(&mut alone.pods[0]);
     (report.role, report.waiting) = (None, waits(WaitReason::EtcdCrashLooping));
     (alone.pods[0].is_ready, alone.pods[0].revision) = (false, "main-old".to_owned());
     assert_eq!(replaced(&mut alone).as_deref(), Some("main-0"));
@@ -223,7 +227,7 @@ fn pod_with_permit_is_replaced_only_if_etcd_fails() {
     world.pods.iter_mut().for_each(|pod| pod.revision = "main-old".to_owned());
     assert_eq!(replaced(&mut world), None);
     assert!(world.condition("AllMembersUpdated").2.starts_with("waits: main-0"));
-    of(&mut world.pods[1]).waiting = waits(WaitReason::EtcdCrashLooping);
+    report_mut(&mut world.pods[1]).waiting = waits(WaitReason::EtcdCrashLooping);
     assert_eq!(replaced(&mut world).as_deref(), Some("main-1"));
 }
 
@@ -240,7 +244,7 @@ fn image_is_kept_until_next_one_can_read_all_logs() {
     };
     world.etcd.spec.etcd.image = Some("etcd:v3.7.3".to_owned());
     let report_v2_entries = |pods: &mut [Pod], holds: [Option<bool>; 3]| {
-        pods.iter_mut().zip(holds).for_each(|(pod, holds)| of(pod).holds_v2 = holds);
+        pods.iter_mut().zip(holds).for_each(|(pod, holds)| report_mut(pod).holds_v2 = holds);
     };
     for (holds, expected) in [
         ([None, None, None], "main-0 has not reported yet"),
@@ -277,7 +281,7 @@ fn image_is_kept_until_next_one_can_read_all_logs() {
     world.pods.iter_mut().for_each(|pod| pod.revision = "main-old".to_owned());
     assert_eq!(replaced(&mut world).as_deref(), Some("main-2"));
     // Members with etcd 3.7 don't report whether their log holds entries of 3.5.
-    of(&mut world.pods[2]).holds_v2 = None;
+    report_mut(&mut world.pods[2]).holds_v2 = None;
     world.make();
     assert_eq!(image(&world), "etcd:v3.7.3");
 }

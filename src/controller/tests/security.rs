@@ -130,7 +130,7 @@ fn no_member_restarts_with_secrets_of_a_ca_that_the_others_have_not_read() {
         world.record("9");
         world.make();
         for (at, pod) in world.pods.iter_mut().enumerate() {
-            of(pod).members = list(
+            report_mut(pod).members = list(
                 &["main-0", "main-1", "main-2"][..replicas]
                     .iter()
                     .chain(&["src-0", "src-1"][..members - replicas])
@@ -239,7 +239,7 @@ fn only_an_etcd_with_members_keeps_authentication_off() {
         write_secrets(&mut world);
         for pod in &mut world.pods {
             pod.security.authentication = Some(Authentication::Disabled);
-            of(pod).members = list(&["main-0", "main-1", "main-2"]);
+            report_mut(pod).members = list(&["main-0", "main-1", "main-2"]);
         }
         world.related_etcds = vec![super::RelatedEtcd { members, ..Default::default() }];
         let status = world.decide().status;

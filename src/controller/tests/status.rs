@@ -33,7 +33,7 @@ fn a_cluster_is_recorded_once_it_has_quorum() {
 #[test]
 fn clusters_that_differ_are_never_recorded() {
     let mut world = World::running(&three());
-    of(&mut world.pods[1]).cluster = Some(ClusterId(8));
+    report_mut(&mut world.pods[1]).cluster = Some(ClusterId(8));
     assert_eq!(world.settle(), []);
     let (status, _, message) = world.condition("ClusterIDMismatch");
     assert_eq!(status, "True");
@@ -46,15 +46,23 @@ fn join_completes_only_with_proof() {
         ("2/3 joined; main-1: because of Unreachable", |world| {
             world.pods[1] = pod(1, Report { waiting: waits(WaitReason::Unreachable), ..report(1) });
         }),
-        ("main-1 is being joined", |world| of(&mut world.pods[1]).role = Some(Role::Learner)),
+        ("main-1 is being joined", |world| report_mut(&mut world.pods[1]).role = Some(Role::Learner)),
         ("main-1 is being joined", |world| world.pods[1].is_ready = false),
         ("main-1 has no pod yet", |world| drop(world.pods.remove(1))),
-        ("the members don't report one cluster", |world| of(&mut world.pods[1]).cluster = Some(ClusterId(8))),
+        ("the members don't report one cluster", |world| {
+            report_mut(&mut world.pods[1]).cluster = Some(ClusterId(8))
+        }),
         ("has not: the source's src-0", |world| {
-            world.pods.iter_mut().for_each(|pod| of(pod).members = list(&["main-0", "main-1", "main-2"]));
+            world
+                .pods
+                .iter_mut()
+                .for_each(|pod| report_mut(pod).members = list(&["main-0", "main-1", "main-2"]));
         }),
         ("has not: main-2 as a voter", |world| {
-            world.pods.iter_mut().for_each(|pod| of(pod).members = list(&["main-0", "main-1", "src-0"]));
+            world
+                .pods
+                .iter_mut()
+                .for_each(|pod| report_mut(pod).members = list(&["main-0", "main-1", "src-0"]));
         }),
     ];
     for (expected, hinder) in breaks {
@@ -140,13 +148,13 @@ fn other_voters_are_kept_until_member_list_changes() {
     let mut world = World::running(&three());
     world.settle();
     for pod in &mut world.pods {
-        of(pod).members[3].learner = true;
+        report_mut(pod).members[3].learner = true;
     }
     assert_eq!(others(&world), [""; 0], "a learner has no vote");
     let mut world = World::running(&three());
     world.settle();
     for pod in &mut world.pods {
-        *of(pod) = Report { waiting: waits(WaitReason::Removed), ..report(pod.ordinal) };
+        *report_mut(pod) = Report { waiting: waits(WaitReason::Removed), ..report(pod.ordinal) };
     }
     assert_eq!(others(&world), [""; 0], "whose members are all removed has no part in it any more");
 }
@@ -176,7 +184,7 @@ fn alarm_has_its_own_condition() {
         ("NOSPACE", "NoSpace", "defragment their databases"),
         ("CORRUPT", "MembersDiffer", "etcdctl alarm disarm"),
     ] {
-        of(&mut world.pods[2]).alarms = vec![alarm(kind)];
+        report_mut(&mut world.pods[2]).alarms = vec![alarm(kind)];
         let decision = world.decide();
         assert_eq!(decision.status.ready, Some(false));
         let found = decision.status.condition("Writable").unwrap();
@@ -192,7 +200,7 @@ fn ready_pods_without_quorum_prove_no_quorum() {
     let mut world = World::running(&three());
     world.record("9");
     for pod in &mut world.pods {
-        of(pod).waiting = waits(WaitReason::Unhealthy);
+        report_mut(pod).waiting = waits(WaitReason::Unhealthy);
     }
     let (status, reason, _) = world.condition("Ready");
     assert_eq!((status.as_str(), reason.as_str()), ("False", "QuorumLost"));
@@ -208,7 +216,7 @@ fn dead_other_voters_are_named_and_count_as_lost() {
         budget.object["spec"]["minAvailable"].clone()
     };
     assert_eq!(least(&world), 2);
-    of(&mut world.pods[1]).members[3].unhealthy = true;
+    report_mut(&mut world.pods[1]).members[3].unhealthy = true;
     world.settle();
     assert_eq!(least(&world), 3, "3 of 4 voters are a quorum");
     let (status, _, message) = world.condition("Ready");
@@ -274,8 +282,8 @@ fn each_member_has_its_own_event() {
 #[test]
 fn event_omits_member_role_while_it_is_unknown() {
     let mut world = World::running(&three());
-    of(&mut world.pods[1]).role = Some(Role::Learner);
-    of(&mut world.pods[2]).role = None;
+    report_mut(&mut world.pods[1]).role = Some(Role::Learner);
+    report_mut(&mut world.pods[2]).role = None;
     let events = world.decide().events;
     let added = events.iter().filter(|event| event.reason == "MemberAdded").map(|event| event.text.as_str());
     let added: Vec<&str> = added.collect();
@@ -341,7 +349,7 @@ fn newest_recoverable_moment_decides_whether_backups_are_ready() {
 #[test]
 fn volumes_have_a_condition() {
     let mut world = World::running(&three());
-    of(&mut world.pods[1]).volume = Volume::Unreadable("half a log".to_owned());
+    report_mut(&mut world.pods[1]).volume = Volume::Unreadable("half a log".to_owned());
     let (status, _, message) = world.condition("DataVolumesReady");
     assert_eq!((status.as_str(), message.as_str()), ("False", "the volume of main-1: half a log"));
     world.pods[1].report_state = ReportState::Missing;
@@ -377,7 +385,7 @@ fn the_highest_number_of_starts_is_kept() {
         crate::member::Starts::read(config.object["data"]["starts.json"].as_str().unwrap()).unwrap()
     };
     let set = |world: &mut World, number| {
-        of(&mut world.pods[1]).volume =
+        report_mut(&mut world.pods[1]).volume =
             Volume::Data { member: MemberId(1), cluster: ClusterId(9), starts: number };
         // Storing the number doesn't count as an update.
         assert_eq!(world.decide().status.phase.as_deref(), Some("Running"));

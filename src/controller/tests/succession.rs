@@ -23,7 +23,8 @@ fn inspect(world: &mut World, logs: [Option<(u64, u64)>; 3]) -> Option<String> {
             }
             let last = logs[pod.ordinal as usize].map(|(term, index)| LastEntry { term, index }.to_string());
             let (kind, failed) = (task.kind().to_owned(), last.is_none());
-            of(pod).tasks = vec![TaskResult { kind, occasion, message: last.unwrap_or_default(), failed }];
+            report_mut(pod).tasks =
+                vec![TaskResult { kind, occasion, message: last.unwrap_or_default(), failed }];
         }
     }
     None
@@ -50,7 +51,7 @@ fn recovery_ends_if_the_quorum_or_more_data_returns() {
         assert_eq!(inspect(&mut world, [Some((2, 90)), Some((2, 80)), None]).as_deref(), Some("main-0"));
         world.pods[1].is_ready = has_quorum;
         let occasion = world.pods[0].task_requested.clone().unwrap();
-        of(&mut world.pods[0]).tasks =
+        report_mut(&mut world.pods[0]).tasks =
             vec![TaskResult { kind: "prepare".to_owned(), occasion, message: String::new(), failed: false }];
         assert!(
             matches!(&world.settle()[..], [Write::RevokeRequests(pod)] if pod.name == "main-0"),

@@ -36,7 +36,7 @@ fn upgrade_waits_for_its_turn_and_the_window_only() {
     let ends: [Change; 3] = [
         |world| (world.upgrade_waits, world.etcd.spec.maintenance_window) = (None, None),
         |world| world.etcd.generation += 1,
-        |world| of(&mut world.pods[1]).ca_changed = true,
+        |world| report_mut(&mut world.pods[1]).ca_changed = true,
     ];
     for ((wait, why), end) in waits.into_iter().flat_map(|wait| ends.map(|end| (wait, end))) {
         let mut world = upgraded(wait);

@@ -57,7 +57,7 @@ impl Salvage {
         let mut found = Vec::new();
         for root in open(path, suspects)?.1 {
             let (pages, _) = open(path, suspects)?;
-            let survey = Survey::of(&pages, Some(root));
+            let survey = Survey::from_pages(&pages, Some(root));
             if survey.is_intact() {
                 found.push(Self::complete(pages, survey)?);
             }
@@ -194,7 +194,7 @@ impl Salvage {
 /// Reads the buckets apart from `key`. The inner error is the number of a damaged page.
 pub(super) fn read_buckets(path: &Path, suspects: Suspects) -> io::Result<Result<Buckets, u64>> {
     let (pages, roots) = open(path, suspects)?;
-    Ok(roots.first().map_or(Err(0), |root| Buckets::of(&pages, *root)))
+    Ok(roots.first().map_or(Err(0), |root| Buckets::read(&pages, *root)))
 }
 
 fn open(path: &Path, suspects: Suspects) -> io::Result<(Pages, Vec<Root>)> {
@@ -218,12 +218,12 @@ fn guess_page_size(file: &File) -> usize {
 
 /// Follows the newer root. If that leads nowhere, it follows the older one, which lacks only the last transaction.
 fn survey(pages: &Pages, roots: &[Root], is_behind_older_root: bool) -> Survey {
-    let mut survey = Survey::of(pages, roots.first().copied());
+    let mut survey = Survey::from_pages(pages, roots.first().copied());
     let mut is_newest = roots.len() == 2 && !is_behind_older_root;
     if let [newer, older] = roots
         && survey.is_rootless()
         && older.page != newer.page
-        && let mut earlier = Survey::of(pages, Some(*older))
+        && let mut earlier = Survey::from_pages(pages, Some(*older))
         && !earlier.is_rootless()
     {
         earlier.lost.append(&mut survey.lost);

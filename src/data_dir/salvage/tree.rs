@@ -22,7 +22,7 @@ pub(crate) struct Buckets {
 
 impl Buckets {
     /// Reads them alone. The error is the number of a damaged page.
-    pub(super) fn of(pages: &Pages, root: Root) -> Result<Self, u64> {
+    pub(super) fn read(pages: &Pages, root: Root) -> Result<Self, u64> {
         let (mut walker, names) = Walker::begin(pages, Some(root));
         let buckets = walker.read_buckets(&names);
         walker.lost.first().map_or(Ok(buckets), |page| Err(*page))
@@ -109,7 +109,7 @@ struct Walker<'a> {
 
 impl Survey {
     /// Without a root, everything is a gap.
-    pub(super) fn of(pages: &Pages, root: Option<Root>) -> Self {
+    pub(super) fn from_pages(pages: &Pages, root: Option<Root>) -> Self {
         let (mut walker, names) = Walker::begin(pages, root);
         let buckets = walker.read_buckets(&names);
         let mut changes = Changes {
@@ -239,7 +239,7 @@ impl Visitor for Names<'_> {
             let inline = Extent { at: extent.at + (entry.place.end - length) as u64, length };
             // The header of an empty bucket has many zeros, but never a sector of them.
             let is_intact = entry.is_bucket && (length <= HEADER || !self.pages.is_suspect(entry, page));
-            Some((entry.key.to_vec(), (Tree::of(entry.value).filter(|_| is_intact)?, inline)))
+            Some((entry.key.to_vec(), (Tree::parse(entry.value).filter(|_| is_intact)?, inline)))
         };
         let starts: Option<Vec<_>> = entries.iter().map(start).collect();
         starts.filter(|starts| !starts.is_empty()).map(|starts| self.starts.extend(starts)).is_some()

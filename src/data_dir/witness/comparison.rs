@@ -80,7 +80,7 @@ impl<'a> Comparison<'a> {
         let Kind::Txn(txn) = &request.kind else { return };
         for put in txn.puts() {
             // Without its index, the database may have applied any of them.
-            self.puts.relate(Print::of(put), is_applied || self.file.position.index == 0);
+            self.puts.relate(Print::from_put(put), is_applied || self.file.position.index == 0);
         }
     }
 
@@ -144,7 +144,7 @@ impl<'a> Comparison<'a> {
     }
 
     fn add_transaction(&mut self, txn: Txn, is_permitted: bool) {
-        let puts: Vec<Print> = txn.puts().map(Print::of).collect();
+        let puts: Vec<Print> = txn.puts().map(Print::from_put).collect();
         let is_unconditional = txn.compare.is_empty() && txn.failure.is_empty();
         let success = self.effect(txn.success);
         for put in &puts {

@@ -70,7 +70,7 @@ pub(crate) struct Testimony {
 
 impl Witnesses {
     /// Finds those of a database, which need not exist. `wal` is what etcd got as `--wal-dir`.
-    pub(crate) fn of(database: &Path, wal: Option<PathBuf>) -> Self {
+    pub(crate) fn find(database: &Path, wal: Option<PathBuf>) -> Self {
         let mut witnesses =
             Self { database: database.to_owned(), is_wal_elsewhere: wal.is_some(), wal, ..Self::default() };
         let Some(snap) = snap_directory_of(database) else { return witnesses };
@@ -193,7 +193,7 @@ impl Testimony {
             };
             let is_later = entry.index > self.applied;
             stranger.take_if(|member| is_later && changed_member(&entry) == Some(member.0));
-            let Some(request) = Request::of(entry) else { continue };
+            let Some(request) = Request::from_entry(entry) else { continue };
             if let Kind::Alarm(alarm) = &request.kind
                 && alarm.alarm == AlarmType::Corrupt as i32
             {

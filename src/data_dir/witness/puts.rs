@@ -23,7 +23,7 @@ pub(super) struct Print {
 }
 
 impl Print {
-    pub(super) fn of(put: &Put) -> Self {
+    pub(super) fn from_put(put: &Put) -> Self {
         Self { key: hash(&put.key), value: (!put.ignore_value).then(|| hash(&put.value)) }
     }
 

@@ -66,7 +66,7 @@ impl Reach {
         let first = files.first().ok_or_else(|| WalError::NoFile(directory.to_owned()))?;
         let before = wal::first_index(first).saturating_sub(1);
         let mut reach = Self { applied, last: before.min(applied), highest: before, ..Self::default() };
-        for (place, record) in Records::of(&files).enumerate() {
+        for (place, record) in Records::from_files(&files).enumerate() {
             match record {
                 Ok(record) => reach.add(place, &record),
                 Err(broken) => _ = reach.broken.get_or_insert(broken),
@@ -169,7 +169,7 @@ impl Reach {
 
     /// Returns the entries of that part in their order, also those that the database has.
     pub(super) fn entries(&self) -> impl Iterator<Item = Result<Entry, WalError>> {
-        let mut records = Records::of(&self.files).enumerate();
+        let mut records = Records::from_files(&self.files).enumerate();
         let wanted =
             self.runs.iter().flat_map(|run| run.indexes.clone().map(move |index| (run.place, index)));
         wanted.map(move |(first, index)| {

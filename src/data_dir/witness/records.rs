@@ -42,7 +42,7 @@ enum Rest {
 }
 
 impl<'a> Records<'a> {
-    pub(super) const fn of(files: &'a [PathBuf]) -> Self {
+    pub(super) const fn from_files(files: &'a [PathBuf]) -> Self {
         Self { files, segment: None, checksum: None }
     }
 

@@ -137,7 +137,7 @@ pub(super) struct Read {
 
 impl Request {
     /// Returns `None` for an entry that only reads, logs in, extends a lease, or is about members.
-    pub(super) fn of(entry: Entry) -> Option<Self> {
+    pub(super) fn from_entry(entry: Entry) -> Option<Self> {
         if entry.r#type != 0 {
             return None;
         }

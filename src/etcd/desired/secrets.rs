@@ -62,7 +62,7 @@ pub(crate) struct Binding<'a> {
 }
 
 impl<'a> Binding<'a> {
-    pub(crate) fn of(user: &'a OwnedUser) -> Self {
+    pub(crate) fn from_user(user: &'a OwnedUser) -> Self {
         Self { user: Some(&user.name) }
     }
 
@@ -100,7 +100,7 @@ impl<'a> Desired<'a> {
         let faults = faults(self.users());
         let users = self.users().iter().enumerate().take(USERS_MAX);
         let valid = users.filter(move |(index, _)| faults.iter().all(|fault| fault.entry != *index));
-        std::iter::once(Binding { user: None }).chain(valid.map(|(_, user)| Binding::of(user)))
+        std::iter::once(Binding { user: None }).chain(valid.map(|(_, user)| Binding::from_user(user)))
     }
 
     /// Lists all Secrets that the controller writes for this or a later spec with these users, except the one with the CAs.

@@ -24,7 +24,7 @@ struct TlsChange<'a> {
 }
 
 impl<'a> TlsChange<'a> {
-    fn of(edit: &'a Edit<'_>, port: Port) -> Self {
+    fn from_edit(edit: &'a Edit<'_>, port: Port) -> Self {
         use PortTls::{Automatic, Issued, Own};
         let tls = edit.both(|desired| desired.tls(port));
         let (field, keeps_ca) = match tls {
@@ -81,7 +81,7 @@ pub(super) fn find_after_waking(edit: &Edit<'_>, effects: &mut Effects) {
     if let Some(port) =
         Port::ALL.into_iter().find(|port| edit.changes(|desired| desired.tls(*port).is_some()))
     {
-        let field = TlsChange::of(edit, port).field;
+        let field = TlsChange::from_edit(edit, port).field;
         let sentence =
             phrase!("when the cluster has woken, its members may restart one at a time ({} changed)", field);
         effects.add(Restart, field, sentence);
@@ -90,7 +90,7 @@ pub(super) fn find_after_waking(edit: &Edit<'_>, effects: &mut Effects) {
 
 fn find_for_clients(edit: &Edit<'_>, effects: &mut Effects) {
     const PERIOD: &str = "for a period with both schemes, set spec.security.plainClients first";
-    let TlsChange { tls, field, keeps_ca } = TlsChange::of(edit, Port::Clients);
+    let TlsChange { tls, field, keeps_ca } = TlsChange::from_edit(edit, Port::Clients);
     let [was_plain, is_plain] = edit.both(|desired| desired.spec.security.plain_clients);
     if !keeps_ca || edit.changes(|desired| desired.certificates(Port::Clients)) {
         effects.add_restart(field);
@@ -176,7 +176,7 @@ fn find_for_handshakes(edit: &Edit<'_>, effects: &mut Effects) {
 }
 
 fn find_for_peers(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects) {
-    let TlsChange { tls, field, keeps_ca } = TlsChange::of(edit, Port::Peers);
+    let TlsChange { tls, field, keeps_ca } = TlsChange::from_edit(edit, Port::Peers);
     let [was_encrypted, has_tls] = tls.map(|tls| tls.is_some());
     if cluster.has_members && cluster.is_shared && was_encrypted != has_tls {
         let state = if was_encrypted { "encrypted" } else { "unencrypted" };

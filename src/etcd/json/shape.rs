@@ -36,16 +36,16 @@ pub(crate) enum Misfit<'m> {
 
 impl Shape {
     /// Converts a schema. The names of its fields are never freed, so keep the result in a static.
-    pub(crate) fn of(schema: &Value) -> Self {
+    pub(crate) fn from_schema(schema: &Value) -> Self {
         let leak = |name: &str| &*name.to_owned().leak();
         match schema["type"].as_str() {
             _ if schema.get("x-kubernetes-int-or-string").is_some() => Self::Quantity,
             Some("object") if let Some(fields) = schema["properties"].as_object() => Self::Object {
-                fields: fields.iter().map(|(name, field)| (leak(name), Self::of(field))).collect(),
+                fields: fields.iter().map(|(name, field)| (leak(name), Self::from_schema(field))).collect(),
                 required: items_of(&schema["required"]).iter().filter_map(Value::as_str).map(leak).collect(),
             },
-            Some("object") => Self::Map(Self::of(&schema["additionalProperties"]).into()),
-            Some("array") => Self::List(Self::of(&schema["items"]).into()),
+            Some("object") => Self::Map(Self::from_schema(&schema["additionalProperties"]).into()),
+            Some("array") => Self::List(Self::from_schema(&schema["items"]).into()),
             Some("string") => Self::Text,
             Some("boolean") => Self::Switch,
             Some("integer") if schema["format"] == "int32" => Self::Int32,

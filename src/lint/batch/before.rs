@@ -22,7 +22,7 @@ pub(crate) enum Before {
 impl Before {
     /// Reads the stored objects from a file. `is_complete` says that the manifests replace all of them.
     pub(crate) fn read_old(path: &Path, is_complete: bool, lint: &Lint) -> Result<Self, String> {
-        let input = Input::of(path);
+        let input = Input::from_path(path);
         let text = input.read()?;
         if input.is_empty_pipe(&text) {
             return Err(EMPTY_PIPE.to_owned());

@@ -39,7 +39,7 @@ enum Origin {
 
 impl Input {
     /// Returns the input for a path on the command line.
-    pub(crate) fn of(path: &Path) -> Self {
+    pub(crate) fn from_path(path: &Path) -> Self {
         if path == Path::new(STDIN) {
             return Self { name: "<stdin>".to_owned(), origin: Origin::Stdin };
         }
@@ -137,7 +137,7 @@ pub(crate) fn find(paths: &[PathBuf]) -> Vec<Input> {
     paths
         .iter()
         .filter(|path| !(has_others && is_leftover(path)))
-        .flat_map(|path| if path.is_dir() { in_folder(path) } else { vec![Input::of(path)] })
+        .flat_map(|path| if path.is_dir() { in_folder(path) } else { vec![Input::from_path(path)] })
         .filter(|input| seen.insert(input.identity()))
         .collect()
 }
@@ -149,9 +149,8 @@ fn in_folder(folder: &Path) -> Vec<Input> {
         WalkDir::new(folder).follow_links(true).sort_by_file_name().into_iter().filter_entry(is_shown);
     let mut found: Vec<Input> = entries
         .filter_map(|entry| match entry {
-            Ok(entry) => {
-                (entry.file_type().is_file() && is_manifest(entry.path())).then(|| Input::of(entry.path()))
-            }
+            Ok(entry) => (entry.file_type().is_file() && is_manifest(entry.path()))
+                .then(|| Input::from_path(entry.path())),
             Err(error) if error.path().is_some_and(is_leftover) => None,
             Err(error) => Some(Input::failed(error.path().unwrap_or(folder), not_entered(&error))),
         })

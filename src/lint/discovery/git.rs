@@ -267,7 +267,7 @@ impl Repository {
     }
 
     fn former_text(&self, file: &Path) -> Option<String> {
-        let unchanged = || Input::of(&self.root.join(file)).read();
+        let unchanged = || Input::from_path(&self.root.join(file)).read();
         self.changed.get(file).cloned().map_or_else(unchanged, manifest::decode).ok()
     }
 
@@ -291,7 +291,7 @@ impl Repository {
         };
         let mut moves = Moves::default();
         for (file, former) in &self.changed {
-            let present = Input::of(&self.root.join(file)).read();
+            let present = Input::from_path(&self.root.join(file)).read();
             moves.add(file, &etcds(manifest::decode(former.clone())), &etcds(present));
         }
         moves.finish()

@@ -21,7 +21,7 @@ pub(super) struct Unknowns<'v> {
 }
 
 impl<'v> Unknowns<'v> {
-    pub(super) fn of(manifest: &'v Value, old: Option<&'v Value>) -> Self {
+    pub(super) fn new(manifest: &'v Value, old: Option<&'v Value>) -> Self {
         let of_old = old.map(|old| fields::find(old, Some(manifest)));
         Self { manifest, new: fields::find(manifest, old), old: of_old.unwrap_or_default() }
     }
@@ -69,7 +69,7 @@ impl<'v> Unknowns<'v> {
     /// Returns the warning about the unknown value that a finding depends on, if there is one.
     fn cause(&self, finding: &Finding) -> Option<Finding> {
         let is_change = is_about_change(finding.id);
-        let reads = reads::of(finding);
+        let reads = reads::list_read_paths(finding);
         let is_read = |unknown: &Unknown<'_>| {
             reads.iter().any(|path| match path.strip_suffix(".**") {
                 Some(block) => unknown.relation(block) != Relation::Apart,

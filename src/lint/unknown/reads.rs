@@ -3,7 +3,7 @@
 use crate::rules::Finding;
 
 /// Returns the paths of the other fields that a finding depends on.
-pub(super) fn of(finding: &Finding) -> Vec<String> {
+pub(super) fn list_read_paths(finding: &Finding) -> Vec<String> {
     finding.reads.iter().map(|path| resolve(&finding.field, path)).collect()
 }
 

@@ -47,7 +47,7 @@ impl Access {
         let Settings { namespace, secret: name, .. } = &self.settings;
         let target = Target::in_namespace("get", "secrets", namespace, name);
         let secret = target.call(self.secrets().get_opt(name)).await?;
-        Ok(secret.map(Found::of).transpose()?.unwrap_or_default())
+        Ok(secret.map(Found::from_secret).transpose()?.unwrap_or_default())
     }
 
     /// Replaces the Secret at the resource version in `metadata`, or creates it if that is `None`.
@@ -86,7 +86,7 @@ impl Access {
                 "it belongs to another installation, whose Service is {service}: remove that one, or give this one a name of its \
                  own (--webhook-configuration)"
             ))),
-            None => Ok(Some(Hooks::of(found))),
+            None => Ok(Some(Hooks::from_object(found))),
         }
     }
 
@@ -96,7 +96,7 @@ impl Access {
         let patch = Patch::Apply(hooks.applied(kind, name, bundle));
         let params = PatchParams::apply(FIELD_MANAGER).force();
         let target = Target::of_cluster("patch", kind.resource, name);
-        Ok(Hooks::of(target.call(self.api(kind).patch(name, &params, &patch)).await?))
+        Ok(Hooks::from_object(target.call(self.api(kind).patch(name, &params, &patch)).await?))
     }
 
     /// Returns a stream with an item for every change of a configuration, and for every

@@ -63,7 +63,7 @@ pub(super) struct Hooks {
 }
 
 impl Hooks {
-    pub(super) fn of(object: DynamicObject) -> Self {
+    pub(super) fn from_object(object: DynamicObject) -> Self {
         let hooks = object.data.get("webhooks").and_then(Value::as_array);
         let bundles = hooks.into_iter().flatten().map(|hook| {
             let text = |place: &str| hook.pointer(place).and_then(Value::as_str).unwrap_or_default();
@@ -145,7 +145,7 @@ mod tests {
     use super::*;
 
     fn hooks(object: &Value) -> Hooks {
-        Hooks::of(serde_json::from_value(object.clone()).unwrap())
+        Hooks::from_object(serde_json::from_value(object.clone()).unwrap())
     }
 
     fn configuration(bundles: &[&str]) -> Value {

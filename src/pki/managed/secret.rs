@@ -62,7 +62,7 @@ pub(super) struct NotOurs {
 
 impl Found {
     /// Reads a Secret, and wipes the data that it was read from.
-    pub(super) fn of(mut secret: Secret) -> Result<Self, NotOurs> {
+    pub(super) fn from_secret(mut secret: Secret) -> Result<Self, NotOurs> {
         let mut data = secret.data.take().unwrap_or_default();
         let read = read(&data);
         for value in data.values_mut() {
@@ -184,7 +184,7 @@ mod tests {
             ..ObjectMeta::default()
         };
         let secret = authorities.secret("ns", "ca", Some(metadata.clone()));
-        let found = Found::of(secret).unwrap();
+        let found = Found::from_secret(secret).unwrap();
         let kept = found.metadata.unwrap();
         assert_eq!(found.authorities, authorities);
         assert_eq!(
@@ -210,7 +210,8 @@ mod tests {
         assert!(!files.is_empty());
         for file in files {
             let secret: Secret = serde_json::from_str(&fs::read_to_string(&file).unwrap()).unwrap();
-            let Authorities { current, next, previous, later } = Found::of(secret).unwrap().authorities;
+            let Authorities { current, next, previous, later } =
+                Found::from_secret(secret).unwrap().authorities;
             let found = (current.is_some(), next.is_some(), previous.len(), later.0.len());
             assert_eq!(found, (true, true, 2, 1), "{}", file.display());
         }
@@ -218,7 +219,7 @@ mod tests {
 
     #[test]
     fn empty_secret_has_no_cas() {
-        assert_eq!(Found::of(Secret::default()).unwrap().authorities, Authorities::default());
+        assert_eq!(Found::from_secret(Secret::default()).unwrap().authorities, Authorities::default());
     }
 
     #[test]
@@ -256,7 +257,7 @@ mod tests {
         for (expected, spoil) in spoils {
             let mut secret = full().secret("ns", "ca", None);
             spoil(secret.data.as_mut().unwrap());
-            let error = Found::of(secret).unwrap_err().to_string();
+            let error = Found::from_secret(secret).unwrap_err().to_string();
             assert!(error.contains(expected), "{error}");
             assert!(
                 error.contains("kubectl -n ns patch secret ca") && error.contains("--ca-secret"),

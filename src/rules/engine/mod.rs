@@ -123,7 +123,7 @@ fn run_catalogue(
     found.all.extend(more_warnings);
     if !levels.is_default() {
         let standing = match *request {
-            Request::Update { old, new } => warnings::Standing::of(&change(old, old), new),
+            Request::Update { old, new } => warnings::Standing::new(&change(old, old), new),
             _ => warnings::Standing::default(),
         };
         warnings::apply_levels(&mut found, levels, &standing);

@@ -82,7 +82,7 @@ pub(super) struct Standing {
 }
 
 impl Standing {
-    pub(super) fn of(no_change: &Change<'_>, new: &View<'_>) -> Self {
+    pub(super) fn new(no_change: &Change<'_>, new: &View<'_>) -> Self {
         Self { unchanged: of_change(no_change), keeps_size: wakes_as_it_was(no_change.old, new) }
     }
 

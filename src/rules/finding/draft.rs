@@ -37,7 +37,7 @@ impl Draft {
             found_at: None,
             names_field: false,
             is_announcement: false,
-            identity: Identity::of(compared),
+            identity: Identity::from_value(compared),
         })
     }
 

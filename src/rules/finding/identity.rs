@@ -13,12 +13,12 @@ pub(super) struct Identity {
 }
 
 impl Identity {
-    pub(super) fn of(value: impl Display) -> Self {
+    pub(super) fn from_value(value: impl Display) -> Self {
         Self { place: None, values: hash_text(0, value) }
     }
 
     pub(super) fn at(place: &'static str, value: impl Display) -> Self {
-        Self { place: Some(place), ..Self::of(value) }
+        Self { place: Some(place), ..Self::from_value(value) }
     }
 
     pub(super) fn add(&mut self, value: impl Display) {

@@ -29,7 +29,7 @@ pub(in crate::rules) enum Others {
 
 impl Combined {
     /// Returns the combined cluster that an Etcd is part of, or may be part of while its join isn't complete.
-    pub(in crate::rules) fn of(view: &View<'_>) -> Option<Self> {
+    pub(in crate::rules) fn from_view(view: &View<'_>) -> Option<Self> {
         Self::of_status(view).or_else(|| Self::while_joining(view))
     }
 
@@ -102,7 +102,7 @@ pub(in crate::rules) fn quorum_lost_by_deletion(view: &View<'_>, settings: &Sett
 
 /// Returns the combined cluster whose member list would keep the Etcd's members after its deletion.
 pub(in crate::rules) fn left_behind(view: &View<'_>, settings: &Settings) -> Option<Combined> {
-    if leaves_first(view, settings) { None } else { Combined::of(view) }
+    if leaves_first(view, settings) { None } else { Combined::from_view(view) }
 }
 
 /// Whether the controller removes the members from the cluster before the Etcd is deleted. The members of a source stay.

@@ -13,7 +13,7 @@ pub(in crate::rules) enum Mode {
 
 impl Mode {
     /// Returns the mode, or `None` if its value is invalid.
-    pub(in crate::rules) fn of(shared: &SharedConfig<'_>) -> Option<Self> {
+    pub(in crate::rules) fn from_config(shared: &SharedConfig<'_>) -> Option<Self> {
         match &shared.auto_compaction_mode {
             Field::Wrong(_) => None,
             Field::Absent => Some(Self::Periodic),

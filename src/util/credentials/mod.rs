@@ -50,7 +50,7 @@ impl Credentials {
     /// Removes the credentials from the part of the stored object at `path`.
     pub(crate) fn remove_from_stored(&mut self, path: &Pointer, part: &mut Value) {
         let place = path.tokens().fold(Place::Other, |place, name| place.child(&name.decoded()));
-        let mut tree = Tree::of(&*part);
+        let mut tree = Tree::from_value(&*part);
         self.remove(place, &mut tree, REMOVED_OLD);
         *part = tree.to_value();
     }
@@ -164,7 +164,7 @@ mod tests {
     use super::*;
 
     fn cleaned(manifest: Value) -> Value {
-        let mut manifest = Tree::of(manifest);
+        let mut manifest = Tree::from_value(manifest);
         Credentials::default().remove_from_manifest(&mut manifest);
         manifest.to_value()
     }
@@ -197,14 +197,14 @@ mod tests {
             "urls": ["https://(removed)@host:1/path?(removed)", "(removed)@host:1", {"https://(removed)@a.io": 1}],
         });
         assert_eq!(cleaned(manifest), expected);
-        let (mut again, mut found) = (Tree::of(&expected), Credentials::default());
+        let (mut again, mut found) = (Tree::from_value(&expected), Credentials::default());
         found.remove_from_manifest(&mut again);
         assert!(again.to_value() == expected && found.is_empty(), "{again:?} {found:?}");
     }
 
     #[test]
     fn removed_value_is_found_at_its_field_and_above() {
-        let object = Tree::of(
+        let object = Tree::from_value(
             json!({"spec": {"env": [{"name": "A"}, {"value": REMOVED}]}, "notes": {"a.b/c": REMOVED, ".[]": REMOVED}}),
         );
         for field in ["spec", "spec.env", "spec.env[1]", "spec.env[1].value", "notes[a.b/c]", "notes[.[]]"] {

@@ -16,7 +16,7 @@ pub(crate) struct SecretWords {
 }
 
 impl SecretWords {
-    pub(crate) fn of(credentials: &Credentials) -> Self {
+    pub(crate) fn from_credentials(credentials: &Credentials) -> Self {
         let mut by_topic: HashMap<_, HashSet<String>> = HashMap::new();
         for (topic, secret) in &credentials.secrets {
             by_topic.entry(*topic).or_default().extend(words_in(secret));
@@ -96,8 +96,8 @@ mod tests {
 
     fn words_of(manifest: Value) -> SecretWords {
         let mut credentials = Credentials::default();
-        credentials.remove_from_manifest(&mut Tree::of(manifest));
-        SecretWords::of(&credentials)
+        credentials.remove_from_manifest(&mut Tree::from_value(manifest));
+        SecretWords::from_credentials(&credentials)
     }
 
     #[test]

@@ -134,19 +134,19 @@ impl Bed {
 
     /// Runs a command inside the bed's Linux namespaces.
     pub fn exec(&self, command: &[&str]) -> Output {
-        Output::of(script(&["exec", &self.number.to_string()]).args(command), "")
+        Output::run(script(&["exec", &self.number.to_string()]).args(command), "")
     }
 
     /// Kills one of the bed's programs, such as `kube-apiserver` or `kubelet-1`, as a crash would.
     #[track_caller]
     pub fn stop(&self, program: &str) {
-        Output::of(&mut script(&["stop", &self.number.to_string(), program]), "").ok();
+        Output::run(&mut script(&["stop", &self.number.to_string(), program]), "").ok();
     }
 
     /// Starts a stopped program again.
     #[track_caller]
     pub fn start_again(&self, program: &str) {
-        Output::of(&mut script(&["start", &self.number.to_string(), program]), "").ok();
+        Output::run(&mut script(&["start", &self.number.to_string(), program]), "").ok();
     }
 
     /// Kills the API server, and waits until it is ready again.
@@ -162,7 +162,7 @@ impl Bed {
     /// Imports an image from a tar file into every node.
     #[track_caller]
     pub fn load(&self, image: &Path) {
-        Output::of(script(&["load", &self.number.to_string()]).arg(image), "").ok();
+        Output::run(script(&["load", &self.number.to_string()]).arg(image), "").ok();
     }
 
     /// Runs `ctr` on the first node, for the kubelet's containers.
@@ -194,7 +194,7 @@ impl Bed {
 impl Drop for Bed {
     fn drop(&mut self) {
         self.lifeline = None;
-        let ended = Output::of(&mut script(&["down", &self.number.to_string()]), "");
+        let ended = Output::run(&mut script(&["down", &self.number.to_string()]), "");
         // A second panic would hide the first.
         if !std::thread::panicking() {
             ended.ok();
@@ -212,5 +212,5 @@ pub fn script(arguments: &[&str]) -> Command {
 /// Returns the directory of a part that `bed build` has built.
 #[track_caller]
 pub fn part(name: &str) -> PathBuf {
-    Output::of(&mut script(&["part", name]), "").ok().trim_end().into()
+    Output::run(&mut script(&["part", name]), "").ok().trim_end().into()
 }

@@ -50,9 +50,9 @@ impl Chart {
         let folder = tempfile::tempdir().unwrap();
         let mut shell = Command::new("bash");
         shell.args(["-o", "pipefail", "-c", &format!(r#"{archive} | tar -x -C "$0""#)]).arg(folder.path());
-        Output::of(shell.current_dir(env!("CARGO_MANIFEST_DIR")), "").ok();
+        Output::run(shell.current_dir(env!("CARGO_MANIFEST_DIR")), "").ok();
         let [helm, kubectl] = ["helm", "kubectl"].map(|tool| {
-            let program = Output::of(&mut script(&["tool", tool]), "").ok();
+            let program = Output::run(&mut script(&["tool", tool]), "").ok();
             program.rsplit_once('/').unwrap().0.to_owned()
         });
         Self { folder, path: format!("{helm}:{kubectl}:/usr/bin:/bin") }
@@ -75,7 +75,7 @@ impl Chart {
     fn helm(&self, verb: &str, bed: Option<&Bed>, arguments: &[&str], input: &str) -> Output {
         let chart = concat!("target/etcd-warden-", env!("CARGO_PKG_VERSION"), ".tgz");
         let mut helm = self.command("helm", bed);
-        Output::of(helm.args([verb, "etcd-warden", chart, "--namespace", HOME]).args(arguments), input)
+        Output::run(helm.args([verb, "etcd-warden", chart, "--namespace", HOME]).args(arguments), input)
     }
 
     /// Returns the version in the name of the packaged chart.
@@ -86,7 +86,7 @@ impl Chart {
 
     /// Runs commands in the folder of the sources, as a reader of the manual does.
     pub fn run(&self, commands: &str, bed: Option<&Bed>) -> Output {
-        Output::of(self.command("bash", bed).args(["-euo", "pipefail", "-c", commands]), "")
+        Output::run(self.command("bash", bed).args(["-euo", "pipefail", "-c", commands]), "")
     }
 
     /// Returns what Helm would install into a namespace with values for `--set`, or its error.
@@ -120,7 +120,7 @@ pub fn kustomized(folder: &str, components: &[&str]) -> String {
         components.iter().map(|name| format!("../manifests/components/{name}")).collect();
     let file = serde_json::json!({"resources": [format!("../manifests/{folder}")], "components": components});
     fs::write(own.join("kustomization.yaml"), file.to_string()).unwrap();
-    Output::of(Command::new(super::part("kubernetes-1.30").join("kubectl")).arg("kustomize").arg(own), "")
+    Output::run(Command::new(super::part("kubernetes-1.30").join("kubectl")).arg("kustomize").arg(own), "")
         .ok()
 }
 

@@ -27,7 +27,7 @@ impl Clients {
             r#"CGO_ENABLED=0 go -C client build -o "$0/client" . && lib/image "$0/image.tar" {IMAGE} --entrypoint /client "$0/client:/client""#
         );
         let mut command = Command::new("sh");
-        Output::of(
+        Output::run(
             command
                 .args(["-c", &script])
                 .arg(folder.path())
@@ -63,7 +63,7 @@ impl Clients {
 
     fn get(&self, path: &str) -> Output {
         let url = format!("http://{}:8080/{path}", self.address);
-        Output::of(
+        Output::run(
             Command::new("curl").args(["-sS", "--fail", "--max-time", "900", "--noproxy", "*", &url]),
             "",
         )
@@ -126,7 +126,7 @@ pub fn until_at_rest(etcd: &Etcd<'_>) {
 }
 
 fn operate(etcd: &Etcd<'_>, kind: &str) {
-    Output::of(&mut etcd.program(&[kind, &etcd.name, "--namespace", &etcd.shop.name]), "").ok();
+    Output::run(&mut etcd.program(&[kind, &etcd.name, "--namespace", &etcd.shop.name]), "").ok();
 }
 
 /// Evicts each pod as soon as the budget allows it, as an upgrade of all nodes does.

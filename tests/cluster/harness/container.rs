@@ -11,7 +11,7 @@ pub struct Container<'a> {
 
 impl<'a> Container<'a> {
     #[track_caller]
-    pub fn of(shop: &Namespace<'a>, pod: &str) -> Self {
+    pub fn for_pod(shop: &Namespace<'a>, pod: &str) -> Self {
         let read =
             |path: &str| shop.kubectl(&["get", "pod", pod, &format!("--output=jsonpath={{{path}}}")]).ok();
         let id = read(".status.containerStatuses[0].containerID").replace("containerd://", "");

@@ -212,7 +212,7 @@ impl<'a> Etcd<'a> {
     /// Returns what `etcd-warden status` prints about it.
     #[track_caller]
     pub fn shown(&self) -> String {
-        Output::of(&mut self.program(&["status", &self.name, "--namespace", &self.shop.name]), "").ok()
+        Output::run(&mut self.program(&["status", &self.name, "--namespace", &self.shop.name]), "").ok()
     }
 
     /// Returns the program as a person runs it.

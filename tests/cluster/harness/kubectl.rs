@@ -15,7 +15,7 @@ pub struct Output {
 
 impl Output {
     /// Runs `command` with `input` on its standard input.
-    pub fn of(command: &mut Command, input: &str) -> Self {
+    pub fn run(command: &mut Command, input: &str) -> Self {
         let description = format!("{command:?}");
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = command.spawn().unwrap_or_else(|error| panic!("{description}: {error}"));
@@ -76,6 +76,6 @@ impl Kubectl {
     }
 
     pub fn run(&self, arguments: &[&str], input: &str) -> Output {
-        Output::of(&mut self.command(arguments), input)
+        Output::run(&mut self.command(arguments), input)
     }
 }

@@ -57,7 +57,7 @@ impl<'a> Shell<'a> {
     }
 
     pub fn run(&self, commands: &str) -> Output {
-        Output::of(&mut self.command(&tempfile::tempdir().unwrap(), commands), "")
+        Output::run(&mut self.command(&tempfile::tempdir().unwrap(), commands), "")
     }
 
     /// Returns a command that runs a script in this directory.

@@ -18,7 +18,7 @@ pub struct Traces {
 }
 
 impl Traces {
-    pub fn of(bed: u32) -> Self {
+    pub fn for_bed(bed: u32) -> Self {
         let control_groups = control_groups(bed);
         Self {
             processes: processes(bed, &control_groups),
@@ -48,7 +48,7 @@ fn networks(bed: u32) -> [String; 4] {
 }
 
 fn lines(arguments: &[&str], of_bed: impl Fn(&str) -> bool) -> Vec<String> {
-    let output = Output::of(Command::new("ip").args(arguments), "").ok();
+    let output = Output::run(Command::new("ip").args(arguments), "").ok();
     output.lines().filter(|line| of_bed(line)).map(str::to_owned).collect()
 }
 

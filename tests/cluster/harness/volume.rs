@@ -14,7 +14,7 @@ pub struct Volume<'a> {
 impl<'a> Volume<'a> {
     /// Returns the volume of one of an Etcd's members.
     #[track_caller]
-    pub fn of(etcd: &Etcd<'a>, ordinal: u32) -> Self {
+    pub fn for_member(etcd: &Etcd<'a>, ordinal: u32) -> Self {
         let claim = etcd.claim(ordinal);
         let name = etcd.shop.kubectl(&["get", "pvc", &claim, "--output=jsonpath={.spec.volumeName}"]).ok();
         let bed = etcd.shop.bed;

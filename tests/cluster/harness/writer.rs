@@ -102,7 +102,7 @@ impl<'a> Writer<'a> {
 
     /// Starts clients of an Etcd that have nothing but its Secret for applications, and follow its changes.
     #[track_caller]
-    pub fn of(etcd: &Etcd<'a>, clients: u32) -> Self {
+    pub fn for_etcd(etcd: &Etcd<'a>, clients: u32) -> Self {
         let env = [
             ("ENDPOINTS", &*format!("http://{}-client:2379", etcd.name)),
             ("BOUND", BOUND),

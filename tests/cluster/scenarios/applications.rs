@@ -63,7 +63,7 @@ impl<'a> Patroni<'a> {
     }
 
     fn ask(&self, method: &str, path: &str) -> Output {
-        Output::of(
+        Output::run(
             Command::new("curl").args([
                 "-sS",
                 "--fail",

@@ -32,7 +32,7 @@ fn ten_times_the_first_quota_is_written_without_a_rejection() {
     });
     assert_eq!([0, 1, 2].map(|ordinal| main.pod_uid(ordinal)), pods, "none has restarted");
 
-    let (writer, began, mut written) = (Writer::of(&main, 1), Instant::now(), 0_u32);
+    let (writer, began, mut written) = (Writer::for_etcd(&main, 1), Instant::now(), 0_u32);
     // Each value has 64 KiB.
     while written < 640 {
         if f64::from(written) > 24.0 * (GROWTH * began.elapsed().as_secs_f64()).exp() {

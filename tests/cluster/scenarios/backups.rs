@@ -157,7 +157,7 @@ fn cluster_is_recovered_from_its_backup_and_goes_back_in_time() {
     main.until_ready();
     main.until("BackupReady", "True", "every second from ");
     main.until("Supported", "True", "");
-    let writer = Writer::of(&main, 1);
+    let writer = Writer::for_etcd(&main, 1);
     main.etcdctl(0, &["put", "color", "blue"]).ok();
     snapshots_are_taken_on_request(&shop, &main, &task);
     main.change(&json!({"backup": {"verificationSchedule": "0 3 * * 7"}}));
@@ -175,7 +175,7 @@ fn cluster_is_recovered_from_its_backup_and_goes_back_in_time() {
     main.until("BackupVerified", "True", "contained what the cluster did");
     let (written, _) = writer.nothing_is_lost_by(&main, 0);
     let now = ["backup", "now", "main", "--namespace", &shop.name];
-    let said = Output::of(&mut without_proxy(main.program(&now)), "").ok();
+    let said = Output::run(&mut without_proxy(main.program(&now)), "").ok();
     assert!(said.contains("Took a full snapshot of "), "{said}");
     snapshot_is_taken_before_the_members_hibernate(&shop, &main);
 
@@ -203,7 +203,7 @@ fn cluster_is_recovered_from_its_backup_and_goes_back_in_time() {
     main.etcdctl(0, &["del", "", "--prefix"]).ok();
     let (cluster, index) = eventually(SOON, "the log shows the request", || {
         let log = ["backup", "log", "main", "--namespace", &shop.name, "--around", "1m", "--within", "5m"];
-        let log = Output::of(&mut without_proxy(main.program(&log)), "").attempt()?;
+        let log = Output::run(&mut without_proxy(main.program(&log)), "").attempt()?;
         let request = log.lines().find(|line| line.contains("delete"));
         // The former cluster's backups have that index, too. The newest cluster comes last.
         let cluster = log.lines().rev().find_map(|line| line.strip_prefix("Cluster ")?.split(',').next());
@@ -272,7 +272,7 @@ fn sudden_loss_of_all_volumes_costs_a_few_seconds() {
     let main = Etcd::create(&shop, "main", &wanted);
     main.until_ready();
     main.until("BackupReady", "True", "every second from ");
-    let writer = Writer::of(&main, 1);
+    let writer = Writer::for_etcd(&main, 1);
     writer.until_more_than(99);
     std::thread::scope(|threads| {
         for ordinal in 0..3 {

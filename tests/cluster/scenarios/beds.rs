@@ -32,12 +32,12 @@ fn two_beds_side_by_side_and_nothing_left_of_the_one_that_ends() {
     other.ready("pod/web");
     assert!(ends.exec(&["cat", "/proc/1/cmdline"]).ok().contains("lib/inside"), "processes of its own");
     let number = ends.number;
-    assert_up(&Traces::of(number));
+    assert_up(&Traces::for_bed(number));
 
     drop(other);
     drop(ends);
-    Traces::of(number).are_gone().unwrap();
-    assert_up(&Traces::of(stays.number));
+    Traces::for_bed(number).are_gone().unwrap();
+    assert_up(&Traces::for_bed(stays.number));
     assert_eq!(shop.kubectl(&["logs", "web"]).ok(), "serving\n");
     assert_eq!(
         shop.kubectl(&["get", "pod", "web", "--output=jsonpath={.status.containerStatuses[0].restartCount}"])
@@ -70,11 +70,11 @@ fn the_bed_of_a_killed_supervisor_ends_and_its_rest_is_swept_up() {
     let supervisor = Pid::from_raw(supervisor.trim().parse().unwrap()).unwrap();
     kill_process(supervisor, Signal::KILL).unwrap();
     eventually(GONE, "the kernel has ended the bed", || {
-        let left = Traces::of(number).processes;
+        let left = Traces::for_bed(number).processes;
         if left.is_empty() { Ok(()) } else { Err(format!("{left:?}")) }
     });
     drop(bed);
-    Traces::of(number).are_gone().unwrap();
+    Traces::for_bed(number).are_gone().unwrap();
 }
 
 #[test]
@@ -95,11 +95,11 @@ fn a_killed_test_leaves_nothing() {
         .unwrap();
     let output = BufReader::new(test.stdout.take().unwrap()).lines().map_while(Result::ok);
     let number = output.into_iter().find_map(|line| line.strip_prefix("holding bed ")?.parse().ok()).unwrap();
-    assert_up(&Traces::of(number));
+    assert_up(&Traces::for_bed(number));
     // SIGKILL: nothing in the process can clean up.
     test.kill().unwrap();
     test.wait().unwrap();
-    eventually(GONE, "nothing is left of the bed of a killed test", || Traces::of(number).are_gone());
+    eventually(GONE, "nothing is left of the bed of a killed test", || Traces::for_bed(number).are_gone());
 }
 
 fn hold_a_bed_until_killed() {

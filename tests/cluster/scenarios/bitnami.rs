@@ -16,7 +16,7 @@ const ROOT: &str = "root:4fXq81LmZt";
 fn clients_of_bitnami_s_chart_keep_their_service_and_password() {
     let installed = Installed::with_controller();
     let shop = installed.namespace();
-    let key = Output::of(Command::new("openssl").args(["genrsa", "2048"]), "").ok();
+    let key = Output::run(Command::new("openssl").args(["genrsa", "2048"]), "").ok();
     let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "etcd-jwt-token"}, "stringData": {"jwt-token.pem": key}});
     shop.apply(&secret.to_string());
     shop.apply(include_str!("../manifests/bitnami.yaml"));

@@ -190,6 +190,6 @@ fn webhook_alone_rejects_and_records() {
     assert!(stderr.contains("[bootstrap-peer-url-scheme]"), "{stderr}");
     eventually(SOON, "the audit log has the rejection", || {
         let list = ["audit", "list", "-", "--decision=rejected", "--rule=bootstrap-peer-url-scheme"];
-        Output::of(process::program().args(list), &installed.logs()).stdout.contains("shop/orders")
+        Output::run(process::program().args(list), &installed.logs()).stdout.contains("shop/orders")
     });
 }

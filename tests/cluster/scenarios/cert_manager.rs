@@ -84,7 +84,7 @@ fn cert_manager_issues_renews_and_is_replaced_under_writes() {
     assert_eq!(value(&shop, "main-binding", "ca.crt"), value(&shop, "clients", "tls.crt"));
     until_orders_can_write(&shop);
     assert!(refused(&main, &["rotate-ca", "main"]).contains("has no CA of the controller"));
-    let (writer, pods) = (Writer::of(&main, 1), [0, 1, 2].map(|ordinal| main.pod_uid(ordinal)));
+    let (writer, pods) = (Writer::for_etcd(&main, 1), [0, 1, 2].map(|ordinal| main.pod_uid(ordinal)));
 
     let selector = "--selector=app.kubernetes.io/part-of=main";
     let names =

@@ -282,7 +282,7 @@ fn flags_become_variables_that_the_program_accepts() {
             let mut program = Command::new(env!("CARGO_BIN_EXE_etcd-warden"));
             program.args([&command, "--kubeconfig=no-such-file", "--log-level=["]).env_clear();
             program.envs(variables.iter().filter_map(|(name, value)| Some((name, value.as_str()?))));
-            let error = Output::of(&mut program, "").rejected();
+            let error = Output::run(&mut program, "").rejected();
             assert!(error.contains("is no filter"), "{values}: {error}");
         }
     }

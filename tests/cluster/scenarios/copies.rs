@@ -14,7 +14,7 @@ fn rescue_without_finalizer(is_created_again: bool) {
     let shop = Installed::with_controller().namespace();
     let main = Etcd::create(&shop, "main", &spec(1, IMAGE_3_6));
     main.until_ready();
-    let writer = Writer::of(&main, 1);
+    let writer = Writer::for_etcd(&main, 1);
     let pod = main.pod_uid(0);
     let backup = without_volumes(&back_up(&shop));
     // A CSI driver deletes no volume that is attached, but the bed's provisioner would.
@@ -63,7 +63,7 @@ fn scale_in_waits_for_the_rescue_of_the_remaining_member() {
     let shop = Installed::with_controller().namespace();
     let main = Etcd::create(&shop, "main", &spec(3, IMAGE_3_6));
     main.until_ready();
-    let writer = Writer::of(&main, 1);
+    let writer = Writer::for_etcd(&main, 1);
     shop.kubectl(&["delete", "pvc", &main.claim(0), "--wait=false"]).ok();
     main.change(&json!({"replicas": 1}));
     main.until("ScaleOperationComplete", "False", "etcd-warden rescue-volumes main");

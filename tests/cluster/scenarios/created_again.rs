@@ -21,7 +21,7 @@ fn security_that_was_forgotten_is_added_back() {
     let shop = Installed::with_controller().namespace();
     let main = Etcd::create(&shop, "main", &secure(1, IMAGE_3_6));
     main.until_ready();
-    let writer = Writer::of(&main, 1);
+    let writer = Writer::for_etcd(&main, 1);
     writer.until_more_than(5);
     create_again(&main, &spec(1, IMAGE_3_6));
     main.until("AuthenticationReady", "False", "");
@@ -46,7 +46,7 @@ fn too_many_replicas_lose_nothing_by_the_advised_command() {
     });
     assert!(!main.shown().contains("has lost its data"), "{}", main.shown());
     let mut dry_run = main.program(&["recover", "main", "--dry-run", "--namespace", &shop.name]);
-    let refusal = Output::of(&mut dry_run, "").rejected();
+    let refusal = Output::run(&mut dry_run, "").rejected();
     assert!(refusal.contains("has no cluster yet"), "{refusal}");
     assert!(refusal.contains("--replicas=1"), "{refusal}");
     let words: Vec<&str> =
@@ -63,7 +63,7 @@ fn too_few_replicas_are_named_with_the_number_to_write() {
     let shop = Installed::with_controller().namespace();
     let main = Etcd::create(&shop, "main", &spec(3, IMAGE_3_6));
     main.until_ready();
-    let writer = Writer::of(&main, 1);
+    let writer = Writer::for_etcd(&main, 1);
     main.change(&json!({"replicas": 5}));
     eventually(ROLLOUTS, "a fourth member votes", || {
         main.object()["status"]["readyReplicas"].as_u64() > Some(3)
@@ -85,7 +85,7 @@ fn an_empty_cluster_over_the_backups_of_a_restored_one_is_never_green() {
     let main = Etcd::create(&shop, "main", &wanted);
     main.until_ready();
     main.until("BackupReady", "True", "");
-    Output::of(
+    Output::run(
         &mut without_proxy(main.program(&["restore", "main", "--yes", "--namespace", &shop.name])),
         "",
     )

@@ -38,7 +38,7 @@ fn five_members_become_three_and_one_and_three_again_while_clients_write() {
     let five = main.members(0).1;
     let urls: Vec<String> = (0..5).map(|ordinal| main.client_url(ordinal)).collect();
     main.lead(4, &urls);
-    let writer = Writer::of(&main, 1);
+    let writer = Writer::for_etcd(&main, 1);
 
     let three = scale(&main, 3);
     assert_eq!(three, five[..3], "the members that remain are the same");
@@ -67,7 +67,7 @@ fn member_without_a_pod_is_removed_by_the_others() {
     let shop = installed.namespace();
     let main = Etcd::create(&shop, "main", &secure(3, IMAGE_3_6));
     main.until_ready();
-    let writer = Writer::of(&main, 1);
+    let writer = Writer::for_etcd(&main, 1);
     shop.kubectl(&["create", "quota", "small", "--hard=pods=3"]).ok();
     shop.kubectl(&["delete", "pod", "main-2"]).ok();
     main.until("AllMembersReady", "False", "main-2 has no pod");

@@ -30,7 +30,7 @@ fn a_cluster_goes_back_to_3_5_under_kills_and_is_restored() {
     let main = Etcd::create(&shop, "main", &backed_up(&shop));
     main.until_ready();
     main.until("BackupReady", "True", "every second from ");
-    let (writer, formed) = (Writer::of(&main, 1), main.members(0));
+    let (writer, formed) = (Writer::for_etcd(&main, 1), main.members(0));
     main.change(&json!({"etcd": {"image": IMAGE_3_5, "allowDowngrade": true}}));
     while_killing(installed, &main, seed(), [10_000, 30_000], || until_back_at(&main, "3.5"));
     main.until_ready();
@@ -40,7 +40,7 @@ fn a_cluster_goes_back_to_3_5_under_kills_and_is_restored() {
     writer.nothing_is_lost_by(&main, 0);
 
     for command in [&["backup", "now", "main"][..], &["restore", "main", "--yes"]] {
-        Output::of(&mut without_proxy(main.program(&[command, &["--namespace", &shop.name]].concat())), "")
+        Output::run(&mut without_proxy(main.program(&[command, &["--namespace", &shop.name]].concat())), "")
             .ok();
     }
     writer.nothing_is_lost_by(&main, 0);
@@ -56,7 +56,7 @@ fn a_single_member_goes_back_from_3_7() {
     (wanted["replicas"], wanted["etcd"]["image"]) = (1.into(), IMAGE_3_7.into());
     let main = Etcd::create(&shop, "main", &wanted);
     main.until_ready();
-    let writer = Writer::of(&main, 1);
+    let writer = Writer::for_etcd(&main, 1);
     main.until("BackupReady", "True", "");
     writer.until_more_than(writer.count() + 20);
     let before = format!("--at={:.0}", jiff::Timestamp::now());
@@ -66,7 +66,7 @@ fn a_single_member_goes_back_from_3_7() {
     writer.nothing_is_lost_by(&main, 0);
 
     let restore = |flag| {
-        Output::of(
+        Output::run(
             &mut without_proxy(main.program(&["restore", "main", &before, flag, "--namespace", &shop.name])),
             "",
         )

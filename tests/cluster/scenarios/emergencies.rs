@@ -97,7 +97,7 @@ fn expired_certificate_is_replaced() {
     let install = |pair: Pair, commands: &str| {
         fs::write(folder.path().join("tls.crt"), pair.chain).unwrap();
         fs::write(folder.path().join("tls.key"), pair.key).unwrap();
-        Output::of(&mut Shell::new(&shop, IMAGE_3_6).command(&folder, commands), "").ok();
+        Output::run(&mut Shell::new(&shop, IMAGE_3_6).command(&folder, commands), "").ok();
     };
     let (names, now) = (hosts(&shop, "main"), SystemTime::now());
     let brief = authority.issue(&names, "main", now - SOON, now + Duration::from_mins(2));
@@ -188,7 +188,7 @@ fn report_has_no_planted_secret() {
 
     let folder = tempfile::tempdir().unwrap();
     let said =
-        Output::of(&mut Shell::new(&shop, IMAGE_3_6).command(&folder, Shell::block("Report a bug", 0)), "");
+        Output::run(&mut Shell::new(&shop, IMAGE_3_6).command(&folder, Shell::block("Report a bug", 0)), "");
     assert_eq!(said.stderr, "");
     let file = folder.path().join(said.ok().split(' ').nth(1).unwrap().trim_end_matches('.'));
     let mut archive = zip::ZipArchive::new(File::open(file).unwrap()).unwrap();

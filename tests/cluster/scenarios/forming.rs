@@ -72,7 +72,7 @@ fn one_member_grows_to_three_and_changes_its_version_and_settings_under_writes()
     let main = Etcd::create(&shop, "main", &secure(1, IMAGE_3_5));
     main.until_ready();
     let formed = main.members(0);
-    let writer = Writer::of(&main, 1);
+    let writer = Writer::for_etcd(&main, 1);
 
     main.change(&json!({"replicas": 3}));
     main.until_ready();

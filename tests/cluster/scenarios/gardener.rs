@@ -96,7 +96,7 @@ impl Webhooks {
     fn summary(&self) -> Value {
         let mut command = process::command(self.directory.path());
         command.args(["audit", "summary", "--output=json", "a.log", "b.log"]);
-        serde_json::from_str(&Output::of(&mut command, "").ok()).unwrap()
+        serde_json::from_str(&Output::run(&mut command, "").ok()).unwrap()
     }
 
     /// Checks the number of requests in the summary, and of violations in the metrics.

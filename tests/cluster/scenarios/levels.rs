@@ -57,7 +57,7 @@ fn program(bed: &Bed) -> Command {
 
 /// Runs the program, and returns the JSON that it prints.
 fn run(bed: &Bed, arguments: &[&str], input: &str) -> (Value, Option<i32>) {
-    let output = Output::of(program(bed).args(arguments).arg("--output=json"), input);
+    let output = Output::run(program(bed).args(arguments).arg("--output=json"), input);
     (serde_json::from_str(&output.stdout).unwrap_or_else(|_| panic!("{output:?}")), output.status.code())
 }
 
@@ -97,7 +97,7 @@ fn kubectl_lint_scan_and_audit_agree_on_the_levels_of_helm() {
         ("reject require-tls", Some(1), &json!("etcd-warden"))
     );
 
-    let slip = |flags: &[&str]| Output::of(program(bed).arg("scan").args(flags), "");
+    let slip = |flags: &[&str]| Output::run(program(bed).arg("scan").args(flags), "");
     assert!(slip(&["--namespace=prd"]).rejected().contains("has no Etcd"));
     assert!(
         slip(&["--rule-levels=prd/require-tls=reject"]).stderr.contains("namespace prd, which has no Etcd")

@@ -29,7 +29,7 @@ fn limited_controller_joins_and_leaves_across_its_border() {
     let [shop, legacy] = ["shop", "legacy"].map(|name| Namespace::new(bed, name.to_owned()));
     let old = Etcd::create(&legacy, "old", &spec(1, IMAGE_3_6));
     old.until_ready();
-    let writer = Writer::of(&old, 1);
+    let writer = Writer::for_etcd(&old, 1);
 
     let notes = limit();
     println!("{notes}");

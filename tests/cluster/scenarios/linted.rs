@@ -111,7 +111,7 @@ fn lint_and_kubectl_agree_on_awkward_files() {
     for (name, bytes) in files() {
         fs::write(&file, bytes).unwrap();
         let applied = home.kubectl(&["apply", "--dry-run=server", "--filename", file.to_str().unwrap()]);
-        let linted = Output::of(process::command(directory.path()).args(["lint", "etcd.yaml"]), "");
+        let linted = Output::run(process::command(directory.path()).args(["lint", "etcd.yaml"]), "");
         accepted += usize::from(applied.status.success());
         if applied.status.success() != linted.status.success() {
             println!("{name}:\n{}{}{}", applied.stdout, applied.stderr, linted.stdout);

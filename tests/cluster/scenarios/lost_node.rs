@@ -86,7 +86,7 @@ fn a_lost_node_leads_back_to_all_members() {
     let etcds = [spread(&shops[0], "node-1"), spread(&shops[1], "node-2")];
     etcds.iter().for_each(Etcd::until_ready);
     bed.kubectl(&["cordon", "node-2"]).ok();
-    let (writers, [one, two]) = (etcds.each_ref().map(|etcd| Writer::of(etcd, 1)), &etcds);
+    let (writers, [one, two]) = (etcds.each_ref().map(|etcd| Writer::for_etcd(etcd, 1)), &etcds);
     asked(one, &["lead", "main", "main-2"]);
     // A write that only the lost members have can't be recovered, and the leader has all.
     asked(two, &["lead", "main", "main-0"]);
@@ -137,7 +137,7 @@ fn repairs_wait_for_no_pod_on_a_lost_node() {
     let etcds = shops.each_ref().map(|shop| spread(shop, "node-1"));
     etcds.iter().for_each(Etcd::until_ready);
     bed.kubectl(&["cordon", "node-2"]).ok();
-    let writers = etcds.each_ref().map(|etcd| Writer::of(etcd, 1));
+    let writers = etcds.each_ref().map(|etcd| Writer::for_etcd(etcd, 1));
     let [starved, replaced] = &etcds;
     for source in [format!("10.244.{}.128/25", bed.number), format!("10.200.{}.2", bed.number)] {
         bed.exec(&["iptables", "-w", "-t", "mangle", "-A", "PREROUTING", "-s", &source, "-j", "DROP"]).ok();
@@ -196,7 +196,7 @@ fn pod_that_requests_too_much_keeps_its_volume() {
     }
     let main = spread_by(&shop, zone, "node-1");
     main.until_ready();
-    let writer = Writer::of(&main, 1);
+    let writer = Writer::for_etcd(&main, 1);
     leave_a_gibibyte_on_second_node(&shop);
     let request = |memory: &str| json!({"etcd": {"resources": {"requests": {"memory": memory}}}});
 

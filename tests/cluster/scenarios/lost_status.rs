@@ -71,7 +71,7 @@ fn operation_ends_although_each_stage_loses_the_status() {
     let shop = Installed::with_controller().namespace();
     let main = Etcd::create(&shop, "main", &spec(1, IMAGE_3_6));
     main.until_ready();
-    let writer = Writer::of(&main, 1);
+    let writer = Writer::for_etcd(&main, 1);
     shop.kubectl(&["delete", "pvc", &main.claim(0), "--wait=false"]).ok();
     main.until("DataVolumesReady", "False", "");
     command(&main, "rescue-volumes", &["--no-wait"]).ok();

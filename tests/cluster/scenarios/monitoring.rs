@@ -18,7 +18,7 @@ fn the_command_of_a_recommendation_carries_it_out() {
     let shop = installed.namespace();
     let main = Etcd::create(&shop, "main", &secure(2, IMAGE_3_6));
     main.until_ready();
-    let writer = Writer::of(&main, 1);
+    let writer = Writer::for_etcd(&main, 1);
     let find = |kind: &str| {
         let all: Vec<Value> =
             serde_json::from_str(&asked(&main, &["recommendations", "-A", "--output=json"])).unwrap();
@@ -32,7 +32,7 @@ fn the_command_of_a_recommendation_carries_it_out() {
         shell
             .env("PATH", format!("{FOLDER}/{}:/usr/bin:/bin", shop.bed.number))
             .env("KUBECONFIG", shop.bed.kubeconfig());
-        Output::of(
+        Output::run(
             shell.env("KUBECACHEDIR", shop.bed.kubeconfig().with_extension("cache")).args(["-c", command]),
             "",
         )
@@ -53,7 +53,7 @@ fn prometheus_finds_the_members_and_a_proxy_serves_them() {
     wanted["security"]["tls"] = json!({"extraNames": ["main-proxy"]});
     let main = Etcd::create(&shop, "main", &wanted);
     main.until_ready();
-    let writer = Writer::of(&main, 1);
+    let writer = Writer::for_etcd(&main, 1);
 
     let folder = tempfile::tempdir().unwrap();
     let outside = format!("role: endpoints\n    kubeconfig_file: {}", shop.bed.kubeconfig().display());
@@ -75,7 +75,7 @@ fn prometheus_finds_the_members_and_a_proxy_serves_them() {
             &query,
             &format!("http://{address}/api/v1/query"),
         ]);
-        let answer = Output::of(&mut curl, "").attempt()?;
+        let answer = Output::run(&mut curl, "").attempt()?;
         if answer.contains(r#","3"]"#) { Ok(()) } else { Err(answer) }
     });
 

@@ -44,7 +44,7 @@ fn members_move_to_another_class_under_kills() {
     let main = Etcd::create(&shop, "main", &secure(3, IMAGE_3_6));
     main.until_ready();
     let (writer, formed, pods) =
-        (Writer::of(&main, 1), main.members(0), [0, 1, 2].map(|ordinal| main.pod_uid(ordinal)));
+        (Writer::for_etcd(&main, 1), main.members(0), [0, 1, 2].map(|ordinal| main.pod_uid(ordinal)));
     let error = shop
         .kubectl(&["patch", "etcd", "main", "--type=merge", r#"--patch={"spec":{"storageClass":"fast"}}"#])
         .rejected();
@@ -71,7 +71,7 @@ fn a_single_member_moves_to_a_smaller_volume_and_serves() {
     let shop = installed.namespace();
     let main = Etcd::create(&shop, "main", &secure(1, IMAGE_3_6));
     main.until_ready();
-    let writer = Writer::of(&main, 1);
+    let writer = Writer::for_etcd(&main, 1);
     main.change(&json!({"storageCapacity": "48Mi", "replaceVolumes": true}));
     until_moved(&main, |status| assert!(status["readyReplicas"].as_u64() >= Some(1), "{status}"));
     main.until_ready();

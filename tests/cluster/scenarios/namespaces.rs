@@ -102,7 +102,7 @@ fn a_protected_secure_cluster_is_saved_from_its_namespace() {
     until_held(&shop, &["main"]);
     assert_eq!(secrets(), before);
     eventually(Duration::from_mins(2), "the list says what to do", || {
-        let list = Output::of(&mut main.program(&["status", "--namespace", &shop.name]), "").ok();
+        let list = Output::run(&mut main.program(&["status", "--namespace", &shop.name]), "").ok();
         if list.contains("save the data") { Ok(()) } else { Err(list) }
     });
     Shell::new(&shop, IMAGE_3_6).run("etcd-warden backup save main main.db -n shop; test -s main.db").ok();

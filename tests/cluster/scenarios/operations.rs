@@ -48,7 +48,7 @@ fn until_at_most_active(shop: &Namespace<'_>, count: usize) {
 
 /// Runs a subcommand that must fail, and returns its error.
 pub(super) fn refused(etcd: &Etcd<'_>, arguments: &[&str]) -> String {
-    Output::of(&mut etcd.program(&[arguments, &["--namespace", &etcd.shop.name]].concat()), "").rejected()
+    Output::run(&mut etcd.program(&[arguments, &["--namespace", &etcd.shop.name]].concat()), "").rejected()
 }
 
 /// `OPERATIONS=50` sets their number. The long form spreads them over four clusters.
@@ -73,7 +73,7 @@ fn operate_at_random(installed: &Installed, count: usize, seed: u64, respite: [u
     let shop = installed.namespace();
     let main = Etcd::create(&shop, "main", &secure(3, IMAGE_3_6));
     main.until_ready();
-    let writer = Writer::of(&main, 1);
+    let writer = Writer::for_etcd(&main, 1);
     let (mut dice, mut kinds, began) = (Dice(seed), Vec::new(), Instant::now());
     while_killing(installed, &main, seed, respite, || {
         for number in 0..count {

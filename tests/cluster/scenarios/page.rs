@@ -27,7 +27,7 @@ fn the_page_follows_a_join_and_finds_a_mistake() {
         command
             .current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/browser"))
             .env("SCREENSHOTS", "../../target/browser");
-        Output::of(command.args(["joining.mjs", &url, stage]), "").ok()
+        Output::run(command.args(["joining.mjs", &url, stage]), "").ok()
     };
     std::thread::scope(|threads| {
         let browser = threads.spawn(|| node("join"));
@@ -49,7 +49,7 @@ fn the_page_follows_a_join_and_finds_a_mistake() {
         "--scratch-dir",
         env!("CARGO_TARGET_TMPDIR"),
     ]);
-    assert!(Output::of(&mut undo, "").ok().contains("Wrote 3 keys"));
+    assert!(Output::run(&mut undo, "").ok().contains("Wrote 3 keys"));
     assert_eq!(main.get(0, "/orders/2"), "paid");
     writer.nothing_is_lost_by(&main, 0);
 }

@@ -33,7 +33,7 @@ fn a_source_with_a_password_and_automatic_tls_is_joined_and_left() {
     main.change(&json!({"etcd": {"bootstrapWithExistingCluster": null}}));
     main.until("SourcesLeft", "True", "");
     main.until("AuthenticationReady", "True", "with the passwords in the Secrets");
-    let writer = Writer::of(&main, 1);
+    let writer = Writer::for_etcd(&main, 1);
     main.lose_disk(1);
     main.until_ready();
     assert!(etcdctl(&main, &["get", "color"]).ok().contains("blue"));
@@ -68,7 +68,7 @@ fn authentication_by_hand_is_named_adopted_and_restored_with_the_present_passwor
     until_password_is(&main, "second");
     asked(&main, &["defragment", "main"]);
     let run = |arguments: &[&str]| {
-        Output::of(&mut without_proxy(main.program(&[arguments, &["--namespace", &shop.name]].concat())), "")
+        Output::run(&mut without_proxy(main.program(&[arguments, &["--namespace", &shop.name]].concat())), "")
             .ok()
     };
     run(&["backup", "now", "main"]);

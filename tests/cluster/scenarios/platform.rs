@@ -60,7 +60,7 @@ fn a_restricted_namespace_with_a_quota_a_taint_and_its_own_user() {
     for ordinal in 0..3 {
         // A bed's volumes ignore `fsGroup`.
         eventually(SOON, "the pod runs", || main.pod(ordinal)["status"]["phase"] == "Running");
-        Volume::of(&main, ordinal).give_to("1000650000");
+        Volume::for_member(&main, ordinal).give_to("1000650000");
     }
     main.until_ready();
     let left_out = main.until("Supported", "False", "--volume-types allows \"hostPath\"");

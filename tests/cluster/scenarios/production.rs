@@ -89,7 +89,7 @@ impl ApiServer {
         let mut curl = Command::new("curl");
         curl.args(["--silent", "--fail-with-body", "--insecure", "--noproxy", "*", "--max-time", "60"]);
         curl.args(["--oauth2-bearer", "secret", &format!("{}{path}", self.url)]).args(more);
-        let output = Output::of(&mut curl, "");
+        let output = Output::run(&mut curl, "");
         if output.status.success() { Ok(output.stdout) } else { Err(output.stdout) }
     }
 }

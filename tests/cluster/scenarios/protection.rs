@@ -422,7 +422,7 @@ fn a_protected_cluster_keeps_its_volumes_and_is_repaired() {
     expect(&shop, "secret/main-ca", Rejected);
 
     let replace = |arguments: &[&str]| {
-        Output::of(
+        Output::run(
             &mut main.program(&[&["replace-member", "main", "-n", &shop.name], arguments].concat()),
             "",
         )

@@ -13,7 +13,7 @@ const QUICK_START: &str = include_str!("../../../docs/start.md");
 /// Provides what kind has: the default image of etcd, and volumes that any user can write to.
 fn equip_like_kind(bed: &Bed) {
     let mut command = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/bed"));
-    Output::of(command.args(["like-kind", &bed.number.to_string()]), "").ok();
+    Output::run(command.args(["like-kind", &bed.number.to_string()]), "").ok();
 }
 
 fn follow_quick_start(minor: &str) {
@@ -56,7 +56,7 @@ fn follow(bed: &Bed, page: &str, programs: &str) -> Vec<String> {
         let mut shell = Command::new("timeout");
         shell.args(["6m", "bash", "-ec", commands]).current_dir(env!("CARGO_MANIFEST_DIR"));
         shell.env("PATH", &path).env("KUBECONFIG", bed.kubeconfig()).env("TMPDIR", scratch.path());
-        let output = Output::of(shell.env("KUBECACHEDIR", bed.kubeconfig().with_extension("cache")), "");
+        let output = Output::run(shell.env("KUBECACHEDIR", bed.kubeconfig().with_extension("cache")), "");
         let shown = after.trim_start().strip_prefix("```text\n").and_then(|rest| rest.split("```").next());
         let shown = shown.unwrap_or_default();
         let printed = format!("{}{}", output.stderr, output.stdout);
@@ -109,7 +109,7 @@ fn demo_shows_a_join_and_leaves_nothing() {
     let mut demo = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/examples/demo"));
     demo.arg("--bed").env("TMPDIR", scratch.path()).env("ETCD_WARDEN_BED_IMAGE", image());
     demo.env("KUBECONFIG", &own_kubeconfig).env("ETCD_WARDEN_KUBECONFIG", &own_kubeconfig);
-    let printed = Output::of(&mut demo, "").ok();
+    let printed = Output::run(&mut demo, "").ok();
     for part in ["BootstrappedWithExistingCluster True", "started, main-2", "The cluster is deleted."] {
         assert!(printed.contains(part), "{printed}");
     }

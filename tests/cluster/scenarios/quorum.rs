@@ -66,7 +66,7 @@ fn the_last_source_member_stops_only_next_to_two_others() {
     let installed = Installed::with_controller();
     let shop = installed.namespace();
     let main = join_a_chart_of_one(&shop);
-    let writer = Writer::of(&main, 1);
+    let writer = Writer::for_etcd(&main, 1);
 
     main.change(&json!({"etcd": {"bootstrapWithExistingCluster": null}}));
     main.until("ScaleOperationComplete", "False", "raise spec.replicas");
@@ -87,7 +87,7 @@ fn a_wildcard_that_peers_would_reject_reaches_no_member() {
     let shop = installed.namespace();
     let main = Etcd::create(&shop, "main", &spec(3, IMAGE_3_6));
     main.until_ready();
-    let (writer, authority, pod) = (Writer::of(&main, 1), Authority::new("CA"), main.pod_uid(2));
+    let (writer, authority, pod) = (Writer::for_etcd(&main, 1), Authority::new("CA"), main.pod_uid(2));
     name_peer_certificate(&main, &authority, "peer", &WILDCARD[..1]);
     main.until("TLSReady", "False", "add the name of each pod");
     writer.until_more_than(writer.count() + 10);
@@ -125,9 +125,9 @@ fn a_policy_that_rejects_services_blocks_no_recovery() {
     let is_reported = || main.object()["status"]["lastErrors"][0]["code"] == "ERR_SYNC_SERVICE";
     eventually(SOON, "the update is rejected", is_reported);
 
-    let writer = Writer::of(&main, 1);
+    let writer = Writer::for_etcd(&main, 1);
     writer.until_more_than(10);
-    (0..2).for_each(|ordinal| Volume::of(&main, ordinal).empty());
+    (0..2).for_each(|ordinal| Volume::for_member(&main, ordinal).empty());
     shop.kubectl(&["delete", "pods", "main-0", "main-1"]).ok();
     for pod in ["main-0", "main-1"] {
         main.until("Ready", "False", &format!("pod {pod} is empty"));
@@ -144,7 +144,7 @@ fn a_failed_peer_handshake_stops_at_the_first_member() {
     let shop = Installed::with_controller().namespace();
     let main = Etcd::create(&shop, "main", &spec(3, IMAGE_3_5));
     main.until_ready();
-    let writer = Writer::of(&main, 1);
+    let writer = Writer::for_etcd(&main, 1);
     name_peer_certificate(&main, &Authority::new("CA"), "peer", &WILDCARD);
     println!("{}", main.until_within(4 * SOON, "Stalled", "True", "no peer handshake"));
     assert_eq!(main.condition("Ready").0, "True");

@@ -74,7 +74,7 @@ fn fifty_rejected_requests_give_fifty_records() {
         let mut command = process::command(directory.path());
         command.args(["audit", "summary", "--output=json", "--namespace", &shop.name, "-"]);
         let summary: Value =
-            serde_json::from_str(&Output::of(&mut command, &installed.logs()).attempt()?).unwrap();
+            serde_json::from_str(&Output::run(&mut command, &installed.logs()).attempt()?).unwrap();
         if summary["records"] == 50 { Ok(summary) } else { Err(summary.to_string()) }
     });
     println!("{}", summary["decisions"]);

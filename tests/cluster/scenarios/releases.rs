@@ -200,7 +200,7 @@ fn upgrade_keeps_secrets(installed: &Installed, main: &Etcd<'_>, commit: &str) {
         })
     };
     let (secrets, members) = (read_secrets(), main.members(0));
-    let writer = Writer::of(main, 1);
+    let writer = Writer::for_etcd(main, 1);
     writer.until_more_than(20);
 
     installed.apply("crd");
@@ -224,7 +224,7 @@ fn upgrade_from_b04934c_completes_a_rollout_and_an_operation() {
     let shops = [installed.namespace(), installed.namespace()];
     let etcds = shops.each_ref().map(|shop| Etcd::create(shop, "main", &spec(3, IMAGE_3_5)));
     etcds.iter().for_each(Etcd::until_ready);
-    let (writers, [rolling, operating]) = (etcds.each_ref().map(|etcd| Writer::of(etcd, 1)), &etcds);
+    let (writers, [rolling, operating]) = (etcds.each_ref().map(|etcd| Writer::for_etcd(etcd, 1)), &etcds);
     let updated = || {
         (0..3).filter(|ordinal| rolling.pod(*ordinal)["spec"]["containers"][0]["image"] == IMAGE_3_6).count()
     };
@@ -267,7 +267,7 @@ fn clusters_that_b04934c_has_broken_come_back() {
     let all = [(&split[0], 3), (&split[1], 3), (&limited, 1), (&moved, 2)];
     let writers = all.map(|(etcd, _)| {
         etcd.until_ready();
-        Writer::of(etcd, 1)
+        Writer::for_etcd(etcd, 1)
     });
     request(&limited, "1Gi", 5000);
     moved.change(&json!({"etcd": {"bootstrapWithExistingCluster": null}}));

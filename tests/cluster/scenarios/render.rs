@@ -16,7 +16,7 @@ const KINDS: &str =
 
 fn render(input: &Value) -> Value {
     let flags = ["render", "-", "--output=json", "--member-drain-time=1s", "--client-reconnect-time=0s"];
-    serde_json::from_str(&Output::of(process::program().args(flags), &input.to_string()).ok()).unwrap()
+    serde_json::from_str(&Output::run(process::program().args(flags), &input.to_string()).ok()).unwrap()
 }
 
 fn observe(shop: &Namespace<'_>) -> Value {
@@ -198,7 +198,7 @@ fn five_violations_are_five_rejections_in_the_audit_log() {
     eventually(SOON, "each rejection is listed once", || {
         let logs = installed.logs();
         let list = ["audit", "list", "-", "--decision=rejected", "--output=json", "--namespace", &shop.name];
-        let listed = Output::of(process::program().args(list), &logs).stdout;
+        let listed = Output::run(process::program().args(list), &logs).stdout;
         let records = listed.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
         let found: Value = records.map(|record| record["violations"][0]["rule"].clone()).collect();
         if found == json!(rules) { Ok(()) } else { Err(found.to_string()) }

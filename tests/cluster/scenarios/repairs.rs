@@ -42,8 +42,8 @@ fn create_on_small_disks<'a>(shop: &'a Namespace<'a>, size: u32) -> (Etcd<'a>, [
 fn member_on_a_read_only_disk_gets_a_new_volume() {
     let shop = Installed::with_controller().namespace();
     let (main, volumes) = create_on_small_disks(&shop, 400);
-    let writer = Writer::of(&main, 1);
-    Container::of(&shop, "main-2").crash_with(&volumes[2], |volume| volume.remount("ro"));
+    let writer = Writer::for_etcd(&main, 1);
+    Container::for_pod(&shop, "main-2").crash_with(&volumes[2], |volume| volume.remount("ro"));
     let refusal = refused(&main, &["replace-member", "main", "main-2", "--yes", "--timeout=1m"]);
     assert!(refusal.contains("--delete-volume"), "{refusal}");
     until_hindered(&main, "--delete-volume");
@@ -116,8 +116,8 @@ fn discard_makes_room_for_a_member_that_waits_for_it() {
 fn two_full_disks_are_named_as_the_cause() {
     let shop = Installed::with_controller().namespace();
     let (main, volumes) = create_on_small_disks(&shop, 170);
-    Container::of(&shop, "main-1").crash_with(&volumes[1], Volume::fill);
-    Container::of(&shop, "main-2").crash_with(&volumes[2], Volume::fill);
+    Container::for_pod(&shop, "main-1").crash_with(&volumes[1], Volume::fill);
+    Container::for_pod(&shop, "main-2").crash_with(&volumes[2], Volume::fill);
     until_hindered(&main, "enlarge the volume");
     assert_one_screen(&main, "spec.storageCapacity");
     for volume in &volumes {
@@ -133,10 +133,10 @@ fn broken_link_between_followers_holds_evictions() {
     let shop = Installed::with_controller().namespace();
     let main = Etcd::create(&shop, "main", &secure(3, IMAGE_3_6));
     main.until_ready();
-    let writer = Writer::of(&main, 1);
+    let writer = Writer::for_etcd(&main, 1);
     for ports in ["", "-p tcp --dport 2380"] {
         asked(&main, &["lead", "main", "main-0"]);
-        let [one, other] = ["main-1", "main-2"].map(|pod| Container::of(&shop, pod));
+        let [one, other] = ["main-1", "main-2"].map(|pod| Container::for_pod(&shop, pod));
         one.drop_packets(&format!("-s {} {ports}", other.address));
         other.drop_packets(&format!("-s {} {ports}", one.address));
         main.until("AllMembersReady", "False", "main-1 can't reach main-2");
@@ -163,7 +163,7 @@ fn replacement_that_no_agent_has_begun_can_be_cancelled() {
     let main = Etcd::create(&shop, "main", &spec(3, IMAGE_3_6));
     main.until_ready();
     let members = main.members(0);
-    let silent = Container::of(&shop, "main-2");
+    let silent = Container::for_pod(&shop, "main-2");
     silent.cut_from_api_server();
     asked(&main, &["replace-member", "main", "main-2", "--yes", "--no-wait"]);
     eventually(SOON, "it is asked", || main.object()["status"]["operations"][0]["stage"] == "Remove");

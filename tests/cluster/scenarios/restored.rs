@@ -83,7 +83,7 @@ fn comes_back(members: u32) {
     let shop = installed.namespace();
     let main = Etcd::create(&shop, "main", &secure(members, IMAGE_3_6));
     main.until_ready();
-    let writer = Writer::of(&main, 1);
+    let writer = Writer::for_etcd(&main, 1);
     writer.until_more_than(20);
     command(&main, "compact", &[]).ok();
     let (written, _) = writer.nothing_is_lost_by(&main, 0);
@@ -135,7 +135,7 @@ fn orphaned_objects_are_adopted_and_empty_volumes_stay_red() {
     let shop = installed.namespace();
     let main = Etcd::create(&shop, "main", &secure(1, IMAGE_3_6));
     main.until_ready();
-    let (writer, pods, backup) = (Writer::of(&main, 1), pod_uids(&main, 1), back_up(&shop));
+    let (writer, pods, backup) = (Writer::for_etcd(&main, 1), pod_uids(&main, 1), back_up(&shop));
     let controller =
         |replicas: &str| installed.kubectl(&["scale", "deployment/etcd-warden-controller", replicas]).ok();
     controller("--replicas=0");
@@ -163,7 +163,7 @@ fn orphaned_objects_are_adopted_and_empty_volumes_stay_red() {
 
 fn clone_volume(original: &Etcd<'_>, copy: &Etcd<'_>, ordinal: u32) {
     copy.shop.kubectl(&["wait", "pvc", &copy.claim(ordinal), "--for=jsonpath={.status.phase}=Bound"]).ok();
-    Volume::of(copy, ordinal).clone_from_volume(&Volume::of(original, ordinal));
+    Volume::for_member(copy, ordinal).clone_from_volume(&Volume::for_member(original, ordinal));
 }
 
 /// Makes a copy a cluster of its own, as the manual says.
@@ -179,7 +179,7 @@ fn copy_stays_apart(wanted: &Value, has_objects: bool) {
     let [shop, staging] = [installed.namespace(), installed.namespace()];
     let main = Etcd::create(&shop, "main", wanted);
     main.until_ready();
-    let writer = Writer::of(&main, 1);
+    let writer = Writer::for_etcd(&main, 1);
     writer.until_more_than(20);
     let (written, formed) = (writer.count(), main.members(0));
     let backup = without_volumes(&back_up(&shop));
@@ -241,7 +241,7 @@ fn recovered_copy_leaves_the_originals_backups_alone() {
     wanted["backup"] = backed_up(&shop)["backup"].take();
     let main = Etcd::create(&shop, "main", &wanted);
     main.until("BackupReady", "True", "every second from ");
-    let writer = Writer::of(&main, 1);
+    let writer = Writer::for_etcd(&main, 1);
     writer.until_more_than(20);
     let mut backup = without_volumes(&back_up(&shop));
     backup.retain(|object| {
@@ -270,7 +270,7 @@ fn restore_after_gitops_was_faster_follows_the_manual() {
     etcdctl(&main, &["put", "color", "red"]).ok();
     let read_secrets = || shop.kubectl(&["get", "secrets", "--output=jsonpath={.items[*].data}"]).ok();
     let secrets = read_secrets();
-    let snapshot = Volume::of(&main, 0).snapshot();
+    let snapshot = Volume::for_member(&main, 0).snapshot();
     let backup = without_volumes(&back_up(&shop));
     lose_namespace(&shop, &backup);
     Etcd::create(&shop, "main", &secure(1, IMAGE_3_6)).until_ready();

@@ -39,7 +39,7 @@ pub(super) fn etcdctl(etcd: &Etcd<'_>, arguments: &[&str]) -> Output {
     let mut command =
         etcd.program(&[&["etcdctl", &etcd.name, "--namespace", &etcd.shop.name, "--"], arguments].concat());
     command.env("PATH", format!("{FOLDER}/{}:/usr/bin:/bin", etcd.shop.bed.number));
-    Output::of(command.env("KUBECACHEDIR", etcd.shop.bed.kubeconfig().with_extension("cache")), "")
+    Output::run(command.env("KUBECACHEDIR", etcd.shop.bed.kubeconfig().with_extension("cache")), "")
 }
 
 /// Waits until root has this password.
@@ -101,7 +101,7 @@ fn only_a_pod_with_the_secret_gets_in_and_no_password_shows() {
     let main = Etcd::create(&shop, "main", &secure(3, IMAGE_3_6));
     main.until_ready();
     assert_eq!(main.object()["status"]["binding"]["name"], "main-binding");
-    let writer = Writer::of(&main, 1);
+    let writer = Writer::for_etcd(&main, 1);
     let (_, members) = main.members(0);
     let error =
         shop.exec("writer", &["etcdctl", "member", "remove", &format!("{:x}", members[0].id)]).rejected();
@@ -135,7 +135,7 @@ fn only_a_pod_with_the_secret_gets_in_and_no_password_shows() {
                 .unwrap();
             curl.arg("--cert").arg(path);
         }
-        Output::of(&mut curl, "").rejected()
+        Output::run(&mut curl, "").rejected()
     };
     for secret in [None, Some("main-binding")] {
         let error = ask_as(secret);
@@ -240,7 +240,7 @@ fn switch_on_and_off(installed: &Installed, image: &str) {
     let shop = installed.namespace();
     let main = Etcd::create(&shop, "main", &spec(3, image));
     main.until_ready();
-    let (formed, writer, began) = (main.members(0), Writer::of(&main, 1), Instant::now());
+    let (formed, writer, began) = (main.members(0), Writer::for_etcd(&main, 1), Instant::now());
     let change = |security: Value| {
         main.change(&json!({"security": security}));
         settle(&main);

@@ -16,7 +16,7 @@ fn settings_are_rolled_out_and_a_bad_one_stops_at_one_member() {
     let shop = installed.namespace();
     let main = Etcd::create(&shop, "main", &secure(3, IMAGE_3_6));
     main.until_ready();
-    let writer = Writer::of(&main, 1);
+    let writer = Writer::for_etcd(&main, 1);
     let large = "head -c 2000000 /dev/zero | etcdctl put large --max-request-bytes=4000000";
     assert!(main.script(0, large).rejected().contains("too large"));
 
@@ -72,7 +72,7 @@ fn the_health_check_writes_nothing_and_has_its_own_pace() {
     assert_eq!(position()[1], revision);
 
     // By default, a member that hangs isn't ready after 15 s at most.
-    let writer = Writer::of(&main, 1);
+    let writer = Writer::for_etcd(&main, 1);
     let signal = |name: &str| {
         let send = format!(
             "for p in /proc/[0-9]*; do [ \"$(cat $p/comm)\" != etcd ] || kill -{name} ${{p#/proc/}}; done; true"

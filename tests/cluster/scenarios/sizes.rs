@@ -57,7 +57,7 @@ fn volumes_grow_while_clients_write() {
     let main = Etcd::create(&shop, "main", &wanted);
     main.until_ready();
     let before = main.members(0);
-    let writer = Writer::of(&main, 1);
+    let writer = Writer::for_etcd(&main, 1);
     let full = shop.exec("main-2", &["sh", "-c", "cat /dev/zero >/var/etcd/data/much"]);
     assert!(full.stderr.contains("No space left"), "{full:?}");
 
@@ -99,7 +99,7 @@ fn members_get_other_cpu_and_memory_without_a_restart() {
     let main = Etcd::create(&shop, "main", &wanted);
     main.until_ready();
     let pods = || [0, 1, 2].map(|ordinal| main.pod_uid(ordinal));
-    let (before, writer) = (pods(), Writer::of(&main, 1));
+    let (before, writer) = (pods(), Writer::for_etcd(&main, 1));
 
     main.change(&json!({"etcd": {"resources": resources("20m", "32Mi")}}));
     eventually(SOON, "all members have the new resources", || {

@@ -25,10 +25,10 @@ fn one_of_three_disks_is_enough_and_the_others_never_serve_again() {
     main.etcdctl(2, &["put", "first", "write"]).ok();
     assert!(refused(&main, &["recover", "main", "--yes"]).contains("has a quorum"));
     main.lead(0, &[0, 1, 2].map(|ordinal| main.client_url(ordinal)));
-    let writer = Writer::of(&main, 1);
+    let writer = Writer::for_etcd(&main, 1);
     writer.until_more_than(20);
     let (cluster, _) = main.members(2);
-    let lost = [0, 1].map(|ordinal| Volume::of(&main, ordinal));
+    let lost = [0, 1].map(|ordinal| Volume::for_member(&main, ordinal));
     lost.iter().for_each(Volume::empty);
     shop.kubectl(&["delete", "pods", "main-0", "main-1"]).ok();
     for pod in ["main-0", "main-1"] {
@@ -72,11 +72,11 @@ fn a_backup_is_restored_without_members_or_quorum_and_never_in_vain() {
     let shop = installed.namespace();
     let main = Etcd::create(&shop, "main", &backed_up(&shop));
     let run = |arguments: &[&str]| {
-        Output::of(&mut without_proxy(main.program(&[arguments, &["--namespace", &shop.name]].concat())), "")
+        Output::run(&mut without_proxy(main.program(&[arguments, &["--namespace", &shop.name]].concat())), "")
     };
     main.until_ready();
     main.until("BackupReady", "True", "every second from ");
-    let writer = Writer::of(&main, 1);
+    let writer = Writer::for_etcd(&main, 1);
     let (cluster, _) = main.members(0);
     let error = run(&["restore", "main", "--yes", "--unchecked", "--at", "2026-01-02T00:00:00Z"]).rejected();
     assert!(error.contains("the cluster wasn't replaced"), "{error}");
@@ -100,7 +100,7 @@ fn a_backup_is_restored_without_members_or_quorum_and_never_in_vain() {
 
     main.etcdctl(0, &["put", "color", "green"]).ok();
     run(&["backup", "now", "main"]).ok();
-    (0..3).for_each(|ordinal| Volume::of(&main, ordinal).empty());
+    (0..3).for_each(|ordinal| Volume::for_member(&main, ordinal).empty());
     shop.kubectl(&["delete", "pods", "main-0", "main-1", "main-2"]).ok();
     main.until("Ready", "False", "has lost its data");
     let error = run(&["recover", "main", "--yes"]).rejected();

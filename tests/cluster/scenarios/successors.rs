@@ -35,7 +35,7 @@ fn the_only_member_stays_until_its_successor_is_possible() {
         json!({"tolerations": [{"key": "a", "operator": "Exists", "effect": ""}]});
     let main = Etcd::create(&shop, "main", &wanted);
     main.until_ready();
-    let (writer, pod) = (Writer::of(&main, 1), main.pod_uid(0));
+    let (writer, pod) = (Writer::for_etcd(&main, 1), main.pod_uid(0));
     let stays = |cause| {
         println!("{}", main.until("AllMembersUpdated", "False", cause));
         writer.until_more_than(writer.count() + 5);
@@ -62,7 +62,7 @@ fn autoscaling_and_restarts_stay_within_a_quota() {
     wanted["autoscaling"] = json!({"compute": {"maxAllowed": {"memory": "256Mi"}}});
     let main = Etcd::create(&shop, "main", &wanted);
     main.until_ready();
-    let writer = Writer::of(&main, 1);
+    let writer = Writer::for_etcd(&main, 1);
     // The quota is full, and a successor fits.
     asked(&main, &["restart", "main"]);
     let pods = [0, 1, 2].map(|ordinal| main.pod_uid(ordinal));

@@ -18,7 +18,7 @@ pub(super) fn pod_uids(etcd: &Etcd<'_>, members: u32) -> Vec<Value> {
 /// Runs a command about an Etcd.
 pub(super) fn command(etcd: &Etcd<'_>, name: &str, further: &[&str]) -> Output {
     let arguments = [&[name, &etcd.name], further, &["--namespace", &etcd.shop.name]].concat();
-    Output::of(&mut etcd.program(&arguments), "")
+    Output::run(&mut etcd.program(&arguments), "")
 }
 
 pub(super) fn until_hindered(etcd: &Etcd<'_>, words: &str) {
@@ -34,7 +34,7 @@ fn rescue(members: u32, change: &Value, wait: &str, correction: &Value) {
     let shop = installed.namespace();
     let main = Etcd::create(&shop, "main", &secure(members, IMAGE_3_6));
     main.until_ready();
-    let (writer, pods) = (Writer::of(&main, 1), pod_uids(&main, members));
+    let (writer, pods) = (Writer::for_etcd(&main, 1), pod_uids(&main, members));
     shop.kubectl(&["delete", "pvc", "--all", "--wait=false"]).ok();
     main.until("DataVolumesReady", "False", "etcd-warden rescue-volumes main");
     assert_eq!(main.object()["status"]["ready"], false);
@@ -49,7 +49,7 @@ fn rescue(members: u32, change: &Value, wait: &str, correction: &Value) {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("saved.db");
     let save = ["backup", "save", "main", file.to_str().unwrap(), "--namespace", &shop.name];
-    Output::of(&mut main.program(&save), "").ok();
+    Output::run(&mut main.program(&save), "").ok();
     assert_eq!(pod_uids(&main, members), pods);
     main.change(correction);
 
@@ -87,7 +87,7 @@ fn orphaned_pods_keep_running_and_keep_their_affinity() {
     let shop = installed.namespace();
     let main = Etcd::create(&shop, "main", &spec(3, IMAGE_3_6));
     main.until_ready();
-    let (writer, pods) = (Writer::of(&main, 1), pod_uids(&main, 3));
+    let (writer, pods) = (Writer::for_etcd(&main, 1), pod_uids(&main, 3));
     let template =
         || shop.kubectl(&["get", "statefulset", "main", "--output=jsonpath={.spec.template}"]).attempt();
     let before = template().unwrap();
@@ -122,7 +122,7 @@ fn former_source_and_another_tenant_block_nothing() {
     let old = Etcd::create(&shop, "old", &spec(1, IMAGE_3_6));
     old.until_ready();
     let (main, mut manifest) = move_away(&shop, &old);
-    let writer = Writer::of(&main, 1);
+    let writer = Writer::for_etcd(&main, 1);
     old.change(&json!({"replicas": 0}));
     old.until("Ready", "Unknown", "hibernated");
     manifest["replicas"] = 1.into();
@@ -157,7 +157,7 @@ fn status_stops_being_green_when_agents_cannot_report() {
     main.until_ready();
     other.until_ready();
     let since = other.object()["status"]["conditions"].take();
-    let writer = Writer::of(&main, 1);
+    let writer = Writer::for_etcd(&main, 1);
     shop.kubectl(&["delete", "serviceaccount", "main"]).ok();
     main.until_within(Duration::from_mins(8), "Writable", "Unknown", "");
     until_hindered(&main, "reaches the API server");
@@ -178,7 +178,7 @@ fn member_without_room_to_return_stays() {
     wanted["storageCapacity"] = "320Mi".into();
     let main = Etcd::create(&shop, "main", &wanted);
     main.until_ready();
-    let (writer, formed) = (Writer::of(&main, 1), main.members(0));
+    let (writer, formed) = (Writer::for_etcd(&main, 1), main.members(0));
     main.script(
         0,
         "for key in 1 2 3 4 5 6 7 8; do head -c 1000000 /dev/zero | etcdctl put $key || exit; done",

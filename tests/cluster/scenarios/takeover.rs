@@ -387,7 +387,7 @@ fn a_takeover_follows_a_corrected_image() {
     let shop = Installed::with_controller().namespace();
     let druid = Druid { shop: &shop, spec: spec(3, IMAGE_3_5) };
     let main = druid.start();
-    let (before, writer) = (druid.identity(&main), Writer::of(&main, 1));
+    let (before, writer) = (druid.identity(&main), Writer::for_etcd(&main, 1));
     let shell = Shell::new(&shop, "docker.io/local/none:3.5");
     shell.run("etcd-warden takeover main -n shop --no-wait").ok();
     main.until("TakenOver", "False", "main-0 can't start its container etcd");

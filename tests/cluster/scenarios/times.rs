@@ -58,7 +58,7 @@ fn write(main: &Etcd<'_>, count: u32) -> u64 {
 fn etcd_starts_without_the_api_server_and_its_report_expires() {
     let shop = Installed::with_controller().namespace();
     let main = create(&shop, 1);
-    let member = Container::of(&shop, "main-0");
+    let member = Container::for_pod(&shop, "main-0");
     member.cut_from_api_server();
     let log = || shop.kubectl(&["logs", "main-0", "--container=etcd"]).ok();
     member.kill_etcd();
@@ -79,7 +79,7 @@ fn etcd_starts_without_the_api_server_and_its_report_expires() {
 fn unanswered_request_holds_evictions_for_five_minutes() {
     let shop = Installed::with_controller().namespace();
     let main = create(&shop, 3);
-    let silent = Container::of(&shop, "main-2");
+    let silent = Container::for_pod(&shop, "main-2");
     silent.cut_from_api_server();
     main.change(&json!({"replicas": 2}));
     let api = shop.bed.api();
@@ -90,7 +90,7 @@ fn unanswered_request_holds_evictions_for_five_minutes() {
     within(0, "a pod may be evicted", || main.may_evict(0).is_ok());
 
     // With a voter down, the late request must not cost the quorum.
-    let down = Container::of(&shop, "main-1");
+    let down = Container::for_pod(&shop, "main-1");
     down.drop_packets("");
     silent.reconnect();
     let log = || main.pod(2)["metadata"]["annotations"].to_string();
@@ -108,7 +108,7 @@ fn partition_is_recorded_and_reported_in_time() {
     let shop = Installed::with_controller().namespace();
     let main = create(&shop, 3);
     asked(&main, &["lead", "main", "main-0"]);
-    let others = ["main-1", "main-2"].map(|pod| Container::of(&shop, pod));
+    let others = ["main-1", "main-2"].map(|pod| Container::for_pod(&shop, pod));
     others[1].cut_from_peers();
     within(0, "a voter is missing", || main.condition("AllMembersReady").0 == "False");
     let index = write(&main, 1);
@@ -144,7 +144,7 @@ fn join_that_begins_again_stays_stalled() {
     let shop = Installed::with_controller().namespace();
     let source = Source::start(&shop, "source", 1, IMAGE_3_6);
     source.until_ready();
-    let member = Container::of(&shop, "source-0");
+    let member = Container::for_pod(&shop, "source-0");
     member.drop_packets("-p tcp --sport 2380");
     source.publish();
     let main = Etcd::create(&shop, "main", &joining(1, IMAGE_3_6, &source.bootstrap()));

@@ -20,7 +20,7 @@ fn a_full_database_and_a_pod_without_a_node_are_stalls() {
     let main = Etcd::create(&shop, "main", &wanted);
     main.until_ready();
     assert_eq!(main.pod(0)["status"]["qosClass"], "Guaranteed");
-    let writer = Writer::of(&main, 1);
+    let writer = Writer::for_etcd(&main, 1);
     eventually(STALLS, "the database stays full", || {
         main.script(0, "head -c 100000 /dev/urandom | etcdctl put large/$RANDOM");
         main.condition("Stalled").0 == "True"

@@ -30,7 +30,7 @@ fn link(beds: [&Bed; 2]) {
         "netns",
         other.trim(),
     ];
-    Output::of(Command::new("ip").args(pair), "").ok();
+    Output::run(Command::new("ip").args(pair), "").ok();
     for (side, bed) in beds.into_iter().enumerate() {
         let (far, own, gateway) = (beds[1 - side].number, 1 + side, 2 - side);
         let script = format!(

@@ -15,7 +15,7 @@ r=$(etcdctl get written/1 --write-out=fields); r=${r#*Revision\" : }; etcdctl co
 /// Runs a subcommand as a person does, and returns what it prints.
 pub(super) fn asked(etcd: &Etcd<'_>, arguments: &[&str]) -> String {
     let arguments = [arguments, &["--namespace", &etcd.shop.name]].concat();
-    Output::of(&mut etcd.program(&arguments), "").ok()
+    Output::run(&mut etcd.program(&arguments), "").ok()
 }
 
 /// Has the writer's pod renew a lease all the time. Returns the key that is gone once a renewal is late.
@@ -38,7 +38,7 @@ fn members_restart_lead_and_defragment_on_request_while_clients_write() {
     small["etcd"]["quota"] = json!("8Mi");
     let main = Etcd::create(&shop, "main", &small);
     main.until_ready();
-    let writer = Writer::of(&main, 1);
+    let writer = Writer::for_etcd(&main, 1);
     let renewed = renew_a_lease(&main);
     let (members, pods) = (main.members(0), [0, 1, 2].map(|ordinal| main.pod_uid(ordinal)));
 

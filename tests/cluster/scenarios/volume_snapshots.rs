@@ -18,7 +18,7 @@ fn restore_objects<'a, const N: usize>(main: &Etcd<'a>, ordinals: [u32; N]) -> [
     let snapshots = ordinals.map(|ordinal| {
         main.script(ordinal, &format!("for n in $(seq 20); do etcdctl put moment {ordinal} || exit; done"))
             .ok();
-        Volume::of(main, ordinal).snapshot()
+        Volume::for_member(main, ordinal).snapshot()
     });
     lose_namespace(shop, &backup);
     for claim in backup.iter_mut().filter(|object| object["kind"] == "PersistentVolumeClaim") {

@@ -40,7 +40,7 @@ fn swapped_and_lost_volumes_are_told_and_no_second_cluster_is_formed() {
     let installed = Installed::with_controller();
     let shop = installed.namespace();
     let (main, formed) = three(&shop, secure);
-    let volumes = [0, 1, 2].map(|ordinal| Volume::of(&main, ordinal));
+    let volumes = [0, 1, 2].map(|ordinal| Volume::for_member(&main, ordinal));
 
     volumes[1].swap(&volumes[2]);
     main.restart_pods(&[1, 2]);
@@ -129,7 +129,7 @@ fn a_lost_cluster_is_restored_from_a_snapshot_as_documented() {
     let snapshot = complete(&shop, "now");
     main.etcdctl(0, &["put", "color", "after the snapshot"]).ok();
     for ordinal in 0..3 {
-        Volume::of(&main, ordinal).empty();
+        Volume::for_member(&main, ordinal).empty();
     }
     main.restart_pods(&[0, 1, 2]);
     main.until("Ready", "False", "every member of this Etcd has lost its data. Unless a retained PV or a joined Etcd still has it, restore a backup");
@@ -178,7 +178,7 @@ fn snapshot_saved_without_a_quorum_is_imported_and_restored() {
     let folder = tempfile::tempdir().unwrap();
     let run = |line: &str| {
         let mut command = without_proxy(main.program(&line.split_whitespace().collect::<Vec<_>>()));
-        Output::of(command.current_dir(&folder).env("PATH", part("kubernetes-1.36")), "").ok()
+        Output::run(command.current_dir(&folder).env("PATH", part("kubernetes-1.36")), "").ok()
     };
     let namespace = &shop.name;
     run(&format!("backup save main first.db -n {namespace}"));
@@ -186,7 +186,7 @@ fn snapshot_saved_without_a_quorum_is_imported_and_restored() {
     assert!(run(&format!("backup undo first.db --etcd main -n {namespace} --yes")).contains("Wrote 1 key."));
 
     for ordinal in [0, 2] {
-        Volume::of(&main, ordinal).empty();
+        Volume::for_member(&main, ordinal).empty();
     }
     main.restart_pods(&[0, 2]);
     main.until("Ready", "False", "");
@@ -226,7 +226,7 @@ fn a_claim_of_an_older_copy_is_a_new_member_and_an_etcd_that_is_created_again_go
     let installed = Installed::with_controller();
     let shop = installed.namespace();
     let (main, formed) = three(&shop, secure);
-    let last = Volume::of(&main, 2);
+    let last = Volume::for_member(&main, 2);
     main.change(&json!({"replicas": 0}));
     eventually(SOON, "no pod is left", || (0..3).all(|ordinal| main.pod(ordinal).is_null()));
     last.copy();
@@ -283,7 +283,7 @@ fn without_root_a_member_runs_under_restricted_pod_security_once_its_volume_is_i
     let main = Etcd::create(&shop, "main", &spec);
     let text = main.until("DataVolumesReady", "False", "user 65532 may not read and write /var/etcd/data");
     assert!(text.contains("set spec.runAsRoot: true, or give the volume's files to user 65532"), "{text}");
-    Volume::of(&main, 0).give_to("65532:65532");
+    Volume::for_member(&main, 0).give_to("65532:65532");
     main.until_ready();
     let formed = main.members(0);
     main.etcdctl(0, &["put", "color", "blue"]).ok();

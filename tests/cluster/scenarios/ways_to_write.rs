@@ -79,5 +79,5 @@ fn edit(shop: &Namespace<'_>, folder: &Path, from: &str, to: &str) -> Output {
     fs::write(&editor, script).unwrap();
     fs::set_permissions(&editor, fs::Permissions::from_mode(0o755)).unwrap();
     let mut command = shop.bed.kubectl_command(&["--namespace", &shop.name, "edit", "etcd", "sound"]);
-    Output::of(command.env("KUBE_EDITOR", editor), "")
+    Output::run(command.env("KUBE_EDITOR", editor), "")
 }

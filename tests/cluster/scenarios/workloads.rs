@@ -81,7 +81,7 @@ fn an_image_of_a_scenario_s_own_runs() {
     let image = folder.path().join("image.tar");
     let mut make = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/lib/image"));
     make.arg(&image).args(["docker.io/local/own:1", "--busybox"]).arg(part("busybox").join("busybox"));
-    Output::of(&mut make, "").ok();
+    Output::run(&mut make, "").ok();
     bed.load(&image);
     let shop = bed.namespace();
     let run = ["run", "own", "--image=docker.io/local/own:1", "--image-pull-policy=Never", "--restart=Never"];

@@ -31,7 +31,7 @@ pub(crate) struct TooLate {
 }
 
 impl TooLate {
-    fn of(version: &Version) -> Option<Self> {
+    fn from_version(version: &Version) -> Option<Self> {
         let object = version.object.as_deref().filter(|object| object.is_terminating)?;
         let (what, name) = match object.resource.as_str() {
             NAMESPACES => ("namespace", &object.name),
@@ -49,7 +49,7 @@ impl TooLate {
 pub(super) fn check_moment(from: &Keys, filter: &Filter) -> Result<(), TooLate> {
     from.values()
         .filter(|version| filter.takes_plane_of(version.object.as_deref()))
-        .filter_map(TooLate::of)
+        .filter_map(TooLate::from_version)
         .find(|late| filter.namespaces.contains(&late.name))
         .map_or(Ok(()), Err)
 }
@@ -103,7 +103,7 @@ impl Cluster<'_> {
             .into_iter()
             .chain(object.definition())
             .chain(object.plane.as_ref().and_then(ControlPlane::logical_cluster))
-            .find_map(|key| TooLate::of(self.states.from.get(&key)?));
+            .find_map(|key| TooLate::from_version(self.states.from.get(&key)?));
         late.map(|late| late.to_string())
     }
 

@@ -129,13 +129,13 @@ pub(crate) fn plan<'k>(states: States<'k>, filter: &Filter, options: &Options) -
         further.iter().filter(|key| !to.contains_key(*key)).filter_map(|key| from.get_key_value(key));
     changes.extend(further.map(|(key, before)| Change { key, before: Some(before), after: None }));
 
-    let cluster = Cluster::of(states, options);
+    let cluster = Cluster::new(states, options);
     let mut steps = Steps::new();
     for change in changes {
         let mut step = Step {
             change,
             verdict: Verdict::Write,
-            later: Later::of(&change, deleted),
+            later: Later::from_change(&change, deleted),
             was_replaced: replaced.contains(change.key),
             may_be_outdated: change.before.is_some_and(|it| loss.may_be_outdated(it.mod_revision, *start)),
             needs: Vec::new(),

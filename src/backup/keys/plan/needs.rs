@@ -119,7 +119,7 @@ fn bound_keys(object: &Object) -> Vec<Vec<u8>> {
 }
 
 impl<'k> Cluster<'k> {
-    pub(super) fn of(states: States<'k>, options: &'k Options) -> Self {
+    pub(super) fn new(states: States<'k>, options: &'k Options) -> Self {
         let mut cluster = Self {
             states,
             options,

@@ -17,7 +17,7 @@ pub(crate) enum Later {
 }
 
 impl Later {
-    pub(super) fn of(change: &Change<'_>, deleted: &Keys) -> Self {
+    pub(super) fn from_change(change: &Change<'_>, deleted: &Keys) -> Self {
         let Some(old) = change.before.filter(|_| change.was_deleted()) else { return Self::Nothing };
         match deleted.get(change.key).map(Version::restorable) {
             Some(last) if last.has_value_of(old.restorable()) => Self::Nothing,

@@ -14,7 +14,7 @@ mod layouts;
 fn pair(key: &str, value: &[u8], revision: i64) -> (Vec<u8>, Version) {
     let key = if key.starts_with('/') { key.to_owned() } else { format!("/registry/{key}") };
     let (key, value) = (key.into_bytes(), value.to_vec());
-    let version = Version::of(Pair {
+    let version = Version::from_pair(Pair {
         key: &key,
         value: &value,
         create_revision: revision,

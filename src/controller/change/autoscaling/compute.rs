@@ -100,7 +100,7 @@ impl Resource {
         let pods = observed.whole_pods();
         let name = format!("requests.{}", self.name);
         let present = self.in_pods(observed, "requests")?;
-        let of_pod = pods.iter().map(|pod| Demand::of(pod).get(&name)).min()?;
+        let of_pod = pods.iter().map(|pod| Demand::from_pod(pod).get(&name)).min()?;
         let rooms = observed.expected_rooms(observed.template()?, &pods);
         let quotas = rooms.into_iter().filter(|room| room.resource == name).map(|room| {
             let spare = (room.free / u64::from(observed.target.pods.max(1))).saturating_sub(of_pod);

@@ -102,7 +102,7 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
 /// becomes of the others.
 fn decide(observed: &Observed, plan: &mut Plan) -> DeletionPlan {
     let have_left = observed.etcd.status.is_true("Left");
-    let is_ending = have_left && replacement::of(&observed.etcd).is_none();
+    let is_ending = have_left && replacement::find_replacement(&observed.etcd).is_none();
     // Pods without a StatefulSet would outlive the Etcd.
     let has_orphaned_pods =
         observed.stateful_set().is_none() && observed.pods.iter().any(|pod| !pod.is_terminating);

@@ -38,7 +38,7 @@ impl Kind for Downgrade {
     }
 
     fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), Fault> {
-        if !matches!(Destination::of(etcd), Destination::Store(..)) {
+        if !matches!(Destination::from_etcd(etcd), Destination::Store(..)) {
             let why = "a snapshot must come first: name a store in spec.backup.store";
             return Err(Fault::new("ERR_BACKUP_NOT_ENABLED", why));
         }

@@ -99,7 +99,7 @@ impl Request {
         Self { kind: kind.to_owned(), parameters }
     }
 
-    fn of(operation: &Operation) -> Self {
+    fn from_operation(operation: &Operation) -> Self {
         Self::new(&operation.kind, serde_json::from_str(&operation.parameters).unwrap_or_default())
     }
 
@@ -131,7 +131,8 @@ impl Request {
 pub(super) fn shape(observed: &mut Derived) {
     let etcd = &observed.etcd;
     let succession = observed.succession();
-    let moving = replacement::of(etcd).filter(|it| it.is_at(&[Stage::Spare, Stage::Remove, Stage::Join]));
+    let moving = replacement::find_replacement(etcd)
+        .filter(|it| it.is_at(&[Stage::Spare, Stage::Remove, Stage::Join]));
     let has_spare = moving.is_some_and(|operation| replacement::needs_spare(etcd, operation));
     let spare = u32::from(has_spare && etcd.spec.replicas > 0 && !etcd.is_terminating);
     let members = succession::unstoppable_pods(observed).or_else(|| observed.held_pods());
@@ -191,11 +192,11 @@ pub(super) fn has_discarded(status: &OwnedStatus, cluster: &str) -> bool {
 
 /// Checks that an operation can still be cancelled. The error says why not.
 pub(crate) fn check_cancellable(operation: &Operation) -> Result<(), String> {
-    let Ok(kind) = Request::of(operation).read() else { return Ok(()) };
+    let Ok(kind) = Request::from_operation(operation).read() else { return Ok(()) };
     kind.committed(operation).map_or(Ok(()), Err)
 }
 
 /// Whether the step that forbids a cancellation may still come to nothing. The controller then cancels after all.
 pub(crate) fn awaits_effect(operation: &Operation) -> bool {
-    Request::of(operation).read().is_ok_and(|kind| kind.awaits_effect(operation))
+    Request::from_operation(operation).read().is_ok_and(|kind| kind.awaits_effect(operation))
 }

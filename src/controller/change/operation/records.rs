@@ -115,7 +115,7 @@ fn check_request(observed: &Observed, new: &Requested, records: &[Operation]) ->
 
 fn advance_one(observed: &Observed, draft: &mut Draft, operation: &mut Operation, earlier: &[Operation]) {
     let now = observed.now;
-    let kind = match Request::of(operation).read() {
+    let kind = match Request::from_operation(operation).read() {
         Ok(kind) => kind,
         Err(fault) => return operation.fail(State::Failed, &fault, now),
     };
@@ -132,7 +132,7 @@ fn advance_one(observed: &Observed, draft: &mut Draft, operation: &mut Operation
             Next::Note(result) => operation.note(result, now),
             Next::Remember(name, value) => {
                 operation.parameters =
-                    with(Request::of(operation).parameters, name, Some(value.into())).to_string();
+                    with(Request::from_operation(operation).parameters, name, Some(value.into())).to_string();
                 return;
             }
             next => break next,

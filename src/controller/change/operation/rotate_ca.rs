@@ -43,7 +43,7 @@ pub(in crate::controller::change) enum Rotation {
 
 impl Rotation {
     /// Returns the one that is under way, by the stored status.
-    pub(in crate::controller::change) fn of(etcd: &Etcd) -> Option<Self> {
+    pub(in crate::controller::change) fn from_etcd(etcd: &Etcd) -> Option<Self> {
         let mut running = etcd.status.active_operations().filter(|operation| operation.kind == NAME);
         running.find_map(|operation| match operation.stage()? {
             Stage::Issue => operation.started_at.as_ref()?.parse().ok().map(Self::Issue),
@@ -139,7 +139,7 @@ fn waits(observed: &Observed) -> Next {
 fn is_in_force(observed: &Observed, is_done: &dyn Fn(&Authority) -> bool) -> bool {
     let etcd = &observed.etcd;
     let security = &observed.security;
-    let Some(secrets) = Secrets::of(observed) else { return false };
+    let Some(secrets) = Secrets::from_inputs(observed) else { return false };
     if !security.is_rolled_out || security.changes_client_ca() {
         return false;
     }

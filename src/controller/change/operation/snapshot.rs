@@ -35,7 +35,7 @@ impl Kind for Snapshot {
     }
 
     fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), Fault> {
-        if matches!(Destination::of(etcd), Destination::Store(..)) {
+        if matches!(Destination::from_etcd(etcd), Destination::Store(..)) {
             return Ok(());
         }
         let message = format!("{} isn't backed up: name a store in its spec.backup.store", etcd.name);

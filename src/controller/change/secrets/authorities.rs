@@ -143,7 +143,7 @@ impl Planner<'_> {
         };
         // A window that never opens must not let the CA expire.
         let is_overdue = || stored.is_due(now.saturating_sub(life / 6).unwrap_or(now), life);
-        let needs_successor = match Rotation::of(etcd) {
+        let needs_successor = match Rotation::from_etcd(etcd) {
             Some(Rotation::Issue(since)) => !stored.is_newer_than(since),
             Some(Rotation::Overlap) => false,
             Some(Rotation::Retire) => {

@@ -215,7 +215,7 @@ impl Planner<'_> {
 
 /// Says why cert-manager hasn't issued a Certificate.
 fn unready(name: &str, certificate: &Value) -> Option<String> {
-    match Condition::of(certificate, "Ready") {
+    match Condition::find(certificate, "Ready") {
         Some(ready) if ready.is_true() => None,
         ready => Some(format!(
             "cert-manager hasn't issued the Certificate {name} ({}): see kubectl describe certificaterequests",

@@ -52,7 +52,7 @@ fn plan_secrets(observed: &Observed, plan: &mut Plan) -> Progress {
     if !observed.etcd.has_finalizer() || has_ended {
         return Progress::Done;
     }
-    let Some(secrets) = Secrets::of(observed) else { return Progress::Done };
+    let Some(secrets) = Secrets::from_inputs(observed) else { return Progress::Done };
     let mut planner = Planner { observed, secrets, writes: Vec::new(), faults: Vec::new() };
     let authorities = planner.authorities();
     planner.certificates(Port::Peers, authorities.peers.as_ref());

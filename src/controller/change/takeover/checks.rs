@@ -27,7 +27,7 @@ fn unless(holds: bool, fault: &str) -> Option<String> {
 impl Takeover<'_> {
     /// Returns the configuration that the agents will have.
     pub(super) fn config(self) -> Result<Config, String> {
-        config(self.etcd, &Target::of(self.etcd)).map_err(|error| error.to_string())
+        config(self.etcd, &Target::from_etcd(self.etcd)).map_err(|error| error.to_string())
     }
 
     /// Checks what the API server shows of a takeover.
@@ -128,7 +128,7 @@ impl Takeover<'_> {
     }
 
     fn unfit_certificate(self) -> Option<String> {
-        let secrets = Secrets::of(self.observed)?;
+        let secrets = Secrets::from_inputs(self.observed)?;
         let wanted = Protection::wanted(self.etcd);
         let config = self.config().ok()?;
         Port::ALL
@@ -137,7 +137,7 @@ impl Takeover<'_> {
     }
 
     fn no_backup(self) -> Option<String> {
-        match Destination::of(self.etcd) {
+        match Destination::from_etcd(self.etcd) {
             Destination::None => None,
             Destination::Unsupported(provider) => {
                 Some(format!("etcd-warden takes no backups to {provider}: change the store first"))

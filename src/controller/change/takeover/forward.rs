@@ -31,7 +31,7 @@ impl Takeover<'_> {
         let mut target = Target {
             has_voter: true,
             refused_store: self.observed.refused_store.clone(),
-            ..Target::of(self.etcd)
+            ..Target::from_etcd(self.etcd)
         };
         let existing = &self.observed.target;
         target.storage.clone_from(&existing.storage);

@@ -47,7 +47,7 @@ pub(crate) enum State {
 
 impl State {
     /// Reads it from an Etcd's status.
-    pub(crate) fn of(etcd: &Etcd) -> Option<Self> {
+    pub(crate) fn from_etcd(etcd: &Etcd) -> Option<Self> {
         etcd.status.condition(TAKEN_OVER)?.reason.parse().ok()
     }
 }
@@ -87,7 +87,7 @@ struct Takeover<'a> {
 /// Keeps the number of members until the takeover is complete.
 pub(in crate::controller) fn shape(observed: &mut Derived) {
     let Some(inventory) = &observed.inventory else { return };
-    if State::of(&observed.etcd) != Some(State::InProgress) {
+    if State::from_etcd(&observed.etcd) != Some(State::InProgress) {
         return;
     }
     let set = observed.object(Kind::StatefulSet, &observed.etcd.name);
@@ -136,7 +136,7 @@ pub(in crate::controller) fn may_concern(etcd: &Etcd) -> bool {
     if has_druid_finalizer(etcd) || wants_back(etcd) {
         return true;
     }
-    match State::of(etcd) {
+    match State::from_etcd(etcd) {
         Some(state) => state != State::Complete,
         None => etcd.annotations.contains_key(TAKEOVER),
     }
@@ -167,7 +167,7 @@ fn label<'v>(object: &'v Value, name: &str) -> &'v str {
 
 fn is_ready(pod: &Value) -> bool {
     at(pod, "metadata.deletionTimestamp").is_null()
-        && Condition::of(pod, "Ready").is_some_and(|ready| ready.is_true())
+        && Condition::find(pod, "Ready").is_some_and(|ready| ready.is_true())
 }
 
 fn has_agent(pod: &Value) -> bool {
@@ -175,20 +175,20 @@ fn has_agent(pod: &Value) -> bool {
 }
 
 fn hand_over(live: &LiveObject, patch: Value) -> Write {
-    Write::HandOver(MergePatch::of(Resource::Object(live.kind), &live.object, patch))
+    Write::HandOver(MergePatch::for_object(Resource::Object(live.kind), &live.object, patch))
 }
 
 /// Gives pods or claims to a manager.
 fn relabel<'v>(resource: Resource, all: impl IntoIterator<Item = &'v Value>, manager: &str) -> Vec<Write> {
     let patch = json!({"metadata": {"labels": {MANAGED_BY: manager}}});
     let others = all.into_iter().filter(|object| label(object, MANAGED_BY) != manager);
-    others.map(|object| Write::HandOver(MergePatch::of(resource, object, patch.clone()))).collect()
+    others.map(|object| Write::HandOver(MergePatch::for_object(resource, object, patch.clone()))).collect()
 }
 
 impl<'a> Takeover<'a> {
     /// A state is stored before its first write.
     fn next(self, plan: &mut Plan) -> Option<(State, Stage)> {
-        let before = State::of(self.etcd);
+        let before = State::from_etcd(self.etcd);
         if before == Some(State::HandingBack)
             && let Some(stage) = self.back()
         {

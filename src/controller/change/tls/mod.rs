@@ -23,7 +23,7 @@ pub(in crate::controller) const DORMANT: &str = "spec.etcd.authSecretRef: ";
 
 /// Gives the target its next protection.
 pub(super) fn shape(observed: &mut Derived) -> Security {
-    let security = Security::of(observed);
+    let security = Security::from_observed(observed);
     observed.target.protection = security.next.clone();
     security
 }
@@ -100,7 +100,7 @@ pub(super) fn advice_to_interrupt(observed: &Derived, is_shared: bool) -> String
 }
 
 impl Security {
-    fn of(observed: &Derived) -> Self {
+    fn from_observed(observed: &Derived) -> Self {
         let etcd = &observed.etcd;
         let stored = observed.target.frozen.as_ref().map(|frozen| &frozen.protection);
         let supported = etcd.status.condition("Supported");
@@ -128,7 +128,7 @@ impl Security {
         let was_rolled_out = stored.is_some_and(|stored| is_rolled_out(observed, stored));
         let config = config(etcd, &observed.target).ok();
         let secrets = match &config {
-            Some(config) => Secrets::of(observed).map(|secrets| (secrets, config)),
+            Some(config) => Secrets::from_inputs(observed).map(|secrets| (secrets, config)),
             None => None,
         };
         let switch = |port| Switch { observed, port, secrets, was_rolled_out };
@@ -155,7 +155,7 @@ impl Security {
     /// but only when the kubelet has brought the Secret, which can take longer than a restart.
     fn distrust(&self, observed: &Derived) -> Option<String> {
         let peers = &self.next.peers;
-        let secrets = Secrets::of(observed)?;
+        let secrets = Secrets::from_inputs(observed)?;
         let names = peers.secrets()?;
         if peers.level.min(peers.before) != Level::Tls || !Safeguard::TrustedCa.is_on() {
             return None;
@@ -181,7 +181,7 @@ impl Security {
     }
 
     fn next_credentials(&mut self, observed: &Derived) {
-        let secrets = Secrets::of(observed).ok_or_else(|| "the Secrets can't be read".to_owned());
+        let secrets = Secrets::from_inputs(observed).ok_or_else(|| "the Secrets can't be read".to_owned());
         let key = secrets.clone().and_then(Secrets::revision_of_token_key);
         let Some(Credentials { root, .. }) = self.wanted.authentication.clone() else {
             // Agents need the key until authentication is known to be disabled.

@@ -21,7 +21,7 @@ const VERIFIED_LONG_AGO: SignedDuration = SignedDuration::from_hours(8 * 24);
 /// An Etcd that names a store expects backups.
 /// They have failed if no member's backup works, or if the newest moment that can be recovered is too old.
 pub(super) fn backup_ready(observed: &Observed, _: &Plan) -> Option<Finding> {
-    match Destination::of(&observed.etcd) {
+    match Destination::from_etcd(&observed.etcd) {
         Destination::None => return None,
         Destination::Unsupported(provider) => {
             let message =

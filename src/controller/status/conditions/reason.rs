@@ -17,7 +17,7 @@ macro_rules! reasons {
             pub(in crate::controller::status) fn explain(self) -> Explanation {
                 match self { $(Self::$reason => Explanation {
                     $(alarm: Some($alarm),)?
-                    ..Explanation::new(self, $summary, $page).of($conditions, $status)
+                    ..Explanation::new(self, $summary, $page).for_conditions($conditions, $status)
                 },)+ }
             }
         }

@@ -89,7 +89,7 @@ fn describe_port(security: &Security, port: Port) -> String {
 /// Says who rejects a certificate: applications with a binding, the JSON gateway, or a member.
 fn rejected_certificate(observed: &Observed) -> Option<String> {
     let clients = &observed.security.next.clients;
-    if let Some(secrets) = Secrets::of(observed) {
+    if let Some(secrets) = Secrets::from_inputs(observed) {
         if let Some(why) = secrets.rejected_by_bindings(clients) {
             return Some(why);
         }

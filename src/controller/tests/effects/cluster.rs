@@ -119,8 +119,8 @@ impl Cluster {
                 let ordinal = self.pod(&pod.name).ordinal;
                 assert!(self.members.remove(&self.world.etcd.member(ordinal)));
                 let pod = self.pod(&pod.name);
-                (pod.is_ready, pod.removal_requested) = (false, of(pod).id);
-                let report = of(pod);
+                (pod.is_ready, pod.removal_requested) = (false, report_mut(pod).id);
+                let report = report_mut(pod);
                 (report.left, report.role, report.waiting) = (true, None, waits(WaitReason::Removed));
             }
             Write::PutSecret(secret) => issuers::store(&mut self.world, secret),
@@ -182,7 +182,8 @@ impl Cluster {
         }
         let pod = self.pod(pod);
         pod.task_requested = Some(occasion.clone());
-        of(pod).tasks = vec![TaskResult { kind, occasion, message: "done".to_owned(), failed: false }];
+        report_mut(pod).tasks =
+            vec![TaskResult { kind, occasion, message: "done".to_owned(), failed: false }];
     }
 
     fn pod(&mut self, name: &str) -> &mut Pod {
@@ -231,7 +232,7 @@ impl Cluster {
             let security = &mut pod.security;
             security.logins = has_token_key.then(Logins::default);
             security.authentication = has_token_key.then_some(authentication);
-            let report = of(pod);
+            let report = report_mut(pod);
             report.etcd_version = image(&set).unwrap().strip_prefix("etcd:v").map(str::to_owned);
             (report.members, report.holds_v2) = (listed.clone(), Some(false));
         }

@@ -18,7 +18,7 @@ use crate::etcd::annotations::{HAND_BACK, TAKEOVER};
 impl Kubernetes {
     pub(super) fn changes_hands(&self) -> bool {
         self.etcd.annotations.contains_key(HAND_BACK)
-            || State::of(&self.etcd).is_some_and(|state| state != State::Complete)
+            || State::from_etcd(&self.etcd).is_some_and(|state| state != State::Complete)
     }
 
     pub(super) fn inventory(&self) -> Inventory {
@@ -71,7 +71,7 @@ impl Kubernetes {
 impl World {
     pub(super) fn work_of_druid(&mut self, at: usize) {
         let site = &mut self.sites[at];
-        if State::of(&site.etcd) != Some(State::ManagedByDruid)
+        if State::from_etcd(&site.etcd) != Some(State::ManagedByDruid)
             || !site.etcd.annotations.contains_key(HAND_BACK)
         {
             return;

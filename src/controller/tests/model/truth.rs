@@ -81,7 +81,7 @@ impl World {
         let others = [
             wait.map(|wait| (format!("wait {} VotesNeeded", wait.kind), truth.are_votes_needed())),
             status.health.as_ref().map(|health| (format!("health {health}"), truth.health(health))),
-            Phase::of(status).map(|phase| (format!("phase {phase}"), truth.phase(phase))),
+            Phase::from_status(status).map(|phase| (format!("phase {phase}"), truth.phase(phase))),
             (status.ready == Some(true))
                 .then(|| ("ready".to_owned(), truth.health("Ready") && truth.is_updated())),
         ];

@@ -76,7 +76,7 @@ struct Voters {
 
 impl Voters {
     /// Returns `None` if the Etcd names no existing cluster, or if one of the numbers is 0.
-    fn of(view: &View<'_>) -> Option<Self> {
+    fn from_view(view: &View<'_>) -> Option<Self> {
         let sources = view.bootstrap()?.members.get()?.len();
         let own = usize::try_from(view.replicas()?).ok()?;
         (sources > 0 && own > 0).then_some(Self { sources, own })
@@ -84,7 +84,7 @@ impl Voters {
 }
 
 pub(super) fn even_voters(view: &View<'_>, warnings: &mut WarningCollector) {
-    let Some(Voters { sources, own }) = Voters::of(view) else { return };
+    let Some(Voters { sources, own }) = Voters::from_view(view) else { return };
     let voters = sources + own;
     if !voters.is_multiple_of(2) {
         return;
@@ -101,7 +101,7 @@ pub(super) fn even_voters(view: &View<'_>, warnings: &mut WarningCollector) {
 }
 
 pub(super) fn many_voters(view: &View<'_>, warnings: &mut WarningCollector) {
-    let Some(Voters { sources, own }) = Voters::of(view) else { return };
+    let Some(Voters { sources, own }) = Voters::from_view(view) else { return };
     let voters = sources + own;
     if voters <= VOTERS_MAX {
         return;

@@ -31,7 +31,7 @@ fn is_confirmed_by_gardener(view: &View<'_>) -> bool {
 }
 
 pub(super) fn leaving(view: &View<'_>, settings: &Settings, warnings: &mut WarningCollector) {
-    let Some(combined) = Combined::of(view) else { return };
+    let Some(combined) = Combined::from_view(view) else { return };
     if combined.targets == 0 || !leaves_first(view, settings) {
         return;
     }

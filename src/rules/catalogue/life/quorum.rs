@@ -50,7 +50,9 @@ pub(super) fn joined_hibernate(change: &Change<'_>, report: &mut Report) {
     if !hibernates || is_size_frozen(change) || allows_quorum_loss(change.new) {
         return;
     }
-    let Some(combined) = Combined::of(change.old).filter(|combined| combined.loses_quorum()) else { return };
+    let Some(combined) = Combined::from_view(change.old).filter(|combined| combined.loses_quorum()) else {
+        return;
+    };
     if combined.others == Others::PerhapsRemoved && are_sources_removed(change.new) {
         return;
     }

@@ -45,7 +45,7 @@ pub(super) fn replicas_no_shrink(change: &Change<'_>, report: &mut Report) {
             old,
             new
         );
-        let fix = if Combined::of(change.old).is_some_and(Combined::loses_quorum) {
+        let fix = if Combined::from_view(change.old).is_some_and(Combined::loses_quorum) {
             phrase!("write {} or more", value(old))
         } else {
             phrase!("write {} or more, or {} to hibernate the cluster", value(old), value("0"))

@@ -10,7 +10,7 @@ use crate::text::phrase::{phrase, removal, string};
 /// Checks that the retention is valid in the compaction mode.
 pub(super) fn auto_compaction(view: &View<'_>, _: &Settings, report: &mut Report) {
     let Some(shared) = view.spec().and_then(|spec| spec.shared_config.get()) else { return };
-    let Some(mode) = Mode::of(shared) else { return };
+    let Some(mode) = Mode::from_config(shared) else { return };
     match (&shared.auto_compaction_retention, mode) {
         (Field::Absent, Mode::Revision) => {
             let problem = "the default, 30m, is no number of revisions, and etcd would never compact";
@@ -60,7 +60,7 @@ fn is_usable_period(retention: &str) -> bool {
 pub(super) fn compaction_off(view: &View<'_>, warnings: &mut WarningCollector) {
     let Some(shared) = view.spec().and_then(|spec| spec.shared_config.get()) else { return };
     let Some(retention) = shared.auto_compaction_retention.text() else { return };
-    let Some(mode) = Mode::of(shared) else { return };
+    let Some(mode) = Mode::from_config(shared) else { return };
     let is_zero = is_whole(retention) && retention.bytes().all(|byte| byte == b'0');
     if is_zero || Duration::read(retention).is_some_and(Duration::is_zero) {
         let fix = match mode {

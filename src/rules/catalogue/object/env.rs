@@ -18,7 +18,7 @@ use crate::text::phrase::{phrase, quote, removal, string, value};
 
 /// Checks that a pod can have each variable, and that etcd starts with it.
 pub(super) fn env(view: &View<'_>, settings: &Settings, report: &mut Report) {
-    static SHAPE: LazyLock<Shape> = LazyLock::new(|| Shape::of(&EnvVar::schema()));
+    static SHAPE: LazyLock<Shape> = LazyLock::new(|| Shape::from_schema(&EnvVar::schema()));
     for list in nodes(VARIABLES, view) {
         for variable in list.named_items() {
             check_shape(&variable, &SHAPE, settings, report);

@@ -17,7 +17,7 @@ use crate::text::phrase::{phrase, removal};
 
 /// Checks that volumes have valid and different names, and that a container can have each mount.
 pub(super) fn volume_mounts(view: &View<'_>, settings: &Settings, report: &mut Report) {
-    static SHAPE: LazyLock<Shape> = LazyLock::new(|| Shape::of(&VolumeMount::schema()));
+    static SHAPE: LazyLock<Shape> = LazyLock::new(|| Shape::from_schema(&VolumeMount::schema()));
     let names = check_names(view, report);
     for list in nodes(MOUNTS, view) {
         let mut paths = BTreeSet::new();

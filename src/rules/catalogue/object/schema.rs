@@ -63,7 +63,10 @@ pub(super) fn required_(view: &View<'_>, settings: &Settings, report: &mut Repor
 /// Visits each value within Kubernetes' own types that differs from its schema.
 fn visit_misfits(view: &View<'_>, visit: &mut dyn FnMut(&Path<'_>, Misfit<'_>)) {
     static SHAPES: LazyLock<Vec<(Row, Shape)>> = LazyLock::new(|| {
-        embedded::all().into_iter().map(|row @ (path, _)| (row, Shape::of(spec_schema(path)))).collect()
+        embedded::all()
+            .into_iter()
+            .map(|row @ (path, _)| (row, Shape::from_schema(spec_schema(path))))
+            .collect()
     });
     for ((path, find), shape) in &*SHAPES {
         // One that can't be parsed has a number that no API server sends.

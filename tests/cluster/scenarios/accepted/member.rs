@@ -49,7 +49,7 @@ impl Member {
         let address = format!("127.{high}.{low}.254");
         let _agent = TcpListener::bind((address.as_str(), endpoints.readiness_port)).unwrap();
         let release =
-            Release::of_binary(&Output::of(Command::new(&program).arg("--version"), "").ok()).unwrap();
+            Release::of_binary(&Output::run(Command::new(&program).arg("--version"), "").ok()).unwrap();
         let paths = write_certificates(directory.path(), &address);
         let content = EtcdFile {
             config: &self.config,
@@ -88,7 +88,7 @@ impl Member {
         let deadline = Instant::now() + Duration::from_secs(30);
         let result = loop {
             let has_port = TcpStream::connect((address.as_str(), endpoints.client_port)).is_ok();
-            let written = has_port.then(|| Output::of(&mut put, "").attempt());
+            let written = has_port.then(|| Output::run(&mut put, "").attempt());
             match written {
                 _ if server.0.try_wait().unwrap().is_some() => {
                     break Err(fs::read_to_string(&log)

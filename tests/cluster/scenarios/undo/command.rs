@@ -93,7 +93,7 @@ impl Undo {
 
     /// Runs it. If it asks for the control plane, it gets that as a person would add it. Returns also whether it has asked.
     pub(super) fn run(&self, plane: &Plane, flags: &str) -> (Output, bool) {
-        let run = |more: &str| Output::of(&mut plane.warden(&format!("{} {flags} {more}", self.line)), "");
+        let run = |more: &str| Output::run(&mut plane.warden(&format!("{} {flags} {more}", self.line)), "");
         match run("") {
             first if first.stderr.contains("add --control-plane") => {
                 (run(&format!("--control-plane {}", plane.prefix)), true)

@@ -48,7 +48,7 @@ fn namespace_and_crd_return_from_a_snapshot_file() {
     let plane = Plane::start("1.36");
     let _controllers = start_controllers(plane.folder(), "1.36");
     let run = |line: &str| kubectl(plane.folder(), line, "").ok();
-    let warden = |line: &str| Output::of(&mut plane.warden(line), "").ok();
+    let warden = |line: &str| Output::run(&mut plane.warden(line), "").ok();
     eventually(SOON, "the objects exist", || {
         kubectl(plane.folder(), "apply -f -", &format!("---{OBJECTS}")).attempt()
     });

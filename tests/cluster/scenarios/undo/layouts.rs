@@ -12,7 +12,7 @@ use crate::harness::Output;
 const KEY: &str = "aescbckey-2026-03-01T10:05:00Z";
 
 fn list(plane: &Plane, line: &str) -> Vec<Value> {
-    let output = Output::of(&mut plane.warden(&format!("{line} -o json")), "").ok();
+    let output = Output::run(&mut plane.warden(&format!("{line} -o json")), "").ok();
     let document: Value = serde_json::from_str(&output).unwrap();
     document["keys"].as_array().or_else(|| document["groups"].as_array()).unwrap().clone()
 }
@@ -54,7 +54,7 @@ fn encrypted_control_planes_in_one_etcd_are_told_apart() {
         run(plane, "delete secret registry -n namespaces");
     }
     let undo = |flags: &str| {
-        Output::of(
+        Output::run(
             &mut own.warden(&format!("backup undo snapshot.db --in-namespace namespaces --yes {flags}")),
             "",
         )

@@ -183,7 +183,7 @@ fn play(
         controllers = start_working(plane, minor);
     }
     eventually(SOON, "the store has the mistakes", || {
-        Output::of(
+        Output::run(
             &mut plane
                 .warden(&format!("backup export ./store none --dry-run --revision {}", revisions.after)),
             "",
@@ -277,7 +277,7 @@ fn round(minor: &str, count: usize, seed: u64, findings: &mut Findings) {
     let worlds: Vec<World<'_>> = worlds.collect();
     worlds.iter().for_each(World::define);
     eventually(SOON, "the backup has begun", || {
-        Output::of(&mut plane.warden("backup export ./store none --dry-run"), "").attempt()
+        Output::run(&mut plane.warden("backup export ./store none --dry-run"), "").attempt()
     });
     std::thread::scope(|threads| {
         let (_end, ended) = channel::<()>();

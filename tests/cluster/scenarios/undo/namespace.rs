@@ -82,7 +82,7 @@ fn a_deleted_namespace_returns_and_later_writes_stay() {
         let mut command = main.program(&["backup"]);
         command.args(line.split(' ')).args(["--namespace", &shop.name]).current_dir(folder);
         let path = format!("{}:{}", part("etcd-3.6").display(), part("kubernetes-1.36").display());
-        Output::of(without_proxy(command).env("PATH", path), "")
+        Output::run(without_proxy(command).env("PATH", path), "")
     };
 
     let written = std::thread::scope(|threads| {

@@ -20,7 +20,7 @@ const QUIET: Duration = Duration::from_secs(3);
 
 pub(super) fn kubectl(folder: &Path, line: &str, input: &str) -> Output {
     let mut command = Command::new(part("kubernetes-1.36").join("kubectl"));
-    Output::of(
+    Output::run(
         command.env_clear().current_dir(folder).arg("--kubeconfig=kubeconfig").args(line.split(' ')),
         input,
     )

@@ -20,7 +20,7 @@ use crate::text::phrase::{phrase, removal, value};
 
 /// Checks that a pod can have each volume, and that a node can mount it.
 pub(super) fn volumes(view: &View<'_>, settings: &Settings, report: &mut Report) {
-    static SHAPE: LazyLock<Shape> = LazyLock::new(|| Shape::of(&Volume::schema()));
+    static SHAPE: LazyLock<Shape> = LazyLock::new(|| Shape::from_schema(&Volume::schema()));
     for volume in embedded::volumes(view).named_items() {
         check_shape(&volume, &SHAPE, settings, report);
         let sources = volume.entries().filter(|(_, source)| source.value.is_object()).count();
