@@ -64,7 +64,8 @@ fn main() {
     let is_met = |it: &Figures| {
         it.mebibytes <= MEMORY_MAX && it.idle_rate <= RATE_MAX && it.noticed_after <= NOTICED_WITHIN
     };
-    assert!(all.iter().all(is_met) && ratio <= RATIO_MAX, "a goal is missed");
+    assert!(all.iter().all(is_met), "a goal is missed");
+    assert!(ratio <= RATIO_MAX, "a goal is missed");
 }
 
 /// Starts an API server that logs the controller's requests in `folder`. Returns the controller's kubeconfig, too.
@@ -81,7 +82,7 @@ fn start_bed(folder: &Path) -> (Bed, String) {
         format!("--audit-log-path={}/requests.log", folder.display()),
         "--audit-log-maxsize=10000".to_owned(),
     ];
-    let bed = Bed::with(&Options { control_plane: true, apiserver_flags, ..Options::default() });
+    let bed = Bed::with_options(&Options { control_plane: true, apiserver_flags, ..Options::default() });
     bed.kubectl(&["apply", "--kustomize", &manifests("crd")]).ok();
     eventually(SOON, "Etcds are served", || bed.kubectl(&["get", "etcds,etcdopstasks"]).attempt());
     bed.kubectl(&["create", "serviceaccount", USER]).ok();

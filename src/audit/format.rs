@@ -91,14 +91,14 @@ mod tests {
         let text = String::from_utf8(line).unwrap();
         let (first, rest) = text.split_once('\n').unwrap();
         let object = format!("{}/{}", record.object.namespace, record.object.name);
-        assert!(
-            first.contains(": ") && first.contains(&object) && first.contains(&record.user.name),
-            "{first}"
-        );
+        assert!(first.contains(": "), "{first}");
+        assert!(first.contains(&object), "{first}");
+        assert!(first.contains(&record.user.name), "{first}");
         for Finding { field, message, .. } in &record.violations {
             assert!(rest.contains(&format!("  {field}: {message}\n")), "{rest}");
         }
-        assert!(!text.contains('\u{1b}') && text.ends_with('\n'));
+        assert!(!text.contains('\u{1b}'));
+        assert!(text.ends_with('\n'));
         let coloured = Format::Text { coloured: true }.line(&record).unwrap();
         assert!(String::from_utf8(coloured).unwrap().contains('\u{1b}'));
     }

@@ -68,6 +68,7 @@ mod tests {
     fn without_cel_no_cel_rule_is_printed() {
         let text =
             yaml(&Args { validation: Validation::Full, without_cel: true, json_schema: false }).unwrap();
-        assert!(text.contains("maxItems") && !text.contains("x-kubernetes-validations"));
+        assert!(text.contains("maxItems"));
+        assert!(!text.contains("x-kubernetes-validations"));
     }
 }

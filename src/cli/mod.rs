@@ -365,7 +365,9 @@ mod tests {
                 match flag.get_long() {
                     Some("yes") => assert_eq!(flag.get_short(), Some('y'), "{path:?}"),
                     Some("output" | "format") => {
-                        assert!(flag.get_short() == Some('o') && takes("json") && takes("yaml"), "{path:?}");
+                        assert_eq!(flag.get_short(), Some('o'), "{path:?}");
+                        assert!(takes("json"), "{path:?}");
+                        assert!(takes("yaml"), "{path:?}");
                     }
                     _ => {}
                 }

@@ -179,7 +179,8 @@ mod tests {
             for line in [format!("--{word}"), format!("serve --{word}"), format!("help {word}"), word] {
                 let error = parse(&line).unwrap_err().to_string();
                 let mut shown = error.split([' ', '\'', '\n']);
-                assert!(!shown.any(|it| it == CONTROLLER_FLAG) && !error.contains("'controller'"), "{error}");
+                assert!(!shown.any(|it| it == CONTROLLER_FLAG), "{error}");
+                assert!(!error.contains("'controller'"), "{error}");
             }
         }
     }

@@ -261,7 +261,8 @@ mod tests {
         answer["spec"] = json!({"replicas": 3, "cpu": "250m"});
         assert!(!all.is_applied(&wanted, &answer));
         assert!(all.note(&wanted, &answer).unwrap().unwrap().ends_with("values: /spec/cpu"));
-        assert!(all.is_applied(&wanted, &answer) && !all.is_applied(&set("60m", 3), &answer));
+        assert!(all.is_applied(&wanted, &answer));
+        assert!(!all.is_applied(&set("60m", 3), &answer));
         answer["spec"]["cpu"] = "1".into();
         assert!(!all.is_applied(&wanted, &answer));
         assert!(all.note(&wanted, &set("50m", 2)).unwrap_err().contains("/spec/replicas"));

@@ -204,6 +204,7 @@ mod tests {
     #[test]
     fn what_can_not_be_read_is_named_with_the_remedy() {
         let error = read(&json!({"replicas": "three"}), &Value::Null).unwrap_err().to_string();
-        assert!(error.starts_with("spec can't be read: ") && error.contains("etcd-warden crd"), "{error}");
+        assert!(error.starts_with("spec can't be read: "), "{error}");
+        assert!(error.contains("etcd-warden crd"), "{error}");
     }
 }

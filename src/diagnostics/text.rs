@@ -225,7 +225,8 @@ mod tests {
             for style in [Style::PLAIN, Style::COLOURED] {
                 let shown = render(&source, &finding(&source, span, None), style);
                 assert!(shown.contains(&format!("a.json:2:{column}")), "{shown}");
-                assert!(shown.contains("...") && shown.len() < 2000, "{shown}");
+                assert!(shown.contains("..."), "{shown}");
+                assert!(shown.len() < 2000, "{shown}");
             }
         }
     }
@@ -240,10 +241,8 @@ mod tests {
             let shown = render(&source, &finding, Style::PLAIN.for_terminal(columns));
             let line = shown.lines().find(|line| line.starts_with("1 | ")).unwrap();
             let length = line.chars().count();
-            assert!(
-                line.contains("VALUE") && (widest - 10..=widest).contains(&length),
-                "{columns}: {length}\n{shown}"
-            );
+            assert!(line.contains("VALUE"), "{columns}: {length}\n{shown}");
+            assert!((widest - 10..=widest).contains(&length), "{columns}: {length}\n{shown}");
         }
     }
 
@@ -255,7 +254,8 @@ mod tests {
         assert_eq!(shown, Span::new(3, 3 + UNDERLINED_MAX));
         assert_eq!(around(&source, shown), Span::new(0, 3 + UNDERLINED_MAX + BESIDE));
         let shown = render(&source, &finding(&source, span, None), Style::PLAIN);
-        assert!(shown.contains("a.json:1:4\n") && shown.contains("\n  |    ^^^^^^^^^^"), "{shown}");
+        assert!(shown.contains("a.json:1:4\n"), "{shown}");
+        assert!(shown.contains("\n  |    ^^^^^^^^^^"), "{shown}");
         assert!(shown.lines().all(|line| line.chars().count() <= WIDTH), "{shown}");
     }
 
@@ -266,7 +266,8 @@ mod tests {
         let finding = finding(&source, Span::new(6, 11), Some(Span::new(alias, alias + 2)));
         let shown = render(&source, &finding, Style::PLAIN);
         let note = format!("  = note: the alias at line {}, column 4 brings it in\n", NEAR + 2);
-        assert!(shown.contains("a.yaml:1:7\n") && shown.contains(&note), "{shown}");
+        assert!(shown.contains("a.yaml:1:7\n"), "{shown}");
+        assert!(shown.contains(&note), "{shown}");
         assert!(shown.lines().count() < 10, "{shown}");
     }
 }

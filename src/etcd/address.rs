@@ -516,9 +516,11 @@ mod tests {
     #[test]
     fn urls_of_members_are_equal_if_scheme_and_place_are() {
         let [url, other] = ["http://H.:80", "http://h_under:1"].map(MemberUrl::read);
-        assert!(url == MemberUrl::read("http://h:80") && url != MemberUrl::read("https://h:80"));
+        assert_eq!(url, MemberUrl::read("http://h:80"));
+        assert_ne!(url, MemberUrl::read("https://h:80"));
         assert!(url.same_place(&MemberUrl::read("https://h:80")));
-        assert!(other == MemberUrl::read("HTTP://h_under:1") && !other.same_place(&url));
+        assert_eq!(other, MemberUrl::read("HTTP://h_under:1"));
+        assert!(!other.same_place(&url));
         assert_eq!((url.host(), other.host()), ("h".to_owned(), "http://h_under:1".to_owned()));
     }
 

@@ -131,10 +131,8 @@ mod tests {
         });
         let named: Vec<String> = reserved(&json!({"spec": spec})).map(|(_, why)| why).collect();
         let expected = ["\"configmap\"", "\"nmae\"", "expected a string", "\"vaule\""];
-        assert!(
-            named.len() == 4 && named.iter().zip(expected).all(|(why, end)| why.ends_with(end)),
-            "{named:?}"
-        );
+        assert_eq!(named.len(), 4, "{named:?}");
+        assert!(named.iter().zip(expected).all(|(why, end)| why.ends_with(end)), "{named:?}");
     }
 
     #[test]

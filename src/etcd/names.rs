@@ -111,7 +111,8 @@ mod tests {
         for bad in ["", "-", "-a", "a-", "A", "a.b", "a_b", "ä", "a b", &long] {
             assert!(!is_rfc1123_label(bad), "{bad}");
         }
-        assert!(is_dns1035_label("a0") && !is_dns1035_label("0a"));
+        assert!(is_dns1035_label("a0"));
+        assert!(!is_dns1035_label("0a"));
     }
 
     #[test]
@@ -123,9 +124,10 @@ mod tests {
         for bad in ["", "/", "a/", "/a", "a/b/c", "-a", "a b", "UPPER/a", &long] {
             assert!(!is_qualified_name(bad), "{bad}");
         }
-        assert!(
-            is_label_value("") && is_label_value("A.b") && !is_label_value("a b") && !is_label_value(&long)
-        );
+        assert!(is_label_value(""));
+        assert!(is_label_value("A.b"));
+        assert!(!is_label_value("a b"));
+        assert!(!is_label_value(&long));
     }
 
     #[test]

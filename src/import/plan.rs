@@ -350,7 +350,8 @@ mod tests {
             let (mut survey, mut wish) = (survey(), wish());
             change(&mut survey, &mut wish);
             let faults = plan(&survey, &wish).faults;
-            assert!(faults.len() == 1 && faults[0].contains(expected), "{expected}: {faults:?}");
+            assert_eq!(faults.len(), 1, "{expected}: {faults:?}");
+            assert!(faults[0].contains(expected), "{expected}: {faults:?}");
         }
     }
 }

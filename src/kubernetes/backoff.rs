@@ -51,7 +51,8 @@ mod tests {
         let mut backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(5));
         for whole in [1, 2, 4, 5, 5] {
             let (wait, whole) = (backoff.failed(), Duration::from_secs(whole));
-            assert!(wait >= whole && wait <= whole.mul_f64(1.2), "{wait:?} for {whole:?}");
+            assert!(wait >= whole, "{wait:?} for {whole:?}");
+            assert!(wait <= whole.mul_f64(1.2), "{wait:?} for {whole:?}");
         }
         backoff.succeeded();
         assert!(backoff.failed() <= Duration::from_millis(1200));

@@ -243,8 +243,10 @@ mod tests {
     #[test]
     fn call_error_distinguishes_not_found_and_conflict() {
         let error = |code| Target::in_namespace("get", "secrets", "ns", "ca").failed(api_error(code, "no"));
-        assert!(error(404).is_not_found() && !error(404).is_conflict());
-        assert!(error(409).is_conflict() && !error(409).is_not_found());
+        assert!(error(404).is_not_found());
+        assert!(!error(404).is_conflict());
+        assert!(error(409).is_conflict());
+        assert!(!error(409).is_not_found());
         assert!(error(500).to_string().contains("in namespace \"ns\": the API server answers no (500)"));
     }
 

@@ -157,10 +157,9 @@ mod tests {
     async fn invalid_proxy_url_is_rejected_without_its_password() {
         let (_directory, path) = kubeconfig(", proxy-url: 'ftp://me:hidden@proxy:3128'");
         let error = from_files(std::slice::from_ref(&path), None).await.unwrap_err().to_string();
-        assert!(
-            error.contains("proxy-url") && error.contains("kubeconfig") && !error.contains("hidden"),
-            "{error}"
-        );
+        assert!(error.contains("proxy-url"), "{error}");
+        assert!(error.contains("kubeconfig"), "{error}");
+        assert!(!error.contains("hidden"), "{error}");
     }
 
     #[tokio::test]
@@ -172,7 +171,8 @@ mod tests {
                 fs::write(&path, content).unwrap();
             }
             let error = from_files(std::slice::from_ref(&path), None).await.unwrap_err().to_string();
-            assert!(error.contains("broken") && error.contains("--kubeconfig"), "{error}");
+            assert!(error.contains("broken"), "{error}");
+            assert!(error.contains("--kubeconfig"), "{error}");
         }
     }
 }

@@ -152,7 +152,8 @@ fn simulation_lets_both_candidates_lead() {
     let quick = Attempt { pause: 2000, read: 10, write: 10, answer: 10, answer_lost: false };
     // The script of the first candidate ends earlier, and the second takes over.
     let [one, other] = simulate([vec![quick.clone(); 5], vec![quick; 40]], [1000, 1000]);
-    assert!(!one.is_empty() && !other.is_empty(), "{one:?} {other:?}");
+    assert!(!one.is_empty(), "{one:?} {other:?}");
+    assert!(!other.is_empty(), "{one:?} {other:?}");
 }
 
 /// A store in memory that can become unreachable.

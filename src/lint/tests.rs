@@ -341,6 +341,8 @@ fn etcds_of_one_text_cannot_share_their_backups() {
     let of_rule = linted.report.findings.iter().filter(|finding| finding.rule == "backup-store-shared");
     let others: Vec<_> = of_rule.map(|finding| (finding.object.as_deref(), &finding.message)).collect();
     assert_eq!(others.len(), 2, "{others:?}");
-    assert!(others[0].0 == Some("Etcd a") && others[0].1.contains("backups of c are"), "{others:?}");
-    assert!(others[1].0 == Some("Etcd c") && others[1].1.contains("backups of a are"), "{others:?}");
+    assert_eq!(others[0].0, Some("Etcd a"), "{others:?}");
+    assert!(others[0].1.contains("backups of c are"), "{others:?}");
+    assert_eq!(others[1].0, Some("Etcd c"), "{others:?}");
+    assert!(others[1].1.contains("backups of a are"), "{others:?}");
 }

@@ -582,7 +582,8 @@ mod tests {
         let annotation = report.annotation().unwrap();
         assert!(annotation.len() <= Report::BYTES_MAX);
         let message = Report::read(&annotation).unwrap().waiting.unwrap().message;
-        assert!(message.starts_with('…') && message.ends_with("ä and the cause"), "{message}");
+        assert!(message.starts_with('…'), "{message}");
+        assert!(message.ends_with("ä and the cause"), "{message}");
     }
 
     #[test]

@@ -128,7 +128,8 @@ mod tests {
         }
         for unusable in [&b"\n"[..], b"s3cret\xff", "s3cret".repeat(13).as_bytes()] {
             let error = read(unusable).unwrap_err();
-            assert!(error.contains("main-root") && !error.contains("s3cret"), "{error}");
+            assert!(error.contains("main-root"), "{error}");
+            assert!(!error.contains("s3cret"), "{error}");
         }
     }
 }

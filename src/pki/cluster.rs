@@ -221,7 +221,8 @@ mod tests {
         assert_eq!([&first, &second, &third].map(|ca| check(ca, 22)), [Ok(()), Ok(()), Ok(())]);
         assert_eq!([&first, &second, &third].map(|ca| check(ca, 31)), [Err(Flaw::Untrusted), Ok(()), Ok(())]);
         assert_eq!(third.pruned(day(31)).former, second.certificate);
-        assert!(third.has_signed(&issued.0) && !second.has_signed(&issued.0));
+        assert!(third.has_signed(&issued.0));
+        assert!(!second.has_signed(&issued.0));
     }
 
     #[test]

@@ -185,7 +185,8 @@ mod tests {
     use super::*;
 
     fn assert_clean(text: &str, kept: usize) {
-        assert!(!text.contains("PLANTED") && text.matches("KEPT").count() == kept, "{text}");
+        assert!(!text.contains("PLANTED"), "{text}");
+        assert_eq!(text.matches("KEPT").count(), kept, "{text}");
     }
 
     #[test]

@@ -308,11 +308,15 @@ mod tests {
         let (first, second) = (add_later(&connections, 1).await, add_later(&connections, 2).await);
         connections.begins_serving(served.number);
         let third = add_later(&connections, 1).await;
-        assert!(is_closed(&first) && !is_closed(&served) && !is_closed(&second) && !is_closed(&third));
+        assert!(is_closed(&first));
+        assert!(!is_closed(&served));
+        assert!(!is_closed(&second));
+        assert!(!is_closed(&third));
         tokio::time::advance(Duration::from_millis(1)).await;
         connections.begins_request(second.number);
         let _fourth = add_later(&connections, 1).await;
-        assert!(is_closed(&third) && !is_closed(&second), "a request has begun on the second");
+        assert!(is_closed(&third), "a request has begun on the second");
+        assert!(!is_closed(&second), "a request has begun on the second");
     }
 
     /// In both cases, a connection from another address has been idle for longer.
@@ -325,16 +329,19 @@ mod tests {
             crowd.push(add_later(&connections, 2).await);
         }
         crowd.push(add_later(&connections, 2).await);
-        assert!(is_closed(&crowd[0]) && !is_closed(&api_server));
+        assert!(is_closed(&crowd[0]));
+        assert!(!is_closed(&api_server));
         connections.was_answered(api_server.number, true);
         for Registration { number, .. } in &crowd {
             tokio::time::advance(Duration::from_millis(1)).await;
             connections.was_answered(*number, true);
         }
         crowd.push(add_later(&connections, 2).await);
-        assert!(is_closed(&crowd[1]) && !is_closed(&api_server));
+        assert!(is_closed(&crowd[1]));
+        assert!(!is_closed(&api_server));
         crowd.push(add_later(&connections, 2).await);
-        assert!(is_closed(&crowd[FEW + 2]) && !is_closed(&crowd[2]), "no review was answered on it");
+        assert!(is_closed(&crowd[FEW + 2]), "no review was answered on it");
+        assert!(!is_closed(&crowd[2]), "no review was answered on it");
     }
 
     #[tokio::test(start_paused = true)]

@@ -144,7 +144,8 @@ mod tests {
         let first = turns.take(address(1)).await;
         let mut early = Box::pin(turns.take(address(1)));
         let mut late = Box::pin(turns.take(address(2)));
-        assert!(early.as_mut().now_or_never().is_none() && late.as_mut().now_or_never().is_none());
+        assert!(early.as_mut().now_or_never().is_none());
+        assert!(late.as_mut().now_or_never().is_none());
         drop(early);
         drop(first);
         // It received the place, but was not polled again.

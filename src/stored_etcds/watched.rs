@@ -197,6 +197,7 @@ mod tests {
         );
         let items = serde_json::from_str::<List>(&json).unwrap().items;
         assert_eq!(items.iter().map(Watched::key).collect::<Vec<_>>(), [Some(("n", "m")), None]);
-        assert!(items[0].json().contains(&deep) && !items[0].json().contains("other"));
+        assert!(items[0].json().contains(&deep));
+        assert!(!items[0].json().contains("other"));
     }
 }

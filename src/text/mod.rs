@@ -198,7 +198,8 @@ mod tests {
     fn tail_is_escaped_and_keeps_the_end() {
         assert_eq!(tail(" a\u{1b}[31m\u{202e}b\n"), "a\\u{1b}[31m\\u{202e}b");
         let long = tail(&format!("{}end", "ä".repeat(2000)));
-        assert!(long.len() <= TAIL_MAX + '…'.len_utf8() && long.ends_with("end"), "{long}");
+        assert!(long.len() <= TAIL_MAX + '…'.len_utf8(), "{long}");
+        assert!(long.ends_with("end"), "{long}");
     }
 
     #[test]

@@ -118,7 +118,8 @@ async fn join_under_compaction(source: &str, image: &str) {
     drop(running);
     let compactions = compactor.join().unwrap();
     let acknowledged = writer.lost_nothing(&shop, &shop.client_url(0)).writes;
-    assert!(compactions > 1 && logs.contains("verdict=Equal"));
+    assert!(compactions > 1);
+    assert!(logs.contains("verdict=Equal"));
     println!(
         "{image} joined {source}: {acknowledged} writes, {compactions} compactions, {} retries",
         logs.matches("verdict=Undecided").count()

@@ -19,7 +19,8 @@ async fn three_join_three(old: &Path, new: &Path) {
     for ordinal in 0..3 {
         clusters.extend(shop.until_voter(ordinal).await.cluster);
     }
-    assert!(clusters.iter().all(|cluster| *cluster == clusters[0]) && clusters.len() == 3, "{clusters:?}");
+    assert!(clusters.iter().all(|cluster| *cluster == clusters[0]), "{clusters:?}");
+    assert_eq!(clusters.len(), 3, "{clusters:?}");
     let all = ["main-0", "main-1", "main-2", "source-1", "source-2", "source-3"];
     let (voters, learners) = shop.members(&shop.client_url(0));
     assert_eq!((voters, learners), (all.map(str::to_owned).to_vec(), Vec::new()));
@@ -94,7 +95,8 @@ async fn a_source_whose_client_urls_are_private_is_joined() {
     shop.until_voter(0).await;
     let text = std::fs::read_to_string(shop.log(0)).unwrap();
     let named = text.lines().find(|line| line.contains("not seen at their client URLs")).unwrap();
-    assert!(named.contains("source-2") && named.contains("source-3"), "{named}");
+    assert!(named.contains("source-2"), "{named}");
+    assert!(named.contains("source-3"), "{named}");
     let (voters, _) = shop.members(&shop.client_url(0));
     assert_eq!(voters, ["main-0", "source-1", "source-2", "source-3"]);
 }

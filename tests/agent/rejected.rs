@@ -74,7 +74,8 @@ async fn peer_url_as_client_endpoint_is_named() {
     shop.start(0);
     let mistake = format!("{url} is the peer URL of source-1");
     let text = shop.until_waiting(0, WaitReason::Unreachable, &[&mistake, "2379"]).await;
-    assert!(text.starts_with(&format!("waits for {url}: ")) && !text.contains("main-client"), "{text}");
+    assert!(text.starts_with(&format!("waits for {url}: ")), "{text}");
+    assert!(!text.contains("main-client"), "{text}");
     nothing_happened(&shop, 1);
 }
 

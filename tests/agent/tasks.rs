@@ -88,11 +88,13 @@ async fn a_full_cluster_accepts_writes_again_once_all_databases_are_defragmented
 
         shop.etcdctl(&url, &["del", "k", "--prefix"]);
         let early = carried_out(&shop, 0, json!({"compact": {"revision": 1_000_000}})).await;
-        assert!(early.failed && early.message.contains("only at revision"), "{minor}: {early:?}");
+        assert!(early.failed, "{minor}: {early:?}");
+        assert!(early.message.contains("only at revision"), "{minor}: {early:?}");
         shop.etcdctl(&url, &["get", "k0", "--rev=2", "--keys-only"]);
         for said in ["is dropped", "dropped already"] {
             let result = carried_out(&shop, 0, json!({"compact": {}})).await;
-            assert!(!result.failed && result.message.contains(said), "{minor}: {result:?}");
+            assert!(!result.failed, "{minor}: {result:?}");
+            assert!(result.message.contains(said), "{minor}: {result:?}");
         }
         assert!(!shop.try_etcdctl(&url, &["get", "k0", "--rev=2"]).status.success(), "{minor}");
         // Each member removes the old revisions by itself, perhaps only after it was asked for the first time.
@@ -103,7 +105,8 @@ async fn a_full_cluster_accepts_writes_again_once_all_databases_are_defragmented
             let mut said = Vec::new();
             for ordinal in order {
                 let result = carried_out(&shop, ordinal, Task::Defragment { seconds: 60 }).await;
-                assert!(!result.failed && result.message.contains("its database had"), "{result:?}");
+                assert!(!result.failed, "{result:?}");
+                assert!(result.message.contains("its database had"), "{result:?}");
                 said.push(result.message.contains("accepts writes again"));
             }
             if said.contains(&true) {
@@ -127,7 +130,8 @@ async fn a_member_leads_on_request() {
     assert_eq!((result.message.as_str(), result.failed), ("leads now", false));
     shop.until(next, "leads", |report| report.role == Some(Role::Leader)).await;
     let small = carried_out(&shop, next, Task::Defragment { seconds: 60 }).await;
-    assert!(small.message.contains("stays as it is") && !small.failed, "{small:?}");
+    assert!(small.message.contains("stays as it is"), "{small:?}");
+    assert!(!small.failed, "{small:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -209,7 +213,8 @@ async fn corruption_is_cleared_only_once_the_voters_agree() {
             carried_out(&shop, 1, "clearCorruption")
         );
         for result in [wrong, early] {
-            assert!(result.failed && result.message.contains("voters differ"), "{minor}: {result:?}");
+            assert!(result.failed, "{minor}: {result:?}");
+            assert!(result.message.contains("voters differ"), "{minor}: {result:?}");
         }
         assert!(!shop.try_etcdctl(&url, &["put", "other", "value"]).status.success(), "{minor}");
         let right = carried_out(&shop, 0, json!({"compare": {"without": bad}})).await;
@@ -246,7 +251,8 @@ async fn a_prepared_cluster_has_entries_that_are_not_known_to_be_committed() {
         let members = format!("main-{last}={}", shop.config.peer_urls(last)[0]);
         let permit = json!({"token": "new", "initialCluster": members});
         let result = carried_out(&shop, last, json!({"prepare": {"permit": permit, "from": cluster}})).await;
-        assert!(!result.failed && result.message.ends_with("revision 3"), "{minor}: {result:?}");
+        assert!(!result.failed, "{minor}: {result:?}");
+        assert!(result.message.ends_with("revision 3"), "{minor}: {result:?}");
         shop.until_waiting(last, WaitReason::Restoring, &["etcd is stopped"]).await;
 
         // Once the request is gone, the member goes on as before.

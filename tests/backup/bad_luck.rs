@@ -212,13 +212,15 @@ async fn deleted_keys_are_found_and_recovered() {
     let found = succeed(&cluster, &["log", &text, "--key", "/registry/secrets/"]);
     let line =
         found.lines().find(|line| line.ends_with("delete all keys")).unwrap_or_else(|| panic!("{found}"));
-    assert!(found.contains("put /registry/secrets/shop/important") && !found.contains("later"), "{found}");
+    assert!(found.contains("put /registry/secrets/shop/important"), "{found}");
+    assert!(!found.contains("later"), "{found}");
     let index = line.split_whitespace().next().unwrap();
     let recovered = cluster.directory().join("recovered");
     let said = succeed(&cluster, &["restore", &text, recovered.to_str().unwrap(), "--before", index]);
     assert!(said.contains("Start etcd with it"), "{said}");
     cluster.replace_by(&recovered);
-    assert!(get(&cluster, "/registry/secrets/shop/important") && !get(&cluster, "later"));
+    assert!(get(&cluster, "/registry/secrets/shop/important"));
+    assert!(!get(&cluster, "later"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -247,7 +249,8 @@ async fn damage_is_named_and_nothing_is_overwritten() {
     // A part is cut off.
     fs::write(middle, &content[..content.len() / 2]).unwrap();
     let error = fail(&cluster, &["export", &text, file]);
-    assert!(error.contains("is damaged") && error.contains(&format!("--before {}", part.first)), "{error}");
+    assert!(error.contains("is damaged"), "{error}");
+    assert!(error.contains(&format!("--before {}", part.first)), "{error}");
     let before = part.first.to_string();
     succeed(&cluster, &["export", &text, file, "--before", &before]);
     assert!(scratch_is_gone());
@@ -266,7 +269,8 @@ async fn damage_is_named_and_nothing_is_overwritten() {
     fs::write(&full, content).unwrap();
     let error = fail(&cluster, &["export", &text, file, "--before", &before]);
     assert!(error.contains("SHA-256"), "{error}");
-    assert!(scratch_is_gone() && !fs::exists(file).unwrap());
+    assert!(scratch_is_gone());
+    assert!(!fs::exists(file).unwrap());
 }
 
 #[tokio::test(flavor = "multi_thread")]

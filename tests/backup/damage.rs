@@ -304,7 +304,8 @@ fn lost_root_meta_page_or_end_leaves_the_keys() {
     zero_leaves(&mut file, b"/k/100");
     file.append(&mut rest);
     let output = read(directory, &file, "--salvage");
-    assert!(!output.status.success() && pairs(&output) == expected);
+    assert!(!output.status.success());
+    assert_eq!(pairs(&output), expected);
 
     // etcd opens this one.
     let mut file = database.clone();
@@ -324,7 +325,8 @@ fn lost_root_meta_page_or_end_leaves_the_keys() {
         let cut = &packed[..packed.len() * 2 / 3];
         assert_fails(&read(directory, cut, ""), "--salvage");
         let found = pairs(&read(directory, cut, "--salvage"));
-        assert!(found.len() > 20 && found.iter().all(|(key, value)| expected[key] == *value));
+        assert!(found.len() > 20);
+        assert!(found.iter().all(|(key, value)| expected[key] == *value));
     }
 
     let mut flipped = snapshot.clone();
@@ -427,7 +429,8 @@ fn undo_takes_no_unreadable_key_for_deleted_or_created() {
     assert_fails(&output, "the earlier values of 1 key are lost, such as /lost-and-changed");
     assert!(contents(&mut client) == expected, "{output:?}");
     let steps = items(&output);
-    assert!(steps.len() == 22 && steps.iter().all(|step| step["written"] == true), "{steps:?}");
+    assert_eq!(steps.len(), 22, "{steps:?}");
+    assert!(steps.iter().all(|step| step["written"] == true), "{steps:?}");
     assert!(
         steps.iter().any(|step| step["notes"][0].as_str().is_some_and(|it| it.contains("may be outdated")))
     );
@@ -435,10 +438,8 @@ fn undo_takes_no_unreadable_key_for_deleted_or_created() {
 
     delete(&mut client, b"/lost", b"");
     let said = String::from_utf8(undo("--salvage --dry-run").stdout).unwrap();
-    assert!(
-        said.contains("/lost\n  is in a lost part") && said.contains("/new\n  was created after"),
-        "{said}"
-    );
+    assert!(said.contains("/lost\n  is in a lost part"), "{said}");
+    assert!(said.contains("/new\n  was created after"), "{said}");
     assert_fails(&undo("--salvage --last-values --prefix /lost"), "has only what could be read");
     assert!(contents(&mut client) == expected);
 

@@ -79,7 +79,8 @@ pub fn salvage(cluster: &Cluster, arguments: &str) -> (Output, PathBuf) {
 
 #[track_caller]
 fn assert_succeeds((output, _): &(Output, PathBuf), words: &str) {
-    assert!(output.status.success() && said(output).contains(words), "{}", said(output));
+    assert!(output.status.success(), "{}", said(output));
+    assert!(said(output).contains(words), "{}", said(output));
 }
 
 /// What etcd prints, what causes it, and the status of the manual's command.

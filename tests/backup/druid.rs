@@ -96,7 +96,8 @@ async fn backups_of_etcd_druid_are_recovered() {
     let expected = cluster.sample(0).await.hash;
     let store = store.to_str().unwrap();
     let listed = succeed(&cluster, &["list", store]);
-    assert!(listed.contains("etcd-druid") && listed.contains(&expected.revision.to_string()), "{listed}");
+    assert!(listed.contains("etcd-druid"), "{listed}");
+    assert!(listed.contains(&expected.revision.to_string()), "{listed}");
     let file = cluster.directory().join("recovered.db");
     succeed(&cluster, &["export", store, file.to_str().unwrap()]);
     let (earlier, wanted) = (cluster.directory().join("earlier.db"), (expected.revision - 3).to_string());
@@ -162,7 +163,8 @@ fn newer_backups_of_etcd_druid_in_the_same_prefix_count() {
         assert_eq!(recovered_revision(&cluster, &text, &["--revision", &wanted.to_string()]), wanted);
     }
     let listed = succeed(&cluster, &["list", &text]);
-    assert!(listed.contains("Every second") && listed.contains("etcd-druid"), "{listed}");
+    assert!(listed.contains("Every second"), "{listed}");
+    assert!(listed.contains("etcd-druid"), "{listed}");
 }
 
 #[test]

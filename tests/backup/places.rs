@@ -103,20 +103,19 @@ fn keys_of_the_v2_api_are_never_dropped_silently() {
     let import = || alone(directory, &format!("import main --endpoints {}", cluster.url(0)));
     let warns = |output: std::process::Output| String::from_utf8_lossy(&output.stderr).contains("v2 API");
     let backup = start_backup(&cluster, &text, &[]);
-    assert!(
-        !warns(run(&cluster, &["verify", &text])) && !warns(import()) && !backup.log().contains("v2 API")
-    );
+    assert!(!warns(run(&cluster, &["verify", &text])));
+    assert!(!warns(import()));
+    assert!(!backup.log().contains("v2 API"));
     shell(
         directory,
         &format!("curl --fail --noproxy '*' -X PUT -d value=1 {}/v2/keys/leader", cluster.url(0)),
     );
     upload(&mut Client::new(cluster.client(0)), &store);
-    assert!(backup.log().contains("v2 API") && warns(import()));
+    assert!(backup.log().contains("v2 API"));
+    assert!(warns(import()));
     for target in ["by-the-wal", "by-the-snapshot"] {
-        assert!(
-            warns(run(&cluster, &["verify", &text])) && warns(run(&cluster, &["restore", &text, target])),
-            "{target}"
-        );
+        assert!(warns(run(&cluster, &["verify", &text])), "{target}");
+        assert!(warns(run(&cluster, &["restore", &text, target])), "{target}");
         assert!(run(&cluster, &["now", &text]).status.success());
     }
 }

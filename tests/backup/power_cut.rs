@@ -240,7 +240,8 @@ fn salvage_is_whole_or_says_what_is_missing(minor: &str) {
                 assert!(recording.is_whole(&found), "{case}");
             } else {
                 let is_harmless = |it: &Damage| matches!(it, Damage::OlderDatabase | Damage::MissingSnap);
-                assert!(output.status.code() == Some(1) && !damages.iter().all(is_harmless), "{case}");
+                assert_eq!(output.status.code(), Some(1), "{case}");
+                assert!(!damages.iter().all(is_harmless), "{case}");
                 recording.check_report(&found, &report, &case);
             }
         }

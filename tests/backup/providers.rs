@@ -98,7 +98,9 @@ async fn whole_way(store: &str, flags: &[&str], megabytes: usize) {
     let recovered = cluster.directory().join("recovered");
     succeed(&cluster, &[&["restore", store, recovered.to_str().unwrap()], flags].concat());
     cluster.replace_by(&recovered);
-    assert!(get(&cluster, "first") && get(&cluster, "last") && get(&cluster, "large-0"));
+    assert!(get(&cluster, "first"));
+    assert!(get(&cluster, "last"));
+    assert!(get(&cluster, "large-0"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

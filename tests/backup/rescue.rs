@@ -75,7 +75,8 @@ fn snapshot_from_after_the_deletion_names_the_revision() {
         );
         for filter in ["", "--prefix /k/"] {
             let said = said(&undo(filter));
-            assert!(said.contains(&what) && said.contains(&flag), "{said}");
+            assert!(said.contains(&what), "{said}");
+            assert!(said.contains(&flag), "{said}");
         }
         assert_fails(
             &alone(directory, "backup get late.db /k/007"),

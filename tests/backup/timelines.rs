@@ -61,7 +61,9 @@ async fn rewound_cluster_starts_a_timeline_and_keeps_its_snapshots() {
     let data = cluster.directory().join("recovered");
     succeed(&cluster, &["restore", &text, data.to_str().unwrap()]);
     cluster.replace_by(&data);
-    assert!(get(&cluster, "new-0") && get(&cluster, "new-199") && !get(&cluster, "abandoned-0"));
+    assert!(get(&cluster, "new-0"));
+    assert!(get(&cluster, "new-199"));
+    assert!(!get(&cluster, "abandoned-0"));
 }
 
 /// The rewound cluster has the same id, and passes its former index before the backup looks at it again.
@@ -88,7 +90,9 @@ fn rewind_right_after_the_attach_starts_a_timeline() {
     let data = cluster.directory().join("recovered");
     succeed(&cluster, &["restore", &text, data.to_str().unwrap()]);
     cluster.replace_by(&data);
-    assert!(get(&cluster, "new-0") && get(&cluster, "new-49") && !get(&cluster, "abandoned"));
+    assert!(get(&cluster, "new-0"));
+    assert!(get(&cluster, "new-49"));
+    assert!(!get(&cluster, "abandoned"));
 }
 
 /// With other members, etcdutl gives the cluster another id. Leases add entries, and no revisions.
@@ -116,7 +120,8 @@ fn small_snapshot_under_a_new_id_asks_for_the_cluster() {
     assert!(error.contains(&format!("--cluster {id} --timeline 1 for the newest")), "{error}");
     succeed(&cluster, &[&restore[..], &["--cluster", &id, "--timeline=1"]].concat());
     cluster.replace_by(&data);
-    assert!(get(&cluster, "saved") && !get(&cluster, "abandoned"));
+    assert!(get(&cluster, "saved"));
+    assert!(!get(&cluster, "abandoned"));
 }
 
 #[test]
@@ -165,7 +170,8 @@ fn time_without_a_quorum_is_refused_and_its_indices_work() {
     };
     assert!(!list(&cluster, &text)["timelines"][0]["periods"].as_array().unwrap().iter().any(offers));
     let around = succeed(&cluster, &["log", &text, "--around", &time.to_string(), "--within=1s"]);
-    assert!(around.contains("put key") && around.contains("between"), "{around}");
+    assert!(around.contains("put key"), "{around}");
+    assert!(around.contains("between"), "{around}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -200,10 +206,8 @@ async fn second_recovery_asks_which_cluster_and_raises_the_revision() {
     );
     cluster.recover_in_place(&data);
     let revision = Client::new(cluster.client(0)).read().revision;
-    assert!(
-        revision > seen && said.contains(&format!("starts at revision {revision}.")),
-        "{seen}, {revision}: {said}"
-    );
+    assert!(revision > seen, "{seen}, {revision}: {said}");
+    assert!(said.contains(&format!("starts at revision {revision}.")), "{seen}, {revision}: {said}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -218,10 +222,8 @@ async fn damaged_snapshot_falls_back_and_fails_verify() {
     backup.stop();
     let newest = store.join(list(&cluster, &text)["timelines"][0]["snapshots"][1]["name"].as_str().unwrap());
     let planned = succeed(&cluster, &["export", &text, "unused.db", "--dry-run"]);
-    assert!(
-        planned.contains(newest.file_name().unwrap().to_str().unwrap()) && planned.contains("fallback"),
-        "{planned}"
-    );
+    assert!(planned.contains(newest.file_name().unwrap().to_str().unwrap()), "{planned}");
+    assert!(planned.contains("fallback"), "{planned}");
 
     fs::write(&newest, &fs::read(&newest).unwrap()[..200]).unwrap();
     assert_eq!(recovered_revision(&cluster, &text, &[]), last);
@@ -281,7 +283,8 @@ async fn verify_reads_old_parts_compares_hashes_and_checks_the_age() {
     );
     later(2);
     let stale = run(&cluster, &with(&["--newest", "-o", "prometheus", "--max-age=1s"]));
-    assert!(!stale.status.success() && String::from_utf8_lossy(&stale.stdout).contains("verify_success 0\n"));
+    assert!(!stale.status.success());
+    assert!(String::from_utf8_lossy(&stale.stdout).contains("verify_success 0\n"));
 
     let right = hash().unwrap();
     let wrong = format!("{}-7", right.to_str().unwrap().rsplit_once('-').unwrap().0);

@@ -80,10 +80,8 @@ pub fn items(output: &Output) -> Vec<Value> {
 
 #[track_caller]
 pub fn assert_fails(output: &Output, words: &str) {
-    assert!(
-        !output.status.success() && String::from_utf8_lossy(&output.stderr).contains(words),
-        "{output:?}"
-    );
+    assert!(!output.status.success(), "{output:?}");
+    assert!(String::from_utf8_lossy(&output.stderr).contains(words), "{output:?}");
 }
 
 /// Does one random thing, and records its effect. Returns the revision.
@@ -168,7 +166,8 @@ fn diff_equals_the_difference_of_the_clients_records() {
             newest.iter().map(|it| (bytes(&it["keyBase64"]), bytes(&it["valueBase64"]))).eq(pairs.clone())
         );
         let table = String::from_utf8(run(&cluster, &["get", &text]).stdout).unwrap();
-        assert!(table.lines().count() == pairs.len() + 3 && !table.contains('\x1b'), "{table}");
+        assert_eq!(table.lines().count(), pairs.len() + 3, "{table}");
+        assert!(!table.contains('\x1b'), "{table}");
     }
 }
 
@@ -234,7 +233,8 @@ fn undo_beside_a_writer_never_overwrites_it() {
             }
         }
     });
-    assert!(racing > 0 && contents(&mut client) == expected);
+    assert!(racing > 0);
+    assert_eq!(contents(&mut client), expected);
     let again = items(&run(&cluster, &undo));
     assert!(again.iter().all(|it| it["written"] == false), "{again:?}");
     for item in again {
@@ -271,7 +271,8 @@ fn undo_asks_saves_and_refuses_another_cluster() {
     assert_fails(&undo(&url, &["--user", &user, "--yes", "-n", "shop"]), "write --in-namespace shop");
     assert_fails(&undo(&url, &["--user", &user, "--yes", "--kind", "secrt"]), "of the kind \"secrt\"");
     let plan = String::from_utf8(undo(&url, &["--user", &user, "--dry-run"]).stdout).unwrap();
-    assert!(plan.contains("restore  deleted\n") && plan.contains("left as they are: 3 keys"), "{plan}");
+    assert!(plan.contains("restore  deleted\n"), "{plan}");
+    assert!(plan.contains("left as they are: 3 keys"), "{plan}");
     assert_eq!(contents(&mut client), before);
 
     let unread = ["undo", &text, "--from", &from, "--endpoints", &url, "--user", &user, "--yes"];

@@ -148,7 +148,8 @@ fn differ(druid: &Value, here: &Value, path: &str, differences: &mut Vec<(String
             "items" => differ(&druid[key], &here[key], &format!("{path}[]"), differences),
             "additionalProperties" => differ(&druid[key], &here[key], &format!("{path}{{}}"), differences),
             "pattern" if path.contains(".resources.") => {
-                assert!(one.is_some() && other.is_some(), "{path}: a quantity without a pattern");
+                assert!(one.is_some(), "{path}: a quantity without a pattern");
+                assert!(other.is_some(), "{path}: a quantity without a pattern");
             }
             _ if same(key, one, other) => {}
             _ => differences.push((path.to_owned(), key.clone())),

@@ -139,7 +139,8 @@ fn each_provider_s_identity_goes_with_the_settings_of_the_secret() {
                 (is_valid, !is_valid),
                 "{variables:?}: {said} {seen:#?}"
             );
-            assert!(!said.contains("=another") && !said.contains(OF_POD), "{said}");
+            assert!(!said.contains("=another"), "{said}");
+            assert!(!said.contains(OF_POD), "{said}");
         }
     }
 }

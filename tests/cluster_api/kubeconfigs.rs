@@ -130,7 +130,8 @@ async fn proxy_url_is_used_with_its_password() {
     let cluster = json!({"server": format!("https://{BEHIND_PROXY}:6443"), "proxy-url": format!("http://me:p@ss@{proxy}")});
     assert_eq!(site.log_in(&cluster, &json!({"token": "t"}), &[("NO_PROXY", "*")]), "t");
     let head = heads.lock().unwrap().remove(0);
-    assert!(head.starts_with("CONNECT api.invalid:6443 ") && head.contains("Basic bWU6cEBzcw=="), "{head}");
+    assert!(head.starts_with("CONNECT api.invalid:6443 "), "{head}");
+    assert!(head.contains("Basic bWU6cEBzcw=="), "{head}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -29,7 +29,8 @@ async fn a_task_that_no_controller_has_taken_is_not_repeated() {
         tokio::task::spawn_blocking(move || command.output().unwrap())
     });
     let (same, other) = (same.await.unwrap(), other.await.unwrap());
-    assert!(same.status.success() && other.status.success(), "{same:?} {other:?}");
+    assert!(same.status.success(), "{same:?} {other:?}");
+    assert!(other.status.success(), "{same:?} {other:?}");
     assert!(String::from_utf8_lossy(&same.stdout).contains("EtcdOpsTask first waits"), "{same:?}");
     let created = api.writes_since(0, TASKS);
     assert!(matches!(&created[..], [only] if only.contains("main-2")), "{created:?}");

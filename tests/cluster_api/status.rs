@@ -55,7 +55,8 @@ async fn a_formed_cluster_is_shown_to_a_person_and_to_a_program() {
     assert_eq!(json["uid"], bed.etcd()["metadata"]["uid"]);
     bed.api.forbid("list", "events");
     let shown = status(bed.directory.path(), &["main", "-n", "shop"]);
-    assert!(shown.code == Some(0) && shown.out.contains("events can't be listed"), "{}", shown.out);
+    assert_eq!(shown.code, Some(0), "{}", shown.out);
+    assert!(shown.out.contains("events can't be listed"), "{}", shown.out);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -90,7 +91,8 @@ async fn etcd_outside_the_namespaces_is_not_called_healthy() {
     until("the controller leads", async || bed.api.get(LEASE).is_some()).await;
     let shown = |arguments| status(bed.directory.path(), arguments).out;
     let table = shown(&["-A"]);
-    assert!(table.contains(" Unknown ") && table.contains("doesn't list shop"), "{table}");
+    assert!(table.contains(" Unknown "), "{table}");
+    assert!(table.contains("doesn't list shop"), "{table}");
     assert!(shown(&["main", "-n", "shop"]).contains("NoController"));
     bed.api.change(ETCD, |new| new["status"] = json!({}));
     assert!(shown(&["main", "-n", "shop"]).contains("NoController"));
@@ -105,7 +107,8 @@ async fn nothing_is_called_healthy_while_no_controller_runs() {
     bed.api.forbid("update", "leases");
     bed.api.change(LEASE, |lease| lease["spec"]["renewTime"] = json!("2026-01-02T03:04:05.000000Z"));
     let (table, one) = (shown(&["-A"]), shown(&["main", "-n", "shop"]));
-    assert!(table.contains(" Unknown ") && table.contains("kubectl get pods -n warden"), "{table}");
+    assert!(table.contains(" Unknown "), "{table}");
+    assert!(table.contains("kubectl get pods -n warden"), "{table}");
     assert!(one.contains("NoController since"), "{one}");
     bed.api.forbid("list", "leases");
     assert!(shown(&["-A"]).contains(" Healthy "));
@@ -158,9 +161,11 @@ async fn status_errors_are_printed() {
     assert_eq!(shown.error, "error: there is no Etcd shop/other: kubectl get etcd -A lists all\n");
     bed.api.forbid("list", "pods");
     let shown = status(bed.directory.path(), &["main", "-n", "shop"]);
-    assert!(shown.code == Some(1) && shown.error.contains("can't list pods"), "{}", shown.error);
+    assert_eq!(shown.code, Some(1), "{}", shown.error);
+    assert!(shown.error.contains("can't list pods"), "{}", shown.error);
     let shown = status(bed.directory.path(), &["main", "--interval", "1ms"]);
-    assert!(shown.code == Some(2) && shown.error.contains("--interval"), "{}", shown.error);
+    assert_eq!(shown.code, Some(2), "{}", shown.error);
+    assert!(shown.error.contains("--interval"), "{}", shown.error);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -221,5 +226,6 @@ async fn a_watch_shows_what_changes_until_the_etcd_is_gone() {
     bed.process.child.kill().unwrap();
     bed.api.delete(ETCD);
     until("it ends", async || watch.0.try_wait().unwrap().is_some()).await;
-    assert!(watch.0.wait().unwrap().success() && shown().contains("Etcd shop/main is gone"), "{}", shown());
+    assert!(watch.0.wait().unwrap().success(), "{}", shown());
+    assert!(shown().contains("Etcd shop/main is gone"), "{}", shown());
 }

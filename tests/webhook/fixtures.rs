@@ -93,7 +93,8 @@ mod tests {
         let shown = fixture.display();
         let accepted = fixture.file_name().unwrap().to_string_lossy().starts_with("accepted-");
         if answer.status == 400 {
-            assert!(!accepted && folder.name.starts_with("malformed"), "{shown}: {}", answer.body);
+            assert!(!accepted, "{shown}: {}", answer.body);
+            assert!(folder.name.starts_with("malformed"), "{shown}: {}", answer.body);
             return;
         }
         assert_eq!(answer.allowed(), accepted, "{shown}: {}", answer.body);

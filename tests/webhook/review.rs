@@ -61,11 +61,8 @@ async fn each_operation_meets_its_rules() {
         let body = String::from_utf8(review(&folder, arguments).stdout).unwrap();
         let answer = post(server.https, &server.ca, "/validate", &body.replace('\n', "")).await;
         assert_eq!(answer.allowed(), rule.is_none(), "{arguments}: {}", answer.body);
-        assert!(
-            answer.body.contains(rule.unwrap_or_default()) && !answer.body.contains("[review-"),
-            "{arguments}: {}",
-            answer.body
-        );
+        assert!(answer.body.contains(rule.unwrap_or_default()), "{arguments}: {}", answer.body);
+        assert!(!answer.body.contains("[review-"), "{arguments}: {}", answer.body);
     }
 }
 
@@ -84,7 +81,8 @@ fn unclear_input_gets_an_error_and_no_review() {
         ("--old - -", "standard input"),
     ] {
         let output = review(&folder, arguments);
-        assert!(output.status.code() == Some(2) && output.stdout.is_empty(), "{arguments}: {output:?}");
+        assert_eq!(output.status.code(), Some(2), "{arguments}: {output:?}");
+        assert!(output.stdout.is_empty(), "{arguments}: {output:?}");
         assert!(String::from_utf8_lossy(&output.stderr).contains(error), "{arguments}: {output:?}");
     }
 }
@@ -95,6 +93,7 @@ async fn posted_manifest_gets_the_command_as_its_tip() {
     let server = spawn(folder.path(), &[]);
     for body in [include_str!("../../examples/join-broken.yaml").replace('\n', ""), etcd().to_string()] {
         let answer = post(server.https, &server.ca, "/validate", &body).await;
-        assert!(answer.status == 400 && answer.body.contains("etcd-warden review FILE"), "{}", answer.body);
+        assert_eq!(answer.status, 400, "{}", answer.body);
+        assert!(answer.body.contains("etcd-warden review FILE"), "{}", answer.body);
     }
 }

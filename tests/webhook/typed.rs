@@ -126,7 +126,8 @@ fn verdict_stays_or_the_missing_field_is_named() {
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
     println!("{kept} verdicts stayed, {named} answers named the field");
-    assert!(kept > 1000 && named > 30, "{kept} {named}");
+    assert!(kept > 1000, "{kept} {named}");
+    assert!(named > 30, "{kept} {named}");
 }
 
 #[test]
@@ -190,10 +191,8 @@ fn typo_gets_its_fix_from_the_server_and_from_lint() {
         let review = with_field(path);
         let response = answer(&review);
         let warning = response["warnings"][0].as_str().unwrap_or_default();
-        assert!(
-            response["allowed"] == true && warning.ends_with(&format!("{fix} [review-typo]")),
-            "{path}: {response}"
-        );
+        assert_eq!(response["allowed"], true, "{path}: {response}");
+        assert!(warning.ends_with(&format!("{fix} [review-typo]")), "{path}: {response}");
 
         let text = review.to_string();
         let linted = Lint::default().text(Source::new("review.json", text.as_str()), &Stored::default());

@@ -164,16 +164,19 @@ mod tests {
     fn own_excludes_namesake_of_other_kubernetes_cluster() {
         let cluster = |name: &str| live(vec![voter(7, name, &[OWN])]);
         let owns = |facts: &Facts, name: &str| own(facts, &cluster(name)).is_some();
-        assert!(!owns(&facts(), "main-0") && !owns(&facts(), ""));
+        assert!(!owns(&facts(), "main-0"));
+        assert!(!owns(&facts(), ""));
         let with = |state| Facts { record: RecordState::Record(Box::new(record(state))), ..facts() };
         assert!(owns(&with(MembershipState::Running { id: MemberId(7), cluster: CLUSTER }), "main-0"));
         let asked = with(MembershipState::Asked { cluster: CLUSTER });
-        assert!(owns(&asked, "") && !owns(&asked, "main-0"));
+        assert!(owns(&asked, ""));
+        assert!(!owns(&asked, "main-0"));
         assert!(!owns(&with(MembershipState::Asked { cluster: ClusterId(0xc2) }), ""));
         let mut seen = facts();
         seen.controller_view.as_mut().unwrap().starts_seen =
             vec![SeenStarts { member: MemberId(7), starts: 0, committed: 0 }];
-        assert!(owns(&seen, "main-0") && owns(&seen, ""));
+        assert!(owns(&seen, "main-0"));
+        assert!(owns(&seen, ""));
         // This pod had the volume of main-1 for a while.
         assert!(!owns(&seen, "main-1"));
         // The cluster was bootstrapped by the permit that this pod has.

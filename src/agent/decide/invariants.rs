@@ -167,7 +167,8 @@ fn learners(live: &Live, without: MemberId) -> usize {
 /// Asserts that a bootstrap is safe: this member's etcd has acknowledged nothing, the permit wasn't used with another
 /// volume, and other members only have data of the cluster that this permit forms.
 fn assert_bootstrap_is_safe(facts: &Facts, permit: &BootstrapPermit) {
-    assert!(ids_in_log(facts).is_none() && !matches!(facts.data, Data::Unreadable(_)));
+    assert!(ids_in_log(facts).is_none());
+    assert!(!matches!(facts.data, Data::Unreadable(_)));
     assert_eq!(facts.config.source, None);
     let view = facts.controller_view.as_ref().unwrap();
     assert_eq!(view.formed, None);
@@ -208,7 +209,8 @@ fn assert_removes_own_entry(facts: &Facts, id: MemberId) {
     assert!(live.alarms.is_empty());
     let voters = live.members.iter().filter(|member| !member.learner && member.id != id);
     let count = voters.clone().filter(|voter| voter.healthy_for.is_some_and(|time| time >= SETTLED)).count();
-    assert!(count > 0 && count * 2 >= voters.count(), "{count} are well");
+    assert!(count > 0, "{count} are well");
+    assert!(count * 2 >= voters.count(), "{count} are well");
 }
 
 /// Asserts that the removed entry is a learner beyond the replicas, or one that never started: since another pod of this Etcd
@@ -239,7 +241,8 @@ fn assert_starts_own_cluster(facts: &Facts) {
 fn assert_add_is_safe(facts: &Facts) {
     let live = facts.live().unwrap();
     assert_eq!((facts.config.wants(0), &facts.data), (true, &Data::None));
-    assert!(entry::own(facts, live).is_none() && entry::collision(facts, live).is_none());
+    assert!(entry::own(facts, live).is_none());
+    assert!(entry::collision(facts, live).is_none());
     assert_eq!((learners(live, MemberId(0)), live.alarms.len()), (0, 0));
 }
 
@@ -269,13 +272,15 @@ fn assert_forget_is_safe(facts: &Facts) {
     }
     let record = facts.record().unwrap();
     if record.pod != facts.pod() {
-        assert!(record.membership.had_no_log() && matches!(facts.data, Data::None | Data::Half));
+        assert!(record.membership.had_no_log());
+        assert!(matches!(facts.data, Data::None | Data::Half));
     } else if let MembershipState::Left { id, .. } = record.membership {
         let is_of_this_etcd = record.etcd == facts.config.owner.uid;
         assert!(if is_of_this_etcd { facts.config.wants(0) } else { facts.config.source.is_some() });
         assert_eq!(facts.live().unwrap().member(id), None);
     } else {
-        assert!(ids_in_log(facts).is_none() && !matches!(facts.data, Data::Unreadable(_)));
+        assert!(ids_in_log(facts).is_none());
+        assert!(!matches!(facts.data, Data::Unreadable(_)));
     }
 }
 

@@ -240,7 +240,8 @@ mod tests {
                 learner: false,
             }],
         };
-        assert!(peer.lists(MemberId(0x91bc_3c39_8fb3_c146)) && !peer.lists(MemberId(1)));
+        assert!(peer.lists(MemberId(0x91bc_3c39_8fb3_c146)));
+        assert!(!peer.lists(MemberId(1)));
         assert_eq!(ask(&nothing_mounted(), &url).await, Ok(peer));
     }
 
@@ -255,7 +256,8 @@ mod tests {
     async fn error_names_url_that_is_no_peer() {
         let client_port = serve(Router::new()).await;
         let fault = ask(&nothing_mounted(), &client_port).await.unwrap_err().to_string();
-        assert!(fault.contains(&client_port) && fault.contains("404"), "{fault}");
+        assert!(fault.contains(&client_port), "{fault}");
+        assert!(fault.contains("404"), "{fault}");
         let fault = ask(&nothing_mounted(), &serve(members("")).await).await.unwrap_err().to_string();
         assert!(fault.contains("cluster's id"), "{fault}");
     }

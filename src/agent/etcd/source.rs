@@ -121,7 +121,8 @@ mod tests {
     #[test]
     fn silent_endpoint_with_peer_port_is_explained() {
         let own = explain("http://c1-1.c1-peer.old.svc:2380", WaitReason::Unreachable);
-        assert!(own.contains("svc:2380 is the peer URL of c1-1") && own.contains("2379"), "{own}");
+        assert!(own.contains("svc:2380 is the peer URL of c1-1"), "{own}");
+        assert!(own.contains("2379"), "{own}");
         let service = explain("https://c1-peer.old.svc:2380", WaitReason::Certificate);
         assert!(service.contains("https://c1-peer.old.svc:2380 has the port of peer URLs"), "{service}");
         assert_eq!(explain("http://c1-client.old.svc:2379", WaitReason::Unreachable), "waits");

@@ -269,13 +269,15 @@ mod tests {
         let at = |day: &str| mounted.expiring(&config, format!("2026-01-{day}T12:00:00Z").parse().unwrap());
         assert_eq!(at("20"), None);
         let late = at("21").unwrap();
-        assert!(late.file.ends_with("/peer/server/tls.crt") && late.at == "2026-01-31T00:00:00Z", "{late:?}");
+        assert!(late.file.ends_with("/peer/server/tls.crt"), "{late:?}");
+        assert_eq!(late.at, "2026-01-31T00:00:00Z", "{late:?}");
     }
 
     #[test]
     fn missing_file_error_names_the_path() {
         let root = tempfile::tempdir().unwrap();
         let error = Mounted::below(root.path()).read(&TlsFiles::PEER).unwrap_err().to_string();
-        assert!(error.contains("var/etcd/ssl/peer/ca/ca.crt") && error.contains("Secret"), "{error}");
+        assert!(error.contains("var/etcd/ssl/peer/ca/ca.crt"), "{error}");
+        assert!(error.contains("Secret"), "{error}");
     }
 }

@@ -306,9 +306,11 @@ mod tests {
         assert_eq!(binary.release.to_string(), "3.6.16");
         let (mute, _) = script("echo nothing");
         let error = Binary::find(mute.path().as_os_str()).await.unwrap_err().to_string();
-        assert!(error.contains("nothing") && error.contains("image"), "{error}");
+        assert!(error.contains("nothing"), "{error}");
+        assert!(error.contains("image"), "{error}");
         let error = Binary::find("/nowhere".as_ref()).await.unwrap_err().to_string();
-        assert!(error.contains("etcd-wrapper") && error.contains("--etcd-image"), "{error}");
+        assert!(error.contains("etcd-wrapper"), "{error}");
+        assert!(error.contains("--etcd-image"), "{error}");
     }
 
     #[tokio::test]
@@ -318,10 +320,8 @@ mod tests {
         let binary = Binary::find(directory.path().as_os_str()).await.unwrap();
         let ended = Child::start(&binary, Path::new("/none")).unwrap().ended().await;
         assert_eq!(ended.why, WaitReason::DataLost);
-        assert!(
-            ended.message.contains("exit status: 2") && ended.message.contains("tocommit(8)"),
-            "{ended:?}"
-        );
+        assert!(ended.message.contains("exit status: 2"), "{ended:?}");
+        assert!(ended.message.contains("tocommit(8)"), "{ended:?}");
     }
 
     #[tokio::test]
@@ -330,7 +330,8 @@ mod tests {
         let binary = Binary::find(directory.path().as_os_str()).await.unwrap();
         let ended = Child::start(&binary, Path::new("/none")).unwrap().ended().await;
         assert_eq!(ended.why, WaitReason::EtcdCrashLooping);
-        assert!(ended.message.contains("memory") && !ended.message.contains("crc"), "{ended:?}");
+        assert!(ended.message.contains("memory"), "{ended:?}");
+        assert!(!ended.message.contains("crc"), "{ended:?}");
     }
 
     #[tokio::test]

@@ -213,10 +213,8 @@ mod tests {
         let trace = "go.etcd.io/etcd/pkg/v3/schedule.(*fifo).run(0xc000)\n".repeat(40);
         let (why, message) = lines(&format!("{panic}{trace}")).reason().unwrap();
         assert_eq!(why, WaitReason::Version);
-        assert!(
-            message.contains("invalid wire-format") && message.contains("entries of etcd 3.5"),
-            "{message}"
-        );
+        assert!(message.contains("invalid wire-format"), "{message}");
+        assert!(message.contains("entries of etcd 3.5"), "{message}");
     }
 
     #[test]

@@ -282,7 +282,8 @@ mod tests {
             (&json!(true), &json!(true))
         );
         let error = file(&config, (5, 33), &StartMode::Again).unwrap_err().to_string();
-        assert!(error.contains("3.5.33") && error.contains("3.6"), "{error}");
+        assert!(error.contains("3.5.33"), "{error}");
+        assert!(error.contains("3.6"), "{error}");
     }
 
     #[test]

@@ -70,7 +70,8 @@ mod tests {
         streams.line(&line("established", "stream-reader-type"));
         assert!(!streams.is_reached_by(other));
         streams.line(&line("established", INBOUND));
-        assert!(streams.is_reached_by(other) && !streams.is_reached_by(MemberId(1)));
+        assert!(streams.is_reached_by(other));
+        assert!(!streams.is_reached_by(MemberId(1)));
     }
 
     #[test]

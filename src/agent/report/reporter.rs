@@ -398,7 +398,8 @@ mod tests {
             ..report(WaitReason::CatchingUp, "")
         };
         assert!(is_news(&at(5), &at(6), COMMITTED_WITH_FEWER));
-        assert!(!is_news(&at(5), &at(6), COMMITTED_WITH_FEWER / 2) && !is_news(&at(5), &at(5), COMMITTED));
+        assert!(!is_news(&at(5), &at(6), COMMITTED_WITH_FEWER / 2));
+        assert!(!is_news(&at(5), &at(5), COMMITTED));
     }
 
     #[test]

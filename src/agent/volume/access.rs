@@ -97,7 +97,8 @@ mod tests {
             message: String::new(),
         };
         let message = denied.to_string();
-        assert!(message.contains("/nonexistent/new.etcd") && message.contains("spec.runAsRoot"), "{message}");
+        assert!(message.contains("/nonexistent/new.etcd"), "{message}");
+        assert!(message.contains("spec.runAsRoot"), "{message}");
         let read_only = Denied {
             cause: io::ErrorKind::ReadOnlyFilesystem,
             message: "Read-only file system".to_owned(),

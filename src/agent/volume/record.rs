@@ -149,7 +149,8 @@ mod tests {
         let (path, file) = (volume.path().join("etcd-warden.json"), RecordFile::in_volume(volume.path()));
         fs::write(&path, "{\"format\":2}").unwrap();
         let written = file.write(&record(MembershipState::Asked { cluster: ClusterId(9) }));
-        assert!(written.unwrap_err().to_string().contains("use a later release") && file.forget().is_err());
+        assert!(written.unwrap_err().to_string().contains("use a later release"));
+        assert!(file.forget().is_err());
         assert_eq!(fs::read_to_string(path).unwrap(), "{\"format\":2}");
     }
 

@@ -402,7 +402,8 @@ mod tests {
     fn open_of_missing_log_or_folder_fails() {
         let (directory, path) = in_directory();
         let error = Log::open(&path).unwrap_err().to_string();
-        assert!(error.starts_with("there is no audit log ") && error.contains("audit.log: name"), "{error}");
+        assert!(error.starts_with("there is no audit log "), "{error}");
+        assert!(error.contains("audit.log: name"), "{error}");
         let error = Log::open(&directory.path().join("no-folder/audit.log")).unwrap_err().to_string();
         assert!(error.starts_with("there is no audit log "), "{error}");
         let error = Log::open(directory.path()).unwrap_err().to_string();
@@ -417,7 +418,8 @@ mod tests {
         assert_eq!(read(&mut log), ["1"]);
         let second = line("2");
         append(&path, &second[..20]);
-        assert!(read(&mut log).is_empty() && !log.is_over());
+        assert!(read(&mut log).is_empty());
+        assert!(!log.is_over());
         append(&path, &second[20..]);
         assert_eq!(read(&mut log), ["2"]);
         // Two rotations between two reads, with a line in each file.

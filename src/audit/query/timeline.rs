@@ -154,7 +154,8 @@ mod tests {
         assert_eq!(total, 50_002);
         for most in [2, 3, 24, 72] {
             let (seconds, spans) = timeline.at_most(most);
-            assert!(spans.len() <= most && spans.len() * 2 >= most, "{most}: {} of {seconds}", spans.len());
+            assert!(spans.len() <= most, "{most}: {} of {seconds}", spans.len());
+            assert!(spans.len() * 2 >= most, "{most}: {} of {seconds}", spans.len());
             assert_eq!(spans.iter().map(|span| span.count).sum::<u64>(), 50_002);
         }
         assert_eq!(timeline.at_most(1).1.len(), 2, "before and after 1970");

@@ -142,8 +142,10 @@ mod tests {
         let chart = chart_of(&["2026-11-29T16:10:00Z", "2026-11-29T16:20:00Z", "2026-11-29T18:00:00Z"]);
         assert_eq!(chart.matches("class=\"column\"").count(), 3);
         assert!(chart.contains("<title>2026-11-29T16:00:00Z: 2</title>"), "{chart}");
-        assert!(chart.contains("height=\"180\"") && chart.contains("height=\"90\""), "{chart}");
-        assert!(chart.contains(">2026-11-29</text>") && chart.contains(">16:00</text>"), "{chart}");
+        assert!(chart.contains("height=\"180\""), "{chart}");
+        assert!(chart.contains("height=\"90\""), "{chart}");
+        assert!(chart.contains(">2026-11-29</text>"), "{chart}");
+        assert!(chart.contains(">16:00</text>"), "{chart}");
         assert!(chart.contains("Records in each hour, times in UTC"), "{chart}");
     }
 
@@ -159,7 +161,8 @@ mod tests {
         for label in [">2026-11-28</text>", ">2026-11-29</text>"] {
             assert!(chart.contains(label), "{chart}");
         }
-        assert!(!chart.contains(">2026-11-27</text>") && !chart.contains(">16:00</text>"), "{chart}");
+        assert!(!chart.contains(">2026-11-27</text>"), "{chart}");
+        assert!(!chart.contains(">16:00</text>"), "{chart}");
     }
 
     #[test]

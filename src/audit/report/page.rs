@@ -211,13 +211,12 @@ mod tests {
     fn page_shows_newest_records_and_counts_the_rest() {
         let page = page_of(5, 3);
         let place = |uid: &str| page.find(uid);
-        assert!(place("uid-4.") < place("uid-3.") && place("uid-3.") < place("uid-2."));
+        assert!(place("uid-4.") < place("uid-3."));
+        assert!(place("uid-3.") < place("uid-2."));
         assert_eq!((place("uid-1."), page.matches("class=\"record\"").count()), (None, 3));
         assert!(page.contains("The newest 3 of 5 are on this page"), "{page}");
-        assert!(
-            page.contains("2 older records are not on this page")
-                && page.contains("list &#39;&lt;log&gt;&#39;")
-        );
+        assert!(page.contains("2 older records are not on this page"));
+        assert!(page.contains("list &#39;&lt;log&gt;&#39;"));
         assert!(page.contains("2 lines of the log were no records"));
         assert!(!page_of(3, 3).contains("on this page"));
     }
@@ -246,12 +245,9 @@ mod tests {
     #[test]
     fn page_without_records_has_no_list_or_chart() {
         let page = page_of(0, 3);
-        assert!(
-            page.contains("<b>No record fits</b>")
-                && !page.contains("class=\"records\"")
-                && !page.contains("<svg"),
-            "{page}"
-        );
+        assert!(page.contains("<b>No record fits</b>"), "{page}");
+        assert!(!page.contains("class=\"records\""), "{page}");
+        assert!(!page.contains("<svg"), "{page}");
     }
 
     /// A page could leak its data to any server that it loads something from.
@@ -285,6 +281,7 @@ mod tests {
             assert!(page.contains(&format!("<{element}{attributes}>{text}</{element}>")));
             assert!(!text.contains("</"), "{element}");
         }
-        assert!(page.contains("default-src 'none'") && !page.contains("unsafe-"));
+        assert!(page.contains("default-src 'none'"));
+        assert!(!page.contains("unsafe-"));
     }
 }

@@ -189,14 +189,16 @@ mod tests {
             assert_eq!((part.matches("ports").count(), part.matches("labels").count()), (1, 1), "{part}");
             assert!(part.contains("<b>Fix:</b> write 1<"), "{part}");
         }
-        assert!(closed.contains("and 2 more") && open.contains("<b>Fix:</b> write another<"), "{html}");
+        assert!(closed.contains("and 2 more"), "{html}");
+        assert!(open.contains("<b>Fix:</b> write another<"), "{html}");
         assert!(open.contains("[even-replicas]"), "{open}");
     }
 
     #[test]
     fn only_other_decisions_than_rejected_get_a_badge() {
         let rejected = written(|record| record.decision = Decision::Rejected);
-        assert!(rejected.contains("<span>rejected ") && !rejected.contains("class=\"decision"), "{rejected}");
+        assert!(rejected.contains("<span>rejected "), "{rejected}");
+        assert!(!rejected.contains("class=\"decision"), "{rejected}");
         let warned = written(|record| record.decision = Decision::Warned);
         assert!(warned.contains("<span class=\"decision warned\">warned</span>"), "{warned}");
     }
@@ -250,7 +252,8 @@ mod tests {
     #[test]
     fn long_manifest_is_cut_after_a_line() {
         let short = written(|record| record.manifest = Manifest::from_serializable(&json!({"a": 1})));
-        assert!(short.contains("<pre>a: 1\n</pre>") && !short.contains("bytes more"), "{short}");
+        assert!(short.contains("<pre>a: 1\n</pre>"), "{short}");
+        assert!(!short.contains("bytes more"), "{short}");
         let lines: Vec<u32> = (0..10_000).collect();
         let long = written(|record| record.manifest = Manifest::from_serializable(&json!({"a": lines})));
         assert!(long.contains(" bytes more: <code>etcd-warden audit show 705ab4f5"), "{}", long.len());

@@ -101,11 +101,11 @@ mod tests {
             table.contains("data-value=\"ports\">ports</span><small><code>ports</code> differ.</small>"),
             "{table}"
         );
-        assert!(table.contains("width=\"100\"") && table.contains("width=\"50\""), "{table}");
-        assert!(
-            table.contains("&lt;b&gt;") && table.contains("(none)") && !table.contains("others"),
-            "{table}"
-        );
+        assert!(table.contains("width=\"100\""), "{table}");
+        assert!(table.contains("width=\"50\""), "{table}");
+        assert!(table.contains("&lt;b&gt;"), "{table}");
+        assert!(table.contains("(none)"), "{table}");
+        assert!(!table.contains("others"), "{table}");
         assert_eq!(table_of(&Tally::default()), "");
     }
 

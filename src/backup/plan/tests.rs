@@ -115,7 +115,8 @@ fn number_in_several_timelines_must_be_chosen() {
     assert_eq!(chosen(Target::Before(20), Some(FIRST.selector())), Ok(FIRST));
     assert_eq!(chosen(Target::Before(20), Some(RECOVERED.cluster)), Ok(RECOVERED));
     let refusal = chosen(Target::Before(20), Some(FIRST.cluster)).unwrap_err();
-    assert!(refusal.contains(&FIRST.flags()) && refusal.contains(&REWOUND.flags()), "{refusal}");
+    assert!(refusal.contains(&FIRST.flags()), "{refusal}");
+    assert!(refusal.contains(&REWOUND.flags()), "{refusal}");
     refuses(&names, Target::Before(20), &RECOVERED.flags());
     refuses(&names, Target::Revision(20), "several timelines");
 }

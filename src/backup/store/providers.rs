@@ -277,7 +277,8 @@ mod tests {
         ] {
             let credentials = secret(&[&keys[..], &[(key, value)]].concat());
             let error = Store::open(url.parse().unwrap(), &credentials).unwrap_err().to_string();
-            assert!(error.contains(&format!("{named} is invalid")) && !error.contains(value), "{error}");
+            assert!(error.contains(&format!("{named} is invalid")), "{error}");
+            assert!(!error.contains(value), "{error}");
         }
     }
 

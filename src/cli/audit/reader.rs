@@ -267,7 +267,8 @@ mod tests {
         {
             assert!(no_record_fits(read).contains(part), "{}", no_record_fits(read));
         }
-        assert!(not_by_time(1).starts_with("1 record came") && not_by_time(2).starts_with("2 records came"));
+        assert!(not_by_time(1).starts_with("1 record came"));
+        assert!(not_by_time(2).starts_with("2 records came"));
     }
 
     #[test]

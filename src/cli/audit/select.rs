@@ -244,7 +244,8 @@ mod tests {
             ("syntax", "said by lint alone"),
         ] {
             let text = no_rule(rule).unwrap_or_default();
-            assert!(text.contains(remark) && text.is_empty() == remark.is_empty(), "{rule}: {text}");
+            assert!(text.contains(remark), "{rule}: {text}");
+            assert_eq!(text.is_empty(), remark.is_empty(), "{rule}: {text}");
         }
     }
 

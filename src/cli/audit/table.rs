@@ -208,7 +208,9 @@ mod tests {
         let rows = [row("a", &"u".repeat(40), &["ports", "replicas-range"])];
         let text = printed(&rows, Some(60));
         let width = text.lines().map(|line| line.chars().count()).max().unwrap();
-        assert!(width <= 60 && text.contains("uuu…uuu") && text.contains("ports +1"), "{text}");
+        assert!(width <= 60, "{text}");
+        assert!(text.contains("uuu…uuu"), "{text}");
+        assert!(text.contains("ports +1"), "{text}");
         assert!(printed(&rows, Some(10)).contains(&"u".repeat(8)), "no narrower than that");
     }
 

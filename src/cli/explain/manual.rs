@@ -173,7 +173,8 @@ mod tests {
     #[test]
     fn comment_in_code_ends_no_section() {
         let text = excerpt("install.md#with-kustomize").unwrap().text;
-        assert!(text.contains("\n# kustomization.yaml\n") && text.contains("kubectl apply -k ."), "{text}");
+        assert!(text.contains("\n# kustomization.yaml\n"), "{text}");
+        assert!(text.contains("kubectl apply -k ."), "{text}");
     }
 
     #[test]

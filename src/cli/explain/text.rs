@@ -169,7 +169,8 @@ mod tests {
                     assert!(line.chars().count() <= width, "{}: {line}", entry.id);
                     assert!(!line.ends_with(' '), "{}: {line}", entry.id);
                 }
-                assert!(!text.contains("<!--") && !text.contains("]("), "{text}");
+                assert!(!text.contains("<!--"), "{text}");
+                assert!(!text.contains("]("), "{text}");
             }
         }
     }

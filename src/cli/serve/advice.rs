@@ -160,7 +160,8 @@ fn following_a_fix_removes_its_finding_without_a_new_error() {
     });
     println!("followed {fixes} fixes of {} rules and warnings, with {edits} edits", rules.len());
     assert!(failures.is_empty(), "{} of {edits} edits fail:\n{}", failures.len(), failures.join("\n"));
-    assert!(fixes > 300 && rules.len() > 50, "only {fixes} fixes of {} rules name an edit", rules.len());
+    assert!(fixes > 300, "only {fixes} fixes of {} rules name an edit", rules.len());
+    assert!(rules.len() > 50, "only {fixes} fixes of {} rules name an edit", rules.len());
 }
 
 #[test]
@@ -189,7 +190,8 @@ fn every_error_has_its_fix_even_if_it_is_a_raised_warning() {
             errors += 1;
         }
     });
-    assert!(errors > 1000 && unseen.is_empty(), "{errors} errors, and none of {unseen:?}");
+    assert!(errors > 1000, "{errors} errors, and none of {unseen:?}");
+    assert!(unseen.is_empty(), "{errors} errors, and none of {unseen:?}");
 }
 
 #[test]

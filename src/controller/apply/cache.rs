@@ -205,7 +205,8 @@ mod tests {
         assert_eq!(after(vec![Event::InitDone]), ["", "a"]);
         let kept = json!({"metadata": {"name": "a", "namespace": "shop"}, "cluster": "2"});
         assert_eq!([cache.get::<Value>("shop", "a"), cache.get("shop", "b")], [Some(kept), None]);
-        assert!(cache.listing(&Extent::All) == Listing::Complete && cache.content().index.len() == 1);
+        assert_eq!(cache.listing(&Extent::All), Listing::Complete);
+        assert_eq!(cache.content().index.len(), 1);
     }
 
     #[test]

@@ -368,7 +368,8 @@ mod tests {
             ("related", Inputs { related_etcds: related, ..inputs("two", None, None) }),
         ];
         for (case, two) in cases {
-            assert!(waits(one(), two.clone()) && waits(two, one()), "{case}");
+            assert!(waits(one(), two.clone()), "{case}");
+            assert!(waits(two, one()), "{case}");
         }
     }
 

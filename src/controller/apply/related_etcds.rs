@@ -206,7 +206,8 @@ mod tests {
         for (said, change) in cases {
             let found = seen(etcd("two", "http://src:2380", &["two-0"]), &[pod("two", 9, change)], &[]);
             let unhealthy = &found[0].absences[0].why;
-            assert!(unhealthy.contains("two-0") && unhealthy.contains(said), "{said}: {unhealthy}");
+            assert!(unhealthy.contains("two-0"), "{said}: {unhealthy}");
+            assert!(unhealthy.contains(said), "{said}: {unhealthy}");
         }
     }
 }

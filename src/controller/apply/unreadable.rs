@@ -62,6 +62,8 @@ mod tests {
         let errors =
             json!([{"code": "ERR_UNREADABLE", "description": "x", "observedAt": "2026-11-29T20:00:00Z"}]);
         assert!(has_error(&errors, "x"));
-        assert!(!has_error(&errors, "y") && !has_error(&json!([]), "x") && !has_error(&Value::Null, "x"));
+        assert!(!has_error(&errors, "y"));
+        assert!(!has_error(&json!([]), "x"));
+        assert!(!has_error(&Value::Null, "x"));
     }
 }

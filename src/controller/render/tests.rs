@@ -290,7 +290,8 @@ fn new_replicas_restart_no_member() {
 fn render_errors_name_the_remedy() {
     let none = Settings { etcd_image: None, ..settings() };
     let error = render(&etcd(json!({"replicas": 1})), &none, &RenderInputs::default()).unwrap_err();
-    assert!(error.to_string().contains("spec.etcd.image") && error.to_string().contains("--etcd-image"));
+    assert!(error.to_string().contains("spec.etcd.image"));
+    assert!(error.to_string().contains("--etcd-image"));
     for quota in ["none", "0", "500m", "-1Gi"] {
         let error = render(&etcd(json!({"etcd": {"quota": quota}})), &settings(), &RenderInputs::default())
             .unwrap_err();

@@ -198,9 +198,8 @@ mod tests {
         );
         let more = json!({"etcd": {"heartbeatDuration": "7m", "peerUrlTls": {"serverTLSSecretRef": {"name": "x", "namespace": "other"}}}});
         let said = said(&more);
-        assert!(
-            said[0].contains("heartbeatDuration") && said[1].contains("\"other\"") && said.len() == 2,
-            "{said:?}"
-        );
+        assert!(said[0].contains("heartbeatDuration"), "{said:?}");
+        assert!(said[1].contains("\"other\""), "{said:?}");
+        assert_eq!(said.len(), 2, "{said:?}");
     }
 }

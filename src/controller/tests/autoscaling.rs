@@ -119,7 +119,8 @@ fn a_week_has_few_changes_and_none_is_undone_at_once() {
         }
         assert!(changes.windows(5).all(|five| five[4].0 - five[0].0 >= 72), "{changes:?}");
         assert!(changes.windows(2).all(|two| two[0].1 == two[1].1 || two[1].0 - two[0].0 > 3), "{changes:?}");
-        assert!(changes.last().is_some_and(|(_, fell)| *fell) && short < 72, "{short}: {changes:?}");
+        assert!(changes.last().is_some_and(|(_, fell)| *fell), "{short}: {changes:?}");
+        assert!(short < 72, "{short}: {changes:?}");
         println!("seed {seed}: {} changes, too little CPU for {} minutes", changes.len(), short * 20);
     }
 }

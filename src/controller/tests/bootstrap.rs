@@ -334,10 +334,8 @@ fn backup_is_recovered_by_the_first_member_alone() {
     report_mut(&mut world.pods[0]).members = list(&["main-0"]);
     let steps = world.decide().writes;
     let bootstraps = |step: &Write| matches!(step, Write::GrantBootstrap(..) | Write::RevokeBootstrap(_));
-    assert!(
-        steps.contains(&Write::RecordCluster(ClusterId(9))) && !steps.iter().any(bootstraps),
-        "{steps:?}"
-    );
+    assert!(steps.contains(&Write::RecordCluster(ClusterId(9))), "{steps:?}");
+    assert!(!steps.iter().any(bootstraps), "{steps:?}");
 }
 
 #[test]

@@ -280,7 +280,8 @@ fn difference_does_not_hide_the_way_out_of_a_stateful_set() {
     world.allow("src-0,src-1");
     let next = world.next_to_go();
     let stalled = world.condition("Stalled");
-    assert!(next.is_none() && stalled.2.contains("from the spec"), "{stalled:?}");
+    assert!(next.is_none(), "{stalled:?}");
+    assert!(stalled.2.contains("from the spec"), "{stalled:?}");
 }
 
 pub(super) fn go_down(world: &mut World, member: usize) {

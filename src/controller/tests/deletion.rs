@@ -101,7 +101,8 @@ fn members_leave_only_after_joins_have_stopped() {
     world.make();
     assert_eq!(world.decide().writes, []);
     let (_, _, message) = world.condition("Left");
-    assert!(message.contains("main-1") && message.contains("no member joins any more"), "{message}");
+    assert!(message.contains("main-1"), "{message}");
+    assert!(message.contains("no member joins any more"), "{message}");
     report_mut(&mut world.pods[1]).waiting = waits(WaitReason::Terminating);
     assert_eq!(asked_to_leave(&world).as_deref(), Some("main-0"));
     // A pod that never became a member doesn't keep a voter from leaving either.
@@ -292,7 +293,8 @@ fn member_removed_by_others_leaves_at_once() {
     world.pods.clear();
     world.objects.retain(|object| object.kind != Kind::StatefulSet);
     let steps = world.decide().writes;
-    assert!(steps.iter().all(|step| matches!(step, Write::Delete { .. })) && !steps.is_empty(), "{steps:?}");
+    assert!(steps.iter().all(|step| matches!(step, Write::Delete { .. })), "{steps:?}");
+    assert!(!steps.is_empty(), "{steps:?}");
 }
 
 /// The controller applies all objects that the pods need in order to start and to report.
@@ -312,7 +314,8 @@ fn hibernated_members_wake_up_to_leave() {
             other => panic!("{other:?}"),
         })
         .collect();
-    assert!(kinds.contains(&Kind::Role) && kinds.contains(&Kind::StatefulSet), "{kinds:?}");
+    assert!(kinds.contains(&Kind::Role), "{kinds:?}");
+    assert!(kinds.contains(&Kind::StatefulSet), "{kinds:?}");
     assert!(!kinds.contains(&Kind::PodDisruptionBudget), "what is owned may be on its way out: {kinds:?}");
     world.make();
     assert_eq!(world.decide().writes, []);
@@ -394,7 +397,8 @@ fn members_leave_even_if_quorum_loss_is_allowed() {
     assert_eq!(world.decide().writes, []);
     world.etcd.status = world.decide().status;
     let (_, reason, message) = world.condition("Left");
-    assert!(reason == "GivingUp" && message.starts_with("main-1 (1) can't leave"), "{reason}: {message}");
+    assert_eq!(reason, "GivingUp", "{reason}: {message}");
+    assert!(message.starts_with("main-1 (1) can't leave"), "{reason}: {message}");
     let at = |now: &str| decide(World { now: now.parse().unwrap(), ..world.clone() });
     assert_eq!(at("2026-11-29T20:10:59Z").writes, []);
     // The configuration records how far the members are, which doesn't restart the wait.
@@ -406,7 +410,8 @@ fn members_leave_even_if_quorum_loss_is_allowed() {
     let later = at("2026-11-29T20:11:00Z");
     assert!(matches!(&later.writes[..], [Write::Delete { kind: Kind::StatefulSet, .. }]), "{later:?}");
     let message = given_up(&later);
-    assert!(message.contains("main-1 (1) stay") && !message.contains("main-0"), "{message}");
+    assert!(message.contains("main-1 (1) stay"), "{message}");
+    assert!(!message.contains("main-0"), "{message}");
     assert!(message.contains("lives on, remove each: etcdctl member remove ID"), "{message}");
 
     // The pods terminate together with their StatefulSet. None is created again to remove its member.
@@ -415,7 +420,8 @@ fn members_leave_even_if_quorum_loss_is_allowed() {
     assert_eq!(world.decide().writes, []);
     world.pods.clear();
     let steps = world.decide().writes;
-    assert!(!steps.is_empty() && steps.iter().all(|step| matches!(step, Write::Delete { .. })), "{steps:?}");
+    assert!(!steps.is_empty(), "{steps:?}");
+    assert!(steps.iter().all(|step| matches!(step, Write::Delete { .. })), "{steps:?}");
 }
 
 #[test]

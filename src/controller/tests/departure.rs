@@ -260,7 +260,8 @@ fn members_of_the_source_leave_when_the_spec_no_longer_lists_them() {
     world.pods[0].eviction_requested = None;
     world.pods[2].set_task(None);
     assert_eq!(world.settle(), []);
-    assert!(world.etcd.status.is_true("SourcesLeft") && world.etcd.status.is_true("MembersAgree"));
+    assert!(world.etcd.status.is_true("SourcesLeft"));
+    assert!(world.etcd.status.is_true("MembersAgree"));
     assert_eq!(scaling(&world).1, "NoScaleOperation");
 }
 

@@ -221,10 +221,8 @@ impl World {
     /// Checks that the controller revokes all permits, and removes them from the pods.
     fn revoke(&mut self) {
         let revoked = self.settle();
-        assert!(
-            !revoked.is_empty() && revoked.iter().all(|step| matches!(step, Write::RevokeBootstrap(_))),
-            "{revoked:?}"
-        );
+        assert!(!revoked.is_empty(), "{revoked:?}");
+        assert!(revoked.iter().all(|step| matches!(step, Write::RevokeBootstrap(_))), "{revoked:?}");
         self.pods.iter_mut().for_each(|pod| pod.permit = None);
     }
 

@@ -22,7 +22,8 @@ fn every_secret_that_the_policies_name_is_listed() {
 
     let needs = read_annotation(&mut world, "needs").to_string();
 
-    assert!(needs.contains("secret/client-serverTLS") && needs.contains("secret/peer-serverTLS"), "{needs}");
+    assert!(needs.contains("secret/client-serverTLS"), "{needs}");
+    assert!(needs.contains("secret/peer-serverTLS"), "{needs}");
     let words =
         include_str!("../../../manifests/base/data-deletion.yaml").split(|it: char| !it.is_alphabetic());
     for field in words.filter(|word| word.ends_with("ecretRef") || word.ends_with("ecretName")) {

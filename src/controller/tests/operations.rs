@@ -108,7 +108,9 @@ fn unusable_requests_are_named() {
     {
         annotate(&mut world, annotation, value);
         let (status, _, message) = world.condition("Supported");
-        assert!(status == "False" && message.contains(annotation) && message.contains(value), "{message}");
+        assert_eq!(status, "False", "{message}");
+        assert!(message.contains(annotation), "{message}");
+        assert!(message.contains(value), "{message}");
         world.etcd.annotations.clear();
     }
 }
@@ -146,7 +148,8 @@ fn impossible_request_is_rejected_at_once() {
         world.request("a", &config);
         world.etcd.status = world.decide().status;
         let (state, message) = world.operation("a");
-        assert!(state == "Rejected" && message.contains(why), "{config}: {state} {message}");
+        assert_eq!(state, "Rejected", "{config}: {state} {message}");
+        assert!(message.contains(why), "{config}: {state} {message}");
     }
 }
 
@@ -228,10 +231,8 @@ fn replacement_goes_on_once_the_removal_has_begun() {
         Some(crate::member::Eviction { member: MemberId(1), waiting: None });
     assert_eq!(world.settle(), []);
     let (state, message) = world.operation("a");
-    assert!(
-        state == "InProgress" && message.contains("kubectl delete pvc/main-main-1 pod/main-1"),
-        "{message}"
-    );
+    assert_eq!(state, "InProgress", "{message}");
+    assert!(message.contains("kubectl delete pvc/main-main-1 pod/main-1"), "{message}");
 }
 
 #[test]

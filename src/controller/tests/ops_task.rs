@@ -154,11 +154,8 @@ fn task_without_an_etcd_is_rejected_or_has_failed() {
     for (etcd, why) in [("main", "namespace shop has no Etcd \"main\""), ("", "is missing")] {
         let mut task = Stored::new(etcd);
         task.update(&world, false);
-        assert!(
-            task.read().state() == Some(State::Rejected) && task.read().message().contains(why),
-            "{}",
-            task.0
-        );
+        assert_eq!(task.read().state(), Some(State::Rejected), "{}", task.0);
+        assert!(task.read().message().contains(why), "{}", task.0);
     }
     let mut task = Stored::new("main");
     world.request("a", &full());

@@ -202,7 +202,8 @@ fn reports_of_backups_are_read_whole() {
 fn notice_of_a_backup_is_no_failure() {
     for stored in read_stored("backup-notices.jsonl") {
         let report: BackupReport = decode_whole(&stored);
-        assert!(report.notice().is_some() && report.failure().is_none(), "{stored}");
+        assert!(report.notice().is_some(), "{stored}");
+        assert!(report.failure().is_none(), "{stored}");
     }
 }
 
@@ -283,7 +284,8 @@ fn secure_cluster_gets_no_new_ca_certificate_or_password() {
         let decided = world.reconcile_once();
         assert!(!decided.writes.iter().any(|write| matches!(write, Write::PutSecret(_))));
         let status = &decided.status;
-        assert!(status.is_true("TLSReady") && status.is_true("AuthenticationReady"), "{status:?}");
+        assert!(status.is_true("TLSReady"), "{status:?}");
+        assert!(status.is_true("AuthenticationReady"), "{status:?}");
         assert_eq!(list_active(&status.operations), list_active(&world.etcd.status.operations));
         for step in &decided.writes {
             if let Write::Apply { kind: Kind::ConfigMap, name, object, .. } = step {

@@ -176,7 +176,8 @@ fn new_volume_is_not_advised_for_a_low_quota() {
     report_mut(&mut world.pods[2]).waiting.as_mut().unwrap().message =
         "raise it in spec.etcd.quota".to_owned();
     let message = world.condition("Stalled").2;
-    assert!(message.contains("spec.etcd.quota") && !message.contains("--delete-volume"), "{message}");
+    assert!(message.contains("spec.etcd.quota"), "{message}");
+    assert!(!message.contains("--delete-volume"), "{message}");
 }
 
 #[test]
@@ -393,7 +394,8 @@ fn refusal_names_a_new_volume_before_the_kubelet_notices_the_failing_disk() {
     report_mut(pod).volume = Volume::Unreadable("Read-only file system".to_owned());
     world.settle();
     let message = &world.etcd.status.operations[0].message;
-    assert!(message.contains("by itself") && message.contains("--delete-volume"), "{message}");
+    assert!(message.contains("by itself"), "{message}");
+    assert!(message.contains("--delete-volume"), "{message}");
 }
 
 #[test]
@@ -453,7 +455,8 @@ fn settled_pods(world: &mut World) -> Option<u32> {
 fn advised_scale_in_drops_the_empty_pods() {
     let mut world = created_over(&three(), 1);
     let status = settled_status(&mut world);
-    assert!(status.contains("--replicas=1") && !status.contains("has lost its data"), "{status}");
+    assert!(status.contains("--replicas=1"), "{status}");
+    assert!(!status.contains("has lost its data"), "{status}");
     world.etcd.spec.replicas = 1;
     assert_eq!(settled_pods(&mut world), Some(1));
 }

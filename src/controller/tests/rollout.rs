@@ -86,11 +86,8 @@ fn rollout_waits_if_quorum_is_at_risk() {
         let decision = world.decide();
         assert_eq!(decision.writes, [], "{expected}");
         let updated = decision.status.condition("AllMembersUpdated").unwrap();
-        assert!(
-            updated.status == "False" && updated.message.contains(expected),
-            "{expected}: {}",
-            updated.message
-        );
+        assert_eq!(updated.status, "False", "{expected}: {}", updated.message);
+        assert!(updated.message.contains(expected), "{expected}: {}", updated.message);
     }
 }
 
@@ -116,10 +113,9 @@ fn leader_with_changed_ca_is_restarted_last() {
     report_mut(&mut world.pods[0]).ca_changed = true;
     assert_eq!(replaced(&mut world), None);
     let (status, _, message) = world.condition("AllMembersUpdated");
-    assert!(
-        status == "False" && message.contains("main-0 leads") && message.contains("after main-1"),
-        "{message}"
-    );
+    assert_eq!(status, "False", "{message}");
+    assert!(message.contains("main-0 leads"), "{message}");
+    assert!(message.contains("after main-1"), "{message}");
     // Only this condition stores since when the rollout has been waiting. So it has to stay `False` even while the
     // ConfigMap is missing.
     let config = world.objects.iter().position(|object| object.name == "main-config").unwrap();
@@ -256,7 +252,8 @@ fn image_is_kept_until_next_one_can_read_all_logs() {
         assert_eq!(image(&world), "etcd:v3.6.4", "{expected}");
         assert_eq!(world.decide().writes, [], "{expected}");
         let (status, _, message) = world.condition("AllMembersUpdated");
-        assert!(status == "False" && message.contains(expected), "{expected}: {message}");
+        assert_eq!(status, "False", "{expected}: {message}");
+        assert!(message.contains(expected), "{expected}: {message}");
         assert!(message.ends_with("until then etcd:v3.6.4 stays"), "{message}");
     }
     world.objects.retain(|object| object.kind != Kind::StatefulSet);

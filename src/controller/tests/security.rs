@@ -86,7 +86,8 @@ fn joining_etcd_waits_for_the_named_ca_and_creates_none() {
     assert!(!creates_pods(&world));
     for kind in ["TLSReady", "Stalled"] {
         let (_, _, message) = world.condition(kind);
-        assert!(message.contains("odl-ca doesn't exist") && message.contains("caSecretName"), "{message}");
+        assert!(message.contains("odl-ca doesn't exist"), "{message}");
+        assert!(message.contains("caSecretName"), "{message}");
     }
     world.etcd.spec.security = serde_json::from_value(json!({"tls": {"caSecretName": "old-ca"}})).unwrap();
     assert_eq!(write_secrets(&mut world), LEAVES);

@@ -37,7 +37,8 @@ fn clusters_that_differ_are_never_recorded() {
     assert_eq!(world.settle(), []);
     let (status, _, message) = world.condition("ClusterIDMismatch");
     assert_eq!(status, "True");
-    assert!(message.contains('8') && message.contains('9'), "{message}");
+    assert!(message.contains('8'), "{message}");
+    assert!(message.contains('9'), "{message}");
 }
 
 #[test]
@@ -220,7 +221,8 @@ fn dead_other_voters_are_named_and_count_as_lost() {
     world.settle();
     assert_eq!(least(&world), 3, "3 of 4 voters are a quorum");
     let (status, _, message) = world.condition("Ready");
-    assert!(status == "True" && message.contains("src-0 (3). Each counts against the quorum"), "{message}");
+    assert_eq!(status, "True", "{message}");
+    assert!(message.contains("src-0 (3). Each counts against the quorum"), "{message}");
 }
 
 #[test]
@@ -252,7 +254,8 @@ fn nothing_is_applied_over_a_configuration_of_a_later_release() {
     let decision = world.decide();
     assert_eq!(decision.writes, []);
     let [error] = &decision.status.last_errors[..] else { panic!("{:?}", decision.status.last_errors) };
-    assert!(error.code == "ERR_CONFIG_MAP" && error.description.contains("format 2"), "{error:?}");
+    assert_eq!(error.code, "ERR_CONFIG_MAP", "{error:?}");
+    assert!(error.description.contains("format 2"), "{error:?}");
 }
 
 /// The members still use the configuration while they leave.
@@ -266,7 +269,8 @@ fn configuration_of_a_later_release_is_kept_on_deletion() {
     config.object["data"]["member.json"] = r#"{"format":2}"#.into();
     assert_eq!(world.decide().writes, []);
     let (status, _, message) = world.condition("Left");
-    assert!(status == "False" && message.contains("format 2"), "{message}");
+    assert_eq!(status, "False", "{message}");
+    assert!(message.contains("format 2"), "{message}");
 }
 
 #[test]
@@ -288,10 +292,8 @@ fn event_omits_member_role_while_it_is_unknown() {
     let added = events.iter().filter(|event| event.reason == "MemberAdded").map(|event| event.text.as_str());
     let added: Vec<&str> = added.collect();
     assert!(added[1].starts_with("main-1 is a learner with id "), "{added:?}");
-    assert!(
-        added[2].starts_with("main-2 has id ") && added[2].ends_with("in the cluster's member list"),
-        "{added:?}"
-    );
+    assert!(added[2].starts_with("main-2 has id "), "{added:?}");
+    assert!(added[2].ends_with("in the cluster's member list"), "{added:?}");
 }
 
 #[test]
@@ -302,42 +304,41 @@ fn newest_recoverable_moment_decides_whether_backups_are_ready() {
         |provider: &str| Some(OwnedStore { provider: Some(provider.to_owned()), ..OwnedStore::default() });
     world.etcd.spec.backup.store = store("openstack");
     let (status, reason, message) = world.condition("BackupReady");
-    assert!(status == "False" && reason == "NotSupported" && message.contains("openstack"), "{message}");
+    assert_eq!(status, "False", "{message}");
+    assert_eq!(reason, "NotSupported", "{message}");
+    assert!(message.contains("openstack"), "{message}");
     world.etcd.spec.backup.store = store("aws");
     assert_eq!(world.condition("BackupReady").1, "NotReported");
     let text = |text: &str| Some(text.to_owned());
     let fault = text("the store doesn't answer");
     world.pods[0].backup = Some(BackupReport { fault, ..BackupReport::default() });
     let (status, _, message) = world.condition("BackupReady");
-    assert!(
-        status == "False" && message.ends_with("no member is backed up: the store doesn't answer"),
-        "{message}"
-    );
+    assert_eq!(status, "False", "{message}");
+    assert!(message.ends_with("no member is backed up: the store doesn't answer"), "{message}");
     // Another member has taken its place.
     let (from, until) = (text("2026-11-29T18:00:00Z"), text("2026-11-29T20:00:00Z"));
     world.pods[1].backup = Some(BackupReport { from: from.clone(), until, ..BackupReport::default() });
     let (status, _, message) = world.condition("BackupReady");
-    assert!(
-        status == "True" && message.contains("from 2026-11-29T18:00:00Z to 2026-11-29T20:00:00Z"),
-        "{message}"
-    );
+    assert_eq!(status, "True", "{message}");
+    assert!(message.contains("from 2026-11-29T18:00:00Z to 2026-11-29T20:00:00Z"), "{message}");
     // It fails, too, right after an upload.
     world.pods[1].backup.as_mut().unwrap().fault = text("the store's endpoint is invalid");
     let (status, _, message) = world.condition("BackupReady");
-    assert!(status == "False" && message.starts_with("no member is backed up"), "{message}");
+    assert_eq!(status, "False", "{message}");
+    assert!(message.starts_with("no member is backed up"), "{message}");
     world.pods[1].backup =
         Some(BackupReport { from, until: text("2026-11-29T19:50:00Z"), ..BackupReport::default() });
     let (status, reason, message) = world.condition("BackupReady");
-    assert!(status == "False" && reason == "BackupFailed", "{message}");
-    assert!(
-        message.starts_with("nothing after 2026-11-29T19:50:00Z") && message.contains("answer"),
-        "{message}"
-    );
+    assert_eq!(status, "False", "{message}");
+    assert_eq!(reason, "BackupFailed", "{message}");
+    assert!(message.starts_with("nothing after 2026-11-29T19:50:00Z"), "{message}");
+    assert!(message.contains("answer"), "{message}");
     assert!(world.decide().status.condition("BackupVerified").is_none());
     for (verified, expected) in [("2026-11-22T21:00:00Z", "True"), ("2026-11-21T20:00:00Z", "False")] {
         world.pods[0].backup = Some(BackupReport { verified: text(verified), ..BackupReport::default() });
         let (status, _, message) = world.condition("BackupVerified");
-        assert!(status == expected && message.contains(verified), "{message}");
+        assert_eq!(status, expected, "{message}");
+        assert!(message.contains(verified), "{message}");
     }
     // It is uploaded so seldom, or only once a day.
     for period in ["1h", "0s"] {
@@ -354,7 +355,8 @@ fn volumes_have_a_condition() {
     assert_eq!((status.as_str(), message.as_str()), ("False", "the volume of main-1: half a log"));
     world.pods[1].report_state = ReportState::Missing;
     let (status, _, message) = world.condition("DataVolumesReady");
-    assert!(status == "Unknown" && message.contains("main-1"), "{status}: {message}");
+    assert_eq!(status, "Unknown", "{status}: {message}");
+    assert!(message.contains("main-1"), "{status}: {message}");
 }
 
 #[test]

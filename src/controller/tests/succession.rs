@@ -58,7 +58,8 @@ fn recovery_ends_if_the_quorum_or_more_data_returns() {
             "its etcd runs again"
         );
         let (state, message) = world.operation("it");
-        assert!(state == "Failed" && message.contains(words), "{message}");
+        assert_eq!(state, "Failed", "{message}");
+        assert!(message.contains(words), "{message}");
     }
 }
 

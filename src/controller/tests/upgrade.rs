@@ -42,7 +42,8 @@ fn upgrade_waits_for_its_turn_and_the_window_only() {
         let mut world = upgraded(wait);
         assert!(!restarts(&mut world));
         let (status, (_, reason, message)) = (&world.etcd.status, world.condition("AllMembersUpdated"));
-        assert!(reason == "UpgradePending" && message.contains(why), "{message}");
+        assert_eq!(reason, "UpgradePending", "{message}");
+        assert!(message.contains(why), "{message}");
         assert_eq!((status.ready, status.phase.as_deref()), (Some(true), Some("Running")));
         end(&mut world);
         assert!(restarts(&mut world), "{:?}", world.etcd.status);

@@ -81,12 +81,14 @@ fn rejected_growth_is_told_and_hinders_nothing_else() {
     assert_eq!(ordinals(&world.decide().writes), [2, 1], "the next, and the rejected one again");
     world.failures = (0..3).map(|ordinal| Problem::new(ProblemCode::GrowVolume(ordinal), why)).collect();
     let (status, _, message) = world.condition("Supported");
-    assert!(status == "False" && message.contains("main-1 stays 16Gi: only dynamically"), "{message}");
+    assert_eq!(status, "False", "{message}");
+    assert!(message.contains("main-1 stays 16Gi: only dynamically"), "{message}");
     assert_eq!(world.condition("AllMembersUpdated").0, "True");
     assert_eq!(world.decide().status.last_errors, []);
     world.pods.iter_mut().for_each(|pod| pod.revision = "main-old".to_owned());
     let steps = world.decide().writes;
-    assert!(matches!(steps[0], Write::ReplacePod { .. }) && ordinals(&steps).len() == 3, "{steps:?}");
+    assert!(matches!(steps[0], Write::ReplacePod { .. }), "{steps:?}");
+    assert_eq!(ordinals(&steps).len(), 3, "{steps:?}");
 }
 
 #[test]

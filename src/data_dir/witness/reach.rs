@@ -272,7 +272,8 @@ mod tests {
             let found: Vec<u8> = reach.later_entries().flat_map(|entry| entry.unwrap().data).collect();
             assert_eq!(found, positions, "{words}");
             let said: String = reach.doubts().iter().map(Doubt::to_string).collect();
-            assert!(said.contains(doubt) && said.is_empty() == doubt.is_empty(), "{words}: {said}");
+            assert!(said.contains(doubt), "{words}: {said}");
+            assert_eq!(said.is_empty(), doubt.is_empty(), "{words}: {said}");
         }
     }
 }

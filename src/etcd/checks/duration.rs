@@ -190,10 +190,8 @@ mod tests {
             ("999999h", false, ""),
         ] {
             let message = rejection(text, zero);
-            assert!(
-                message.contains(expected) && message.is_empty() == expected.is_empty(),
-                "{text}: {message}"
-            );
+            assert!(message.contains(expected), "{text}: {message}");
+            assert_eq!(message.is_empty(), expected.is_empty(), "{text}: {message}");
         }
     }
 

@@ -238,7 +238,8 @@ mod tests {
         {
             assert_eq!(Quantity::read(text), Some(gibi), "{text}");
         }
-        assert!(Quantity::read("8.1Gi") > Some(gibi) && Quantity::read("8G") < Some(gibi));
+        assert!(Quantity::read("8.1Gi") > Some(gibi));
+        assert!(Quantity::read("8G") < Some(gibi));
         assert_eq!(Quantity::read("1e3"), Quantity::read("1k"));
         assert_eq!(Quantity::read("1E+3"), Quantity::read("1k"));
         assert_eq!(Quantity::read(".5Gi"), Quantity::read("512Mi"));

@@ -171,6 +171,7 @@ mod tests {
         let text = "\u{feff}patches:\n- path: ./a.yaml\n- patch: |-\n    kind: Etcd\npatchesStrategicMerge: [../b.yaml]\n\
                     patchesJson6902:\n- target: {kind: Etcd}\n  path: c.yaml\nresources: [d.yaml]\n";
         assert_eq!(files(text), ["prod/a.yaml", "b.yaml", "prod/c.yaml"].map(PathBuf::from));
-        assert!(files("").is_empty() && files("{{").is_empty());
+        assert!(files("").is_empty());
+        assert!(files("{{").is_empty());
     }
 }

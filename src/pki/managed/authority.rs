@@ -210,6 +210,7 @@ mod tests {
         let ca = Authority::make(SystemTime::now(), DAY).unwrap();
         let leaf = ca.sign("warden.shop.svc", SystemTime::now(), DAY).unwrap();
         let printed = format!("{ca:?} {leaf:?}");
-        assert!(!printed.contains("PRIVATE") && !printed.contains("key"), "{printed}");
+        assert!(!printed.contains("PRIVATE"), "{printed}");
+        assert!(!printed.contains("key"), "{printed}");
     }
 }

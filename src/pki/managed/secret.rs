@@ -259,10 +259,8 @@ mod tests {
             spoil(secret.data.as_mut().unwrap());
             let error = Found::from_secret(secret).unwrap_err().to_string();
             assert!(error.contains(expected), "{error}");
-            assert!(
-                error.contains("kubectl -n ns patch secret ca") && error.contains("--ca-secret"),
-                "{error}"
-            );
+            assert!(error.contains("kubectl -n ns patch secret ca"), "{error}");
+            assert!(error.contains("--ca-secret"), "{error}");
         }
     }
 }

@@ -199,7 +199,8 @@ mod tests {
         assert_eq!(cleaned(manifest), expected);
         let (mut again, mut found) = (Tree::from_value(&expected), Credentials::default());
         found.remove_from_manifest(&mut again);
-        assert!(again.to_value() == expected && found.is_empty(), "{again:?} {found:?}");
+        assert_eq!(again.to_value(), expected, "{again:?} {found:?}");
+        assert!(found.is_empty(), "{again:?} {found:?}");
     }
 
     #[test]

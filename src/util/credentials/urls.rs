@@ -88,7 +88,8 @@ mod tests {
             r#"{"a":"s3://h?PLANTED","b":"KEPT"}"#,
         ] {
             let text = replaced(value, &find_in_value(value), REMOVED);
-            assert!(!text.contains("PLANTED") && text.contains("KEPT"), "{text}");
+            assert!(!text.contains("PLANTED"), "{text}");
+            assert!(text.contains("KEPT"), "{text}");
         }
         for value in ["0 0 ? * MON", "^a?b$", "why?"] {
             assert!(find_in_value(value).is_empty(), "{value}");
@@ -100,6 +101,7 @@ mod tests {
         let text = without_credentials(
             "at http://me:PLANTED/@PLANTED@KEPT:80/KEPT?sig=PLANTED \"s3://KEPT\" KEPT@example http://h/?a@b&PLANTED",
         );
-        assert!(!text.contains("PLANTED") && text.matches("KEPT").count() == 4, "{text}");
+        assert!(!text.contains("PLANTED"), "{text}");
+        assert_eq!(text.matches("KEPT").count(), 4, "{text}");
     }
 }

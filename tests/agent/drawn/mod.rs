@@ -113,10 +113,8 @@ async fn migrate(draw: Draw) -> String {
     }
     let assert_equal = |site: &Site, endpoint| {
         let content = site.client.content(endpoint);
-        assert!(
-            content.has_lease && before.iter().all(|old| *old == content),
-            "{endpoint} votes with other data"
-        );
+        assert!(content.has_lease, "{endpoint} votes with other data");
+        assert!(before.iter().all(|old| *old == content), "{endpoint} votes with other data");
     };
     for endpoint in &new {
         assert_equal(&site, endpoint);

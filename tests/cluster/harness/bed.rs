@@ -49,16 +49,16 @@ impl Bed {
 
     /// Starts a bed with one node, for a scenario that would disturb others.
     pub fn start() -> Self {
-        Self::with(&Options::default())
+        Self::with_options(&Options::default())
     }
 
     /// Starts only the API server and etcd of a minor version.
     pub fn control_plane(minor: &str) -> Self {
-        Self::with(&Options { kubernetes: Some(minor), control_plane: true, ..Options::default() })
+        Self::with_options(&Options { kubernetes: Some(minor), control_plane: true, ..Options::default() })
     }
 
     /// Starts a bed. Panics, with what is missing, if this machine can't run one.
-    pub fn with(options: &Options<'_>) -> Self {
+    pub fn with_options(options: &Options<'_>) -> Self {
         let mut command = script(&["up", "--tied"]);
         if let Some(minor) = options.kubernetes {
             command.args(["--kubernetes", minor]);

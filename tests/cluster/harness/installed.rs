@@ -40,7 +40,9 @@ impl Installed {
     /// would disturb others.
     pub fn shared() -> &'static Self {
         static SHARED: OnceLock<Installed> = OnceLock::new();
-        SHARED.get_or_init(|| Self::with(&Options { two_nodes: true, ..Options::default() }, VALIDATING))
+        SHARED.get_or_init(|| {
+            Self::with_options(&Options { two_nodes: true, ..Options::default() }, VALIDATING)
+        })
     }
 
     /// Returns the shared installation with a running controller. For scenarios that leave its servers alone, each with
@@ -52,7 +54,7 @@ impl Installed {
 
     /// Starts an installation with a controller, to which a scenario may do anything.
     pub fn start_with_controller() -> Self {
-        let installed = Self::with(&Options::default(), &manifests("standalone"));
+        let installed = Self::with_options(&Options::default(), &manifests("standalone"));
         if std::env::var_os("ETCD_WARDEN_LIMITED").is_some() {
             let names: Vec<String> = (0..LIMITED_TO).map(|number| format!("scenario-{number}")).collect();
             installed.limit_to(&names.iter().map(String::as_str).collect::<Vec<_>>());
@@ -100,7 +102,7 @@ impl Installed {
 
     /// Starts an installation without a controller, to which a scenario may do anything.
     pub fn start() -> Self {
-        Self::with(&Options::default(), VALIDATING)
+        Self::with_options(&Options::default(), VALIDATING)
     }
 
     /// Starts an installation with a controller, by `helm install` with more arguments, such as
@@ -118,7 +120,7 @@ impl Installed {
 
     /// Starts an installation whose DNS and waits between members take as long as in production.
     pub fn start_unhurried(server: &str) -> Self {
-        let installed = Self::with(&Options { slow_dns: true, ..Options::default() }, server);
+        let installed = Self::with_options(&Options { slow_dns: true, ..Options::default() }, server);
         let (controller, waits) = (
             "deployment/etcd-warden-controller",
             ["ETCD_WARDEN_MEMBER_DRAIN_TIME=5s", "ETCD_WARDEN_CLIENT_RECONNECT_TIME=30s"],
@@ -128,7 +130,7 @@ impl Installed {
         installed
     }
 
-    fn with(options: &Options<'_>, server: &str) -> Self {
+    fn with_options(options: &Options<'_>, server: &str) -> Self {
         let installed = Self::on(with_image(options), server);
         installed.apply("crd");
         installed.apply_again();
@@ -268,7 +270,7 @@ impl Installed {
 /// Starts a bed whose nodes have the image, with nothing installed.
 pub fn with_image(options: &Options<'_>) -> Bed {
     let image = image();
-    let bed = Bed::with(options);
+    let bed = Bed::with_options(options);
     bed.load(&image);
     bed
 }

@@ -225,7 +225,8 @@ fn cluster_is_recovered_from_its_backup_and_goes_back_in_time() {
     assert_eq!(keys(""), 0, "{said}");
     assert!(revision(&main) > seen, "the way back has lowered the revision");
     let left = shop.events("MemberLeft").join("\n");
-    assert!(left.contains("has left") && !left.contains("delete pvc"), "{left}");
+    assert!(left.contains("has left"), "{left}");
+    assert!(!left.contains("delete pvc"), "{left}");
 }
 
 /// Restores a moment while the manifest is applied every second, and kills the command.

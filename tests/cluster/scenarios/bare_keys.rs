@@ -30,9 +30,7 @@ fn a_bare_key_and_a_wrong_type_get_their_fix_from_kubectl() {
     shop.apply(&manifest(&json!({"replicas": 3, "security": {"tls": {}, "authentication": {}}})));
     let patch = json!({"spec": {"security": {"authentication": null}}}).to_string();
     let output = shop.kubectl(&["patch", "etcd", "main", "--type=merge", "--patch", &patch]);
-    assert!(
-        output.stderr.contains("[client-access-changed]") && !output.stderr.contains("[bare-key]"),
-        "{output:?}"
-    );
+    assert!(output.stderr.contains("[client-access-changed]"), "{output:?}");
+    assert!(!output.stderr.contains("[bare-key]"), "{output:?}");
     assert_eq!(Etcd::named(&shop, "main").object()["spec"]["security"].get("authentication"), None);
 }

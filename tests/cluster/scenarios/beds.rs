@@ -49,7 +49,7 @@ fn two_beds_side_by_side_and_nothing_left_of_the_one_that_ends() {
 #[test]
 #[ignore = "needs a test bed: tests/run scenarios"]
 fn an_api_server_that_was_away_has_forgotten_nothing() {
-    let bed = Bed::with(&Options { control_plane: true, ..Options::default() });
+    let bed = Bed::with_options(&Options { control_plane: true, ..Options::default() });
     let shop = bed.namespace();
     shop.kubectl(&["create", "configmap", "color", "--from-literal=color=blue"]).ok();
     bed.stop("kube-apiserver");
@@ -64,7 +64,7 @@ fn an_api_server_that_was_away_has_forgotten_nothing() {
 #[test]
 #[ignore = "needs a test bed: tests/run scenarios"]
 fn the_bed_of_a_killed_supervisor_ends_and_its_rest_is_swept_up() {
-    let bed = Bed::with(&Options { control_plane: true, ..Options::default() });
+    let bed = Bed::with_options(&Options { control_plane: true, ..Options::default() });
     let number = bed.number;
     let supervisor = std::fs::read_to_string(format!("{FOLDER}/{number}/supervisor")).unwrap();
     let supervisor = Pid::from_raw(supervisor.trim().parse().unwrap()).unwrap();

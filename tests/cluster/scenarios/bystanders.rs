@@ -97,7 +97,7 @@ fn outage_and_careless_removal_harm_no_bystander() {
 #[test]
 #[ignore = "needs a test bed and Git's history: tests/run rollouts"]
 fn chart_upgrade_and_uninstall_harm_no_bystander() {
-    let bed = Bed::with(&Options { control_plane: true, ..Options::default() });
+    let bed = Bed::with_options(&Options { control_plane: true, ..Options::default() });
     let bystander = Bystander::start(&bed, &["default"]);
     let install = format!(
         "manifests/chart/package {IMAGE} target; helm install etcd-warden target/*.tgz -n {HOME} --create-namespace"
@@ -114,7 +114,7 @@ fn chart_upgrade_and_uninstall_harm_no_bystander() {
 #[test]
 #[ignore = "needs a test bed and Git's history: tests/run rollouts"]
 fn no_policy_of_580a9374_outlasts_an_apply() {
-    let bed = Bed::with(&Options { control_plane: true, ..Options::default() });
+    let bed = Bed::with_options(&Options { control_plane: true, ..Options::default() });
     let shop = bed.namespace();
     shop.kubectl(&["create", "secret", "generic", "foreign"]).ok();
     let is_deletable = || shop.kubectl(&["delete", "secret/foreign", "--dry-run=server"]).status.success();

@@ -39,7 +39,8 @@ fn upgrade(installed: &Installed, chart: &Chart, values: &Value) -> String {
             }
             Err(refusal) => refusal,
         };
-        assert!(refusal.contains("repeat this upgrade") && revision() == before, "{refusal}");
+        assert!(refusal.contains("repeat this upgrade"), "{refusal}");
+        assert_eq!(revision(), before, "{refusal}");
         for command in refusal.lines().filter(|line| line.starts_with("  ")) {
             chart.run(&format!("cd target; {command}"), Some(&installed.bed)).ok();
         }

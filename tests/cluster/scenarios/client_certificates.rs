@@ -50,7 +50,7 @@ fn an_api_server_with_a_certificate_gets_in_where_one_is_asked_for() {
         apiserver_flags: vec![format!("--admission-control-config-file={admission}")],
         ..Options::default()
     };
-    let bed = Bed::with(&options);
+    let bed = Bed::with_options(&options);
     bed.install_etcd_crd();
     let shop = bed.namespace();
     let arguments = ["--client-ca", clients_ca.to_str().unwrap(), "--client-names", "kube-apiserver"];

@@ -113,7 +113,8 @@ fn expired_certificate_is_replaced() {
     main.restart_pods(&[0, 1]);
     main.until("Ready", "False", "");
     let shown = follow(&main, "etcd-warden status main -n shop");
-    assert!(shown.contains("docs/expired-certificate.md") && !shown.contains("patch secret client"));
+    assert!(shown.contains("docs/expired-certificate.md"));
+    assert!(!shown.contains("patch secret client"));
     install(authority.sign_hosts(&names), &steps);
     main.until_ready();
     assert!(etcdctl(&main, &["get", "color"]).ok().contains("blue"));

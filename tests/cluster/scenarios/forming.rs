@@ -178,10 +178,8 @@ fn an_object_of_somebody_else_is_named_and_never_taken_over() {
         let text = errors[0]["description"].as_str().map(str::to_owned);
         text.ok_or_else(|| errors.to_string())
     });
-    assert!(
-        text.contains("ConfigMap \"main-config\"") && text.contains("kubectl delete configmap main-config"),
-        "{text}"
-    );
+    assert!(text.contains("ConfigMap \"main-config\""), "{text}");
+    assert!(text.contains("kubectl delete configmap main-config"), "{text}");
     let events = shop.kubectl(&["get", "events", "--output=jsonpath={.items[*].reason}"]).ok();
     assert!(events.contains("ERR_FOREIGN_OBJECT"), "{events}");
     assert_eq!(shop.kubectl(&get).ok(), before);

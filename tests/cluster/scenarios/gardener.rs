@@ -151,7 +151,8 @@ impl Gardenlet<'_> {
         for mode in ["--dry-run=server", "--dry-run=none"] {
             let stored =
                 self.patch(&json!({"spec": {"storageClass": "other"}}), &[mode, "--output=json"]).ok();
-            assert!(stored.contains("gardener.cloud-fast") && !stored.contains("selfLink"), "{stored}");
+            assert!(stored.contains("gardener.cloud-fast"), "{stored}");
+            assert!(!stored.contains("selfLink"), "{stored}");
         }
     }
 }

@@ -64,9 +64,9 @@ fn clusters_of_each_bootstrap_are_imported_and_faults_are_named() {
     listed.stop(2);
     let refused = shell.run(&format!("etcd-warden import main -n shop {}", by_endpoint(&listed)));
     assert_eq!((refused.status.code(), &*refused.stdout), (Some(1), ""));
+    assert!(refused.stderr.contains("never started"), "{refused:?}");
     assert!(
-        refused.stderr.contains("never started")
-            && refused.stderr.contains(&format!("listed-2.listed.{}.svc:2380): it is down", shop.name)),
+        refused.stderr.contains(&format!("listed-2.listed.{}.svc:2380): it is down", shop.name)),
         "{refused:?}"
     );
 }
@@ -115,7 +115,8 @@ fn kube_apiserver_keeps_answering_while_its_etcd_moves() {
     println!("{} writes, the longest pause was {pause:.1?}, and these failed: {failed:?}", written.len());
     assert_eq!(Etcd::named(&shop, "main").voters(0), ["main-0", "main-1", "main-2"]);
     // Each removal can cut off the request that is in flight.
-    assert!(written.len() > 20 && failed.len() <= 3, "{failed:?}");
+    assert!(written.len() > 20, "{failed:?}");
+    assert!(failed.len() <= 3, "{failed:?}");
     drop(server);
     let listed = ApiServer::start(folder.path(), &store).request(MAPS, &[]).unwrap();
     assert!(written.iter().all(|(_, name)| listed.contains(&format!("\"{name}\""))), "{listed}");

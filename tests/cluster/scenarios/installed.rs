@@ -261,7 +261,8 @@ fn until_all_have_image(installed: &Installed, image: &str) {
 /// Follows the manual's upgrade, and checks that all pods and the members' agent get the new image.
 fn upgrade_with_helm(installed: &Installed, chart: &Chart, arguments: &str) {
     let before = images(installed);
-    assert!(before.contains(OLD_IMAGE) && !before.contains(NEW_IMAGE), "{before}");
+    assert!(before.contains(OLD_IMAGE), "{before}");
+    assert!(!before.contains(NEW_IMAGE), "{before}");
     stays(installed, || {
         follow(installed, chart, "Upgrade with Helm", NEW_IMAGE, arguments).ok();
     });

@@ -38,7 +38,8 @@ fn three_join_three_and_leave_them_as_they_were(image: &str) {
     let c2 = Etcd::create(&shop, "c2", &joining(3, image, &source.bootstrap()));
     let waits = c2.until("BootstrappedWithExistingCluster", "False", "c2-1: waits for");
     assert!(waits.starts_with("0/3 joined"), "{waits}");
-    assert!(waits.contains("src-client") && waits.contains("[Unreachable]"), "{waits}");
+    assert!(waits.contains("src-client"), "{waits}");
+    assert!(waits.contains("[Unreachable]"), "{waits}");
     assert_eq!(source.voters().len(), 3, "nobody joins before the source answers");
     source.publish();
 
@@ -95,7 +96,8 @@ fn more_targets_than_sources_wait_for_a_source_that_comes_later_and_never_form_a
         assert_eq!(c2.members(ordinal), source.members());
         let log = shop.kubectl(&["logs", &format!("c2-{ordinal}"), "--container=etcd"]).ok();
         let began_as = |state: &str| log.contains(&format!("\"initial-cluster-state\":\"{state}\""));
-        assert!(began_as("existing") && !began_as("new"), "{log}");
+        assert!(began_as("existing"), "{log}");
+        assert!(!began_as("new"), "{log}");
     }
     assert_eq!(c2.members(1).0, cluster);
     writer.until_more_than(10);

@@ -24,7 +24,7 @@ installed: standard error, as it is. `BLESS=1 tests/run scenarios -- what_kubect
 #[ignore = "needs a test bed: tests/run scenarios"]
 fn what_kubectl_prints_for_each_rule() {
     let options = Options { control_plane: true, ..Options::default() };
-    let bed = Bed::with(&options);
+    let bed = Bed::with_options(&options);
     let wall = Wall::new(&bed, Some(Strength::Structural));
     let mut rules = by_rule();
     let home = bed.namespace();

@@ -154,7 +154,8 @@ fn without_a_webhook_a_hibernation_waits_for_the_votes_that_the_source_needs() {
         });
         let why =
             target.until("ScaleOperationComplete", "False", "the other 2 of 4 voters would be no quorum");
-        assert!(why.contains("set spec.replicas to 2") && why.contains("allow-quorum-loss=true"), "{why}");
+        assert!(why.contains("set spec.replicas to 2"), "{why}");
+        assert!(why.contains("allow-quorum-loss=true"), "{why}");
         assert_eq!(target.condition("Stalled").1, why);
         assert_eq!(target.object()["status"]["phase"], "Hibernating");
         writer.until_more_than(writer.count() + 20);

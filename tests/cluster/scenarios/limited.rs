@@ -33,10 +33,8 @@ fn limited_controller_joins_and_leaves_across_its_border() {
 
     let notes = limit();
     println!("{notes}");
-    assert!(
-        notes.contains("\n  legacy/old\n") && notes.contains("the namespace billing doesn't exist"),
-        "{notes}"
-    );
+    assert!(notes.contains("\n  legacy/old\n"), "{notes}");
+    assert!(notes.contains("the namespace billing doesn't exist"), "{notes}");
     for action in [
         "get secrets",
         "list secrets",

@@ -76,7 +76,8 @@ fn a_deleted_namespace_keeps_whole_what_may_not_be_deleted() {
     until_held(&shop, &["kept", "joined"]);
     assert_eq!(parts(&shop), before, "everything is there");
     let (written, rejected) = writer.nothing_is_lost_by(&kept, 0);
-    assert!(written > 0 && rejected.is_empty(), "{written} writes; rejected: {rejected}");
+    assert!(written > 0, "{written} writes; rejected: {rejected}");
+    assert!(rejected.is_empty(), "{written} writes; rejected: {rejected}");
     assert_eq!(other.voters(0), ["joined-0", "other-0"]);
 
     // Once both Etcds may be deleted, the namespace is deleted.

@@ -224,8 +224,6 @@ fn a_task_needs_the_permission_to_change_its_etcd() {
     config["users"][0]["user"]["as"] = json!("bob");
     std::fs::write(kubeconfig.path(), config.to_string()).unwrap();
     let said = asked(&main, &["lead", "main", "main-0", "--kubeconfig", kubeconfig.path().to_str().unwrap()]);
-    assert!(
-        said.starts_with("annotation etcd-warden.dev/lead") && said.contains("main-0: leads already"),
-        "{said}"
-    );
+    assert!(said.starts_with("annotation etcd-warden.dev/lead"), "{said}");
+    assert!(said.contains("main-0: leads already"), "{said}");
 }

@@ -154,7 +154,9 @@ fn kube_apiserver_keeps_its_data_through_a_ca_rotation() {
     // gRPC has one message for an answer that ends before its headers, and one for an answer that ends after them.
     let cuts = ["missing HTTP content-type", "server closed the stream without sending trailers"];
     let is_cut_off = |error: &String| cuts.iter().any(|cut| error.contains(cut));
-    assert!(written.len() > 20 && failed.len() <= 6 && failed.iter().all(is_cut_off), "{failed:?}");
+    assert!(written.len() > 20, "{failed:?}");
+    assert!(failed.len() <= 6, "{failed:?}");
+    assert!(failed.iter().all(is_cut_off), "{failed:?}");
 
     drop(server);
     let listed = ApiServer::start(folder.path(), &store).request(MAPS, &[]).unwrap();

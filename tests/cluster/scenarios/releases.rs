@@ -235,7 +235,8 @@ fn upgrade_from_b04934c_completes_a_rollout_and_an_operation() {
     eventually(SOON, "the member is being removed", || operation()["stage"].is_string());
     installed.kubectl(&["delete", "deployment/etcd-warden-controller"]).ok();
     installed.kill_controllers();
-    assert!(updated() < 3 && operation()["endedAt"].is_null(), "{}", operation());
+    assert!(updated() < 3, "{}", operation());
+    assert!(operation()["endedAt"].is_null(), "{}", operation());
 
     installed.apply("crd");
     installed.apply("standalone");

@@ -24,7 +24,8 @@ pub(super) fn assert_one_screen(main: &Etcd<'_>, remedy: &str) {
         }
     });
     println!("{shown}");
-    assert!(shown.lines().count() < 24 && shown.lines().all(|line| line.chars().count() <= 100));
+    assert!(shown.lines().count() < 24);
+    assert!(shown.lines().all(|line| line.chars().count() <= 100));
 }
 
 fn create_on_small_disks<'a>(shop: &'a Namespace<'a>, size: u32) -> (Etcd<'a>, [Volume<'a>; 3]) {
@@ -168,7 +169,8 @@ fn replacement_that_no_agent_has_begun_can_be_cancelled() {
     asked(&main, &["replace-member", "main", "main-2", "--yes", "--no-wait"]);
     eventually(SOON, "it is asked", || main.object()["status"]["operations"][0]["stage"] == "Remove");
     let said = asked(&main, &["cancel", "main"]);
-    assert!(said.contains("two minutes") && said.contains("is cancelled"), "{said}");
+    assert!(said.contains("two minutes"), "{said}");
+    assert!(said.contains("is cancelled"), "{said}");
     eventually(SOON, "evictions are allowed", || main.may_evict(0));
     silent.reconnect();
     asked(&main, &["lead", "main", "main-2"]);

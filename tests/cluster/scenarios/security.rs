@@ -153,10 +153,8 @@ fn only_a_pod_with_the_secret_gets_in_and_no_password_shows() {
         shop.exec("main-0", &["sh", "-c", "cat /proc/[0-9]*/cmdline /var/etcd/data/etcd.conf.yaml"]).stdout,
     ]
     .concat();
-    assert!(
-        passwords.iter().all(|password| password.len() >= 32 && !shown.contains(password))
-            && !shown.contains("PRIVATE KEY")
-    );
+    assert!(passwords.iter().all(|password| password.len() >= 32 && !shown.contains(password)));
+    assert!(!shown.contains("PRIVATE KEY"));
 
     // The controller's own account can't write other Secrets.
     shop.kubectl(&["create", "secret", "generic", "other", "--from-literal=a=b"]).ok();

@@ -31,11 +31,13 @@ fn settings_are_rolled_out_and_a_bad_one_stops_at_one_member() {
             .lines()
             .any(|line| line.contains("timeout=2500") && line.contains(&format!("interval={heartbeat}")))
     };
-    assert!(has(100) && has(250), "the timeout rises first: {}", pods.said());
+    assert!(has(100), "the timeout rises first: {}", pods.said());
+    assert!(has(250), "the timeout rises first: {}", pods.said());
     main.lose_disk(2);
     main.until_ready();
     let log = shop.kubectl(&["logs", "main-2", "--container=etcd"]).ok();
-    assert!(log.contains("promoted") && !log.contains(r#"{"level":"info","ts""#), "{log}");
+    assert!(log.contains("promoted"), "{log}");
+    assert!(!log.contains(r#"{"level":"info","ts""#), "{log}");
 
     let before = [0, 1, 2].map(|ordinal| main.pod_uid(ordinal));
     // Admission knows the values of etcd's settings, but not those of Go's.

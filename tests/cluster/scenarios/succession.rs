@@ -35,10 +35,8 @@ fn one_of_three_disks_is_enough_and_the_others_never_serve_again() {
         main.until("Ready", "False", &format!("pod {pod} is empty"));
     }
     let shown = asked(&main, &["recover", "main", "--dry-run"]);
-    assert!(
-        shown.contains("main-1: its volume is empty") && shown.contains("main-2: data of cluster"),
-        "{shown}"
-    );
+    assert!(shown.contains("main-1: its volume is empty"), "{shown}");
+    assert!(shown.contains("main-2: data of cluster"), "{shown}");
     assert!(refused(&main, &["recover", "main"]).contains("add --yes"));
     assert!(
         refused(&main, &["recover", "main", "--yes", "--from", "main-1"]).contains("has no readable data")

@@ -255,7 +255,8 @@ fn a_cluster_of_etcd_druid_is_taken_over_in_place() {
 
     main.change(&json!({"runAsRoot": false}));
     let (object, refused) = (main.object(), shell.run("etcd-warden takeover main -n shop"));
-    assert!(!refused.status.success() && refused.stdout.contains("spec.runAsRoot differs"), "{refused:?}");
+    assert!(!refused.status.success(), "{refused:?}");
+    assert!(refused.stdout.contains("spec.runAsRoot differs"), "{refused:?}");
     assert_eq!(main.object(), object);
     main.change(&json!({"runAsRoot": true}));
 
@@ -331,10 +332,8 @@ fn a_takeover_with_tls_outlives_kills_and_leads_back() {
            etcd-warden import next -n shop --endpoints main-client.shop.svc:2379 --cacert ca.crt --cert tls.crt --key tls.key >etcd.yaml
            etcd-warden lint etcd.yaml; cat etcd.yaml"#,
     );
-    assert!(
-        imported.stderr.contains("create the Secret next-peer") && imported.stdout.contains("clientUrlTls"),
-        "{imported:?}"
-    );
+    assert!(imported.stderr.contains("create the Secret next-peer"), "{imported:?}");
+    assert!(imported.stdout.contains("clientUrlTls"), "{imported:?}");
     imported.ok();
     let hand_back = || {
         shell.follow("Hand it back", 0);

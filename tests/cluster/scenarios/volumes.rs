@@ -156,7 +156,8 @@ fn a_lost_cluster_is_restored_from_a_snapshot_as_documented() {
     again.change(&json!({"replicas": 3}));
     again.until_ready();
     let (cluster, members) = again.members(2);
-    assert!(cluster != formed.0 && members.len() == 3, "{members:?}");
+    assert_ne!(cluster, formed.0, "{members:?}");
+    assert_eq!(members.len(), 3, "{members:?}");
     assert_eq!(again.get(2, "color"), "blue");
     let revision = again.endpoint_status(2)["header"]["revision"].as_u64();
     assert!(revision.is_some_and(|revision| revision > 1_000_000_000), "{revision:?}");

@@ -298,7 +298,8 @@ fn what_predates_the_rules_is_not_stuck(bed: &Bed, strength: Strength, of_each: 
         wall.remove(&case.namespace, &name);
     }
     let enough = if of_each == 1 { 30 } else { 200 };
-    assert!(stored > enough && stored * 20 > tried * 19, "only {stored} of {tried} objects could be stored");
+    assert!(stored > enough, "only {stored} of {tried} objects could be stored");
+    assert!(stored * 20 > tried * 19, "only {stored} of {tried} objects could be stored");
 }
 
 /// Minors differ only in how they apply the definition. For everything else, one fixture of each rule is enough.

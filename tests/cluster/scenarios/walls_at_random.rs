@@ -159,5 +159,6 @@ fn both_walls_decide_alike_at_random() {
             assert!(!rules.is_empty() || !names_a_rule(answer.message()) || untyped, "{about}");
         }
     }
-    assert!(rejected > 50 && taken > 50, "{rejected} rejected, {taken} taken: nothing was compared");
+    assert!(rejected > 50, "{rejected} rejected, {taken} taken: nothing was compared");
+    assert!(taken > 50, "{rejected} rejected, {taken} taken: nothing was compared");
 }

@@ -57,14 +57,15 @@ fn three_members_of_etcd_form_a_cluster_on_claims_of_their_own() {
 #[test]
 #[ignore = "needs a test bed: tests/run scenarios"]
 fn a_drained_node_gives_its_members_to_the_other_with_their_data() {
-    let bed = Bed::with(&Options { two_nodes: true, ..Options::default() });
+    let bed = Bed::with_options(&Options { two_nodes: true, ..Options::default() });
     let shop = bed.namespace();
     shop.apply(ETCD);
     shop.rolled_out("statefulset/etcd");
     shop.exec("etcd-0", &["etcdctl", "put", "color", "blue"]).ok();
     let nodes = || shop.kubectl(&["get", "pods", "--output=jsonpath={.items[*].spec.nodeName}"]).ok();
     let spread = nodes();
-    assert!(spread.contains("node-1") && spread.contains("node-2"), "{spread}");
+    assert!(spread.contains("node-1"), "{spread}");
+    assert!(spread.contains("node-2"), "{spread}");
 
     bed.kubectl(&["drain", "node-2", "--ignore-daemonsets", "--delete-emptydir-data", "--timeout=60s"]).ok();
     shop.rolled_out("statefulset/etcd");

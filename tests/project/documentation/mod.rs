@@ -201,10 +201,8 @@ mod tests {
         let held: Value = serde_saphyr::from_str(&hooks).unwrap();
         let used = &shown["repos"][0];
         assert_eq!(used["hooks"][0]["id"], held[0]["id"]);
-        assert!(
-            used["repo"].as_str().unwrap().ends_with("/etcd-warden") && used["rev"].is_string(),
-            "{used}"
-        );
+        assert!(used["repo"].as_str().unwrap().ends_with("/etcd-warden"), "{used}");
+        assert!(used["rev"].is_string(), "{used}");
         let mut words = held[0]["entry"].as_str().unwrap().split(' ').skip(1).collect::<Vec<_>>();
         words.extend(used["hooks"][0]["args"].as_array().unwrap().iter().map(|word| word.as_str().unwrap()));
         words.push("fixtures/manifests/one-member.yaml");
@@ -235,7 +233,8 @@ mod tests {
         for id in etcd_warden::rules::ids().chain(OWN.iter().map(|rule| rule.id)) {
             assert!(ids.insert(id), "{id} stands twice");
             let well_formed = id.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-');
-            assert!(well_formed && id.starts_with(|c: char| c.is_ascii_lowercase()), "{id}");
+            assert!(well_formed, "{id}");
+            assert!(id.starts_with(|c: char| c.is_ascii_lowercase()), "{id}");
         }
         for summary in RULES
             .iter()
@@ -243,7 +242,8 @@ mod tests {
             .chain(WARNINGS.iter().map(|warning| warning.summary))
             .chain(OWN.iter().map(|rule| rule.summary))
         {
-            assert!(summary.ends_with('.') && !summary.contains('|'), "{summary}");
+            assert!(summary.ends_with('.'), "{summary}");
+            assert!(!summary.contains('|'), "{summary}");
         }
     }
 

@@ -138,7 +138,8 @@ fn related_ids_exist_and_differ() {
         let related = Page::read(&text).section("Related").unwrap().named();
         assert!(!related.is_empty());
         for id in &related {
-            assert!(id != entry.id && ids().any(|known| known == id), "{}: {id}", entry.id);
+            assert_ne!(id, entry.id, "{}: {id}", entry.id);
+            assert!(ids().any(|known| known == id), "{}: {id}", entry.id);
             assert!(text.contains(&format!("[`{id}`]({id}.md)")), "{}: {id} is no link", entry.id);
         }
     }
@@ -155,7 +156,8 @@ fn every_example_breaks_its_rule_and_no_other() {
             Kind::Rule => {
                 assert_eq!(answer.rules, [entry.id], "{answer:?}");
                 let id = format!("[{}]", entry.id);
-                assert!(!answer.allowed && answer.violations.iter().all(|line| line.ends_with(&id)));
+                assert!(!answer.allowed);
+                assert!(answer.violations.iter().all(|line| line.ends_with(&id)));
             }
             Kind::Warning => assert!(answer.allowed && answer.warned() == [entry.id], "{answer:?}"),
         }
@@ -172,7 +174,8 @@ fn every_fix_is_accepted() {
         let page = Page::read(&text);
         let Some(section) = page.section("Fix") else { continue };
         let answer = answer(&page, section);
-        assert!(answer.allowed && answer.rules.is_empty(), "{}: {answer:?}", entry.id);
+        assert!(answer.allowed, "{}: {answer:?}", entry.id);
+        assert!(answer.rules.is_empty(), "{}: {answer:?}", entry.id);
         assert!(!answer.warned().contains(&entry.id), "{}: {answer:?}", entry.id);
         // Fixing one problem must not lead the user to the next one.
         assert!(entry.kind == Kind::Rule || answer.warnings.is_empty(), "{}: {answer:?}", entry.id);

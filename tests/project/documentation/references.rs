@@ -118,10 +118,8 @@ fn every_command_has_a_page() {
         }
         index.push('\n');
     }
-    assert!(
-        help_page(&["serve"]).contains("--tls-cert")
-            && help_page(&["backup"]).contains("## `backup restore`")
-    );
+    assert!(help_page(&["serve"]).contains("--tls-cert"));
+    assert!(help_page(&["backup"]).contains("## `backup restore`"));
     assert_eq!(fs::read_dir(path("docs/commands")).unwrap().count(), contents.lines().count());
     check_part("docs/flags.md", "commands", &index);
     let shared: Vec<&str> = SHARED.iter().map(|entry| entry.trim_end()).collect();

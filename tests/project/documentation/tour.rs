@@ -92,7 +92,8 @@ async fn broken_example_is_rejected_and_recorded() {
     let arguments = "audit list audit.log";
     let list = printed(tour.folder.path(), arguments);
     for rule in ["bootstrap-peer-url-scheme", "bootstrap-peer-url-host"] {
-        assert!(tour.exchange.contains(rule) && list.contains(rule), "{}{list}", tour.exchange);
+        assert!(tour.exchange.contains(rule), "{}{list}", tour.exchange);
+        assert!(list.contains(rule), "{}{list}", tour.exchange);
     }
 }
 
@@ -129,7 +130,8 @@ async fn fixtures_of_the_readme_break_the_rule_of_their_row() {
             let (id, _) = fixture.split_once('/').unwrap();
             assert!(row.contains(&format!("](docs/rules/{id}.md)")), "{row}");
             let shown = exchange(&server, &format!("fixtures/{fixture}")).await;
-            assert!(shown.contains("allowed: false") && shown.contains(&format!("[{id}]")), "{shown}");
+            assert!(shown.contains("allowed: false"), "{shown}");
+            assert!(shown.contains(&format!("[{id}]")), "{shown}");
         }
     }
 }
@@ -183,6 +185,7 @@ async fn readme_server_accepts_what_the_guides_show() {
     assert!(reviews.len() >= 10, "{}", reviews.len());
     for review in reviews {
         let answer = client::post(server.https, &server.ca, "/validate", &review).await;
-        assert!(answer.allowed() && !answer.body.contains("[review-"), "{review}{}", answer.body);
+        assert!(answer.allowed(), "{review}{}", answer.body);
+        assert!(!answer.body.contains("[review-"), "{review}{}", answer.body);
     }
 }

@@ -79,7 +79,8 @@ fn every_alert_is_tested_silent_and_firing() {
             .filter(|case| case["alertname"] == alert["alert"])
             .map(|case| !list(&case["exp_alerts"]).is_empty())
             .collect();
-        assert!(of_alert.contains(&true) && of_alert.contains(&false), "{}: {of_alert:?}", alert["alert"]);
+        assert!(of_alert.contains(&true), "{}: {of_alert:?}", alert["alert"]);
+        assert!(of_alert.contains(&false), "{}: {of_alert:?}", alert["alert"]);
     }
 }
 

@@ -100,7 +100,8 @@ fn variables_are_valid() {
     let output = command.output().expect("a run");
     let stderr = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(2), "{stderr}");
-    assert!(stderr.contains("--log-level") && stderr.contains("is no filter"), "{stderr}");
+    assert!(stderr.contains("--log-level"), "{stderr}");
+    assert!(stderr.contains("is no filter"), "{stderr}");
 }
 
 #[test]

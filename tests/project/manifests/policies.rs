@@ -41,10 +41,8 @@ fn policies_fail_closed_and_the_manual_disables_them() {
         if policy["spec"]["failurePolicy"] != "Fail" {
             open.push(name.to_owned());
         } else if policy["spec"]["paramKind"].is_object() {
-            assert!(
-                table.contains(&format!("| `{name}`")) && command.contains(name),
-                "docs/delete.md lacks {name}"
-            );
+            assert!(table.contains(&format!("| `{name}`")), "docs/delete.md lacks {name}");
+            assert!(command.contains(name), "docs/delete.md lacks {name}");
         }
     }
     assert_eq!(

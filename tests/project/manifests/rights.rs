@@ -263,9 +263,8 @@ fn server_and_policies_name_the_controllers_account() {
     let policies = objects("standalone/policies.yaml");
     let policy = policies.iter().find(|policy| policy["metadata"]["name"] == "etcd-warden-annotations");
     let words = &policy.expect("the policy")["spec"]["validations"][0];
-    assert!(
-        text(&words["expression"]).contains(&format!("'{user}'")) && text(&words["message"]).contains(&user)
-    );
+    assert!(text(&words["expression"]).contains(&format!("'{user}'")));
+    assert!(text(&words["message"]).contains(&user));
     let data = &object("base/data-deletion.yaml", "List")["items"][0];
     assert!(data["spec"]["matchConditions"].to_string().contains(&format!("'{user}'")));
     for bound in policies.iter().filter(|object| object["kind"] == "ValidatingAdmissionPolicy") {

@@ -77,7 +77,8 @@ fn every_form_gives_the_same_records() {
     let log = Logged::sample();
     for (name, bytes) in forms {
         let run = log.audit_of(&["list", "--output", "json", "-"], bytes);
-        assert!(run.status == 0 && !run.err.contains("skipped"), "{name}: {}", run.err);
+        assert_eq!(run.status, 0, "{name}: {}", run.err);
+        assert!(!run.err.contains("skipped"), "{name}: {}", run.err);
         assert!(parse(&run.out) == records, "{name}: {} records", run.out.lines().count());
     }
 }
@@ -89,10 +90,12 @@ fn record_that_lacks_a_piece_is_named() {
     let text = format!("{begun}{TIME} stdout F {}\n{begun}", lines[4]);
     let run = Logged::sample().audit_of(&["list", "--output", "json", "-"], text);
     assert_eq!(parse(&run.out), parse(&lines[4]));
-    assert!(run.err.contains("-:1: torn") && run.err.contains("-:3: torn"), "{}", run.err);
+    assert!(run.err.contains("-:1: torn"), "{}", run.err);
+    assert!(run.err.contains("-:3: torn"), "{}", run.err);
     let hits = json!({"hits": [{"log": lines[0][..500]}, {"log": lines[4]}]});
     let run = Logged::sample().audit_of(&["list", "--output", "json", "-"], hits.to_string());
-    assert!(parse(&run.out) == parse(&lines[4]) && run.err.contains("-:1: torn"), "{}", run.err);
+    assert_eq!(parse(&run.out), parse(&lines[4]), "{}", run.err);
+    assert!(run.err.contains("-:1: torn"), "{}", run.err);
 }
 
 #[test]
@@ -103,11 +106,8 @@ fn reading_nothing_is_an_error() {
         let arguments = [command, &["-"]].concat();
         for text in ["", "\n", "error: no such pod\n", "[]"] {
             let run = log.audit_of(&arguments, text);
-            assert!(
-                run.status == 2 && run.err.contains("nothing was read"),
-                "{command:?} {text}: {}",
-                run.err
-            );
+            assert_eq!(run.status, 2, "{command:?} {text}: {}", run.err);
+            assert!(run.err.contains("nothing was read"), "{command:?} {text}: {}", run.err);
         }
         // A server that has rejected nothing. That shows nothing about an upgrade.
         let status = if command == ["replay"] { 2 } else { 0 };

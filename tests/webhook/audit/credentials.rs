@@ -123,7 +123,9 @@ fn reviews() -> Vec<(&'static str, Vec<u8>)> {
         find_fields(&schema["properties"][part], &[part.to_owned()], &mut fields);
     }
     let count = |name: &str| fields.iter().filter(|(path, _)| path.last().unwrap() == name).count();
-    assert!(count("env") >= 2 && count("annotations") >= 3 && fields.len() > 150, "{}", fields.len());
+    assert!(count("env") >= 2, "{}", fields.len());
+    assert!(count("annotations") >= 3, "{}", fields.len());
+    assert!(fields.len() > 150, "{}", fields.len());
     let seed = std::env::var("PROPTEST_RNG_SEED").map_or(1, |seed| seed.parse().unwrap());
     let (mut random, mut reviews) = (fastrand::Rng::with_seed(seed), Vec::new());
     for (path, plant) in fields.into_iter().step_by(stride(3)) {
@@ -189,7 +191,8 @@ fn assert_page_shows_no_secret(log: &Logged, count: usize) {
     let (is_complete, answers) = (has_all(), ["api/rejected", "api/rejected/after/0"].map(get));
     ui.kill().unwrap();
     ui.wait().unwrap();
-    assert!(is_complete && answers[1].contains("AWS_SECRET_ACCESS_KEY"), "{answers:?}");
+    assert!(is_complete, "{answers:?}");
+    assert!(answers[1].contains("AWS_SECRET_ACCESS_KEY"), "{answers:?}");
     assert_no_secret("ui", &answers.concat());
 }
 
@@ -207,7 +210,8 @@ async fn no_planted_secret_is_recorded_or_changes_a_replay() {
         assert_eq!((run.status, &replayed["differences"]), (0, &json!([])));
         let count = |pointer: &str| replayed.pointer(pointer).and_then(Value::as_u64).unwrap_or_default();
         let (same, undecided) = (count("/summary/same"), count("/summary/notValidated/valueRemoved"));
-        assert!(undecided > 0 && same > 10 * undecided, "{}", replayed["summary"]);
+        assert!(undecided > 0, "{}", replayed["summary"]);
+        assert!(same > 10 * undecided, "{}", replayed["summary"]);
     }
 }
 
@@ -235,7 +239,8 @@ async fn record_keeps_the_fix_and_its_hash_hides_the_secret() {
          ignores it [bootstrap-peer-url-syntax]"
     );
     let run = log.audit(&["replay", "audit.log"]);
-    assert!(run.status == 0 && run.out.contains("2 as before"), "{}", run.out);
+    assert_eq!(run.status, 0, "{}", run.out);
+    assert!(run.out.contains("2 as before"), "{}", run.out);
 }
 
 /// That release recorded credentials.

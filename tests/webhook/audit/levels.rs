@@ -131,7 +131,8 @@ fn comment_allows_a_rule_only_where_it_is_lowered() {
 fn lint_names_who_may_reject_a_lowered_mistake() {
     let object = named("dev", "main", &json!({"etcd": {"defragmentationSchedule": "daily"}}));
     let (finding, status) = lint(&object, &["--rule-levels=schedules=warn"]);
-    assert!(status == 0 && finding["help"].to_string().contains("rejected by etcd-druid's CRD"), "{finding}");
+    assert_eq!(status, 0, "{finding}");
+    assert!(finding["help"].to_string().contains("rejected by etcd-druid's CRD"), "{finding}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -159,7 +160,8 @@ async fn records_summary_and_replay_show_the_levels() {
     );
 
     let same = log.audit(&["replay", "--rule-levels", LEVELS, "audit.log"]);
-    assert!(same.status == 0 && same.out.contains("6 as before"), "{}", same.out);
+    assert_eq!(same.status, 0, "{}", same.out);
+    assert!(same.out.contains("6 as before"), "{}", same.out);
     let by_default: Value =
         serde_json::from_str(&log.audit(&["replay", "-o", "json", "audit.log"]).out).unwrap();
     let change = |it: &Value| format!("{} {}", it["name"], it["change"]).replace('"', "");
@@ -228,7 +230,8 @@ fn unknown_id_stops_each_command_and_names_the_nearest() {
         ] {
             let run =
                 said(command(directory.path()).args(words).args(["--rule-levels", levels]).output().unwrap());
-            assert!(run.status == 2 && run.err.contains(expected), "{words:?} {levels}: {}", run.err);
+            assert_eq!(run.status, 2, "{words:?} {levels}: {}", run.err);
+            assert!(run.err.contains(expected), "{words:?} {levels}: {}", run.err);
         }
     }
 }
@@ -250,10 +253,8 @@ fn start_names_the_lowered_rules_that_others_enforce() {
     let said: Vec<Value> =
         lines.filter(|line| line["by"].is_string()).map(|it| json!([it["rules"], it["by"]])).collect();
     assert_eq!(said[0], json!(["storage-class-immutable", "etcd-warden's CRD"]), "{text}");
-    assert!(
-        said.last().unwrap()[0] == "resources" && !json!(said).to_string().contains("deletion"),
-        "{text}"
-    );
+    assert_eq!(said.last().unwrap()[0], "resources", "{text}");
+    assert!(!json!(said).to_string().contains("deletion"), "{text}");
 }
 
 /// One mistake gives one message, so some rules are silent where another one rejects.
@@ -333,7 +334,8 @@ async fn each_rule_follows_its_own_level_alone() {
             let found = ask(&flags, &reviews).await;
             let expected = format!("{level} {}", rule.id);
             let follows = |found: &String| found.split(',').next() == Some(&expected);
-            assert!(found.len() >= 2 && found.iter().all(follows), "{expected}: {found:?}");
+            assert!(found.len() >= 2, "{expected}: {found:?}");
+            assert!(found.iter().all(follows), "{expected}: {found:?}");
         }
     }
 }

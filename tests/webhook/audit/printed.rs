@@ -38,7 +38,8 @@ fn every_time_that_is_printed_is_utc() {
         &["report", "--html", "-"],
     ] {
         let out = log.audit(&[arguments, &["audit.log"]].concat()).out;
-        assert!(out.contains("2026-11-28T11:47:55") && !out.contains("13:47:55"), "{arguments:?}: {out}");
+        assert!(out.contains("2026-11-28T11:47:55"), "{arguments:?}: {out}");
+        assert!(!out.contains("13:47:55"), "{arguments:?}: {out}");
     }
     let record = log.audit(&["list", "--output", "json", "--uid", "525e", "audit.log"]).out;
     assert!(record.contains("2026-11-28T13:47:55.681+02:00"), "a record stays as it is: {record}");

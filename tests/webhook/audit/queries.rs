@@ -100,11 +100,8 @@ async fn no_matching_record_causes_a_warning() {
             "warning: no record fits: none of the 21 in the log is of those that the flags select\n";
         assert_eq!((none.status, none.err.as_str()), (0, expected), "{command}");
         let nothing = log.audit(&[command, "/dev/null"]);
-        assert!(
-            nothing.status == 2 && nothing.err.contains("nothing was read"),
-            "{command}: {}",
-            nothing.err
-        );
+        assert_eq!(nothing.status, 2, "{command}: {}", nothing.err);
+        assert!(nothing.err.contains("nothing was read"), "{command}: {}", nothing.err);
     }
 }
 
@@ -136,7 +133,8 @@ async fn every_filter_selects_its_records() {
     ] {
         if expected == usize::MAX {
             let run = log.audit(&[&["list", "audit.log"], arguments.as_slice()].concat());
-            assert!(run.status == 2 && run.err.contains("is not before --until"), "{}", run.err);
+            assert_eq!(run.status, 2, "{}", run.err);
+            assert!(run.err.contains("is not before --until"), "{}", run.err);
         } else {
             assert_eq!(count(&arguments), expected, "{arguments:?}");
         }
@@ -168,7 +166,8 @@ async fn foreign_lines_are_reported_and_skipped() {
     text = format!("{}{{\"level\":\"INFO\"}}\n{}", "W1129 starting\n".repeat(12), text) + "{\"torn\":";
     fs::write(log.path("audit.log"), text).unwrap();
     let run = log.audit(&["summary", "audit.log"]);
-    assert!(run.status == 0 && run.out.starts_with("21 records, "), "{}", run.out);
+    assert_eq!(run.status, 0, "{}", run.out);
+    assert!(run.out.starts_with("21 records, "), "{}", run.out);
     let lines: Vec<&str> = run.err.lines().collect();
     assert_eq!(lines[0], "warning: audit.log:1: not JSON: skipped");
     assert_eq!((lines.len(), lines[10]), (11, "warning: 14 lines in all were no records and were skipped"));
@@ -188,28 +187,25 @@ async fn one_record_is_shown_whole() {
         assert!(shown.out.contains(text), "{text} is not in {}", shown.out);
     }
     let coloured = log.audit(&["show", "00000019", "--color", "always", "audit.log"]).out;
-    assert!(coloured.contains("\u{1b}[") && !shown.out.contains('\u{1b}'), "{coloured}");
+    assert!(coloured.contains("\u{1b}["), "{coloured}");
+    assert!(!shown.out.contains('\u{1b}'), "{coloured}");
     let update = log.audit(&["show", "705ab4f5", "audit.log"]).out;
     assert!(update.contains("Stored before:\n  /spec/replicas 3\n"), "{update}");
     let record: Value =
         serde_json::from_str(&log.audit(&["show", "00000019", "-o", "json", "audit.log"]).out).unwrap();
     assert_eq!(record["manifest"]["metadata"]["annotations"]["note"], "<script>alert(1)</script>");
     let several = log.audit(&["show", "0000000", "audit.log"]);
-    assert!(
-        several.status == 1 && several.err.contains("several reviews begin with \"0000000\""),
-        "{}",
-        several.err
-    );
+    assert_eq!(several.status, 1, "{}", several.err);
+    assert!(several.err.contains("several reviews begin with \"0000000\""), "{}", several.err);
     let none = log.audit(&["show", "nobody", "audit.log"]);
-    assert!(
-        none.status == 1 && none.err.contains("no record's review begins with \"nobody\""),
-        "{}",
-        none.err
-    );
+    assert_eq!(none.status, 1, "{}", none.err);
+    assert!(none.err.contains("no record's review begins with \"nobody\""), "{}", none.err);
     let empty = log.audit(&["show", "", "audit.log"]);
-    assert!(empty.status == 2 && empty.err.contains("UID is empty"), "{}", empty.err);
+    assert_eq!(empty.status, 2, "{}", empty.err);
+    assert!(empty.err.contains("UID is empty"), "{}", empty.err);
     let absent = log.audit(&["show", "0000", "absent.log"]);
-    assert!(absent.status == 2 && absent.err.contains("there is no audit log absent.log"), "{}", absent.err);
+    assert_eq!(absent.status, 2, "{}", absent.err);
+    assert!(absent.err.contains("there is no audit log absent.log"), "{}", absent.err);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -234,7 +230,8 @@ async fn report_is_one_page_with_escaped_text() {
         (0, "report.html: the report counts 21 records, and shows the newest 5 in full\n")
     );
     let page = fs::read_to_string(log.path("report.html")).unwrap();
-    assert!(page.contains("&lt;script&gt;alert(1)&lt;/script&gt;") && !page.contains("<script>alert"));
+    assert!(page.contains("&lt;script&gt;alert(1)&lt;/script&gt;"));
+    assert!(!page.contains("<script>alert"));
     assert_eq!(page.matches("<details class=\"record\"").count(), 5);
     assert!(page.contains("etcd-warden audit list --decision rejected,warned audit.log"));
     assert!(page.contains("<code>replicas</code> must be set, from 0 to 99."), "rules are explained");
@@ -285,7 +282,8 @@ async fn slips_are_understood_or_named() {
     let run = |arguments: &[&str]| said(log.command(arguments).output().unwrap());
     assert_eq!(run(&["list", "-A", "audit.log"]).out.lines().count(), 22);
     let without_uid = run(&["show", "audit.log"]);
-    assert!(without_uid.status == 2 && without_uid.err.contains("the uid is missing"), "{}", without_uid.err);
+    assert_eq!(without_uid.status, 2, "{}", without_uid.err);
+    assert!(without_uid.err.contains("the uid is missing"), "{}", without_uid.err);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -295,5 +293,6 @@ async fn log_can_be_named_by_the_servers_variable() {
         |value: &str| said(log.command(&["list"]).env("ETCD_WARDEN_AUDIT_LOG", value).output().unwrap());
     assert_eq!(with("audit.log").out.lines().count(), 22);
     let none = with("");
-    assert!(none.status == 2 && none.err.contains("no log is named"), "{}", none.err);
+    assert_eq!(none.status, 2, "{}", none.err);
+    assert!(none.err.contains("no log is named"), "{}", none.err);
 }

@@ -87,11 +87,8 @@ async fn replay_reports_decisions_that_settings_change() {
     assert_eq!(open.status, 1);
     let lines: Vec<&str> = open.out.lines().collect();
     assert_eq!(lines.len(), 5, "{}", open.out);
-    assert!(
-        lines[1].contains("test/other-image") && lines[1].ends_with("accepted  -image-allowed"),
-        "{}",
-        open.out
-    );
+    assert!(lines[1].contains("test/other-image"), "{}", open.out);
+    assert!(lines[1].ends_with("accepted  -image-allowed"), "{}", open.out);
 
     let protected =
         log.audit(&["replay", "--deletion-protection", "--name", "goes", "--output", "json", "audit.log"]);
@@ -131,7 +128,9 @@ async fn update_without_stored_object_is_reported() {
 async fn empty_list_and_missing_log_exit_with_2() {
     let log = log_of_all_kinds().await;
     let run = log.audit(&["replay", "--allowed-images", ",", "audit.log"]);
-    assert!(run.status == 2 && run.err.contains("--allowed-images names nothing"), "{}", run.err);
+    assert_eq!(run.status, 2, "{}", run.err);
+    assert!(run.err.contains("--allowed-images names nothing"), "{}", run.err);
     let run = log.audit(&["replay", "nowhere.log"]);
-    assert!(run.status == 2 && run.err.contains("nowhere.log"), "{}", run.err);
+    assert_eq!(run.status, 2, "{}", run.err);
+    assert!(run.err.contains("nowhere.log"), "{}", run.err);
 }

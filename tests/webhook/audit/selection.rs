@@ -64,7 +64,8 @@ fn empty_time_ranges_are_rejected_with_a_remedy() {
         ("1h", "2h", "exchange them"),
     ] {
         let run = log.audit(&["list", "--since", since, "--until", until, "audit.log"]);
-        assert!(run.status == 2 && run.err.contains(remedy), "{since} {until}: {}", run.err);
+        assert_eq!(run.status, 2, "{since} {until}: {}", run.err);
+        assert!(run.err.contains(remedy), "{since} {until}: {}", run.err);
         let is_moment = remedy != "exchange them";
         assert_eq!(run.err.contains("--until is exclusive"), is_moment, "{}", run.err);
     }

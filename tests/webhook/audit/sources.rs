@@ -50,7 +50,8 @@ fn a_report_takes_no_name_that_the_log_uses() {
     fs::rename(log.path("audit.log"), log.path("audit.log.2")).unwrap();
     for html in ["audit.log", "audit.log.3", "audit.log.lock"] {
         let run = log.audit(&["report", "--html", html, "audit.log.2"]);
-        assert!(run.status == 2 && run.err.contains("give another file"), "{html}: {}", run.err);
+        assert_eq!(run.status, 2, "{html}: {}", run.err);
+        assert!(run.err.contains("give another file"), "{html}: {}", run.err);
         assert!(!log.path(html).exists());
     }
     for html in ["audit.log.html", "audit.log.9.html", "elsewhere/audit.log.9"] {
@@ -108,7 +109,8 @@ fn text_before_a_record_is_skipped_and_counted() {
         assert_eq!(run.err, expected);
     }
     let one = log.audit_of(&["show", "525e", "-"], with_prefix("[pod/a/b] "));
-    assert!(one.out.contains("Manifest:") && one.err.contains("stand behind other text"), "{}", one.err);
+    assert!(one.out.contains("Manifest:"), "{}", one.err);
+    assert!(one.err.contains("stand behind other text"), "{}", one.err);
 }
 
 #[test]
@@ -136,7 +138,8 @@ fn skipped_files_of_other_rotations_are_reported() {
     fs::copy(log.path("audit.log"), log.path("audit.log-20261122")).unwrap();
     let warning = log.audit(&["list", "audit.log"]).err;
     let begins = "warning: audit.log-20261122, audit.log.2.gz are next to the log, and not read: ";
-    assert!(warning.starts_with(begins) && warning.contains("zcat"), "{warning}");
+    assert!(warning.starts_with(begins), "{warning}");
+    assert!(warning.contains("zcat"), "{warning}");
     let warning = log.audit(&["list", "audit.log", "audit.log-20261122"]).err;
     assert!(warning.starts_with("warning: audit.log.2.gz is next to the log, and not read: "), "{warning}");
 }
@@ -154,7 +157,8 @@ fn compressed_log_is_rejected_with_a_remedy() {
         let run = log.audit(&["list", name]);
         assert_eq!((run.status, run.out.as_str()), (2, ""), "{name}: {}", run.err);
         let expected = format!("{program} {name} | etcd-warden audit ... -");
-        assert!(run.err.contains(name) && run.err.contains(&expected), "{}", run.err);
+        assert!(run.err.contains(name), "{}", run.err);
+        assert!(run.err.contains(&expected), "{}", run.err);
         let piped = log.audit_of(&["summary", "-"], magic);
         assert_eq!((piped.status, piped.out.as_str()), (2, ""), "{name}: {}", piped.err);
         assert!(piped.err.contains("standard input is compressed"), "{}", piped.err);

@@ -22,7 +22,8 @@ const LAYERS: [fn(&str) -> String; 7] = [
 #[track_caller]
 fn list(log: &Logged, export: &str) -> Vec<Value> {
     let run = log.audit_of(&["list", "--output=json", "-"], export);
-    assert!(run.status == 0 && !run.err.contains("skipped"), "{export:.200}: {}", run.err);
+    assert_eq!(run.status, 0, "{export:.200}: {}", run.err);
+    assert!(!run.err.contains("skipped"), "{export:.200}: {}", run.err);
     parse(&run.out)
 }
 
@@ -78,11 +79,8 @@ fn unreadable_record_never_passes_as_none() {
         for export in [format!("{SERVER}\n{broken}\n"), format!(r#"{{"hits":[{SERVER},{broken}]}}"#)] {
             for command in [&["list"][..], &["summary"], &["report", "--html=-"]] {
                 let run = log.audit_of(&[command, &["-"]].concat(), &export);
-                assert!(
-                    run.status == 2 && run.err.contains("1 record can't be read"),
-                    "{export:.200}: {}",
-                    run.err
-                );
+                assert_eq!(run.status, 2, "{export:.200}: {}", run.err);
+                assert!(run.err.contains("1 record can't be read"), "{export:.200}: {}", run.err);
             }
         }
     }

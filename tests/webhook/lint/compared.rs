@@ -14,11 +14,8 @@ fn old_object_makes_it_an_update() {
     let run = lint(folder.path(), &["--old", "old.yaml", "new.yaml", "other.yaml"], "");
     assert_eq!(run.status, 1);
     assert_eq!(run.out.matches("error[").count(), 1, "{}", run.out);
-    assert!(
-        run.out.contains("error[replicas-no-shrink]") && run.out.contains("new.yaml:6:13"),
-        "{}",
-        run.out
-    );
+    assert!(run.out.contains("error[replicas-no-shrink]"), "{}", run.out);
+    assert!(run.out.contains("new.yaml:6:13"), "{}", run.out);
     let run = lint(folder.path(), &["--old", "-", "new.yaml"], &etcd("main", "5"));
     assert_eq!(run.status, 1, "{run:?}");
     write(folder.path(), "none.yaml", "kind: ConfigMap\n");
@@ -28,7 +25,8 @@ fn old_object_makes_it_an_update() {
         (&["--old", "-", "-"], "standard input can be read once"),
     ] {
         let run = lint(folder.path(), arguments, "");
-        assert!(run.status == 2 && run.err.contains(expected), "{run:?}");
+        assert_eq!(run.status, 2, "{run:?}");
+        assert!(run.err.contains(expected), "{run:?}");
     }
 }
 
@@ -49,16 +47,10 @@ fn against_a_revision_each_file_is_an_update_of_itself() {
     let errors: Vec<&str> =
         run.out.lines().filter(|line| line.starts_with("error[") || line.contains("-->")).collect();
     assert_eq!(errors.len(), 4, "{}", run.out);
-    assert!(
-        run.out.contains("error[replicas-range]") && run.out.contains("sub/new.yaml:6:13"),
-        "{}",
-        run.out
-    );
-    assert!(
-        run.out.contains("error[replicas-no-shrink]") && run.out.contains("sub/shrunk.yaml:6:13"),
-        "{}",
-        run.out
-    );
+    assert!(run.out.contains("error[replicas-range]"), "{}", run.out);
+    assert!(run.out.contains("sub/new.yaml:6:13"), "{}", run.out);
+    assert!(run.out.contains("error[replicas-no-shrink]"), "{}", run.out);
+    assert!(run.out.contains("sub/shrunk.yaml:6:13"), "{}", run.out);
     for (arguments, expected) in [
         (&["--against", "nowhere", "."][..], "--against nowhere: Git knows no such commit in "),
         (&["--against", "nowhere", "."], "actions/checkout: fetch-depth: 0"),
@@ -67,7 +59,8 @@ fn against_a_revision_each_file_is_an_update_of_itself() {
         (&["--against", "HEAD", "-"], "--against compares files, and standard input is none: use --old"),
     ] {
         let run = lint(folder.path(), arguments, "");
-        assert!(run.status == 2 && run.err.contains(expected), "{run:?}");
+        assert_eq!(run.status, 2, "{run:?}");
+        assert!(run.err.contains(expected), "{run:?}");
     }
 }
 
@@ -82,7 +75,8 @@ fn folder_outside_of_git_is_reported() {
     let ceiling = folder.path().parent().unwrap().to_str().unwrap();
     let run =
         lint_with(folder.path(), &["--against", "HEAD", "."], "", &[("GIT_CEILING_DIRECTORIES", ceiling)]);
-    assert!(run.status == 2 && run.err.contains(&expected), "{run:?}");
+    assert_eq!(run.status, 2, "{run:?}");
+    assert!(run.err.contains(&expected), "{run:?}");
 }
 
 /// If `lint` ignored an unreadable old object, it would check a creation instead of an update, and a creation breaks
@@ -99,22 +93,23 @@ fn unreadable_old_objects_are_reported() {
     for (old, line) in [("some.yaml", 11), ("all.yaml", 1)] {
         let run = lint(folder.path(), &["--old", old, "new.yaml"], "");
         let place = format!("--> {old}:{line}:");
-        assert!(run.status == 2 && run.out.starts_with("error[syntax]: "), "{run:?}");
+        assert_eq!(run.status, 2, "{run:?}");
+        assert!(run.out.starts_with("error[syntax]: "), "{run:?}");
         assert!(run.out.contains(&place), "{place}: {}", run.out);
         let last = "1 error: 1 Etcd (no update) in 1 file; what they are compared with can't all be read\n";
         assert!(run.out.ends_with(last), "{}", run.out);
     }
     let run = lint(folder.path(), &["--old", "-", "new.yaml"], broken);
-    assert!(run.status == 2 && run.out.contains("--> <stdin>:1:"), "{run:?}");
+    assert_eq!(run.status, 2, "{run:?}");
+    assert!(run.out.contains("--> <stdin>:1:"), "{run:?}");
     let run = lint(folder.path(), &["--old", "foreign.yaml", "new.yaml"], "");
     let expected =
         "--old foreign.yaml: holds no Etcd: an Etcd of \"druid.gardener.cloud/v1beta1\" isn't validated";
-    assert!(run.status == 2 && run.err.contains(expected), "{run:?}");
+    assert_eq!(run.status, 2, "{run:?}");
+    assert!(run.err.contains(expected), "{run:?}");
     let run = lint(folder.path(), &["--old", "behind.yaml", "new.yaml"], "");
-    assert!(
-        run.out.starts_with("warning[text-after-end]: ") && run.out.contains("--> behind.yaml:11:1"),
-        "{run:?}"
-    );
+    assert!(run.out.starts_with("warning[text-after-end]: "), "{run:?}");
+    assert!(run.out.contains("--> behind.yaml:11:1"), "{run:?}");
 }
 
 #[test]
@@ -129,7 +124,8 @@ fn updates_are_counted() {
     let compared = &summary(&run);
     assert_eq!((&compared["updates"], &compared["oldUnreadable"]), (&Value::from(1), &Value::from(0)));
     let alone = summary(&lint(folder.path(), &["--format", "json", "new.yaml"], ""));
-    assert!(alone.get("updates").is_none() && alone.get("oldUnreadable").is_none(), "{alone}");
+    assert!(alone.get("updates").is_none(), "{alone}");
+    assert!(alone.get("oldUnreadable").is_none(), "{alone}");
 }
 
 #[test]
@@ -168,10 +164,8 @@ fn unchanged_error_is_reported_once() {
     commit_all(folder.path());
     let run = lint(folder.path(), &["--against", "HEAD", "a.yaml", "gone/b.yaml"], "");
     assert_eq!((run.status, run.out.matches("[syntax]").count()), (2, 1), "{run:?}");
-    assert!(
-        run.out.contains("error[unreadable]: can't be read: No such file")
-            && run.out.contains("--> gone/b.yaml")
-    );
+    assert!(run.out.contains("error[unreadable]: can't be read: No such file"));
+    assert!(run.out.contains("--> gone/b.yaml"));
     assert!(
         run.out.ends_with("2 errors: 1 Etcd (1 update) in 2 files, 2 of them not readable\n"),
         "{}",
@@ -196,7 +190,8 @@ fn unreadable_file_at_the_revision_is_reported() {
     write(folder.path(), "sub/hidden.yaml", etcd("hidden", "3"));
     write(folder.path(), "sub/fixed.yaml", etcd("main", "5"));
     let run = lint(folder.path(), &["--against", "HEAD", "sub/hidden.yaml"], "");
-    assert!(run.status == 2 && run.out.starts_with("error[syntax]: "), "{run:?}");
+    assert_eq!(run.status, 2, "{run:?}");
+    assert!(run.out.starts_with("error[syntax]: "), "{run:?}");
     for expected in [
         " --> HEAD:sub/hidden.yaml:",
         "= help: what is new in the file may be an update: compare with another revision, or with --old",
@@ -205,13 +200,16 @@ fn unreadable_file_at_the_revision_is_reported() {
     }
     // The old file contains every object of the new one, so its broken part can't hide the old version of an object.
     let run = lint(folder.path(), &["--against", "HEAD", "sub/fixed.yaml"], "");
-    assert!(run.status == 0 && run.out.starts_with("warning[syntax]: "), "{run:?}");
+    assert_eq!(run.status, 0, "{run:?}");
+    assert!(run.out.starts_with("warning[syntax]: "), "{run:?}");
     assert!(run.out.contains(" --> HEAD:sub/fixed.yaml:11:"), "{}", run.out);
     let run = lint(folder.path(), &["--against", "HEAD", "--deny", "warnings", "sub/fixed.yaml"], "");
-    assert!(run.status == 1 && run.out.starts_with("error[syntax]: "), "{run:?}");
+    assert_eq!(run.status, 1, "{run:?}");
+    assert!(run.out.starts_with("error[syntax]: "), "{run:?}");
     write(folder.path(), "sub/fixed.yaml", etcd("main", "3"));
     let run = lint(folder.path(), &["--against", "HEAD", "sub/fixed.yaml"], "");
-    assert!(run.status == 1 && run.out.contains("error[replicas-no-shrink]"), "still an update: {run:?}");
+    assert_eq!(run.status, 1, "still an update: {run:?}");
+    assert!(run.out.contains("error[replicas-no-shrink]"), "still an update: {run:?}");
 }
 
 #[test]
@@ -231,14 +229,16 @@ fn links_are_followed_within_the_revision() {
     write(folder.path(), "base/main.yaml", etcd("main", "3"));
     for link in ["link.yaml", "chain.yaml", "folder/main.yaml", "through.yaml"] {
         let run = lint(folder.path(), &["--against", "HEAD", &format!("deploy/{link}")], "");
-        assert!(run.status == 1 && run.out.contains("error[replicas-no-shrink]"), "{link}: {run:?}");
+        assert_eq!(run.status, 1, "{link}: {run:?}");
+        assert!(run.out.contains("error[replicas-no-shrink]"), "{link}: {run:?}");
         assert!(run.out.ends_with("1 error: 1 Etcd (1 update) in 1 file\n"), "{link}: {}", run.out);
     }
     // At the revision the path was a link, and now it is a file.
     std::fs::remove_file(folder.path().join("deploy/link.yaml")).expect("a link");
     write(folder.path(), "deploy/link.yaml", etcd("main", "3"));
     let run = lint(folder.path(), &["--against", "HEAD", "deploy/link.yaml"], "");
-    assert!(run.status == 1 && run.out.contains("error[replicas-no-shrink]"), "{run:?}");
+    assert_eq!(run.status, 1, "{run:?}");
+    assert!(run.out.contains("error[replicas-no-shrink]"), "{run:?}");
 }
 
 #[test]
@@ -256,10 +256,12 @@ fn broken_links_at_the_revision_are_reported() {
         "error[unreadable]: was a link to {} at HEAD, out of the repository: {unknown}\n",
         target.display()
     );
-    assert!(run.status == 2 && run.out.starts_with(&expected), "{expected}: {run:?}");
+    assert_eq!(run.status, 2, "{expected}: {run:?}");
+    assert!(run.out.starts_with(&expected), "{expected}: {run:?}");
     let run = lint(folder.path(), &["--against", "HEAD", "gone.yaml.yaml"], "");
     let expected = format!("error[unreadable]: was a link at HEAD that leads to no file there: {unknown}\n");
-    assert!(run.status == 2 && run.out.starts_with(&expected), "{expected}: {run:?}");
+    assert_eq!(run.status, 2, "{expected}: {run:?}");
+    assert!(run.out.starts_with(&expected), "{expected}: {run:?}");
 }
 
 #[test]
@@ -272,7 +274,9 @@ fn invalid_revision_is_rejected_with_a_remedy() {
         let expected = format!(
             "--against {revision}: this is no single revision: write one commit, such as origin/main"
         );
-        assert!(run.status == 2 && run.err.contains(&expected) && !run.err.contains("fetch"), "{run:?}");
+        assert_eq!(run.status, 2, "{run:?}");
+        assert!(run.err.contains(&expected), "{run:?}");
+        assert!(!run.err.contains("fetch"), "{run:?}");
     }
     for revision in ["HEAD", "HEAD^{/first}", "@", "HEAD^{}"] {
         let run = lint(folder.path(), &["--against", revision, "a.yaml"], "");
@@ -297,6 +301,7 @@ fn moved_etcd_is_still_an_update() {
     write(folder.path(), "new/main.yaml", etcd("main", "3"));
     write(folder.path(), "new/added.yaml", etcd("added", "3"));
     let run = lint(folder.path(), &["--against", "HEAD", "new"], "");
-    assert!(run.status == 1 && run.out.contains("error[replicas-no-shrink]"), "{run:?}");
+    assert_eq!(run.status, 1, "{run:?}");
+    assert!(run.out.contains("error[replicas-no-shrink]"), "{run:?}");
     assert!(run.out.ends_with("1 error: 2 Etcds (1 update) in 2 files\n"), "{run:?}");
 }

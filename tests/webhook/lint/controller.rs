@@ -16,11 +16,13 @@ fn check(spec: &str, flags: &[&str]) -> Run {
 fn flag_is_named_where_only_etcd_druid_objects() {
     for spec in ["", "labels: {}, backup: {}, etcd: {defragmentationSchedule: 0 2 * * SUN}"] {
         let run = check(spec, &[]);
-        assert!(run.status == 1 && run.out.contains("--with-controller"), "{run:?}");
+        assert_eq!(run.status, 1, "{run:?}");
+        assert!(run.out.contains("--with-controller"), "{run:?}");
         assert_eq!(check(spec, &["--with-controller"]).status, 0, "{spec}");
     }
     let run = check("labels: {}, backup: {}, etcd: {quota: lots}", &[]);
-    assert!(run.status == 1 && !run.out.contains("--with-controller"), "{run:?}");
+    assert_eq!(run.status, 1, "{run:?}");
+    assert!(!run.out.contains("--with-controller"), "{run:?}");
 }
 
 #[test]
@@ -42,7 +44,8 @@ fn slips_in_a_switch_get_its_spelling() {
         ("security: {tls: {}, authentication: }", "authentication: {}"),
     ] {
         let run = check(spec, &["--with-controller"]);
-        assert!(run.status == 1 && run.out.contains(advice), "{run:?}");
+        assert_eq!(run.status, 1, "{run:?}");
+        assert!(run.out.contains(advice), "{run:?}");
     }
 }
 
@@ -57,7 +60,8 @@ fn destructive_changes_fail_with_deny_warnings() {
         ("replaceVolumes: true", "[protection-lowered]", 1),
     ] {
         let run = check(spec, &["--with-controller", &old]);
-        assert!(run.status == status && run.out.contains(warning), "{run:?}");
+        assert_eq!(run.status, status, "{run:?}");
+        assert!(run.out.contains(warning), "{run:?}");
     }
 }
 

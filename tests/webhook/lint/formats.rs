@@ -89,11 +89,14 @@ fn check_result(result: &Value, rules: &[Value]) {
     for location in result["locations"].as_array().expect("locations") {
         let physical = &location["physicalLocation"];
         let uri = physical["artifactLocation"]["uri"].as_str().expect("a URI");
-        assert!(uri.starts_with(MANIFESTS) && uri.is_ascii() && !uri.contains(' '), "{uri}");
+        assert!(uri.starts_with(MANIFESTS), "{uri}");
+        assert!(uri.is_ascii(), "{uri}");
+        assert!(!uri.contains(' '), "{uri}");
         let number = |name: &str| physical["region"][name].as_u64().expect("a number");
         let start = (number("startLine"), number("startColumn"));
         let end = (number("endLine"), number("endColumn"));
-        assert!(start >= (1, 1) && end >= start, "{result}");
+        assert!(start >= (1, 1), "{result}");
+        assert!(end >= start, "{result}");
     }
 }
 

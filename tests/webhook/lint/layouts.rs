@@ -22,7 +22,8 @@ fn leftovers_are_skipped() {
     }
     for arguments in [&["."][..], &["--against=HEAD", "."], &["._etcd.yaml", "etcd.yaml"]] {
         let run = lint(root, arguments, "");
-        assert!(run.out.starts_with("nothing wrong: 1 Etcd") && run.out.ends_with(" in 1 file\n"), "{run:?}");
+        assert!(run.out.starts_with("nothing wrong: 1 Etcd"), "{run:?}");
+        assert!(run.out.ends_with(" in 1 file\n"), "{run:?}");
     }
     assert_eq!(lint(root, &["._etcd.yaml"], "").status, 2);
 }
@@ -32,7 +33,8 @@ fn git_crypt_is_named_as_the_cause() {
     let folder = folder();
     write(folder.path(), "etcd.yaml", b"\0GITCRYPT\0\x9c\x01\xff");
     let run = lint(folder.path(), &["."], "");
-    assert!(run.status == 2 && run.out.contains("`git-crypt unlock`"), "{run:?}");
+    assert_eq!(run.status, 2, "{run:?}");
+    assert!(run.out.contains("`git-crypt unlock`"), "{run:?}");
 }
 
 /// A Git filter replaces git-crypt here: Git stores the file with its header.
@@ -59,7 +61,8 @@ fn helm_templates_are_skipped_from_any_folder() {
         [("chart/templates", "."), ("chart/templates/db", "etcd.yaml"), ("chart/templates/db", "..")]
     {
         let run = lint(&folder.path().join(from), &[path], "");
-        assert!(run.status == 0 && run.out.contains("1 Helm template not validated"), "{run:?}");
+        assert_eq!(run.status, 0, "{run:?}");
+        assert!(run.out.contains("1 Helm template not validated"), "{run:?}");
     }
 }
 
@@ -71,13 +74,15 @@ fn patch_next_to_its_kustomization_is_skipped() {
     write(root, "prod/kustomization.yaml", "patches: [{path: ../patches/disk.yaml}]\n");
     for (from, path) in [(".", "."), (".", "patches/disk.yaml"), ("patches", ".")] {
         let run = lint(&root.join(from), &[path], "");
-        assert!(run.status == 0 && run.out.contains("1 kustomize patch not validated"), "{run:?}");
+        assert_eq!(run.status, 0, "{run:?}");
+        assert!(run.out.contains("1 kustomize patch not validated"), "{run:?}");
     }
     commit_all(root);
     fs::remove_file(root.join("patches/disk.yaml")).unwrap();
     write(root, "prod/kustomization.yaml", "namespace: store\n");
     let run = lint(root, &["--against=HEAD", "--deny=warnings", "."], "");
-    assert!(run.status == 0 && run.out.contains("1 changed kustomization not compared"), "{run:?}");
+    assert_eq!(run.status, 0, "{run:?}");
+    assert!(run.out.contains("1 changed kustomization not compared"), "{run:?}");
 }
 
 #[test]
@@ -101,10 +106,8 @@ fn base_may_lack_what_an_overlay_sets() {
         overlay(rest);
         for path in [".", "base/etcd.yaml"] {
             let run = lint(root, &[path], "");
-            assert!(
-                run.status == 0 && run.out.contains("1 kustomize base partly validated"),
-                "{rest}: {run:?}"
-            );
+            assert_eq!(run.status, 0, "{rest}: {run:?}");
+            assert!(run.out.contains("1 kustomize base partly validated"), "{rest}: {run:?}");
         }
     }
     write(root, "base/etcd.yaml", format!("{base}  storageClass: Fast_SSD\n"));
@@ -130,8 +133,7 @@ fn files_can_be_named_as_for_kubectl() {
 fn former_name_of_a_field_gets_the_present_one() {
     let text = etcd("main", "3").replace("etcd: {}", "etcd: {tls: {tlsCASecretRef: {name: ca}}}");
     let run = lint(folder().path(), &["-"], &text);
-    assert!(
-        run.status == 1 && run.out.contains("write clientUrlTls") && !run.out.contains("remove"),
-        "{run:?}"
-    );
+    assert_eq!(run.status, 1, "{run:?}");
+    assert!(run.out.contains("write clientUrlTls"), "{run:?}");
+    assert!(!run.out.contains("remove"), "{run:?}");
 }

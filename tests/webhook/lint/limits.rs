@@ -16,7 +16,8 @@ fn file_past_a_limit_is_refused_by_name() {
         let folder = folder();
         write(folder.path(), "a.yaml", format!("{}---\n{rest}", etcd("main", "3")));
         let run = lint(folder.path(), &["a.yaml"], "");
-        assert!(run.status == 2 && run.out.contains(said), "{said}: {}", run.out);
+        assert_eq!(run.status, 2, "{said}: {}", run.out);
+        assert!(run.out.contains(said), "{said}: {}", run.out);
     }
 }
 

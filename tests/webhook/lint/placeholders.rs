@@ -227,7 +227,8 @@ fn sops_file_gets_one_warning() {
                 .unwrap();
         let run = lint(folder().path(), &["-"], &format!("{text}---\n{text}"));
         assert_eq!((run.status, run.found()), (0, vec!["warning[variable]"]), "{run:?}");
-        assert!(run.out.contains("lint the output of `sops -d`") && !run.out.contains("remove"), "{run:?}");
+        assert!(run.out.contains("lint the output of `sops -d`"), "{run:?}");
+        assert!(!run.out.contains("remove"), "{run:?}");
         if name == "values" {
             let run = lint(folder().path(), &["-"], &text.replace("shop/main", "../main"));
             assert_eq!(run.found(), ["warning[variable]", "error[backup-store]"]);

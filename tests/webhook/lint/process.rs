@@ -72,9 +72,11 @@ fn nothing_to_lint_is_an_error() {
     write(folder.path(), "full/a.yaml", etcd("a", "-1"));
     let nothing = "error[unreadable]: contains no .yaml, .yml or .json file: nothing to lint\n--> empty\n";
     let run = lint(folder.path(), &["empty"], "");
-    assert!(run.status == 2 && run.out.starts_with(nothing), "{run:?}");
+    assert_eq!(run.status, 2, "{run:?}");
+    assert!(run.out.starts_with(nothing), "{run:?}");
     let run = lint(folder.path(), &["empty", "full"], "");
-    assert!(run.status == 2 && run.out.contains(nothing), "{run:?}");
+    assert_eq!(run.status, 2, "{run:?}");
+    assert!(run.out.contains(nothing), "{run:?}");
     assert!(run.out.contains("error[replicas-range]"), "the rest is validated: {run:?}");
     for stdin in ["", " \n\n"] {
         let run = lint(folder.path(), &["-"], stdin);
@@ -101,7 +103,8 @@ fn broken_and_circular_links_are_reported() {
         assert!(run.out.contains(expected), "{expected}: {}", run.out);
     }
     let run = lint(folder.path(), &["in/link.yaml"], "");
-    assert!(run.status == 2 && run.out.contains("is a link to gone.yaml, which isn't there"), "{run:?}");
+    assert_eq!(run.status, 2, "{run:?}");
+    assert!(run.out.contains("is a link to gone.yaml, which isn't there"), "{run:?}");
 }
 
 #[test]
@@ -115,7 +118,8 @@ fn unknown_id_is_reported_with_the_nearest_one() {
         ),
     ] {
         let run = lint(folder.path(), &[&arguments[..], &["-"]].concat(), "");
-        assert!(run.status == 2 && run.err.contains(expected), "{run:?}");
+        assert_eq!(run.status, 2, "{run:?}");
+        assert!(run.err.contains(expected), "{run:?}");
     }
 }
 
@@ -152,14 +156,12 @@ fn thousands_of_findings_in_one_line_are_shortened() {
         ),
     ] {
         let run = lint(folder.path(), &["--format", format, "a.json"], "");
-        assert!(
-            run.out.contains(expected) && run.out.len() < 2000 * 1500,
-            "{format}: {} bytes",
-            run.out.len()
-        );
+        assert!(run.out.contains(expected), "{format}: {} bytes", run.out.len());
+        assert!(run.out.len() < 2000 * 1500, "{format}: {} bytes", run.out.len());
     }
     let run = lint(folder.path(), &["--rule", "ports", "--skip", "left-out", "a.json"], "");
-    assert!(run.status == 1 && run.out.contains("error[left-out]"), "some may be of any rule: {run:?}");
+    assert_eq!(run.status, 1, "some may be of any rule: {run:?}");
+    assert!(run.out.contains("error[left-out]"), "some may be of any rule: {run:?}");
 }
 
 #[test]
@@ -230,7 +232,9 @@ fn invalid_namespace_is_rejected() {
         (long.as_str(), "write 1 to 63 characters of a-z, 0-9 and -"),
     ] {
         let run = lint(folder.path(), &["-n", name, "a.yaml"], "");
-        assert!(run.status == 2 && run.err.contains("--namespace") && run.err.contains(expected), "{run:?}");
+        assert_eq!(run.status, 2, "{run:?}");
+        assert!(run.err.contains("--namespace"), "{run:?}");
+        assert!(run.err.contains(expected), "{run:?}");
     }
     assert_eq!(lint(folder.path(), &["-n", "kube-system", "a.yaml"], "").status, 0);
 }
@@ -241,7 +245,8 @@ fn review_that_is_not_validated_is_always_reported() {
     let review = "fixtures/wrong-registration/rejected-pods.json";
     for arguments in [&[][..], &["--rule", "ports"], &["--skip", "not-judged"]] {
         let run = lint(&project(), &[arguments, &[review]].concat(), "");
-        assert!(run.status == 1 && run.out.contains("error[not-judged]"), "{arguments:?}: {run:?}");
+        assert_eq!(run.status, 1, "{arguments:?}: {run:?}");
+        assert!(run.out.contains("error[not-judged]"), "{arguments:?}: {run:?}");
         let last = "1 error: no Etcd in 1 file; 1 object not validated\n";
         assert!(run.out.ends_with(last), "{arguments:?}: {}", run.out);
     }
@@ -265,7 +270,8 @@ fn kustomize_patch_is_named_and_not_validated() {
     write(folder.path(), "kustomization.yaml", "patches: [{path: patches/replicas.yaml}]\n");
     for path in [".", "patches/replicas.yaml"] {
         let run = lint(folder.path(), &[path], "");
-        assert!(run.status == 0 && run.out.starts_with("no Etcd in "), "{run:?}");
+        assert_eq!(run.status, 0, "{run:?}");
+        assert!(run.out.starts_with("no Etcd in "), "{run:?}");
         assert!(run.out.contains("1 kustomize patch not validated: lint the result"), "{run:?}");
     }
     write(folder.path(), "kustomization.yaml", "resources: [patches/replicas.yaml]\n");
@@ -279,7 +285,8 @@ fn helm_template_is_named_and_not_validated() {
     write(folder.path(), "chart/templates/etcd.yaml", "{{- if .Values.etcd }}\nkind: Etcd\n{{- end }}\n");
     for path in ["chart", "chart/templates/etcd.yaml"] {
         let run = lint(folder.path(), &[path], "");
-        assert!(run.status == 0 && run.out.starts_with("no Etcd in "), "{run:?}");
+        assert_eq!(run.status, 0, "{run:?}");
+        assert!(run.out.starts_with("no Etcd in "), "{run:?}");
         assert!(run.out.contains("1 Helm template not validated: lint the result"), "{run:?}");
     }
     fs::remove_file(folder.path().join("chart/Chart.yaml")).expect("a file");
@@ -292,11 +299,8 @@ fn mistyped_required_field_is_reported_once() {
     write(folder.path(), "a.yaml", etcd("orders_db", "3").replace("replicas:", "replica:"));
     let run = lint(folder.path(), &["a.yaml"], "");
     assert!(run.out.contains("\"replicas\" is missing: \"replica\" is no field"), "{}", run.out);
-    assert!(
-        run.out.contains("help: write \"replicas\"") && run.out.contains("help: write \"orders-db\""),
-        "{}",
-        run.out
-    );
+    assert!(run.out.contains("help: write \"replicas\""), "{}", run.out);
+    assert!(run.out.contains("help: write \"orders-db\""), "{}", run.out);
     assert!(run.out.ends_with("2 errors: 1 Etcd in 1 file\n"), "{}", run.out);
     write(folder.path(), "b.yaml", etcd("main", "\"3\""));
     let run = lint(folder.path(), &["b.yaml"], "");
@@ -308,11 +312,10 @@ fn value_with_a_variable_is_a_warning() {
     let folder = folder();
     write(folder.path(), "a.yaml", etcd("main", "${REPLICAS}"));
     let run = lint(folder.path(), &["a.yaml"], "");
-    assert!(
-        run.status == 0 && run.out.contains("warning[variable]: ${REPLICAS} isn't replaced yet"),
-        "{run:?}"
-    );
+    assert_eq!(run.status, 0, "{run:?}");
+    assert!(run.out.contains("warning[variable]: ${REPLICAS} isn't replaced yet"), "{run:?}");
     write(folder.path(), "b.yaml", "spec: {replicas: ${REPLICAS}}\n");
     let run = lint(folder.path(), &["b.yaml"], "");
-    assert!(run.status == 2 && run.out.contains("help: this has a variable"), "{run:?}");
+    assert_eq!(run.status, 2, "{run:?}");
+    assert!(run.out.contains("help: this has a variable"), "{run:?}");
 }

@@ -111,7 +111,8 @@ fn every_member_that_leaves_is_named() {
         (joining(&renamed, &ENDPOINTS), "has the peer URL of \"old-2\", which would be removed"),
     ] {
         let run = lint(folder.path(), &["--old", "stored.yaml", "--with-controller", "-"], &new);
-        assert!(run.out.contains(said) && !run.out.contains("no effect"), "{}", run.out);
+        assert!(run.out.contains(said), "{}", run.out);
+        assert!(!run.out.contains("no effect"), "{}", run.out);
     }
 }
 
@@ -160,7 +161,8 @@ fn removed_and_renamed_etcds_fail_with_deny_warnings() {
         findings(&all),
         ["HEAD:apps/removed.yaml etcd-removed", "HEAD:apps/renamed.yaml etcd-removed"]
     );
-    assert!(all.status == 1 && all.out.contains(r#"is renamed to \"other\""#), "{all:?}");
+    assert_eq!(all.status, 1, "{all:?}");
+    assert!(all.out.contains(r#"is renamed to \"other\""#), "{all:?}");
     assert_eq!(run(&["apps/kept.yaml"]).status, 0);
     assert_eq!(run(&["--skip=etcd-removed", "apps"]).status, 0);
     assert_eq!(findings(&run(&["apps"]))[2], "HEAD:apps/moved.yaml etcd-removed");

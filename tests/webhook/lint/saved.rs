@@ -30,7 +30,8 @@ fn value_that_kubectl_would_change_is_named() {
     let text = etcd("main", "3 # für später") + "  annotations: {owner: Müller}\n";
     write(folder.path(), "a.yaml", windows_1252(&text));
     let run = lint(folder.path(), &["a.yaml"], "");
-    assert!(run.out.starts_with("warning[encoding]") && run.out.contains("a.yaml:10:25"), "{run:?}");
+    assert!(run.out.starts_with("warning[encoding]"), "{run:?}");
+    assert!(run.out.contains("a.yaml:10:25"), "{run:?}");
 }
 
 #[test]
@@ -38,9 +39,11 @@ fn etcd_that_a_missing_separator_replaces_is_an_error() {
     let service = "apiVersion: v1\nkind: Service\nmetadata: {name: a}\nspec: {}\n";
     let run = lint(folder().path(), &["-"], &(etcd("main", "3") + service));
     let expected = "error[duplicate-key]: this replaces \"kind: Etcd\" on line 2";
-    assert!(run.status == 1 && run.out.starts_with(expected), "{run:?}");
+    assert_eq!(run.status, 1, "{run:?}");
+    assert!(run.out.starts_with(expected), "{run:?}");
     let run = lint(folder().path(), &["-"], &(etcd("main", "3") + &etcd("other", "3")));
-    assert!(run.status == 1 && run.out.contains(expected), "{run:?}");
+    assert_eq!(run.status, 1, "{run:?}");
+    assert!(run.out.contains(expected), "{run:?}");
     let run = lint(folder().path(), &["-"], &service.repeat(2));
     assert_eq!(run.status, 0, "{run:?}");
 }
@@ -50,14 +53,16 @@ fn aliases_of_a_long_value_are_refused() {
     let aliases = vec!["*long"; 200].join(", ");
     let text = format!("{}  x: &long {}\n  y: [{aliases}]\n", etcd("main", "3"), "x".repeat(100_000));
     let run = lint(folder().path(), &["-"], &text);
-    assert!(run.status == 2 && run.out.contains("aliases repeat more than 16 MiB of text"), "{}", run.status);
+    assert_eq!(run.status, 2, "{}", run.status);
+    assert!(run.out.contains("aliases repeat more than 16 MiB of text"), "{}", run.status);
 }
 
 #[test]
 fn names_of_fields_stay_text() {
     let text = etcd("main", "3") + "  \"\\e[31m[click](https://example.com)\": 1\n";
     let run = lint(folder().path(), &["--format", "github", "-"], &text);
-    assert!(run.out.contains("[31m") && !run.out.contains('\u{1b}'), "{run:?}");
+    assert!(run.out.contains("[31m"), "{run:?}");
+    assert!(!run.out.contains('\u{1b}'), "{run:?}");
     let run = lint(folder().path(), &["--format", "sarif", "-"], &text);
     let log: Value = serde_json::from_str(&run.out).unwrap();
     let message = log["runs"][0]["results"][0]["message"]["text"].as_str().unwrap();

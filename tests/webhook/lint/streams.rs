@@ -51,7 +51,8 @@ fn old_alone_may_have_more_etcds() {
     let run = lint(folder.path(), &["--deny=warnings", "--old=all.yaml", "-"], &placed("shop", "main", "3"));
     assert_eq!((run.status, run.out.as_str()), (0, "nothing wrong: 1 Etcd (1 update) in 1 file\n"));
     let run = lint(folder.path(), &["--complete", "all.yaml"], "");
-    assert!(run.status == 2 && run.err.contains("--old"), "{run:?}");
+    assert_eq!(run.status, 2, "{run:?}");
+    assert!(run.err.contains("--old"), "{run:?}");
 }
 
 #[test]
@@ -62,7 +63,8 @@ fn stream_that_may_be_cut_short_never_passes() {
     assert_eq!((run.status, run.found()), (2, vec!["warning[etcd-removed]", "error[unreadable]"]));
     for pipe in ["--old=-", "--old=/dev/stdin"] {
         let run = lint(folder.path(), &[pipe, "--complete", "a.yaml"], "");
-        assert!(run.status == 2 && run.err.contains("is empty"), "{run:?}");
+        assert_eq!(run.status, 2, "{run:?}");
+        assert!(run.err.contains("is empty"), "{run:?}");
     }
     for run in [compare(&shop, "a: [", &[]), compare("a: [", &shop, &[])] {
         assert_eq!((run.status, run.found()), (2, vec!["error[syntax]"]));
@@ -75,7 +77,8 @@ fn rendered_stream_does_not_show_whether_a_join_is_complete() {
     let old =
         etcd("main", "3").replace("etcd: {}", &format!("etcd: {{bootstrapWithExistingCluster: {block}}}"));
     let run = compare(&old, &etcd("main", "3"), &[]);
-    assert!(run.status == 0 && run.found().contains(&"warning[join-unknown]"), "{run:?}");
+    assert_eq!(run.status, 0, "{run:?}");
+    assert!(run.found().contains(&"warning[join-unknown]"), "{run:?}");
     let stored = old.replace("name: main", "name: main\n  uid: x");
     assert_eq!(compare(&stored, &etcd("main", "3"), &[]).found(), ["error[bootstrap-no-removal]"]);
 }

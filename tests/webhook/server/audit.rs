@@ -57,7 +57,8 @@ async fn only_rejections_are_written_before_the_answer() {
     assert_eq!((&record["stage"], &record["decision"]), (&"validate".into(), &"rejected".into()));
     assert_eq!(record["object"]["name"], "main");
     let time = record["time"].as_str().unwrap();
-    assert!(time.len() == 24 && time.ends_with('Z'), "milliseconds and UTC: {time}");
+    assert_eq!(time.len(), 24, "milliseconds and UTC: {time}");
+    assert!(time.ends_with('Z'), "milliseconds and UTC: {time}");
     assert_eq!(server.metric("etcd_warden_audit_records_written_total").await, 1);
 
     drop(clock);
@@ -230,11 +231,8 @@ async fn every_answered_rejection_survives_kill() {
 async fn enforcement_warn_allows_and_records_violations() {
     let server = serve(&["--enforcement=warn"]);
     let answer = post(server.addresses.https, &server.ca, "/validate", &rejected()).await;
-    assert!(
-        answer.allowed() && answer.body.contains("would be rejected: spec.replicas: "),
-        "{}",
-        answer.body
-    );
+    assert!(answer.allowed(), "{}", answer.body);
+    assert!(answer.body.contains("would be rejected: spec.replicas: "), "{}", answer.body);
     let labels = |decision: &str| {
         format!(
             "etcd_warden_decisions_total{{webhook=\"/validate\",operation=\"CREATE\",resource=\"etcds\",decision=\"{decision}\"}}"

@@ -14,7 +14,8 @@ const BODY_BYTES: usize = 7 * 1024 * 1024;
 /// Checks that a response is plain text, ends in a newline and contains the remedy.
 fn check(answer: &Answer, status: u16, part: &str) {
     assert_eq!(answer.status, status, "{answer:?}");
-    assert!(answer.body.ends_with('\n') && answer.body.contains(part), "{answer:?}");
+    assert!(answer.body.ends_with('\n'), "{answer:?}");
+    assert!(answer.body.contains(part), "{answer:?}");
     assert_eq!(answer.header("content-type"), Some("text/plain; charset=utf-8"));
 }
 

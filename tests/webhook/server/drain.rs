@@ -99,7 +99,8 @@ async fn shutdown_waits_for_first_requests() {
     assert!(!server.done.is_finished());
     for mut client in [shaken, handshake(silent, &server.ca).await] {
         let answer = client.post("/validate", &accepted()).await.unwrap();
-        assert!(answer.allowed() && answer.closes());
+        assert!(answer.allowed());
+        assert!(answer.closes());
     }
     assert!(timeout(SOON, server.done).await.unwrap().unwrap().is_ok());
 }

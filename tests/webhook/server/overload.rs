@@ -38,7 +38,8 @@ async fn long_review_without_a_place_gets_503_in_half_its_time() {
     let mut client = connect(server.addresses.https, &server.ca).await;
     let answer = mutate_for_half_its_time(&server, &mut client, &long("no json".to_owned())).await;
     assert_eq!((answer.status, answer.header("retry-after")), (503, Some("1")));
-    assert!(answer.body.contains("try again") && !answer.closes());
+    assert!(answer.body.contains("try again"));
+    assert!(!answer.closes());
     assert_eq!(client.post("/mutate", "no json").await.unwrap().status, 400, "a short one needs no room");
     assert!(server.metric("etcd_warden_shed_total").await >= 1);
     gate.open();

@@ -90,8 +90,10 @@ async fn draining_server_is_not_ready() {
     assert_eq!(server.metric("etcd_warden_ready").await, 0);
     assert_eq!(server.probe("/livez").await.status, 200);
     let last = client.post("/validate", &accepted()).await.unwrap();
-    assert!(last.allowed() && last.closes());
+    assert!(last.allowed());
+    assert!(last.closes());
     assert!(client.closed().await);
     let new = post(server.addresses.https, &server.ca, "/validate", &accepted()).await;
-    assert!(new.allowed() && new.closes(), "it accepts while it drains");
+    assert!(new.allowed(), "it accepts while it drains");
+    assert!(new.closes(), "it accepts while it drains");
 }

@@ -117,11 +117,8 @@ fn unknown_variable_causes_a_warning() {
     let warnings: Vec<&str> =
         stderr.lines().filter(|line| line.contains("no flag has this variable")).collect();
     assert_eq!(warnings.len(), 1, "{stderr}");
-    assert!(
-        warnings[0].contains("ETCD_WARDEN_ENFORCMENT")
-            && warnings[0].contains("meant=ETCD_WARDEN_ENFORCEMENT"),
-        "{stderr}"
-    );
+    assert!(warnings[0].contains("ETCD_WARDEN_ENFORCMENT"), "{stderr}");
+    assert!(warnings[0].contains("meant=ETCD_WARDEN_ENFORCEMENT"), "{stderr}");
 }
 
 #[test]
@@ -186,6 +183,7 @@ fn version_and_help_succeed() {
     ] {
         let output = run(directory.path(), arguments);
         let stdout = String::from_utf8(output.stdout).unwrap();
-        assert!(output.status.success() && stdout.contains(part), "{stdout}");
+        assert!(output.status.success(), "{stdout}");
+        assert!(stdout.contains(part), "{stdout}");
     }
 }

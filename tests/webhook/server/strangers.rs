@@ -181,7 +181,8 @@ async fn forged_rejection_needs_little_space_in_the_audit_log() {
     let written = server.audit();
     let record: serde_json::Value = serde_json::from_str(written.trim()).unwrap();
     assert!(written.len() < 300 * 1024, "{}", written.len());
-    assert!(record["manifestBytes"].as_u64().unwrap() > 5_000_000 && record["manifest"].is_null());
+    assert!(record["manifestBytes"].as_u64().unwrap() > 5_000_000);
+    assert!(record["manifest"].is_null());
     assert_eq!(record["object"]["hash"].as_str().unwrap().len(), 32);
 }
 

@@ -155,7 +155,8 @@ mod tests {
     #[track_caller]
     fn check(third: Sample, verdict: Verdict, words: &str) {
         let found = decide(&[sample(1, 7, -1, 56), sample(2, 7, 0, 56), third]);
-        assert!(found.verdict == verdict && found.message.contains(words), "{found:?}");
+        assert_eq!(found.verdict, verdict, "{found:?}");
+        assert!(found.message.contains(words), "{found:?}");
     }
 
     #[test]

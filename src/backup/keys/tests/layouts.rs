@@ -121,10 +121,8 @@ fn copy_of_a_cluster_lends_no_owner_key_or_deletion() {
     ];
     let filter = Filter { planes: vec!["a/".to_owned()], ..shop() };
     let lines = undo(&[&own[..], &other].concat(), &other, &filter);
-    assert!(
-        lines[0].contains("was already gone") && lines[1].ends_with("--api-server-key vault"),
-        "{lines:?}"
-    );
+    assert!(lines[0].contains("was already gone"), "{lines:?}");
+    assert!(lines[1].ends_with("--api-server-key vault"), "{lines:?}");
     assert_eq!(undo(&[&own[..], &other].concat(), &own, &filter), [""; 0]);
 }
 
@@ -205,7 +203,8 @@ fn each_workspace_of_kcp_is_a_control_plane() {
         keeping(0, &kind("ns"))[0].contains("logicalclusters/customresources/one/cluster, which is missing")
     );
     let whole = undo(&from, &[], &Filter { planes: vec!["/registry@one".to_owned()], ..Filter::default() });
-    assert!(whole.len() == 8 && whole[0].ends_with("one/cluster"), "{whole:?}");
+    assert_eq!(whole.len(), 8, "{whole:?}");
+    assert!(whole[0].ends_with("one/cluster"), "{whole:?}");
 }
 
 #[test]
@@ -220,7 +219,8 @@ fn object_in_an_unknown_place_is_named_and_refused() {
         sealed("/elsewhere/things/shop/web"),
     ] {
         let lines = undo(&[namespace.clone(), stray], std::slice::from_ref(&namespace), &shop());
-        assert!(lines.len() == 1 && lines[0].contains("to which control plane it belongs"), "{lines:?}");
+        assert_eq!(lines.len(), 1, "{lines:?}");
+        assert!(lines[0].contains("to which control plane it belongs"), "{lines:?}");
     }
 }
 

@@ -90,10 +90,8 @@ fn refuses(from: &[(Vec<u8>, Version)], live: &[(Vec<u8>, Version)], words: &str
     let namespace = [plain("namespaces/shop")];
     let lines =
         planned(&[&namespace, from].concat(), &[&namespace, live].concat(), &shop(), &Options::default());
-    assert!(
-        lines.iter().all(|line| line.contains(": ")) && lines.iter().any(|line| line.contains(words)),
-        "{lines:#?}"
-    );
+    assert!(lines.iter().all(|line| line.contains(": ")), "{lines:#?}");
+    assert!(lines.iter().any(|line| line.contains(words)), "{lines:#?}");
 }
 
 #[test]

@@ -79,10 +79,9 @@ fn failed_check_changes_nothing() {
     ];
     for (change, expected) in cases {
         let Next { state, message, writes } = decide(change).unwrap();
-        assert!(
-            state == State::ChecksFailed && message.contains(expected) && writes.is_empty(),
-            "{expected}: {message}"
-        );
+        assert_eq!(state, State::ChecksFailed, "{expected}: {message}");
+        assert!(message.contains(expected), "{expected}: {message}");
+        assert!(writes.is_empty(), "{expected}: {message}");
     }
 }
 
@@ -91,10 +90,8 @@ fn etcd_of_druid_loses_the_finalizer_of_an_earlier_release() {
     let next =
         decide(|etcd, _| (etcd.annotations, etcd.finalizers) = ([].into(), vec![LEAVE_FINALIZER.into()]))
             .unwrap();
-    assert!(
-        next.state == State::ManagedByDruid && matches!(next.writes[..], [Write::RemoveFinalizer]),
-        "{next:?}"
-    );
+    assert_eq!(next.state, State::ManagedByDruid, "{next:?}");
+    assert!(matches!(next.writes[..], [Write::RemoveFinalizer]), "{next:?}");
     assert!(
         decide(|_, all| all.objects.clear()).is_none(),
         "a restored manifest without objects is a new Etcd"

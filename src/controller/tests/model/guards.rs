@@ -90,7 +90,8 @@ fn without_a_safeguard_of_the_controller_a_promise_is_broken() {
                         run.world.borrow_mut().upkeep.source_differs = true;
                         run.finish().borrow().violations.iter().any(|found| found.contains("lack keys"))
                     };
-                    assert!(loses_keys(guard.into()) && !loses_keys(""));
+                    assert!(loses_keys(guard.into()));
+                    assert!(!loses_keys(""));
                 }
             }
             Safeguard::NeededWritesOnly => {

@@ -441,12 +441,8 @@ fn two_lost_disks_of_five_are_replaced() {
     run.end_of_pods();
     let is_settled = settle(&mut run);
     let world = run.world.borrow();
-    assert!(
-        is_settled && world.violations.is_empty(),
-        "{:?}\n{}",
-        world.violations,
-        world.history.join("\n")
-    );
+    assert!(is_settled, "{:?}\n{}", world.violations, world.history.join("\n"));
+    assert!(world.violations.is_empty(), "{:?}\n{}", world.violations, world.history.join("\n"));
     assert_eq!(world.sites[0].etcd.status.ready, Some(true));
 }
 

@@ -166,5 +166,8 @@ fn every_accepted_etcd_runs() {
         members.len()
     );
     assert!(failures.is_empty(), "{} fail:\n{}", failures.len(), Vec::from_iter(failures.clone()).join("\n"));
-    assert!(accepted > 500 && rejected > 500 && members.len() > 50 && jobs > 50);
+    assert!(accepted > 500);
+    assert!(rejected > 500);
+    assert!(members.len() > 50);
+    assert!(jobs > 50);
 }

@@ -62,7 +62,8 @@ fn encrypted_control_planes_in_one_etcd_are_told_apart() {
     let (asked, misspelt) = (undo(""), undo("--control-plane /registry/tenant"));
     for output in [asked, misspelt] {
         let has_choices = output.stderr.contains("/registry or /registry/tenant.example");
-        assert!(has_choices && output.status.code() == Some(1), "{output:?}");
+        assert!(has_choices, "{output:?}");
+        assert_eq!(output.status.code(), Some(1), "{output:?}");
     }
     let refused = undo("--control-plane registry/tenant.example");
     assert!(refused.stdout.contains(&format!("add --api-server-key {KEY}\n")), "{refused:?}");

@@ -115,11 +115,8 @@ fn a_deleted_namespace_returns_and_later_writes_stay() {
         let undo =
             |index: u64| backup(&format!("undo main --from before:{index} --in-namespace store --yes"));
         let early = undo(index);
-        assert!(
-            early.stdout.contains("is being deleted: run this again")
-                && early.stdout.contains("0 keys to write"),
-            "{early:?}"
-        );
+        assert!(early.stdout.contains("is being deleted: run this again"), "{early:?}");
+        assert!(early.stdout.contains("0 keys to write"), "{early:?}");
         for name in ["held", "leaving"] {
             kubectl(&format!(
                 r#"patch configmap {name} -n store --type=merge -p {{"metadata":{{"finalizers":null}}}}"#
@@ -136,11 +133,8 @@ fn a_deleted_namespace_returns_and_later_writes_stay() {
         );
         let diff =
             backup(&format!("diff main --from before:{index} --in-namespace store --kind secret")).ok();
-        assert!(
-            diff.contains("deleted  Secret  /registry/secrets/store/password\n")
-                && diff.contains("1 deleted, 0 changed"),
-            "{diff}"
-        );
+        assert!(diff.contains("deleted  Secret  /registry/secrets/store/password\n"), "{diff}");
+        assert!(diff.contains("1 deleted, 0 changed"), "{diff}");
 
         let plan = undo(index).ok();
         println!("{plan}");
@@ -154,5 +148,6 @@ fn a_deleted_namespace_returns_and_later_writes_stay() {
     assert_eq!(kubectl("get secret password -n store -o jsonpath={.data.it}").ok(), "aGlkZGVu");
     assert!(has_pod());
     let listed = kubectl("get configmaps -o name").ok();
-    assert!(written > 20 && listed.matches("/later-").count() == written, "{written}: {listed}");
+    assert!(written > 20, "{written}: {listed}");
+    assert_eq!(listed.matches("/later-").count(), written, "{written}: {listed}");
 }

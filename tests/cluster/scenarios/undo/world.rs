@@ -117,7 +117,8 @@ impl World<'_> {
         );
         eventually(SOON, "it is created", || {
             let answer = self.plane.api.post(&path, &object);
-            assert!(answer.code != 422 && answer.code != 400, "{}", answer.body);
+            assert_ne!(answer.code, 422, "{}", answer.body);
+            assert_ne!(answer.code, 400, "{}", answer.body);
             if answer.is_ok() { Ok(answer.body) } else { Err(answer.body.to_string()) }
         })
     }
