@@ -7,6 +7,7 @@ fn main() {
     println!("cargo:rerun-if-changed=build.rs");
     println!("cargo:rerun-if-env-changed=ETCD_WARDEN_COMMIT");
     let version = env!("CARGO_PKG_VERSION");
+
     // A development build names no commit, or each commit would compile it again.
     let is_release = std::env::var("PROFILE").is_ok_and(|profile| profile == "release");
     let commit = if is_release { given().or_else(checked_out) } else { given() };
@@ -14,6 +15,7 @@ fn main() {
         Some(commit) => format!("{version} ({commit})"),
         None => version.to_owned(),
     };
+
     println!("cargo:rustc-env=VERSION_WITH_COMMIT={version}");
     if links_glibc_statically() {
         println!("cargo:rerun-if-changed=src/static_nss.c");
@@ -42,6 +44,7 @@ fn checked_out() -> Option<String> {
     if Path::new(&top).canonicalize().ok()? != here {
         return None;
     }
+
     // Both change with each commit and each checkout; the second is absent where Git keeps no log.
     for file in ["HEAD", "logs/HEAD"] {
         let file = git(&["rev-parse", "--git-path", file])?;
@@ -49,6 +52,7 @@ fn checked_out() -> Option<String> {
             println!("cargo:rerun-if-changed={file}");
         }
     }
+
     // A fixed length: what Git finds short enough depends on how much a clone holds.
     git(&["rev-parse", "HEAD"])?.get(..12).map(str::to_owned)
 }

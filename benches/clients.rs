@@ -66,10 +66,12 @@ fn run(installed: &Installed) -> bool {
             (scheme, Clients::start(etcd.shop, "main", scheme, members), etcd)
         },
     );
+
     let baseline = Some(by_hand(&installed.namespace()));
     let once = |(scheme, clients, etcd): &(&str, Clients, Etcd<'_>), change: &str| {
         measure(etcd.shop, clients, [scheme, change], baseline, || maintain(etcd, change)).1
     };
+
     let mut is_met = true;
     for change in changes.split(',').filter(|change| *change != "defragment") {
         is_met &= std::thread::scope(|threads| {
@@ -81,6 +83,7 @@ fn run(installed: &Installed) -> bool {
             sleep(REST);
         }
     }
+
     // This needs the machine to itself, and its memory.
     for lane in lanes.iter().filter(|_| changes.contains("defragment")) {
         lane.1.fragment(&lane.2, setting("MEGABYTES", "1000").parse().unwrap());
@@ -103,6 +106,7 @@ fn measure(
     work();
     let seconds = began.elapsed().as_secs();
     sleep(AFTERMATH);
+
     let [service, names] = clients.take_notes();
     let (failed, lost) =
         (service.failed.len().max(names.failed.len()), service.lost.len() + names.lost.len());
@@ -111,6 +115,7 @@ fn measure(
     println!(
         "| {scheme} | {change} | {seconds} | {failed} | {pause:.2} | {ratio:.1} | {lost} | {elections} |"
     );
+
     let is_met = failed <= usize::from(elections > 0) && lost == 0 && ratio <= RATIO_MAX;
     if !is_met {
         let log = shop.kubectl(&["logs", "clients", &format!("--since={}s", began.elapsed().as_secs())]).ok();
@@ -130,6 +135,7 @@ fn by_hand(shop: &Namespace<'_>) -> f64 {
             .replace("command: [etcd]", careful),
     );
     shop.rolled_out("statefulset/etcd");
+
     let etcd = Etcd::named(shop, "etcd");
     let clients = Clients::start(shop, "etcd", "http", 3);
     etcd.lead(0, &[1, 2].map(|ordinal| etcd.client_url(ordinal)));

@@ -34,6 +34,7 @@ enum Tree<'a> {
 impl<'de> Deserialize<'de> for Tree<'de> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         struct Builder;
+
         impl<'de> Visitor<'de> for Builder {
             type Value = Tree<'de>;
             fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -91,6 +92,7 @@ fn main() {
             &|| drop(black_box(serde_json::from_slice::<Tree<'_>>(black_box(body)).unwrap())),
             &|| assert!(serde_json::from_slice::<IgnoredAny>(black_box(body)).is_ok()),
         ]);
+
         let ratio = decide.div_duration_f64(parse);
         println!(
             "{name}: decide {decide:.1?}, parse {parse:.1?}, skip {skip:.1?}; decide ÷ parse {ratio:.2}"

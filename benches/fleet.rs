@@ -61,6 +61,7 @@ fn main() {
     let all: Vec<Figures> = sizes.split(',').map(|size| measure(size.parse().unwrap())).collect();
     let ratio = all[all.len() - 1].cpu_seconds_per_etcd / all[0].cpu_seconds_per_etcd;
     println!("CPU per Etcd, largest ÷ smallest: {ratio:.2}");
+
     let is_met = |it: &Figures| {
         it.mebibytes <= MEMORY_MAX && it.idle_rate <= RATE_MAX && it.noticed_after <= NOTICED_WITHIN
     };
@@ -75,6 +76,7 @@ fn start_bed(folder: &Path) -> (Bed, String) {
         "rules": [{"level": "Metadata", "users": [format!("system:serviceaccount:default:{USER}")]}],
     });
     std::fs::write(folder.join("policy.json"), policy.to_string()).unwrap();
+
     let apiserver_flags = vec![
         // Each Etcd takes an address for its client Service.
         "--service-cluster-ip-range=10.128.0.0/16".to_owned(),
@@ -82,6 +84,7 @@ fn start_bed(folder: &Path) -> (Bed, String) {
         format!("--audit-log-path={}/requests.log", folder.display()),
         "--audit-log-maxsize=10000".to_owned(),
     ];
+
     let bed = Bed::with_options(&Options { control_plane: true, apiserver_flags, ..Options::default() });
     bed.kubectl(&["apply", "--kustomize", &manifests("crd")]).ok();
     eventually(SOON, "Etcds are served", || bed.kubectl(&["get", "etcds,etcdopstasks"]).attempt());
@@ -94,10 +97,12 @@ fn start_bed(folder: &Path) -> (Bed, String) {
         &format!("--serviceaccount=default:{USER}"),
     ])
     .ok();
+
     let token = bed.kubectl(&["create", "token", USER, "--duration=10h"]).ok();
     let mut config: Value =
         serde_json::from_str(&bed.kubectl(&["config", "view", "--flatten", "--output=json"]).ok()).unwrap();
     config["users"][0]["user"] = json!({"token": token.trim()});
+
     let path = format!("{}/kubeconfig", folder.display());
     std::fs::write(&path, config.to_string()).unwrap();
     (bed, path)
@@ -131,6 +136,7 @@ fn measure_idle(bed: &Bed, count: u32, controller: &Process, folder: &Path) -> f
     let began = Instant::now();
     for_all(bed, count, &[renew]);
     std::thread::sleep(IDLE.saturating_sub(began.elapsed()));
+
     let took = began.elapsed();
     let mut requests = BTreeMap::<String, u32>::new();
     for line in std::fs::read_to_string(&log).unwrap()[offset..].lines() {
@@ -140,6 +146,7 @@ fn measure_idle(bed: &Bed, count: u32, controller: &Process, folder: &Path) -> f
             .entry(format!("{} {}", entry["verb"], entry["objectRef"]["resource"]).replace('"', ""))
             .or_default() += 1;
     }
+
     assert!(requests.contains_key("update leases"), "the audit log misses the controller");
     let rate = f64::from(requests.values().sum::<u32>()) / took.as_secs_f64();
     let cpu = cpu_seconds(controller) - cpu_before;
@@ -267,6 +274,7 @@ fn start_pods(api: &Api, name: &str) {
         &json!({"status": {"observedGeneration": 1, "updateRevision": "first", "replicas": 3}}),
     )
     .ok();
+
     for pod in (0..3).map(|ordinal| format!("{name}-{ordinal}")) {
         let (mut claim, mut whole) =
             (set["spec"]["volumeClaimTemplates"][0].clone(), set["spec"]["template"].clone());
@@ -276,11 +284,13 @@ fn start_pods(api: &Api, name: &str) {
         whole["metadata"]["name"] = pod.as_str().into();
         whole["metadata"]["labels"]["controller-revision-hash"] = "first".into();
         whole["metadata"]["ownerReferences"] = json!([{"apiVersion": "apps/v1", "kind": "StatefulSet", "name": name, "uid": set["metadata"]["uid"], "controller": true}]);
+
         let volume = json!({"name": name, "persistentVolumeClaim": {"claimName": claim["metadata"]["name"]}});
         whole["spec"]["volumes"].as_array_mut().unwrap().push(volume);
         api.post(&format!("{CORE}/pods"), &whole).ok();
         let waiting =
             json!({"why": "AwaitingBootstrap", "message": "waits for its permit", "since": STARTED});
+
         report(
             api,
             &pod,
@@ -299,6 +309,7 @@ fn form(api: &Api, name: &str) {
         )
         .ok()
     });
+
     let (etcd, cluster) = (json!(permit.token.split('/').next()), permit.cluster());
     let members = pods.each_ref().map(|pod| json!({"id": permit.member(pod), "name": pod}));
     for (pod, role) in pods.iter().zip(["leader", "voter", "voter"]) {
@@ -330,10 +341,12 @@ fn answer_request(api: &Api, name: &str) -> bool {
     let pod = api.get(&format!("{CORE}/pods/{name}-0")).body;
     let annotations = &pod["metadata"]["annotations"];
     let Some(request) = annotations[TASK_REQUEST].as_str() else { return false };
+
     let request: Value = serde_json::from_str(request).unwrap();
     if annotations[MEMBER_REPORT].as_str().unwrap().contains(request["occasion"].as_str().unwrap()) {
         return true;
     }
+
     change_reports(api, name, |report, annotations| {
         let logins = json!({"revision": request["task"]["syncUsers"]["revision"], "authRevision": 10});
         report["security"] = json!({"authentication": "enabled", "logins": logins});

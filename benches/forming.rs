@@ -48,9 +48,11 @@ fn main() {
     // The images' first start is nobody's.
     plain(&installed.namespace());
     by_etcd(&installed.namespace(), spec);
+
     if let Ok(count) = std::env::var("ALONE") {
         return spread(&installed, count.parse().unwrap());
     }
+
     let mut protected = Vec::new();
     let mut runs: Vec<(f64, f64)> = (1..=RUNS)
         .map(|run| {
@@ -64,11 +66,13 @@ fn main() {
             (etcd.healthy / plain.healthy, plain.healthy.mul_add(-RATIO_MAX, etcd.healthy))
         })
         .collect();
+
     runs.sort_by(|one, other| one.0.total_cmp(&other.0));
     let (ratio, beyond) = runs[RUNS / 2];
     println!("median: Etcd ÷ StatefulSet {ratio:.2}; beyond {RATIO_MAX} × StatefulSet: {beyond:.1} s");
     protected.sort_by(f64::total_cmp);
     println!("median: secure ÷ plain {:.2}", protected[RUNS / 2]);
+
     assert!(protected[RUNS / 2] <= RATIO_MAX, "TLS and authentication take too long");
     assert!(beyond <= WORD_MAX, "that is more than the {WORD_MAX} s that the word may take");
 }
@@ -81,6 +85,7 @@ fn spread(installed: &Installed, count: usize) {
     };
     let mut seconds: Vec<f64> = (1..=count).map(once).collect();
     seconds.sort_by(f64::total_cmp);
+
     let (median, slowest) = (seconds[count / 2], seconds[count - 1]);
     println!("median {median:.1} s; slowest ÷ median {:.2}", slowest / median);
     assert!(slowest <= SPREAD_MAX * median, "a cluster has formed slowly");
@@ -111,6 +116,7 @@ fn by_etcd(shop: &Namespace<'_>, spec: fn(u32, &str) -> Value) -> (Times, f64) {
     let etcd = Etcd::create(shop, "main", &spec(3, IMAGE_3_6));
     let times = measured(shop);
     etcd.until_ready();
+
     let ready = began.elapsed().as_secs_f64();
     etcd.delete();
     etcd.until_gone();
@@ -124,6 +130,7 @@ fn plain(shop: &Namespace<'_>) -> Times {
     });
     shop.apply(&service.to_string());
     shop.apply(&stateful_set().to_string());
+
     let times = measured(shop);
     shop.kubectl(&["delete", "statefulset", "main", "--cascade=foreground"]).ok();
     times
@@ -139,6 +146,7 @@ fn stateful_set() -> Value {
          --initial-cluster={}",
         all.join(",")
     );
+
     json!({
         "apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": "main"},
         "spec": {

@@ -62,6 +62,7 @@ fn main() {
     if std::env::args().any(|argument| argument == "cold") {
         return runtime.block_on(cold::measure(&binary));
     }
+
     let mut ratios = Vec::new();
     for run in 1..=RUNS {
         let by_hand = runtime.block_on(async { by_hand(&mut beside_sources(&binary).await).await });
@@ -70,6 +71,7 @@ fn main() {
         println!("run {run}: by hand {}, by agents {}: {ratio:.2}", shown(&by_hand), shown(&by_agents));
         ratios.push(ratio);
     }
+
     ratios.sort_by(f64::total_cmp);
     println!("median: {:.2}", ratios[RUNS / 2]);
 }
@@ -96,6 +98,7 @@ async fn by_agents(shop: &mut Shop) -> Times {
     for ordinal in 0..3 {
         shop.start(ordinal);
     }
+
     let shop = &*shop;
     join_all((0..3).map(|ordinal| async move {
         shop.until_voter(ordinal).await;
@@ -115,6 +118,7 @@ async fn by_hand(shop: &mut Shop) -> Times {
         repeat(shop, &shop.client_url(ordinal), &["get", "before"]);
         times.push(began.elapsed());
     }
+
     times
 }
 
@@ -176,6 +180,7 @@ async fn caught_up(shop: &Shop, ordinal: u32) -> String {
             (None, _) => held = None,
             (Some(_), Some(_)) => {}
         }
+
         assert!(Instant::now() < deadline, "main-{ordinal} never caught up");
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
@@ -194,6 +199,7 @@ fn in_step(shop: &Shop, ordinal: u32) -> Option<String> {
         .iter()
         .map(|entry| &entry["Status"])
         .find(|status| status["header"]["member_id"] == leader)?;
+
     let applied = |status: &Value| status["raftAppliedIndex"].as_u64();
     let behind = applied(leads)?.saturating_sub(applied(learner)?);
     (behind <= BEHIND_MAX && leads["raftTerm"] == learner["raftTerm"]).then(|| format!("{own:x}"))

@@ -71,6 +71,7 @@ fn main() {
         let validated = texts.iter().map(|text| lint.text(Source::new("x.yaml", text.as_str()), &stored));
         assert!(validated.map(|linted| linted.report.findings.len()).sum::<usize>() >= MANIFESTS / 10);
     };
+
     let parse = || {
         let events = texts.iter().map(|text| Parser::new_from_str(text).flatten().count());
         assert!(events.sum::<usize>() > 100 * MANIFESTS);

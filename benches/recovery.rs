@@ -53,9 +53,11 @@ fn measure(installed: &Installed) -> (Duration, Duration) {
     main.until_ready();
     (0..2).for_each(|ordinal| Volume::for_member(&main, ordinal).empty());
     shop.kubectl(&["delete", "pods", "main-0", "main-1"]).ok();
+
     for pod in ["main-0", "main-1"] {
         main.until("Ready", "False", &format!("pod {pod} is empty"));
     }
+
     let requested = Instant::now();
     Output::run(&mut main.program(&["recover", "main", "--yes", "--no-wait", "--namespace", &shop.name]), "")
         .ok();

@@ -55,6 +55,7 @@ impl Validator for Constant {
         if self.parses {
             std::hint::black_box(serde_json::from_slice::<serde_json::Value>(review)?);
         }
+
         let body = br#"{"apiVersion":"admission.k8s.io/v1","kind":"AdmissionReview","response":{"uid":"705ab4f5-6393-11e8-b7cc-42010a800002","allowed":true}}"#;
         let facts = admission::Facts {
             stage: Stage::Validate,
@@ -138,6 +139,7 @@ async fn serve_constant(parses: bool) {
     let server = support::start(|config| {
         config.validate = Arc::new(Constant { parses });
         config.audit = None;
+
         // The clients trust the CA of the other servers.
         let directory = std::env::current_dir().unwrap();
         config.tls.source = etcd_warden::server::Source::Files {
@@ -154,6 +156,7 @@ fn peer(directory: &Path) -> Server {
     let program = directory.join("peer");
     let built = Command::new("go").arg("build").arg("-o").arg(&program).current_dir(sources).status();
     assert!(built.expect("Go is installed").success());
+
     let mut command = Command::new(program);
     command.current_dir(directory).args(["-cert", "certs/tls.crt", "-key", "certs/tls.key"]);
     Server::start("controller-runtime", &mut command)
@@ -174,10 +177,12 @@ async fn main() {
     }) {
         return serve_constant(parses).await;
     }
+
     // `cargo test --benches` only wants to know that it builds.
     if !arguments.iter().any(|argument| argument == "--bench") {
         return;
     }
+
     let directory = tempfile::tempdir().unwrap();
     let at = directory.path();
     let own = |name: &str, program: &Path, arguments: &[&str]| {
@@ -189,10 +194,12 @@ async fn main() {
             process: std::mem::replace(&mut process.child, placeholder),
         }
     };
+
     let without_rules =
         |name, argument| Server::start(name, Command::new(&arguments[0]).arg(argument).current_dir(at));
     let others = std::env::var_os("PROGRAMS");
     let programs = others.clone().unwrap_or_else(|| env!("CARGO_BIN_EXE_etcd-warden").into());
+
     let mut servers = Vec::new();
     for program in std::env::split_paths(&programs) {
         for flags in [&[][..], &["--controller-user", "controller"]] {
@@ -204,9 +211,11 @@ async fn main() {
             ));
         }
     }
+
     if others.is_none() {
         servers.extend([without_rules("parsing, no rules", PARSES), without_rules("no rules", CONSTANT)]);
     }
+
     servers.push(peer(at));
     compare(&servers, &at.join("certs/ca.crt")).await;
 }
@@ -226,6 +235,7 @@ async fn compare(servers: &[Server], ca: &Path) {
             }
         }
     }
+
     // The first round warms up.
     let cost = |row: usize, column: usize| median(costs[row][column][1..].to_vec());
     let peak = |sizes: &[f64]| sizes.iter().copied().fold(0.0, f64::max);
@@ -236,6 +246,7 @@ async fn compare(servers: &[Server], ca: &Path) {
         "CPU time of a review",
         names.join(" ")
     );
+
     for (row, server) in servers.iter().enumerate() {
         let cell =
             |column| format!("{:5.0} µs × {:.3}", cost(row, column), cost(row, column) / cost(peer, column));

@@ -48,12 +48,14 @@ async fn main() {
     if !std::env::args().any(|argument| argument == "--bench") {
         return;
     }
+
     let reviews: usize = std::env::var("REVIEWS").map_or(1_000_000, |text| text.parse().unwrap());
     let directory = tempfile::tempdir().unwrap();
     let server = spawn(directory.path(), &["--audit-log", "audit.log", "--audit-max-size", "8Mi"]);
     let pid = server.child.id();
     let at_rest = resident(pid);
     load(server.https, &server.ca, reviews / 10).await;
+
     let after_a_tenth = resident(pid);
     let started = Instant::now();
     load(server.https, &server.ca, reviews - reviews / 10).await;
@@ -62,6 +64,7 @@ async fn main() {
     let at_the_end = resident(pid);
     println!("{reviews} reviews, {rate:.0} a second");
     println!("resident: {at_rest} kB at rest, {after_a_tenth} kB after a tenth, {at_the_end} kB at the end");
+
     #[allow(clippy::cast_precision_loss, reason = "a figure to be read")]
     let growth = at_the_end as f64 / after_a_tenth as f64;
     println!("end ÷ tenth: {growth:.2}");

@@ -50,10 +50,12 @@ async fn measure(https: SocketAddr, tls: &Arc<ClientConfig>, time: Duration) {
     };
     let kept: Vec<_> = (0..KEPT).map(|_| send(Duration::from_millis(10), false)).collect();
     let new = send(Duration::from_millis(100), true);
+
     let mut all = Seen::default();
     for task in kept {
         all.add(task.await.unwrap());
     }
+
     for (what, mut seen) in [("kept connections", all), ("new connections ", new.await.unwrap())] {
         let [half, most, longest] = [500, 990, 1000].map(|part| seen.within(part));
         let (answered, lost) = (seen.answered(), seen.lost);
@@ -82,6 +84,7 @@ fn strangers(https: SocketAddr, tls: &Arc<ClientConfig>, connections: usize) -> 
         .enable_all()
         .build()
         .unwrap();
+
     for number in 0..connections {
         let tls = Arc::clone(tls);
         strangers.spawn(async move {
@@ -91,6 +94,7 @@ fn strangers(https: SocketAddr, tls: &Arc<ClientConfig>, connections: usize) -> 
             stranger(number, https, tls, PAUSE).await;
         });
     }
+
     strangers
 }
 
@@ -99,6 +103,7 @@ fn main() {
     if !std::env::args().any(|argument| argument == "--bench") {
         return;
     }
+
     let limit = getrlimit(Resource::Nofile);
     setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, maximum: limit.maximum }).unwrap();
     let (connections, time) =
@@ -112,11 +117,13 @@ fn main() {
     good.block_on(measure(server.https, &tls, Duration::from_secs(1)));
     println!("without strangers ({})", resident(server.child.id()));
     good.block_on(measure(server.https, &tls, time));
+
     let strangers = strangers(server.https, &tls, connections);
     std::thread::sleep(PAUSE + Duration::from_secs(2));
     println!("with {connections} connections of strangers ({})", resident(server.child.id()));
     good.block_on(measure(server.https, &tls, time));
     println!("afterwards: {}", resident(server.child.id()));
+
     let metrics = good.block_on(plain(server.probes, "/metrics")).body;
     for line in metrics.lines().filter(|line| line.starts_with("etcd_warden_connections")) {
         println!("  {line}");

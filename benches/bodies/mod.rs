@@ -25,6 +25,7 @@ fn with_managed_fields(mut object: Value, bytes: usize) -> Value {
         });
         object["metadata"]["managedFields"].as_array_mut().unwrap().push(entry);
     }
+
     object
 }
 
@@ -39,6 +40,7 @@ fn ten_members() -> Value {
             json!({"name": format!("source-{i}"), "peerUrls": urls})
         })
         .collect();
+
     let endpoints: Vec<String> =
         (0..10).map(|i| format!("http://source-{i}.source-peer.old.svc:2379")).collect();
     object["spec"]["etcd"]["bootstrapWithExistingCluster"] =

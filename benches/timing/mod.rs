@@ -19,5 +19,6 @@ pub(crate) fn median_times<const N: usize>(functions: [&dyn Fn(); N]) -> [Durati
             times[round] = start.elapsed() / calls;
         }
     }
+
     times.map(|mut times| *times.select_nth_unstable(ROUNDS / 2).1)
 }

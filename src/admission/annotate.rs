@@ -16,14 +16,17 @@ pub(super) fn annotate(
     let all = PointerBuf::from_tokens(["metadata", "annotations"]);
     let own = all.with_trailing_token(name);
     let had_others = annotations.is_set();
+
     if annotations.is_absent() && wanted.is_some() {
         *annotations = Field::Set(StringMap::default());
     }
+
     let entries = &mut annotations.get_mut()?.0;
     let former = entries.iter().position(|(key, _)| key == name).map(|at| entries.remove(at));
     let Some(text) = wanted else {
         return former.map(|_| PatchOperation::Remove(RemoveOperation { path: own }));
     };
+
     entries.push((name.into(), Field::Set(Text(text.clone().into()))));
     let add = if had_others {
         AddOperation { path: own, value: json!(text) }

@@ -211,6 +211,7 @@ fn causes<'a>(violations: &'a [PrintedViolation<'_>], more: usize) -> Vec<Cause<
         room = left;
         causes.push(Cause { reason: cause.name(), message: message.into(), field });
     }
+
     let left_out = rejecting.count() - causes.len() + more;
     if left_out > 0 {
         let message = format!("{left_out} more violations found no room in this answer; fix these first");
@@ -235,6 +236,7 @@ fn summary(Details { name, group, kind, causes, .. }: &Details<'_>) -> String {
         field => [field, message].join(": "),
     };
     let lines = causes.iter().map(line).collect::<Vec<_>>().join(", ");
+
     if causes.len() == 1 {
         format!("{kind}.{group} \"{name}\" is invalid: {lines}")
     } else {
@@ -246,21 +248,25 @@ fn summary(Details { name, group, kind, causes, .. }: &Details<'_>) -> String {
 fn fit_warnings(warnings: &[Warning], hint: Option<String>) -> Vec<Cow<'_, str>> {
     // Room for "1000000 more warnings found no room [more-warnings]", with a reserve.
     const LAST: usize = 80;
+
     let hint_length = hint.as_ref().map_or(0, |hint| hint.chars().count());
     let max = WARNINGS_MAX.saturating_sub(hint_length);
     let total: usize = warnings.iter().map(|warning| warning.text.chars().count()).sum();
     let mut room = if total <= max { max } else { max.saturating_sub(LAST) };
+
     let mut texts = Vec::new();
     for warning in warnings {
         let Some(left) = room.checked_sub(warning.text.chars().count()) else { break };
         room = left;
         texts.push(Cow::from(&warning.text));
     }
+
     let left_out = warnings.len() - texts.len();
     if left_out > 0 {
         let last = Warning::new(MORE_WARNINGS, format_args!("{left_out} more warnings found no room"));
         texts.push(last.text.into());
     }
+
     texts.extend(hint.map(Cow::from));
     texts
 }

@@ -41,6 +41,7 @@ impl<'a> Case<'a> {
             check_object_kind(&object, kind, field)?;
             Ok(object)
         };
+
         let change = |new, old, kind| -> Result<_, Mistake> {
             Ok(Change { new: object(new, kind, "object")?, old: object(old, kind, "oldObject")? })
         };
@@ -87,11 +88,13 @@ fn check_request_kind(requested: &Field<GroupVersionKind<'_>>, expected: Kind) -
             shown_or(&requested.group, group),
             shown_or(&requested.version, version)
         );
+
         let fix = format!(
             "remove request.kind, and write \"apiVersion\": \"{group}/{version}\" and \"kind\": \"{kind}\" in each object"
         );
         return Err(Mistake::new(plain(problem), fix_kind(&requested.kind, plain(fix))));
     }
+
     Ok(())
 }
 
@@ -134,6 +137,7 @@ fn check_object_kind(object: &Etcd<'_>, expected: Kind, field: &str) -> Result<(
         };
         return Err(Mistake::new(plain(problem), fix));
     }
+
     Ok(())
 }
 

@@ -20,6 +20,7 @@ fn complete_resource(request: &mut Request<'_>) {
         copy_if_absent(&mut kind.version, &original.version);
         copy_if_absent(&mut kind.kind, &original.kind);
     }
+
     if let Some(original) = request.original_resource.get()
         && let Some(resource) = get_or_insert(&mut request.resource)
     {
@@ -27,6 +28,7 @@ fn complete_resource(request: &mut Request<'_>) {
         copy_if_absent(&mut resource.version, &original.version);
         copy_if_absent(&mut resource.resource, &original.resource);
     }
+
     let text = |text: &'static str| Field::Set(Text(text.into()));
     // The server validates nothing but Etcds, so a review that names no kind at all is about one.
     if request.named_kind().is_none_or(|kind| kind.eq_ignore_ascii_case(KIND))
@@ -34,6 +36,7 @@ fn complete_resource(request: &mut Request<'_>) {
     {
         copy_if_absent(&mut resource.resource, &text(RESOURCE));
     }
+
     if let Some(resource) = request.resource.get_mut()
         && resource.resource.text() == Some(RESOURCE)
     {
@@ -80,6 +83,7 @@ fn share<'a>(
             known = given(of_object(metadata));
         }
     }
+
     let Some(known) = known else { return };
     for object in request.objects_mut() {
         let Some(metadata) = get_or_insert(&mut object.metadata) else { continue };
@@ -88,5 +92,6 @@ fn share<'a>(
             *field = Field::Set(known.clone());
         }
     }
+
     *of_request(request) = Field::Set(known);
 }

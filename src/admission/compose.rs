@@ -31,6 +31,7 @@ impl EtcdRequest<'_> {
             "object": self.object,
             "oldObject": self.old_object,
         });
+
         if let Value::Object(fields) = &mut request {
             fields.retain(|_, field| !field.is_null());
         }

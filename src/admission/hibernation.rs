@@ -21,6 +21,7 @@ pub(super) fn note_size(new: &mut Etcd<'_>, old: &Etcd<'_>) -> Option<PatchOpera
 fn size_to_note(new: &Etcd<'_>, old: &Etcd<'_>) -> Option<i64> {
     let new = View::new(new, "");
     let old = View::new(old, "");
+
     // After `kubectl scale`, which can't annotate, the status still has the members until etcd-druid reconciles.
     let listed = i64::try_from(old.status().map_or(0, Status::member_count)).ok()?;
     let size = match old.replicas()? {
@@ -28,6 +29,7 @@ fn size_to_note(new: &Etcd<'_>, old: &Etcd<'_>) -> Option<i64> {
         0 => listed.max(hibernated_size(&old)),
         running => running.max(listed),
     };
+
     if !old.is_run_by_druid() || size <= 0 || size == hibernated_size(&new) {
         return None;
     }

@@ -76,6 +76,7 @@ mod tests {
             },
             "spec": {"metadata": {"managedFields": []}, "numbers": [1, -1, 0.5, null, true]},
         });
+
         let mut expected = object.clone();
         expected["metadata"] = json!({"name": "main", "annotations": {"managedFields": "x", "a": "b"}});
         assert_eq!(new(&object), Some(expected));
@@ -96,6 +97,7 @@ mod tests {
             let metadata = json!({"metadata": value});
             assert_eq!(new(&metadata), Some(metadata.clone()));
         }
+
         assert_eq!(new(&Value::Null), None);
         let metadata = json!({"metadata": null});
         assert_eq!(new(&metadata), Some(metadata.clone()));

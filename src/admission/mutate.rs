@@ -59,6 +59,7 @@ pub(crate) fn rewrite(new: &mut Etcd<'_>, old: Option<&Etcd<'_>>) -> Rewrite {
     if let Some(old) = old {
         mutation.patch.extend(note_size(new, old));
     }
+
     let stored = old.and_then(|old| old.spec.get()).and_then(|spec| spec.etcd.get());
     if let Some(config) = new.spec.get_mut().and_then(|spec| spec.etcd.get_mut())
         && url_count(config) <= URLS_MAX
@@ -66,6 +67,7 @@ pub(crate) fn rewrite(new: &mut Etcd<'_>, old: Option<&Etcd<'_>>) -> Rewrite {
         mutation.mutate_bootstrap(config, stored.and_then(|old| old.bootstrap_with_existing_cluster.get()));
         mutation.mutate_advertised(config, stored);
     }
+
     // Last, since another spelling of a URL is no change.
     if let Some(old) = old
         && let Some((operation, warning)) = keep_protection(new, old)
@@ -94,12 +96,14 @@ fn valid_entries<T>(list: Option<&Vec<Field<T>>>) -> impl Iterator<Item = &T> {
 impl Rewrite {
     fn mutate_bootstrap(&mut self, new: &mut EtcdConfig<'_>, stored: Option<&Bootstrap<'_>>) {
         const BLOCK: &str = "bootstrapWithExistingCluster";
+
         let Some(bootstrap) = new.bootstrap_with_existing_cluster.get_mut() else { return };
         let stored_members = stored.and_then(|stored| stored.members.get()).into_iter().flatten();
         let stored_members = StoredLists::new(stored_members.map(|member| match member.get() {
             Some(member) => StoredList { member: member.name.text(), urls: member.peer_urls.get() },
             None => StoredList::default(),
         }));
+
         for (index, member) in bootstrap.members.get_mut().into_iter().flatten().enumerate() {
             let Some(member) = member.get_mut() else { continue };
             let tokens = [BLOCK.into(), "members".into(), index.into(), "peerUrls".into()];
@@ -107,6 +111,7 @@ impl Rewrite {
             let stored = stored_members.of_member(index, member.name.text());
             self.mutate_list(list, &mut member.peer_urls, &stored);
         }
+
         let endpoints = stored.and_then(|stored| stored.client_endpoints.get());
         let stored = StoredUrls::new(endpoints, endpoints, Port::Optional);
         let tokens = [BLOCK.into(), "clientEndpoints".into()];
@@ -121,6 +126,7 @@ impl Rewrite {
             Some(entry) => StoredList { member: entry.member_name.text(), urls: entry.urls.get() },
             None => StoredList::default(),
         }));
+
         for (index, entry) in new.additional_advertise_peer_urls.get_mut().into_iter().flatten().enumerate() {
             let Some(entry) = entry.get_mut() else { continue };
             let tokens = ["additionalAdvertisePeerURLs".into(), index.into(), "urls".into()];
@@ -135,6 +141,7 @@ impl Rewrite {
         if stored.equals(urls) {
             return;
         }
+
         let by_address = stored.by_address();
         let mut kept: HashSet<String> = HashSet::new();
         let mut dropped = Vec::new();
@@ -144,6 +151,7 @@ impl Rewrite {
             if let Some(written) = &written {
                 self.warn(text, written, &list.path(index));
             }
+
             let is_new = kept.insert(written.clone().unwrap_or_else(|| text.to_owned()));
             if self.is_update && list.is_set && !is_new {
                 dropped.push(index);
@@ -153,6 +161,7 @@ impl Rewrite {
                 *url = Field::Set(Text(Cow::Owned(written)));
             }
         }
+
         // Starts at the end, so that the indices of the other entries stay valid.
         for index in dropped.into_iter().rev() {
             urls.remove(index);
@@ -190,6 +199,7 @@ fn rewrite_url(text: &str, stored: &StoredUrls<'_>, by_address: &HashMap<&Addres
     if stored.texts.contains(text) {
         return None;
     }
+
     let canonical = canonical(text);
     let address = Address::read(canonical.as_deref().unwrap_or(text)).ok();
     let as_stored = address.and_then(|address| by_address.get(&address).map(|text| (*text).to_owned()));

@@ -16,6 +16,7 @@ pub(super) fn keep_protection(new: &mut Etcd<'_>, old: &Etcd<'_>) -> Option<(Pat
     if stored == "false" {
         return None;
     }
+
     let mut others = annotations(old);
     others.remove(DELETION_PROTECTION);
     let written = annotations(new);
@@ -23,6 +24,7 @@ pub(super) fn keep_protection(new: &mut Etcd<'_>, old: &Etcd<'_>) -> Option<(Pat
     if written.contains_key(DELETION_PROTECTION) || is_only_removed {
         return None;
     }
+
     let operation = annotate(new, DELETION_PROTECTION, Some(stored.to_owned()))?;
     let sentence = phrase!("{} is kept; to lift the protection, set it to \"false\"", DELETION_PROTECTION);
     Some((operation, warning("metadata.annotations", sentence).without_fix().with_id("deletion-protected")))

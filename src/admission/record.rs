@@ -141,11 +141,13 @@ impl<'a> Objects<'a> {
             // A deletion has only the stored object.
             None => old,
         };
+
         let mut scaled = scaled.and_then(|json| serde_json::from_str(json).ok());
         let mut removed = Credentials::default();
         for object in [&mut manifest, &mut scaled].into_iter().flatten() {
             removed.remove_from_manifest(object);
         }
+
         for Before { path, value } in before.iter_mut().flatten() {
             if let Some(value) = value {
                 removed.remove_from_stored(path, value);
@@ -159,6 +161,7 @@ impl<'a> Objects<'a> {
         if self.removed.is_empty() || !finding.has_quotes() {
             return None;
         }
+
         let field = finding.found_at.as_ref().unwrap_or(&finding.field);
         let mut objects = self.manifest.iter().chain(&self.scaled);
         let is_at_credential = objects.any(|object| may_be_removed_at(object, field));
@@ -171,6 +174,7 @@ fn apply_patch<'a>(manifest: Tree<'a>, patch: &[PatchOperation]) -> Tree<'a> {
     if patch.is_empty() {
         return manifest;
     }
+
     let mut value = manifest.to_value();
     // The patch was created from this manifest, so all its paths exist.
     let _ = json_patch::patch(&mut value, patch);
@@ -208,11 +212,13 @@ fn record_violations(violations: Vec<PrintedViolation<'_>>, objects: &Objects<'_
             None => record_violation(finding, message),
         };
         bytes += serde_json::to_vec(&violation).map_or(0, |json| json.len() + ",".len());
+
         if bytes > RECORDED_BYTES {
             break;
         }
         recorded.push(violation);
     }
+
     recorded
 }
 

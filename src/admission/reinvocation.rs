@@ -102,6 +102,7 @@ fn read_mark(body: &str) -> Option<String> {
     struct Metadata {
         self_link: String,
     }
+
     // Spares nearly all reviews a second parse.
     memchr::memmem::find(body.as_bytes(), b"\"selfLink\"")?;
     let review: Review = serde_json::from_str(body).ok()?;

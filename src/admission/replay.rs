@@ -117,6 +117,7 @@ pub(crate) fn decide_again(
         Err(Unchecked::Rejected(_)) => return Ok(Replayed::NotValidated(Missing::Rule)),
         Err(Unchecked::NoReview(_)) => return Ok(Replayed::NotValidated(Missing::Manifest)),
     };
+
     let levels = settings.levels.in_namespace(&entry.object.namespace);
     let then: Places<'_> = entry.violations.iter().map(|found| (&*found.rule, &*found.field)).collect();
     let now: Places<'_> = found.violations().map(|found| (found.id, &*found.field)).collect();
@@ -129,12 +130,15 @@ pub(crate) fn decide_again(
         if rule == BARE_KEY {
             return levels.of_warning(rule) == Level::Reject && then.contains(place);
         }
+
         let may_reject = levels.changed(rule).is_none_or(|level| level == Level::Reject);
         may_reject && objects.iter().any(|object| is_removed_within(object, field))
     };
+
     if then.symmetric_difference(&now).any(is_undecided) {
         return Err(ValueRemoved);
     }
+
     let rules = rejecting_rules(&found);
     if rules.is_empty() {
         return Ok(Replayed::Accepted);
@@ -157,6 +161,7 @@ fn recreate_review(entry: &Entry, evidence: Evidence) -> Result<Value, Missing> 
     if entry.rules().iter().any(|rule| [BACKUP_STORE_SHARED, DRUID_PREFIX].contains(rule)) {
         return Err(Missing::OtherEtcd);
     }
+
     let manifest = evidence.manifest.ok_or(Missing::Manifest)?;
     let (object, old_object) = match entry.operation.as_str() {
         "CREATE" => (manifest, Value::Null),
@@ -167,6 +172,7 @@ fn recreate_review(entry: &Entry, evidence: Evidence) -> Result<Value, Missing> 
             (manifest, old)
         }
     };
+
     let request = EtcdRequest {
         // The recorded uid may be longer than the limit for reviews.
         uid: "replayed",

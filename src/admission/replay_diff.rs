@@ -67,6 +67,7 @@ impl Counts {
             *self.not_validated.entry(VALUE_REMOVED).or_default() += 1;
             return None;
         };
+
         let entry = &recorded.entry;
         match (recorded_decision(entry, &recorded.levels()), now) {
             (Replayed::NotValidated(missing), _) | (_, Replayed::NotValidated(missing)) => {

@@ -172,9 +172,11 @@ fn list_warnings<'f>(
         list.extend(not_validated.map(unprefixed));
         list.extend(found.rejecting().map(|finding| PrefixedFinding { finding, prefix: WOULD_BE_REJECTED }));
     }
+
     if decision != Decision::Found {
         list.extend(found.tolerated().map(|finding| PrefixedFinding { finding, prefix: ONLY_A_WARNING }));
     }
+
     list.extend(found.warnings().map(unprefixed));
     if decision == Decision::Found {
         // A value of the wrong type never gets to `/validate`, and the API server's own message has no fix.

@@ -206,6 +206,7 @@ impl<'a> Request<'a> {
         if body.iter().all(u8::is_ascii_whitespace) {
             return Err(NoReview::Empty);
         }
+
         let text = std::str::from_utf8(body).map_err(|error| NoReview::NotUtf8(error.valid_up_to()))?;
         let shape = shape(body);
         if shape.depth > DEPTH_MAX {
@@ -214,17 +215,20 @@ impl<'a> Request<'a> {
         if shape.values > VALUES_MAX {
             return Err(NoReview::Crowded);
         }
+
         let review = match serde_json::from_str::<Field<Review<'a>>>(text)? {
             Field::Set(review) => review,
             Field::Absent => return Err(NoReview::NotObject("null")),
             Field::Wrong(wrong) => return Err(NoReview::NotObject(wrong.found)),
         };
+
         if review.api_version.text() != Some(API_VERSION) || review.kind.text() != Some(KIND) {
             let kind = shown(&review.kind);
             let version = shown(&review.api_version);
             return Err(NoReview::OtherKind { kind, version });
         }
         let Field::Set(request) = review.request else { return Err(NoReview::NoRequest) };
+
         match request.uid.text() {
             None | Some("") => Err(NoReview::NoUid),
             Some(uid) if uid.len() > UID_MAX => Err(NoReview::LongUid(uid.len())),

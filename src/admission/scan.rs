@@ -62,6 +62,7 @@ impl ReviewSettings {
         if shape.depth > DEPTH_MAX || shape.values > values_max {
             return None;
         }
+
         let etcd = Etcd::parse(json)?;
         let mut view = View::new(&etcd, namespace);
         view.backup_place_of = neighbours.same;
@@ -103,6 +104,7 @@ mod tests {
                 let found = settings.scan("{}", "a", neighbours, usize::MAX).unwrap();
                 found.iter().map(|found| (found.rule, found.level)).collect()
             };
+
             let added = &check(neighbours.clone()) - &check(Neighbours::default());
             assert_eq!(added.len(), count, "{level}");
             assert_eq!(settings.scan_neighbours("a", &neighbours).collect::<BTreeSet<_>>(), added, "{level}");

@@ -30,6 +30,7 @@ pub(super) fn shape(json: &[u8]) -> Shape {
             _ => {}
         }
     }
+
     shape
 }
 
@@ -43,6 +44,7 @@ fn end_of_string(json: &[u8], from: usize) -> usize {
         }
         at += 2; // skips the backslash and the character after it
     }
+
     json.len()
 }
 

@@ -64,10 +64,12 @@ pub(super) fn validate_scale(
         let why = "the stored Etcd can't be read: scale it by changing spec.replicas of the Etcd itself";
         return Err(Rejection::not_yet(why.to_owned()));
     };
+
     let old = with_replicas(etcd.clone(), old);
     let new = with_replicas(etcd, new);
     let old = View::new(&old, namespace);
     let new = View::new(&new, namespace);
+
     let mut found = validate(&Request::Update { old: &old, new: &new });
     // A Scale has no other field that the user could fix, and only the number has changed.
     for finding in found.all.iter_mut().filter(|finding| finding.level == Level::Reject) {
@@ -91,6 +93,7 @@ pub(super) fn look_up(
     if !change.old.spec.is_set() || !change.new.spec.is_set() {
         return Ok(None);
     }
+
     let metadata = change.old.metadata.get();
     let asked = Asked {
         namespace,
@@ -98,6 +101,7 @@ pub(super) fn look_up(
         uid: metadata.and_then(|metadata| metadata.uid.text()),
         resource_version: metadata.and_then(|metadata| metadata.resource_version.text()),
     };
+
     match stored.etcd(&asked) {
         Lookup::Found(json) => Ok(Some(json)),
         Lookup::NotYet(why) => Err(Rejection::not_yet(why)),

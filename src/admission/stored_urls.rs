@@ -41,6 +41,7 @@ impl<'s, 'a> StoredLists<'s, 'a> {
                 by_name.entry(name).or_insert(urls);
             }
         }
+
         Self { lists, by_name }
     }
 
@@ -73,6 +74,7 @@ impl<'s> StoredUrls<'s> {
                 addresses.push((address, *text));
             }
         }
+
         Self { in_place, texts: texts.into_iter().collect(), addresses }
     }
 

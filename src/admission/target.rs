@@ -58,12 +58,14 @@ pub(super) fn explain_unknown_target(request: &Request<'_>, target: Target) -> M
             r#"for an Etcd, write "resource": {{"group": "{GROUP}", "version": "{VERSION}", "resource": "{resource}"}}, and the same group and version in request.kind and in each apiVersion"#
         ))
     };
+
     if let Some(problem) = describe_missing_resource(request) {
         return Mistake::new(plain(problem), write_resource());
     }
     if target.operation == "other" && request.operation.text() != Some("CONNECT") {
         return explain_operation(request);
     }
+
     let fix = match target.resource {
         _ if request.original_resource.is_set() => "correct the rules of the webhook configuration".into(),
         "other" if is_about_etcds(request) => {
@@ -97,6 +99,7 @@ fn explain_operation(request: &Request<'_>) -> Mistake {
         _ if request.object.is_absent() => "DELETE",
         _ => "UPDATE",
     };
+
     Mistake::new(
         plain(format!("request.operation is {found}, and must be CREATE, UPDATE or DELETE")),
         plain(format!("write \"operation\": \"{meant}\"")),
@@ -116,6 +119,7 @@ fn describe_target(request: &Request<'_>, target: Target) -> String {
         "" => format!("{group}/{version} {name}"),
         subresource => format!("{group}/{version} {name}/{subresource}"),
     };
+
     let fault = if target.resource == "other" {
         format!("the webhook was asked about {}", quoted(&requested))
     } else {

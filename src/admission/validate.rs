@@ -41,15 +41,18 @@ pub(super) fn validate(
     if let Case::UpdateScale(change) = &case {
         about.scaled = look_up(change, &about.namespace, stored)?;
     }
+
     if about.stage == Stage::Mutate {
         let Rewrite { patch, warnings, .. } = mutate(&mut case);
         about.patch = patch;
         let mut found = run_rules(&case, about, settings, stored)?;
+
         // Only `/validate`, which decides, returns the other warnings, so that each is given once.
         found.all.retain(Finding::is_violation);
         found.all.extend(warnings);
         return Ok(found);
     }
+
     let mut found = run_rules(&case, about, settings, stored)?;
     if found.has_ratcheted() && about.keeps_spec() {
         found.remove_ratcheted();
@@ -57,6 +60,7 @@ pub(super) fn validate(
     if settings.enforcement == Enforcement::Deny {
         found.enforce();
     }
+
     // They come first, since they may explain the others, and the last warnings may find no room.
     found.all.splice(..0, typed::check(&case, about));
     Ok(found)
@@ -83,12 +87,14 @@ fn run_rules(
         let warnings = Vec::from_iter(check_namespace(request, settings));
         rules::find(request, &settings.rules, user, levels, warnings)
     };
+
     let check_write = |new, old: Option<&View<'_>>| {
         let mut new = view(new);
         let overlap = stored.and_then(|stored| find_other_backups(&mut new, old, stored, settings));
         let more_warnings = overlap.into_iter().chain(bare_keys(about.body)).collect();
         validate_write(&new, old, user, settings, more_warnings)
     };
+
     Ok(match case {
         Case::Create(new) => check_write(new, None),
         Case::Update(Change { old, new }) => check_write(new, Some(&view(old))),
@@ -123,6 +129,7 @@ pub(crate) fn validate_write(
 /// Warns of a request that waits for a controller, in a namespace that has none.
 fn check_namespace(request: &rules::Request<'_>, settings: &ReviewSettings) -> Option<Finding> {
     use rules::Request::{Create, Delete, Update, UpdateScale, UpdateStatus};
+
     let warn = |view| rules::no_controller(view, &settings.rules, &settings.allowances.namespaces);
     match *request {
         Create(new) => warn(new),

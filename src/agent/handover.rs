@@ -34,6 +34,7 @@ impl Agent {
             Ok(Some(pods)) => pods,
             Ok(None) | Err(_) => Pods { config: config.clone(), created: BTreeMap::new() },
         };
+
         let mut live = seen.ok()?.live;
         live.members.sort_by_key(|member| Reverse(pods.created.get(&member.name)));
         let transferee = leave::transferee(&live, own, &pods.config)?;
@@ -42,6 +43,7 @@ impl Agent {
             tracing::warn!(%fault, "keeps leading");
             return None;
         }
+
         Some(transferee)
     }
 }
@@ -63,5 +65,6 @@ async fn read_pods(api: &ApiServer) -> Option<Pods> {
             created.insert(config.member(ordinal), time);
         }
     }
+
     Some(Pods { config, created })
 }

@@ -25,6 +25,7 @@ mod tests {
         for _ in 0..2 {
             copy_to(&path).unwrap();
         }
+
         let copied = fs::metadata(&path).unwrap();
         assert_eq!(copied.len(), fs::metadata("/proc/self/exe").unwrap().len());
         assert_eq!(copied.permissions().mode() & 0o777, 0o555);

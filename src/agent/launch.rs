@@ -44,6 +44,7 @@ impl Agent {
         if let Some(blocked) = self.version_blocker(facts, &record, begin, binary.release).await {
             return Ok(blocked.into());
         }
+
         record.starts += 1;
         record.release = Some(binary.release.to_string());
         let file = self.context.volume.root().join("etcd.conf.yaml");
@@ -51,10 +52,12 @@ impl Agent {
             Ok(content) => std::fs::write(&file, content)?,
             Err(blocked) => return Ok(blocked.into()),
         }
+
         self.context.volume.record().write(&record)?;
         if let Some(Some(claim)) = self.claim.get() {
             self.context.volume.note_claim(Some(claim))?;
         }
+
         self.log_end = None;
         tracing::info!(release = %binary.release, starts = record.starts, ?begin, "starts etcd");
         let authorities = self.context.mounted.authorities(&facts.config);
@@ -65,6 +68,7 @@ impl Agent {
                 return Ok(Blocked::new(WaitReason::Configuration, message).into());
             }
         };
+
         self.context.local.set_switching(facts.config.endpoints.peer_scheme != self.wanted_peer_scheme);
         self.context.local.runs(Some((&facts.config, facts.ordinal)));
         let run = Run {
@@ -86,6 +90,7 @@ impl Agent {
             handshakes: Handshakes::default(),
             logins: LoginCheck::default(),
         };
+
         let next = Box::pin(self.supervise(facts, run, stop)).await;
         self.context.local.runs(None);
         next
@@ -105,6 +110,7 @@ impl Agent {
         {
             return Some(blocked);
         }
+
         let before = record.release.as_ref().and_then(|text| text.parse().ok());
         let is_downgraded =
             |before: &Release| before.minor.can_go_back_to(own.minor) && self.has_data_of(own);
@@ -128,6 +134,7 @@ impl Agent {
         if !live.is_learner(id) {
             return None;
         }
+
         let urls: usize = live.members.iter().map(|member| member.peer_urls.len()).sum();
         let private = PRIVATE_URL.saturating_mul(u32::try_from(urls).unwrap_or(u32::MAX));
         let copy = CopyWatch::start(
@@ -135,6 +142,7 @@ impl Agent {
             self.context.volume.clone(),
             has_foreign_voter(facts, live),
         );
+
         Some(Join {
             id,
             copy: Some(copy),
@@ -157,6 +165,7 @@ impl Agent {
             tls: (&client_paths, &peer_paths),
             begin,
         };
+
         let closed_to = self.is_closed().then(|| self.context.local.address());
         let content = settings.file_for(mounted, closed_to).map_err(|error| unusable(error.to_string()))?;
         let content = with_further(content, &self.settings, release.minor).map_err(unusable)?;

@@ -35,6 +35,7 @@ impl LoginCheck {
         if Some(self.last.auth_revision) != auth_revision {
             *self = Self::default();
         }
+
         if let Some(auth_revision) = auth_revision
             && let Err(fault) = self.update(api, own, auth_revision).await
         {
@@ -49,6 +50,7 @@ impl LoginCheck {
         if users.revision == self.last.revision && self.retry.is_none_or(|due| Instant::now() < due) {
             return Ok(());
         }
+
         let mut rejected = None;
         for (user, password) in users.passwords() {
             let password = api.password(password).await?;
@@ -58,6 +60,7 @@ impl LoginCheck {
                 break;
             }
         }
+
         let may_change_unnoticed = rejected.is_some() || auth_revision == UNKNOWN_AUTH_REVISION;
         self.retry = may_change_unnoticed.then(|| Instant::now() + RETRY);
         self.last = Logins { revision: users.revision, auth_revision, rejected };

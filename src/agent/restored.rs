@@ -52,6 +52,7 @@ impl Agent {
         let voters = members.iter().filter(|member| !member.learner);
         let ordinals: Option<Vec<u32>> = voters.map(|voter| facts.config.ordinal_of(&voter.name)).collect();
         let replicas = ordinals.into_iter().flatten().max().map(|last| last.saturating_add(1));
+
         if let Some(reporter) = &mut self.reporter {
             reporter.stamp().stored_replicas = replicas.filter(|replicas| *replicas != facts.config.replicas);
         }
@@ -81,6 +82,7 @@ fn count_voters(members: &[PeerMember], config: &Config) -> Voters {
             ordinal => voters.push((voter.id, ordinal.is_some() || voter.name.is_empty())),
         }
     }
+
     if members.is_empty() {
         voters.extend((0..config.replicas).map(|ordinal| (u64::from(ordinal), true)));
     }

@@ -45,11 +45,13 @@ impl Agent {
             (_, Some(Checked::Rejected(flaw))) => Some(format!("a Secret for clients {flaw}")),
             _ => None,
         };
+
         if let Some(reporter) = &mut self.reporter {
             let report = reporter.security();
             report.rejected = rejected;
             report.peer_cas = running.map(|running| mounted.peer_cas(running)).unwrap_or_default();
         }
+
         let have_cas_changed = running.is_some_and(Authorities::have_changed);
         let is_repaired = peer == Some(Checked::Repaired) || client == Some(Checked::Repaired);
         if have_cas_changed && is_repaired {
@@ -71,6 +73,7 @@ impl Agent {
             {
                 reporter.security().logins = Some(logins.run(&self.context.api, endpoint, *revision).await);
             }
+
             match revision {
                 Ok(Some(_)) => Ok(Some(Authentication::Enabled)),
                 Ok(None) => Ok(Some(Authentication::Disabled)),

@@ -30,15 +30,18 @@ impl Agent {
             || pod.eviction_request().is_some_and(|request| request.member == own);
         let defragments = self.is_to_defragment(pod);
         let is_needed = leaves || (defragments && self.would_pause_clients(status));
+
         if self.is_closed() && (leaves || defragments) {
             return None;
         }
+
         if self.is_closed() && status.leader != 0 {
             let seen = self.observer.observe().await.ok()?;
             if must_stay_closed(&seen.live, &facts.config, own) {
                 return None;
             }
         }
+
         let next = if is_needed { self.next_withdrawal(facts, own).await } else { None };
         let restarts = self.is_closed() || next == Some(Withdrawal::Closed);
         if restarts {
@@ -49,6 +52,7 @@ impl Agent {
             self.context.local.runs(None);
             tracing::info!("restarts etcd {} clients", if next.is_some() { "without" } else { "for" });
         }
+
         self.set_withdrawal(next);
         if restarts {
             return Some(Outcome::Stop);

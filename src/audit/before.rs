@@ -27,7 +27,7 @@ pub struct Before {
 /// so that the result is never much longer than `old`.
 #[allow(clippy::needless_pass_by_value, reason = "a released signature")]
 pub fn before(manifest: &Value, old: Value) -> Vec<Before> {
-    differences(&Tree::from_value(manifest), &Tree::parse(&old))
+    differences(&Tree::from_value(manifest), &Tree::from_value(&old))
 }
 
 /// Does the same for trees.

@@ -79,6 +79,7 @@ fn open(path: &Path, rotation: Rotation) -> Result<Box<dyn Medium>, OpenError> {
         let stream = OpenOptions::new().append(true).open(path).map_err(unusable)?;
         return Ok(Box::new(Stream(stream)));
     }
+
     let file = append_to(path).map_err(unusable)?;
     let lock = lock(path)?;
     remove_torn_line(path, &file).map_err(unusable)?;
@@ -118,6 +119,7 @@ fn after_last_newline(file: &File, length: u64) -> io::Result<u64> {
         }
         end = start;
     }
+
     Ok(0)
 }
 
@@ -152,6 +154,7 @@ impl LogFile {
         if self.rotation.max_files == 0 {
             return fs::remove_file(&self.path);
         }
+
         for number in (1..self.rotation.max_files).rev() {
             rename_if_there(&self.rotated_path(number), &self.rotated_path(number + 1))?;
         }
@@ -178,6 +181,7 @@ impl Medium for LogFile {
             remove_torn_line(&self.path, &self.file)?;
             return Ok(false);
         }
+
         let full = open.len() > 0 && open.len() + bytes as u64 > self.rotation.max_bytes;
         if full {
             self.rotate()?;
@@ -260,6 +264,7 @@ mod tests {
             .map(|line| append(&mut log, line))
             .into();
         assert_eq!(rotated, [false, false, true, true, true]);
+
         let old = |number: u32| text(&with_suffix(&path, &format!(".{number}")));
         assert_eq!([text(&path), old(1), old(2), old(3)], ["5aaaaaa\n", "4aaaaaa\n", "3aaaaaa\n", ""]);
     }

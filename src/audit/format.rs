@@ -39,6 +39,7 @@ impl Format {
             Self::Json => serde_json::to_writer(&mut line, record)?,
             Self::Text { coloured } => line = text(record, coloured).into_bytes(),
         }
+
         line.push(b'\n');
         Ok(line)
     }
@@ -58,6 +59,7 @@ fn text(record: &FullRecord, coloured: bool) -> String {
         escaped(&record.object.name),
         escaped(if record.user.name.is_empty() { UNKNOWN_USER } else { &record.user.name }),
     );
+
     // The violation of a rule with the level `warn` is among the warnings.
     let rejects =
         |finding: &&FullFinding| record.levels.get(finding.rule).is_none_or(|level| level != "warn");
@@ -67,6 +69,7 @@ fn text(record: &FullRecord, coloured: bool) -> String {
     for other in record.message.iter().chain(&record.warnings) {
         let _ = write!(text, "\n  {}", escaped(other));
     }
+
     text
 }
 
@@ -91,12 +94,15 @@ mod tests {
         let text = String::from_utf8(line).unwrap();
         let (first, rest) = text.split_once('\n').unwrap();
         let object = format!("{}/{}", record.object.namespace, record.object.name);
+
         assert!(first.contains(": "), "{first}");
         assert!(first.contains(&object), "{first}");
         assert!(first.contains(&record.user.name), "{first}");
+
         for Finding { field, message, .. } in &record.violations {
             assert!(rest.contains(&format!("  {field}: {message}\n")), "{rest}");
         }
+
         assert!(!text.contains('\u{1b}'));
         assert!(text.ends_with('\n'));
         let coloured = Format::Text { coloured: true }.line(&record).unwrap();

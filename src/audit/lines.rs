@@ -70,6 +70,7 @@ impl<M: Medium> Lines<M> {
             Err(error) => return Appended { whole: 0, rotated: false, result: Err(error) },
         };
         let (written, result) = self.write_all(&batch);
+
         let (whole, rest) = whole_lines(lines, written);
         if rest > 0 {
             self.torn = Torn::Bytes(rest);
@@ -89,6 +90,7 @@ impl<M: Medium> Lines<M> {
                 Err(error) => return (written, Err(error)),
             }
         }
+
         (written, Ok(()))
     }
 
@@ -116,6 +118,7 @@ fn whole_lines(lines: &[&[u8]], mut written: usize) -> (usize, usize) {
         written -= line.len();
         whole += 1;
     }
+
     (whole, written)
 }
 
@@ -171,6 +174,7 @@ mod tests {
         let Appended { whole, result, .. } = lines.append(&[b"first\n", b"second\n"]);
         assert_eq!(result.unwrap_err().kind(), io::ErrorKind::StorageFull);
         assert_eq!((whole, lines.medium.held.as_slice()), (1, b"first\n".as_slice()));
+
         lines.medium.room = 100;
         assert_eq!(lines.append(&[b"second\n"]).whole, 1);
         assert_eq!(lines.medium.held, b"first\nsecond\n");

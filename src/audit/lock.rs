@@ -17,6 +17,7 @@ impl Lock {
         if log.is_symlink() {
             lock.add_if_possible(lock_file(&target))?;
         }
+
         #[cfg(target_os = "linux")]
         lock.add_if_possible(reserve_name(&target))?;
         Ok(lock)

@@ -70,10 +70,12 @@ impl Queue {
         if state.bytes + line.len() > self.limit_bytes {
             return Err(Rejected(Failure::queue_full, state.pushed));
         }
+
         state.pushed += 1;
         state.bytes += line.len();
         let number = state.pushed;
         state.entries.push_back(Entry { number, line, waiting });
+
         // The writer only waits for the first one, and each notification is a system call.
         if state.entries.len() == 1 {
             drop(state);
@@ -94,6 +96,7 @@ impl Queue {
             bytes += next.line.len();
             batch.extend(state.entries.pop_front());
         }
+
         match (batch.is_empty(), state.closed) {
             (false, _) => Taken::Some(batch),
             (true, true) => Taken::Closed,
@@ -153,6 +156,7 @@ mod tests {
         assert_eq!(push(&queue, 6), Err(Failure::queue_full));
         assert_eq!(taken(&queue, 100), 1);
         assert_eq!(push(&queue, 6), Err(Failure::queue_full), "taken is not done");
+
         queue.done(6);
         assert_eq!(push(&queue, 6), Ok(2));
     }
@@ -163,6 +167,7 @@ mod tests {
         for bytes in [4, 4, 4, 20] {
             assert!(push(&queue, bytes).is_ok());
         }
+
         assert_eq!(taken(&queue, 8), 2);
         assert_eq!(taken(&queue, 8), 1);
         assert_eq!(taken(&queue, 8), 1, "a line longer than a batch goes alone");

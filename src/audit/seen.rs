@@ -138,6 +138,7 @@ mod tests {
             |r| r.object.hash.push('0'),
             |r| r.dry_run = true,
         ];
+
         for change in changes {
             let mut other = named("main");
             change(&mut other);
@@ -151,6 +152,7 @@ mod tests {
         for number in 0..=REMEMBERED_AT_MOST {
             assert!(seen.is_new(&key(&format!("etcd-{number}")), now));
         }
+
         assert_eq!((seen.since.len(), seen.order.len()), (REMEMBERED_AT_MOST, REMEMBERED_AT_MOST));
         assert!(!seen.is_new(&key("etcd-1"), now));
         assert!(seen.is_new(&key("etcd-0"), now), "the first was forgotten");

@@ -71,6 +71,7 @@ impl Sink {
             self.counters.is_behind(number);
             return Err(Failure::waiters_full);
         };
+
         let (sender, receiver) = oneshot::channel();
         let number = self.enqueue(line, Some(sender))?;
         match timeout(wait, receiver).await {
@@ -161,6 +162,7 @@ mod tests {
         assert_eq!(sink.write(b"one\n".to_vec(), SOON).await, Ok(()));
         assert_eq!(disk.text(), "one\n");
         assert_eq!((sink.counters().written.get(), sink.counters().degraded()), (1, false));
+
         sink.close();
         assert!(timeout(SOON, end).await.is_ok());
         assert_eq!(sink.write(b"two\n".to_vec(), SOON).await, Err(Failure::closed));
@@ -173,12 +175,14 @@ mod tests {
         let (sink, _end) = Sink::start(Arc::clone(&disk), BOUNDS).unwrap();
         assert_eq!(sink.write(b"one\n".to_vec(), SOON).await, Err(Failure::io));
         assert!(sink.counters().degraded());
+
         disk.full.store(false, Ordering::SeqCst);
         let recovered = async {
             while sink.counters().degraded() {
                 tokio::time::sleep(Duration::from_millis(5)).await;
             }
         };
+
         assert!(timeout(SOON, recovered).await.is_ok(), "the writer tries again by itself");
         assert_eq!(disk.text(), "one\n");
         assert_eq!((sink.counters().written.get(), sink.counters().failures(Failure::io)), (1, 1));
@@ -192,10 +196,12 @@ mod tests {
         assert_eq!(sink.write(vec![b'a'; 32], short).await, Err(Failure::timeout));
         assert_eq!(sink.write(vec![b'b'; 32], short).await, Err(Failure::timeout));
         assert_eq!(sink.write(vec![b'c'; 32], short).await, Err(Failure::queue_full));
+
         drop(gate);
         while sink.counters().written.get() < 2 {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
+
         assert!(!sink.counters().degraded());
         assert_eq!(sink.write(vec![b'd'; 32], SOON).await, Ok(()));
     }
@@ -211,9 +217,11 @@ mod tests {
                 tokio::spawn(async move { sink.write(b"x\n".to_vec(), SOON).await })
             })
             .collect();
+
         while sink.waiters.available_permits() > 0 {
             tokio::task::yield_now().await;
         }
+
         assert_eq!(sink.write(b"y\n".to_vec(), SOON).await, Err(Failure::waiters_full));
         for task in waiting {
             task.abort();

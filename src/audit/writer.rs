@@ -43,6 +43,7 @@ impl<M: Medium> Writer<M> {
                 Taken::Nothing => {}
                 Taken::Closed => break,
             }
+
             self.write();
             std::thread::sleep(PAUSE);
         }
@@ -58,6 +59,7 @@ impl<M: Medium> Writer<M> {
             self.counters.rotations.inc_by(u64::from(rotated));
             self.acknowledge(whole);
             self.log_result(&result);
+
             if result.is_err() {
                 return self.fail_waiting_reviews();
             }

@@ -52,6 +52,7 @@ impl Count {
             request.delete_range.map(Operation::DeleteRange),
             request.txn.map(Operation::Txn),
         ];
+
         for operation in all.iter().flatten().filter(|_| entry.r#type == 0 && request.header.is_some()) {
             self.add_operation(operation, entry.index);
         }
@@ -86,6 +87,7 @@ fn count(part: &Part, content: &PartContent, skipped: u64) -> Counts {
             _ => {}
         }
     }
+
     counts.push((part.until.as_millisecond(), open));
     counts.retain(|(_, count)| count.first.is_some());
     counts
@@ -143,6 +145,7 @@ impl Counter {
                 }
                 (last, began) = (last.max(part.last), began.max(part.until.as_millisecond()));
             }
+
             let mut missing: Vec<_> =
                 parts.iter().rev().filter(|(_, name)| !self.parts.contains_key(name)).collect();
             missing.retain(|(part, _)| {
@@ -151,6 +154,7 @@ impl Counter {
                     .saturating_sub(history.sizes.get(part).copied().unwrap_or(READ_MAX).max(READ_MAX / 500));
                 is_read
             });
+
             let mut fetched = prefetch(store, history, missing.iter().map(|(part, _)| *part));
             for (part, name) in missing {
                 let content = parse_part(history.directory(), part, &fetched.next().await?);
@@ -159,6 +163,7 @@ impl Counter {
                 self.kept += 1 + counts.as_ref().map_or(0, Vec::len);
                 self.parts.insert(name.clone(), counts);
             }
+
             for (_, name) in &parts {
                 match self.parts.get(name) {
                     None => activity.uncounted += 1,
@@ -167,6 +172,7 @@ impl Counter {
                 }
             }
         }
+
         if self.kept > KEPT_MAX && activity.uncounted == 0 {
             *self = Self::default();
         }
@@ -195,6 +201,7 @@ pub(crate) async fn visit_writes(
 ) -> Result<(), ReplayError> {
     let parts = || history.timeline.parts.iter().filter(|part| part.until > since);
     let mut fetched = prefetch(store, history, parts());
+
     // Two members may have uploaded the same entries.
     let mut last = 0;
     for part in parts() {
@@ -204,6 +211,7 @@ pub(crate) async fn visit_writes(
             .filter(|mark| mark.time <= since.as_millisecond())
             .map(|mark| mark.index)
             .fold(last, u64::max);
+
         for record in &content.records {
             if let Some(Content::Entry(entry)) = &record.content
                 && entry.index > last
@@ -214,5 +222,6 @@ pub(crate) async fn visit_writes(
             }
         }
     }
+
     Ok(())
 }

@@ -41,6 +41,7 @@ impl Recovery<'_> {
             tokio::join!(read_description(self.store, self.cluster, full), self.store.stream(&name));
         let description = description?;
         self.can_read(&description.etcd)?;
+
         let (mut base, sha256) = self.save(&name, stream?, description.size).await?;
         // Members that take a snapshot of one revision in the same second write the same file, with other bytes.
         let entries = full.at_least..=full.at_most.saturating_add(1);
@@ -49,6 +50,7 @@ impl Recovery<'_> {
         if sha256 != description.sha256 && !is_of_peer {
             return Err(ReplayError::Snapshot(name));
         }
+
         // A database's own index omits the last entries if they changed no key.
         base.index = base.index.max(full.at_least);
         Ok((base, description))
@@ -68,6 +70,7 @@ impl Recovery<'_> {
     ) -> Result<(Recovered, String), ReplayError> {
         let path = self.scratch.join("base.db");
         let write = |cause| ReplayError::Write { path: path.clone(), cause };
+
         // It is left from another snapshot, if it exists.
         let _ = fs::remove_file(&path);
         check_space(self.scratch, space)?;
@@ -75,6 +78,7 @@ impl Recovery<'_> {
         let ((to_decode, compressed), (to_write, plain)) = (channel(QUEUE), channel(QUEUE));
         let unpacked = spawn_blocking(move || decode(decoder, compressed, &to_write));
         let written = spawn_blocking(move || write_database(file, plain));
+
         let mut read = 0;
         while let Some(piece) = pieces.next().await.transpose()? {
             read += piece.len() as u64;
@@ -83,6 +87,7 @@ impl Recovery<'_> {
                 break;
             }
         }
+
         drop(to_decode);
         let (unpacked, written) = (unpacked.await?, written.await?.map_err(write)?);
         let sha256 =

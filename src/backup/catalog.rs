@@ -56,6 +56,7 @@ impl Listing {
         let is_new = |id: &&ClusterId| found.iter().all(|timeline| timeline.cluster != **id);
         let only_labelled: Vec<ClusterId> = labels.keys().filter(is_new).copied().collect();
         found.extend(only_labelled.into_iter().map(Timeline::empty));
+
         let history = |timeline: Timeline| {
             let id = timeline.cluster;
             let labels = labels.remove(&id).unwrap_or_default();
@@ -64,6 +65,7 @@ impl Listing {
             history.sizes = sizes.remove(&id).unwrap_or_default();
             history
         };
+
         let mut histories: Vec<History> = found.into_iter().map(history).collect();
         histories.sort_by_cached_key(|history| (history.end(), history.id.number));
         Catalog { store, histories, snapshots }
@@ -80,6 +82,7 @@ impl Catalog {
             store.visit(SNAPSHOTS, None, &mut add_snapshot),
         )?;
         listing.snapshots = snapshots;
+
         // A description is created after its snapshot, so only a later list shows that a snapshot is lost.
         if listing.lacks_snapshot() {
             store.visit(SNAPSHOTS, None, |name, size| listing.add(name, size)).await?;

@@ -144,6 +144,7 @@ impl Sealer {
     pub fn update(&mut self, bytes: &[u8]) -> Result<Vec<u8>, CipherError> {
         self.rest.extend_from_slice(bytes);
         let mut encrypted = std::mem::take(&mut self.header);
+
         // The last segment is marked, so that one always stays.
         for segment in complete(&mut self.rest, SEGMENT).chunks(SEGMENT) {
             encrypted.extend(self.segments.seal(segment.to_vec(), false)?);
@@ -211,6 +212,7 @@ impl Opener {
                 self.state = State::Encrypted(candidates.collect::<Result<_, _>>()?);
             }
         }
+
         match &mut self.state {
             State::Begins => Ok(Vec::new()),
             State::Plain => Ok(std::mem::take(&mut self.rest)),
@@ -262,6 +264,7 @@ mod tests {
         for piece in encrypted.chunks(piece) {
             plain.extend(opener.update(piece)?);
         }
+
         plain.extend(opener.finish()?);
         Ok(plain)
     }
@@ -290,9 +293,11 @@ mod tests {
         assert_eq!(opened(&encrypted, 4096, Some(&key(8)), "v2/x"), rejected, "another key");
         assert_eq!(opened(&encrypted, 4096, Some(&key(7)), "v2/y"), rejected, "another object's name");
         assert_eq!(opened(&encrypted, 4096, None, "v2/x"), Err(CipherError::NoKey));
+
         for length in [20, 40, 60, MAGIC.len() + SALT + SEGMENT + TAG, encrypted.len() - 1] {
             assert_eq!(opened(&encrypted[..length], 4096, Some(&key(7)), "v2/x"), rejected, "{length}");
         }
+
         for at in [10, 50, SEGMENT + 100, encrypted.len() - 1] {
             let mut changed = encrypted.clone();
             changed[at] ^= 1;

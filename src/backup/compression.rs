@@ -24,10 +24,12 @@ impl Block {
         let mut bytes = Vec::with_capacity(plain.len() + plain.len() / 8 + 1024);
         let (mut deflate, mut checksum) = (Compress::new(LEVEL, false), Crc::new());
         deflate.compress_vec(plain, &mut bytes, FlushCompress::Sync)?;
+
         let is_whole = deflate.total_in() == plain.len() as u64 && bytes.len() < bytes.capacity();
         if !is_whole || !bytes.ends_with(&FLUSHED) {
             return Err(io::Error::other("a block isn't compressed completely"));
         }
+
         checksum.update(plain);
         Ok(Self { bytes, checksum })
     }
@@ -112,9 +114,11 @@ mod tests {
         let mut plain = "some text, ".repeat(90_000).into_bytes();
         plain.extend(std::iter::repeat_with(|| random.u8(..)).take(1_500_000));
         let (mut gzip, mut file) = (Gzip::default(), Gzip::HEADER.to_vec());
+
         for block in plain.chunks(1 << 19).chain([&[][..]]) {
             file.extend(gzip.add(Block::compress(block).unwrap()));
         }
+
         file.extend(gzip.finish());
         let mut decoder = Decoder::of("v2/Full-1.gz");
         assert!([decoder.decode(&file).unwrap(), decoder.finish().unwrap()].concat() == plain);
@@ -130,6 +134,7 @@ mod tests {
         );
         gzip.write_all(text).unwrap();
         zlib.write_all(text).unwrap();
+
         for (name, bytes) in [
             ("v2/Full-1.gz", gzip.finish().unwrap()),
             ("v2/Full-1.zlib.final", zlib.finish().unwrap()),

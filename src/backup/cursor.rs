@@ -71,6 +71,7 @@ impl<'r> Database<'r> {
         if let Some(replica) = &mut self.replica {
             replica.flush().await?;
         }
+
         // A compaction may still move pages, so that a single read can fail or mislead.
         let read = || Ok((database::position(&path)?.revision, database::compacted(&path)?));
         let mut before: Result<_, ReplayError> = read();
@@ -80,6 +81,7 @@ impl<'r> Database<'r> {
                 (_, now) => before = now,
             }
         }
+
         before
     }
 
@@ -88,12 +90,14 @@ impl<'r> Database<'r> {
         if self.replica.is_some() || !database::alarms(&self.file)?.is_empty() {
             self.replica().await?.clear_alarms().await?;
         }
+
         if let Some(replica) = self.replica.take() {
             let (replayed, data) = (replica.database(), self.data());
             replica.stop().await?;
             let moved = fs::rename(replayed, &self.file).and_then(|()| fs::remove_dir_all(&data));
             moved.map_err(|cause| ReplayError::Write { path: data, cause })?;
         }
+
         let revision = database::position(&self.file)?.revision;
         Ok((self.file, revision))
     }
@@ -193,6 +197,7 @@ impl<'r> Cursor<'r> {
             if missing == 0 || self.index >= self.wal.last {
                 return Ok((revision, compacted));
             }
+
             // A request adds one revision at most. So as many requests as revisions are missing never lead too far.
             self.advance_to(self.index.saturating_add(missing).min(self.wal.last)).await?;
         }
@@ -208,12 +213,14 @@ impl<'r> Cursor<'r> {
             if entry.index > self.index + 1 {
                 return Err(ReplayError::Missing(self.index + 1));
             }
+
             if entry.index > self.index {
                 if let Some(harvest) = self.harvest.filter(|_| is_compaction(&entry)) {
                     self.database.revisions().await?;
                     let path = self.database.path();
                     harvest(&path).map_err(|cause| ReplayError::Write { path, cause })?;
                 }
+
                 self.index = entry.index;
                 self.has_dropped_v2 |= is_v2_write(&entry);
                 if is_replayed(&entry) {
@@ -235,6 +242,7 @@ impl<'r> Cursor<'r> {
             Some(Content::Entry(entry)) => Some(entry),
             _ => None,
         }));
+
         // Two members can upload the same indices at once, and one of them may have gone on alone.
         let mut repeated = self.overlap.iter().zip(&self.entries);
         if let Some((_, entry)) =
@@ -247,6 +255,7 @@ impl<'r> Cursor<'r> {
             let fault = PartError::Damaged(io::Error::other(cause));
             return Err(ReplayError::Part { name: part.name(recovery.cluster), fault });
         }
+
         let next = self.wal.parts.front().map_or(u64::MAX, |next| next.first);
         self.overlap =
             self.entries.iter().filter(|entry| entry.index >= next).map(Fingerprint::from_entry).collect();
@@ -262,6 +271,7 @@ impl<'r> Cursor<'r> {
         {
             return Ok(false);
         }
+
         let found = self.database.replica().await?.hash(expected.revision).await?;
         if found.hash != expected.hash {
             let KeyHash { revision, hash, .. } = expected;
@@ -293,6 +303,7 @@ fn check_revision(read: &[(Part, Vec<Mark>)], index: u64, found: i64) -> Result<
         let earlier = at.checked_sub(1).and_then(|before| marks.get(before));
         Some((earlier.copied().unwrap_or_default(), *marks.get(at)?))
     });
+
     if let Some((earlier, later)) = around {
         let (lowest, highest) = revisions_at(index, &earlier, &later);
         if !(lowest..=highest).contains(&found) {

@@ -87,6 +87,7 @@ impl Snapshot {
             "Incr" => false,
             _ => return None,
         };
+
         let [first, revision, taken]: [i64; 3] =
             parts.map(|part| part.parse().ok()).collect::<Option<Vec<_>>>()?.try_into().ok()?;
         let taken = Timestamp::from_second(taken).ok()?;
@@ -104,11 +105,14 @@ pub fn chain(names: &[String], target: Target) -> Option<Chain> {
         Target::Revision(until) => snapshot.revision <= until,
         Target::Latest | Target::Before(_) => true,
     };
+
     // By time, since a rewound cluster has lower revisions than before.
     let fulls = found.iter().filter(|snapshot| snapshot.is_full && is_early(snapshot));
     let full = fulls.max_by_key(|snapshot| snapshot.taken)?.clone();
+
     // The changes until then are also in the first object that was written after it.
     let mut changes = Vec::new();
+
     // Another member, with another clock, may have written the next delta.
     let earliest = full.taken.as_second() - CLOCK_SKEW;
     let follows =
@@ -119,6 +123,7 @@ pub fn chain(names: &[String], target: Target) -> Option<Chain> {
             break;
         }
     }
+
     Some(Chain { full, changes })
 }
 
@@ -126,6 +131,7 @@ pub fn chain(names: &[String], target: Target) -> Option<Chain> {
 pub(super) fn bypass(mut names: Vec<String>, damaged: &Chain, target: Target) -> Option<Chain> {
     names.retain(|name| *name != damaged.full.name);
     let longer = chain(&names, target)?;
+
     // The deltas of a rewound cluster repeat revisions.
     let is_one_history =
         longer.changes.is_sorted_by(|one, next| one.taken <= next.taken && one.revision < next.revision);
@@ -151,6 +157,7 @@ pub(super) fn find_shortfall(names: &[String], chain: &Chain, target: Target) ->
         Target::Revision(wanted) => snapshot.revision >= wanted,
         Target::Latest | Target::Before(_) => false,
     };
+
     let mut reached = &chain.full;
     for change in &chain.changes {
         let (_, first) = Snapshot::parse_with_first_revision(&change.name)?;
@@ -159,12 +166,14 @@ pub(super) fn find_shortfall(names: &[String], chain: &Chain, target: Target) ->
         }
         reached = change;
     }
+
     if target == Target::Latest || is_late(reached) {
         return None;
     }
     if !matches!(target, Target::Time(_)) {
         return Some(Shortfall::Gap { after: reached.revision });
     }
+
     let all = || names.iter().filter_map(|name| Snapshot::parse(name));
     // A later full snapshot of the same revision shows that nothing was written meanwhile.
     match all().filter(is_late).min_by_key(|snapshot| snapshot.taken) {
@@ -241,6 +250,7 @@ pub(super) fn read_delta(
     if digest(&SHA256, json).as_ref() != checksum {
         return Err(ChangesError::Checksum);
     }
+
     let changes: Vec<Change> = serde_json::from_slice(json)?;
     let mut revisions: BTreeMap<i64, Vec<Event>> = BTreeMap::new();
     for Change { event, time } in changes {
@@ -253,21 +263,25 @@ pub(super) fn read_delta(
             revisions.entry(event.kv.mod_revision).or_default().push(event);
         }
     }
+
     let last = revisions.keys().next_back().copied().unwrap_or(revision);
     let mut requests = Vec::new();
     for ((found, events), expected) in revisions.into_iter().zip(revision + 1..) {
         if found != expected {
             return Err(ChangesError::Missing(expected));
         }
+
         // Granting a lease that exists changes nothing.
         let leases = events.iter().map(|event| event.kv.lease).filter(|lease| *lease != 0);
         let leases =
             leases.map(|id| Request { lease_grant: Some(LeaseGrant { ttl: TTL, id }), ..Request::default() });
         requests.extend(leases.map(|request| encoded(&request)));
+
         let success = events.into_iter().map(|event| Operation { request: Some(operation(event)) }).collect();
         let txn = Some(Txn { success, failure: Vec::new() });
         requests.push(encoded(&Request { txn, ..Request::default() }));
     }
+
     Ok(Delta { requests, revision: last })
 }
 
@@ -309,6 +323,7 @@ mod tests {
             "v2/something",
             "warden/7/log/1-2-3.gz",
         ]);
+
         let at = |second| Target::Time(Timestamp::from_second(second).unwrap());
         let found = |target| {
             let chain = chain(&names, target)?;
@@ -317,6 +332,7 @@ mod tests {
                 chain.changes.iter().map(|change| change.revision).collect::<Vec<_>>(),
             ))
         };
+
         assert_eq!(found(Target::Latest), Some((60, vec![70, 80])));
         assert_eq!(found(Target::Revision(70)), Some((60, vec![70, 80])));
         assert_eq!(found(Target::Revision(65)), Some((60, vec![70])));
@@ -340,6 +356,7 @@ mod tests {
             "v2/Full-00000000-00000060-1200.gz",
             "v2/Full-00000000-00000061-1300.gz",
         ]);
+
         let at = |second| Timestamp::from_second(second).unwrap();
         for (second, expected) in [
             (1000, None),
@@ -368,12 +385,14 @@ mod tests {
                 "time": Timestamp::from_second(second).unwrap().to_string(),
             })
         };
+
         let all = [
             change(5, "old", 0, 0, 1),
             change(6, "a", 0, 9, 2),
             change(6, "b", 1, 0, 2),
             change(7, "c", 0, 0, 9),
         ];
+
         let content = changes(&json!(all));
         let read = |target| {
             let requests = requests("v2/Incr-5-7-1", &content, 5, target).unwrap();
@@ -385,10 +404,12 @@ mod tests {
         assert_eq!(requests_[1].txn.as_ref().unwrap().success.len(), 2);
         assert_eq!(read(Target::Time(Timestamp::from_second(5).unwrap())).len(), 2);
         assert_eq!(read(Target::Revision(6)).len(), 2);
+
         let error = requests("v2/Incr-5-7-1", &content, 3, Target::Latest).unwrap_err().to_string();
         assert!(error.contains("revision 4 is missing"), "{error}");
         let mut damaged = content.clone();
         damaged[3] ^= 1;
+
         assert!(matches!(
             requests("v2/Incr-5-7-1", &damaged, 5, Target::Latest),
             Err(ChangesError::Checksum)

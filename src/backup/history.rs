@@ -40,6 +40,7 @@ impl History {
         });
         let id = of_label.unwrap_or(TimelineId { cluster: timeline.cluster, number: 1 });
         timeline.fulls.sort_by_key(|full| (full.taken, full.at_most));
+
         let (mut unusable, mut reached) = (Vec::new(), 0);
         timeline.fulls.retain(|full| {
             // Release 0.1.0 also took snapshots of a member without a quorum, and of a rewound cluster.
@@ -137,6 +138,7 @@ impl History {
             }
             seconds.push((round_up(from), until.as_second()));
         }
+
         seconds.retain(|(from, until)| from <= until);
         seconds.sort_unstable();
         seconds.dedup_by(|next, before| {
@@ -155,6 +157,7 @@ impl History {
         let before = parts().filter(|part| part.until < time).rev().max_by_key(|part| part.until);
         let later = || parts().filter(|part| part.until >= time);
         let after = later().min_by_key(|part| part.until);
+
         // Parts of two members can overlap. The one that ends first may begin after the time.
         let overlapping = later().min_by_key(|part| (part.first, part.until));
         before.into_iter().chain(overlapping.filter(|part| Some(*part) != after)).chain(after).collect()

@@ -62,6 +62,7 @@ impl Visitor<'_> {
         let Source::Wal { history, fulls, last: first } = &from.source else {
             return self.apart(from, to, read).await;
         };
+
         let last = match to.map(|to| &to.source) {
             None if harvest.is_some() => None,
             Some(Source::Wal { history: other, fulls: later, last }) if history.id == other.id => {
@@ -71,6 +72,7 @@ impl Visitor<'_> {
                             && own.taken < its.taken
                             && history.reach(own).0 >= history.reach(its).0)
                 };
+
                 if !fulls.first().zip(later.first()).is_some_and(leads_on) {
                     return self.apart(from, to, read).await;
                 }
@@ -78,9 +80,11 @@ impl Visitor<'_> {
             }
             _ => return self.apart(from, to, read).await,
         };
+
         if first.zip(last).is_some_and(|(first, last)| first > last) {
             return Err(RecoveryError::Reversed);
         }
+
         let Self { store, tools, scratch, progress } = *self;
         let recovery = Recovery { store, cluster: history.directory(), tools, scratch, progress };
         let Start { full, base, mut skipped, .. } = from.download_first(&recovery, fulls).await?;
@@ -94,10 +98,12 @@ impl Visitor<'_> {
                 Some(index) => cursor.advance_to(index).await.map_err(Into::into),
                 None => cursor.advance_to_target(moment.target).await,
             };
+
             advanced.map_err(|error| match error {
                 RecoveryError::Refused(Refusal::LateRevision { .. }) if ends_early => RecoveryError::Reversed,
                 other => other.after(cursor.index),
             })?;
+
             let (database, revision) = cursor.pause().await?;
             match moment.target {
                 Target::Revision(expected) if revision > expected && moment.target != from.target => {
@@ -114,17 +120,20 @@ impl Visitor<'_> {
                 }
             }
         };
+
         let earlier = visit(&mut cursor, from, *first).await?;
         cursor.harvest = harvest;
         if let Some(to) = to {
             return Ok((earlier, Some(visit(&mut cursor, to, last).await?)));
         }
+
         match cursor.advance_to_target(Target::Latest).await {
             // The earlier moment doesn't need that part.
             Err(RecoveryError::Replay(error))
                 if error.is_about_object() || matches!(error, ReplayError::TooOld { .. }) => {}
             advanced => advanced?,
         }
+
         let (database, _) = cursor.pause().await?;
         harvest.map_or(Ok(()), |harvest| harvest(&database)).map_err(RecoveryError::Keys)?;
         Ok((earlier, None))

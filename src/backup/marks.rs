@@ -64,6 +64,7 @@ pub(super) fn index_at(marks: &[Mark], time: Timestamp) -> Result<u64, Option<Un
     if time.as_millisecond() - last.time <= SLACK {
         return Ok(index);
     }
+
     let next = later.iter().min_by_key(|mark| mark.time).ok_or(None)?;
     Unmarked::between(&last, next).map_or(Ok(index), |unmarked| Err(Some(unmarked)))
 }
@@ -96,6 +97,7 @@ mod tests {
         let marks = [mark(10, 5), mark(11, 7), mark(300, 7), mark(301, 8), mark(400, 90)];
         let outage = Unmarked { from: at(301), until: at(400), before: 8, after: 90 };
         assert_eq!(find_unmarked(&marks).collect::<Vec<_>>(), [outage]);
+
         for (second, expected) in [
             (9, Err(None)),
             (10, Ok(5)),

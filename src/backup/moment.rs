@@ -84,6 +84,7 @@ mod tests {
                 Full { at_least: 1, at_most: 1, revision: taken.as_second(), taken },
             )
         };
+
         let found = || timelines([full(1, 10), full(2, 30)]);
         let chosen =
             |target, cluster| Moment { target, cluster }.timeline(found()).map(|timeline| timeline.cluster.0);

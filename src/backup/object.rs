@@ -133,6 +133,7 @@ impl Note {
             let [at] = numbers(at)?;
             return second(at).map(Self::Leads);
         }
+
         let [until, at] = numbers(name.strip_prefix("verified-")?)?;
         Some(Self::Verified { until: second(until)?, at: second(at)? })
     }
@@ -146,6 +147,7 @@ impl Object {
         if path.next().is_some() {
             return None;
         }
+
         match kind {
             "full" => {
                 let [at_least, at_most, revision, taken] = numbers(file.strip_suffix(".json")?)?;
@@ -181,14 +183,17 @@ mod tests {
         let taken = Timestamp::from_second(1_766_224_000).unwrap();
         let full = Full { at_least: 812, at_most: 815, revision: 640, taken };
         assert_eq!(full.snapshot_name(), "v2/Full-00000000-00000640-1766224000.gz");
+
         let name = full.name(CLUSTER);
         assert_eq!(name, "warden/cdf818194e3a8c32/full/812-815-640-1766224000.json");
         assert_eq!(Object::parse(&name), Some(Object::Full(CLUSTER, full)));
+
         let until = Timestamp::from_millisecond(1_766_224_020_500).unwrap();
         for (first, last) in [(813, 2000), (2001, 2000)] {
             let part = Part { first, last, until };
             assert_eq!(Object::parse(&part.name(CLUSTER)), Some(Object::Part(CLUSTER, part)));
         }
+
         assert_eq!(
             Part { first: 813, last: 2000, until }.name(CLUSTER),
             "warden/cdf818194e3a8c32/log/0000000000000813-0000000000002000-1766224020500.gz"

@@ -31,6 +31,7 @@ impl<'a> SnapshotRequest<'a> {
         let now = Timestamp::now();
         let fraction = Duration::from_nanos(now.subsec_nanosecond().unsigned_abs().into());
         sleep(Duration::from_secs(1).saturating_sub(fraction)).await;
+
         let at = history.timeline.fulls.iter().map(|full| full.taken).fold(next_second(now), Timestamp::max);
         store.create(&Note::FullWanted(at).name(history.directory()), Bytes::new()).await?;
         Ok(Self { store, history, at })
@@ -51,6 +52,7 @@ impl<'a> SnapshotRequest<'a> {
     async fn find_snapshot(&self) -> Result<Option<Full>, StoreError> {
         let directory = self.history.directory();
         let before = &self.history.timeline.fulls;
+
         // The note is deleted when it is done, if the credentials may delete.
         let note = Object::Note(directory, Note::FullWanted(self.at));
         let notes = self.store.list_after(&Note::directory(directory), "").await?;

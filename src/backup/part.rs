@@ -70,6 +70,7 @@ pub fn write<'r>(
         }
         encoder.write_all(&record.encode_length_delimited_to_vec())?;
     }
+
     Ok((part, encoder.into_inner()?.finish()?.into()))
 }
 
@@ -83,6 +84,7 @@ impl PartContent {
         if header.version > VERSION {
             return Err(PartError::Newer(header.version));
         }
+
         let mut records = Vec::new();
         while !rest.is_empty() {
             records.push(Record::decode_length_delimited(&mut rest)?);
@@ -149,6 +151,7 @@ mod tests {
         let content = PartContent::read(&bytes).unwrap();
         assert_eq!((content.header.version, content.header.etcd.as_str()), (1, "3.6.16"));
         assert_eq!(content.records.len(), 4);
+
         for (time, index) in [(999, None), (1000, Some(5)), (1999, Some(5)), (9999, Some(6))] {
             assert_eq!(content.index_at(at(time)), index, "{time}");
         }
@@ -160,6 +163,7 @@ mod tests {
         for length in 0..bytes.len() {
             assert!(PartContent::read(&bytes[..length]).is_err(), "{length} bytes");
         }
+
         for at in 10..bytes.len() {
             let mut changed = bytes.to_vec();
             changed[at] ^= 1;

@@ -92,6 +92,7 @@ impl Pending {
         if let Some(last) = entries.last() {
             self.added.push_back((now, last.index));
         }
+
         self.size += entries.iter().map(|entry| entry.data.len()).sum::<usize>();
         self.records.extend(entries.into_iter().map(|entry| Record { content: Some(Content::Entry(entry)) }));
         if let Some(mark) = mark {
@@ -109,6 +110,7 @@ impl Pending {
         if part.first > self.first || part.last + 1 < self.first {
             return;
         }
+
         if self.turn == Turn::Working {
             self.turn = Turn::StandIn;
         }
@@ -153,14 +155,17 @@ impl Pending {
             Some(Content::Mark(mark)) => mark.index < last || (mark.index == last && mark.time <= until),
             None => true,
         };
+
         while self.records.front().is_some_and(is_stored) {
             if let Some(Record { content: Some(Content::Entry(entry)) }) = self.records.pop_front() {
                 self.size = self.size.saturating_sub(entry.data.len());
             }
         }
+
         while self.added.front().is_some_and(|(_, index)| *index <= last) {
             self.added.pop_front();
         }
+
         self.first = self.first.max(last + 1);
         self.changed = now;
     }
@@ -198,9 +203,11 @@ mod tests {
         pending.add(entries(5..=7), mark(7), start);
         assert_eq!(due(&pending, start + PERIOD), None);
         assert_eq!(due(&pending, start + PERIOD * 3), Some(4));
+
         pending.uploaded(&part(5, 7), start);
         pending.add(entries(8..=8), mark(8), start);
         assert_eq!(due(&pending, start + PERIOD), Some(2));
+
         // Another member was faster.
         pending.found(&part(6, 8), start + PERIOD);
         assert_eq!((pending.first(), pending.is_working()), (9, false));
@@ -215,9 +222,11 @@ mod tests {
         pending.add(entries(5..=7), mark(7), start);
         pending.found(&part(5, 7), start);
         pending.add(entries(8..=8), mark(8), start);
+
         assert_eq!((due(&pending, start + PERIOD / 2), pending.is_working()), (Some(2), false));
         pending.uploaded(&part(8, 8), start);
         assert!(pending.is_working());
+
         pending.add(entries(9..=9), mark(9), start);
         assert_eq!(due(&pending, start + PERIOD / 2), None);
     }
@@ -251,6 +260,7 @@ mod tests {
         for _ in 0..9 {
             pending.add(Vec::new(), mark(4), start);
         }
+
         assert_eq!(due(&pending, start + IDLE / 2), None);
         assert_eq!(due(&pending, start + IDLE), Some(2), "the first mark and the last");
         assert!(pending.due(PERIOD, true, start).is_none(), "nothing is lost without it");
@@ -262,6 +272,7 @@ mod tests {
         let mut pending = Pending::new(1, false, start);
         pending.add(entries(1..=1), None, start);
         assert!(pending.due(PERIOD, true, start).is_some());
+
         pending.uploaded(&part(1, 1), start);
         pending.add(vec![Entry { index: 2, data: vec![0; PART], ..Entry::default() }], None, start);
         assert!(pending.due(PERIOD, false, start).is_some());

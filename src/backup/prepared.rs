@@ -80,6 +80,7 @@ impl Prepared {
                 }
             }
         }
+
         let source = match plan(&catalog, moment, of_druid)? {
             Plan::Wal { history, mut fulls } => {
                 let best = fulls.first().ok_or(Refusal::NoSnapshot(history.id))?;
@@ -93,6 +94,7 @@ impl Prepared {
                 Source::Druid { bypass: druid::bypass(catalog.not_imported(), &chain, target), chain, sizes }
             }
         };
+
         let newest = catalog.select(None).pop().map(|history| history.id);
         let is_former = matches!(&source, Source::Wal { history, .. } if Some(history.id) != newest);
         Ok(Self { target, source, highest_revision: highest_revision(&catalog), is_former })
@@ -112,12 +114,14 @@ impl Prepared {
         else {
             return Ok(());
         };
+
         let highest_in =
             |full: &Full| full.revision.saturating_add_unsigned(full.at_most.saturating_sub(full.at_least));
         let Some(full) = fulls.iter().find(|full| highest_in(full) <= wanted) else {
             let certain = fulls.iter().map(highest_in).min().unwrap_or(wanted);
             return Err(Refusal::UncertainRevision { wanted, certain }.into());
         };
+
         let last = read_last_revision(store, history, full).await?;
         if wanted > last { Err(Refusal::LateRevision { wanted, last }.into()) } else { Ok(()) }
     }
@@ -126,6 +130,7 @@ impl Prepared {
     pub(crate) async fn least_minor(&self, store: &Store) -> Option<Minor> {
         let Source::Wal { history, fulls, last } = &self.source else { return None };
         let (directory, full) = (history.directory(), fulls.first()?);
+
         // The recovery has its own way with an object that can't be read.
         let first = Minor::of_version(&read_description(store, directory, full).await.ok()?.etcd);
         let Some(part) = last.and_then(|_| parts_until(history, full, *last).pop()) else { return first };
@@ -152,6 +157,7 @@ impl Prepared {
                 let wal = wal.unwrap_or_else(|| Wal::fetch(store, history, &full, *last));
                 let mut cursor = Cursor::new(&recovery, base, wal);
                 cursor.advance_to_target(self.target).await.map_err(|error| error.after(cursor.index))?;
+
                 let marks: Vec<Mark> = cursor.read.iter().flat_map(|(_, marks)| marks.clone()).collect();
                 let lacks_v2 = lacks_v2 || cursor.has_dropped_v2;
                 let recovered = cursor.finish().await?;
@@ -170,6 +176,7 @@ impl Prepared {
                                     revision: chain.full.revision,
                                 });
                             };
+
                             let sizes = vec![AHEAD; longer.changes.len()];
                             (recover_of_druid(&recovery, longer, &sizes, self.target).await?, vec![damage])
                         }
@@ -178,11 +185,13 @@ impl Prepared {
                 (recovered, time, skipped, false)
             }
         };
+
         if let Target::Revision(expected) = self.target
             && recovered.revision != expected
         {
             return Err(RecoveryError::Revision { found: recovered.revision, expected });
         }
+
         let highest_revision = self.highest_revision.max(recovered.revision);
         Ok(Outcome { recovered, time, skipped, highest_revision, lacks_v2 })
     }
@@ -215,6 +224,7 @@ impl Prepared {
                 _ => return Ok(Start { full: *full, base, skipped, lacks_v2 }),
             };
         }
+
         let empty = || Refusal::from(Unrecoverable::Empty(recovery.cluster));
         Err(skipped.into_iter().next().map_or_else(|| too_new.unwrap_or_else(empty).into(), Into::into))
     }
@@ -229,6 +239,7 @@ impl Prepared {
     ) -> Period {
         let (last, end) = history.reach(full);
         let from = marks.iter().rfind(|mark| mark.index <= index).map_or(full.taken, time_of).max(full.taken);
+
         // A part that begins after the entry has only marks of it or of later ones. Without any, it has the time of the
         // part before. One that overlaps, from another member, can have earlier marks.
         let later = || {
@@ -237,6 +248,7 @@ impl Prepared {
             let known = before.iter().map(|part| part.until).fold(from, Timestamp::max);
             after.iter().map(|part| part.until).find(|until| *until > known)
         };
+
         let marked = marks.iter().find(|mark| mark.index >= index).map(time_of);
         let marked = marked.or_else(|| (index <= full.at_least).then_some(full.taken));
         let (from, until) = match (target, marked.or_else(later)) {
@@ -263,12 +275,14 @@ pub(super) async fn find_index(
         Target::Revision(_) => return Ok(None),
         Target::Time(time) => time,
     };
+
     let mut marks = vec![mark_of(full)];
     if time <= history.reach(full).1 && time > full.taken {
         for part in history.parts_around(time).iter().filter(|part| part.last >= full.at_least) {
             marks.extend(read_part(store, history.directory(), part).await?.marks());
         }
     }
+
     match index_at(&marks, time) {
         Ok(index) => Ok(Some(index.min(history.reach(full).0))),
         Err(Some(gap)) => Err(Refusal::Unmarked { id: history.id, time, gap }.into()),
@@ -314,11 +328,13 @@ async fn recover_of_druid(
     let base = recovery.download(&chain.full.name).await?;
     let (mut expected, mut database) = (base.revision, Database::new(recovery, base.database));
     let at = |time: Timestamp| Period { from: time, until: time };
+
     let mut time = at(chain.full.taken);
     for druid::Snapshot { name, taken, revision, .. } in &chain.changes {
         if target == Target::Revision(expected) {
             break;
         }
+
         let delta = druid::read_delta(name, &fetched.next().await?, expected, target);
         let delta =
             delta.map_err(|fault| RecoveryError::Changes { name: name.clone(), fault, after: expected })?;
@@ -326,6 +342,7 @@ async fn recover_of_druid(
             let fault = ChangesError::Missing(delta.revision + 1);
             return Err(RecoveryError::Changes { name: name.clone(), fault, after: delta.revision });
         }
+
         if delta.revision > expected {
             time = if delta.revision < *revision {
                 Period { from: time.until, until: *taken }
@@ -333,15 +350,18 @@ async fn recover_of_druid(
                 at(*taken)
             };
         }
+
         expected = delta.revision;
         for request in delta.requests {
             database.apply(request).await?;
         }
     }
+
     let (database, found) = database.finish().await?;
     if found != expected {
         return Err(RecoveryError::Revision { found, expected });
     }
+
     let time = if let Target::Time(wanted) = target { at(wanted) } else { time };
     Ok((Recovered { database, index: base.index, revision: found }, time))
 }
@@ -370,6 +390,7 @@ mod tests {
             vec![Part { first: 10, last: 50, until: at(20) }, Part { first: 70, last: 80, until: at(30) }];
         let timeline = Timeline { fulls: vec![full], parts, ..Timeline::empty(ClusterId(7 << 32)) };
         let history = History::new(timeline, Vec::new(), |_| true);
+
         for (marked, until) in [(50, at(20)), (18, at(30))] {
             let marks = [Mark { time: 20_000, index: marked, revision: 0 }];
             let period = Prepared::time_of_state(Target::Before(51), &history, &full, &marks, 50);

@@ -88,6 +88,7 @@ impl Replica {
         let etcd = tools.start_follower(data, &url, &data.with_extension("log"))?;
         let mut connector = HttpConnector::new();
         connector.set_nodelay(true);
+
         let client = Client::builder(TokioExecutor::new()).build(connector);
         let peer = Peer { client, url, cluster, release: tools.release, _reserved: reserved };
         let (log_term, term) = TERMS;
@@ -111,6 +112,7 @@ impl Replica {
             self.wait_until_at_most(WINDOW).await?;
             self.delete_old_wal();
         }
+
         Ok(())
     }
 
@@ -139,6 +141,7 @@ impl Replica {
             #[serde(default)]
             compact_revision: i64,
         }
+
         self.flush().await?;
         let body = serde_json::json!({ "revision": revision }).to_string();
         let answer = self.call(Method::GET, "/members/hashkv", body.into()).await?;
@@ -165,6 +168,7 @@ impl Replica {
         for request in end_marks_with(self.alarms.first().map_or(NO_SPACE, |(_, alarm)| *alarm)) {
             self.push(request);
         }
+
         let last = self.next.index + self.next.entries.len() as u64;
         self.next.commit = last;
         let message = self.next.encode_to_vec();
@@ -185,12 +189,14 @@ impl Replica {
                 progress = Instant::now();
                 continue;
             }
+
             self.etcd.check()?;
             if progress.elapsed() > STUCK {
                 return Err(self.etcd.failed(&format!("it stopped at entry {index} of {}", self.next.index)));
             }
             sleep(LOOK).await;
         }
+
         Ok(())
     }
 
@@ -215,6 +221,7 @@ impl Replica {
                 Ok(Err(error)) => causes(&*error),
                 Err(_) => "it doesn't answer".to_owned(),
             };
+
             self.etcd.check()?;
             if Instant::now() >= deadline {
                 return Err(self.etcd.failed(&error));
@@ -256,6 +263,7 @@ impl Tools {
         let mut replica = Replica::start(self, database, &data).await?;
         let hash = replica.hash(revision).await?;
         replica.stop().await?;
+
         let deleted = fs::remove_dir_all(&data);
         deleted.map_err(|cause| ToolsError::NotRun { path: data, cause })?;
         Ok(hash)

@@ -42,6 +42,7 @@ pub async fn run(pod: OwnPod, mut states: watch::Receiver<State>) {
         lasts_at = state.fault.as_ref().map(|_| lasts_at.unwrap_or_else(|| Instant::now() + LASTING));
         let early = lasts_at.filter(|at| Instant::now() < *at);
         state.fault = state.fault.filter(|fault| early.is_none() || BackupReport::is_notice(fault));
+
         if matters(&reported, &state) {
             match write(&pod, &state).await {
                 Ok(()) => reported = state,
@@ -52,6 +53,7 @@ pub async fn run(pod: OwnPod, mut states: watch::Receiver<State>) {
                 }
             }
         }
+
         tokio::select! {
             Ok(()) = states.changed() => {}
             () = sleep_until(early.unwrap_or_else(Instant::now)), if early.is_some() => {}

@@ -169,6 +169,7 @@ fn operation(request: &operation::Request, keys: &mut Vec<(Vec<u8>, Vec<u8>)>) -
                 texts.map(|request| operation(request, keys)).collect::<Vec<_>>().join(", ")
             };
             let (success, failure) = (all(&txn.success), all(&txn.failure));
+
             // Kubernetes writes everything with a condition, and does nothing without it.
             match (success.is_empty(), failure.is_empty()) {
                 (_, true) => format!("{success}, on a condition"),
@@ -190,6 +191,7 @@ fn range_text(range: &DeleteRange) -> String {
     if to.as_slice() == [0] {
         return format!("all keys from {}", key(from));
     }
+
     // The end of a prefix is the prefix with its last byte increased.
     let prefix_end =
         from.split_last().and_then(|(last, rest)| Some([rest, &[last.checked_add(1)?]].concat()));
@@ -234,12 +236,14 @@ mod tests {
         ] {
             assert!(!is_replayed(&entry(about_members)));
         }
+
         assert!(!is_replayed(&Entry { r#type: 1, ..entry(request.clone()) }), "a membership change");
         assert!(!is_replayed(&Entry { data: Vec::new(), ..entry(request.clone()) }), "the start of a term");
         assert!(
             !is_replayed(&Entry { data: request.encode_to_vec(), ..entry(request) }),
             "a request of the v2 API"
         );
+
         let marks = end_marks_with(NO_SPACE).map(|data| Entry { data, ..Entry::default() });
         assert!(marks.iter().all(is_replayed));
     }
@@ -250,6 +254,7 @@ mod tests {
             let operations = success.into_iter().map(|request| Operation { request: Some(request) });
             Some(Txn { success: operations.collect(), failure: Vec::new() })
         };
+
         for (request, text) in [
             (
                 Request { put: Some(put("/registry/pods/shop/a")), ..Request::default() },
@@ -285,6 +290,7 @@ mod tests {
         ] {
             assert_eq!(Description::of(&entry(request)).unwrap().text, text);
         }
+
         let lease = Request { lease_grant: Some(LeaseGrant { ttl: 9, id: 1 }), ..Request::default() };
         assert_eq!(Description::of(&entry(lease)), None);
         let mut login = entry(Request::default());

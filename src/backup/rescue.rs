@@ -125,6 +125,7 @@ pub(crate) fn find_bases(
             others.extend((is_usable && is_worth_it).then_some(base));
         }
     }
+
     let is_foreign = given
         .as_ref()
         .is_some_and(|it| it.testimony.agreement == Agreement::Foreign || it.testimony.has_two_histories);
@@ -178,9 +179,11 @@ impl<'a> Rescue<'a> {
                 Err(error) if attempt.replay.is_some() => (self.failed)(attempt.base, &error),
                 Err(error) => return Err(error),
             }
+
             // If it stays, it is deleted with the scratch directory.
             let _ = fs::remove_dir_all(directory);
         }
+
         Ok(None)
     }
 
@@ -214,6 +217,7 @@ impl<'a> Rescue<'a> {
                 attempts.push(Attempt { base, replay: None });
             }
         }
+
         attempts.sort_by_cached_key(|attempt| {
             let base = attempt.base;
             // Only the WAL has checksums, so it is the better source while a replay of all of it is quick.
@@ -234,12 +238,14 @@ impl<'a> Rescue<'a> {
         let target = fs::create_dir(directory).and_then(|()| create_private(&database)).map_err(unwritten)?;
         let alarms = if attempt.replay.is_some() { Alarms::Kept } else { Alarms::Cleared };
         let source = base.file.clone();
+
         // In a thread of its own, so that a signal ends the command and removes the scratch directory.
         let writing =
             tokio::task::spawn_blocking(move || match source.as_ref().and_then(|it| it.salvage.as_ref()) {
                 Some(salvage) => salvage.write(&target, alarms),
                 None => write_empty(&target).map(|()| Repairs::default()),
             });
+
         let mut rescued = Rescued {
             base,
             database: database.clone(),
@@ -250,9 +256,11 @@ impl<'a> Rescue<'a> {
             loss: base.faults().0,
             doubts: base.testimony.doubts(attempt.replay.is_some()),
         };
+
         let Some((reach, tools)) = attempt.replay else { return Ok(rescued) };
         // One of the two copies exists already.
         check_space(directory, database.metadata().map_err(unwritten)?.len() / 2)?;
+
         // etcd applies only what is committed.
         let committed = self.bases.iter().map(Base::index).fold(reach.committed, u64::max);
         let mut count = |index| {
@@ -260,6 +268,7 @@ impl<'a> Rescue<'a> {
             rescued.uncommitted += usize::from(index > committed);
             (self.progress)(Progress::Log(index, reach.end()));
         };
+
         let (_, revision) =
             replay(Database::in_scratch(tools, directory, database.clone()), reach, &mut count).await?;
         let replayed = File::options().read(true).write(true).open(&database);
@@ -280,6 +289,7 @@ impl Rescued<'_> {
             exact = self.base.revision();
             self.loss.lose_end(exact + 1);
         }
+
         for doubt in &self.doubts {
             doubt.add_to(&mut self.loss, exact);
         }

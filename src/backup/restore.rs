@@ -51,6 +51,7 @@ mod tests {
     fn later_recovery_exceeds_an_earlier_one_and_its_writes() {
         let at = |text: &str| text.parse::<Timestamp>().unwrap();
         let (first, second) = (at("2026-12-25T10:00:00Z"), at("2026-12-25T10:00:05Z"));
+
         // The last one was bumped by hand.
         for highest in [1, 1_000_000_240, 1 << 50] {
             let earlier = next_revision(highest, first);

@@ -66,6 +66,7 @@ fn period(taken: Timestamp, now: Timestamp) -> Option<Period> {
     let monday = |date: Date| {
         ISOWeekDate::new(date.iso_week_date().year(), date.iso_week_date().week(), Weekday::Monday)
     };
+
     let days = (now.date() - taken.date()).get_days();
     match days {
         ..=0 if taken.hour() == now.hour() => Some(Period::ThisHour),
@@ -83,12 +84,14 @@ impl Retention {
         // This snapshot is needed to recover the beginning of that time.
         let needed = timeline.fulls.iter().rposition(|full| full.taken <= begin).unwrap_or_default();
         let Some(with_log) = timeline.fulls.get(needed) else { return Vec::new() };
+
         // The snapshots before it may stay without their log, so that only they can be recovered.
         let older = timeline.fulls.iter().enumerate().take(needed);
         let expired = older.filter(|(place, full)| !self.fulls.keep(*place, full, &timeline.fulls, now));
         let expired = expired.map(|(_, full)| full);
         let parts = timeline.parts.iter().filter(|part| part.last < with_log.at_least);
         let parts = parts.map(|part| Object::Part(timeline.cluster, *part));
+
         // Only the newest proof, and the newest end, say something.
         let (proved, ended) = (timeline.verified(), timeline.notes.iter().filter_map(Note::ended).max());
         let notes = timeline.notes.iter().filter(|note| match note {
@@ -107,6 +110,7 @@ impl Retention {
         if catalog.find(current).is_none_or(|history| history.timeline.fulls.is_empty()) {
             return Vec::new();
         }
+
         let (mut objects, mut labels) = (Vec::new(), Vec::new());
         for history in &catalog.histories {
             let id = history.directory();
@@ -118,6 +122,7 @@ impl Retention {
             objects.extend(its_objects);
             labels.extend(its_labels.iter().map(|label| label.name(id)));
         }
+
         // Two members that take a snapshot of the same revision in the same second describe one file.
         let is_needed = |name: &String| {
             let describes = |history: &History, full: &Full| {
@@ -125,6 +130,7 @@ impl Retention {
             };
             catalog.histories.iter().any(|history| history.described().any(|full| describes(history, full)))
         };
+
         // A description goes before its snapshot, so that none describes a missing one.
         let names = objects.iter().flat_map(|object| match object {
             Object::Full(id, full) => {
@@ -143,12 +149,14 @@ impl Retention {
             Object::Part(_, part) => Some(part.last),
             _ => None,
         });
+
         let last_deleted = last_deleted.max().unwrap_or_default();
         let is_old = |full: &&Full| {
             timeline.fulls.iter().any(|later| later.taken > full.taken && later.at_least >= full.at_most)
         };
         objects
             .extend(history.unusable.iter().filter(is_old).map(|full| Object::Full(timeline.cluster, *full)));
+
         let labels = history.labels.iter().filter(|label| match label {
             Label::Unmarked(unmarked) => unmarked.after < last_deleted,
             Label::Hash(check) => check.index <= last_deleted,
@@ -195,6 +203,7 @@ mod tests {
                 Full { at_least: index, at_most: index + 3, revision: 1, taken: at(hour * HOUR) },
             )
         });
+
         let parts = (0..48).map(|half| {
             let index = u64::try_from(half * 50).unwrap();
             Object::Part(
@@ -244,6 +253,7 @@ mod tests {
             revision: 1,
             taken,
         });
+
         let timeline = Timeline { fulls: fulls.collect(), ..Timeline::empty(CLUSTER) };
         let retention = Retention { fulls: Fulls::Exponential, log: SignedDuration::ZERO };
         let expired = retention.expired(&timeline, now);
@@ -251,6 +261,7 @@ mod tests {
         let kept: Vec<String> = kept.map(|full| full.taken.strftime("%m-%d %H:%M").to_string()).collect();
         assert_eq!(kept.iter().filter(|time| time.starts_with("12-20 10")).count(), 4);
         assert_eq!(kept.iter().filter(|time| time.starts_with("12-20 0")).count(), 10);
+
         let older: Vec<&str> =
             kept.iter().map(String::as_str).filter(|time| !time.starts_with("12-20")).collect();
         assert_eq!(
@@ -295,6 +306,7 @@ mod tests {
             all.retain(|name| !expired.contains(name));
             Catalog::of_names(all).find(CLUSTER).map(|old| (old.timeline.fulls.len(), old.timeline.newest()))
         };
+
         let successor = names(&[Object::Full(new, successor)]);
         let both = [successor.clone(), vec![label.clone()]].concat();
         let end = Some(at(24 * HOUR));

@@ -38,19 +38,23 @@ pub(crate) async fn salvage(data: &Path, tools: &Tools, scratch: &Path) -> Resul
     let own = wal::read(data).map_err(ReplayError::from)?.map(|(member, _)| member.0);
     let alarms = database::alarms(&file).map_err(ReplayError::from)?;
     let mut alarms = alarms.iter().filter_map(|alarm| AlarmMember::decode(alarm.as_slice()).ok());
+
     // etcd names no member if it can't tell which one differs.
     if alarms
         .any(|alarm| alarm.alarm() == AlarmType::Corrupt && [own, Some(0)].contains(&Some(alarm.member_id)))
     {
         return Err(SalvageError::Corrupt);
     }
+
     let applied = database::position(&file).map_err(ReplayError::from)?.index;
     let reach = Reach::read(&wal::directory(data), applied).map_err(ReplayError::from)?;
     let read = reach.end();
+
     // A torn last record is no such case: it was never acknowledged.
     if read < reach.highest {
         return Err(SalvageError::Damaged { read, last: reach.highest });
     }
+
     let (database, revision) =
         replay(Database::in_scratch(tools, scratch, file), &reach, &mut |_| ()).await?;
     let (recovered, now) = (Recovered { database, index: read, revision }, Timestamp::now());

@@ -37,6 +37,7 @@ impl Scratch {
             let _ = lock.try_lock();
             Ok(lock)
         };
+
         let failed =
             |error: io::Error| io::Error::other(format!("can't write to {}: {error}", parent.display()));
         let scratch = Self { _lock: create().map_err(failed)?, path };
@@ -47,6 +48,7 @@ impl Scratch {
                 remove(&entry.path());
             }
         }
+
         Ok(scratch)
     }
 }

@@ -63,6 +63,7 @@ pub(crate) async fn find_requests(
             }
         }
     }
+
     // The member has stopped before the next mark.
     if let Some(last_mark) = search.last_mark {
         search.date_requests(last_mark);
@@ -87,6 +88,7 @@ impl Search {
             self.undated.clear();
             return;
         }
+
         for (index, request) in self.undated.drain(..) {
             // Two members may have uploaded the same entries.
             self.found.entry(index).or_insert(Applied { period, request });

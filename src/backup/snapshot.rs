@@ -156,9 +156,11 @@ pub(super) async fn upload(
     if lacks_v2 {
         tracing::warn!("{V2_WARNING}");
     }
+
     let before = endpoint.status().await?;
     let header = before.header.ok_or_else(|| Fault::odd(endpoint.url(), "a status without a header"))?;
     let mut snapshot = endpoint.snapshot().await?;
+
     // With its first piece, etcd has chosen the state that it sends.
     let first = snapshot.next().await?.unwrap_or_default();
     let taken = now_in_seconds();
@@ -170,10 +172,12 @@ pub(super) async fn upload(
             Ok(snapshot.next().await?.map(|piece| (piece, snapshot)))
         });
         let copied = copy(stream::iter([Ok(first)]).chain(rest), &mut upload, endpoint.url()).await?;
+
         // The snapshot has this revision, so that it can be compared without any WAL. A member answers
         // nothing during a hash, which is short now that the snapshot has filled its page cache.
         Ok::<_, SnapshotError>((copied, endpoint.hash(header.revision).await))
     }));
+
     let stopped = || Err(io::Error::other("the backup is stopping").into());
     let ((size, sha256), hash) = match copied.await.unwrap_or_else(stopped) {
         Ok(copied) => copied,
@@ -182,9 +186,11 @@ pub(super) async fn upload(
             return Err(error);
         }
     };
+
     if !upload.finish_if_new().await? {
         return Err(io::Error::other("another member has just taken one of the same revision").into());
     }
+
     let hash =
         hash.inspect_err(|fault| tracing::info!(%fault, "this snapshot has no hash to be compared with"));
     let check = hash.ok().map(|hash| Check { index: at_least, hash });
@@ -218,23 +224,27 @@ pub(super) async fn copy(
     let (mut gzip, mut checked, mut plain) = (Gzip::default(), Checked::new(), Vec::new());
     let mut pieces = pin!(pieces);
     upload.write(&Gzip::HEADER).await?;
+
     let mut is_last = false;
     while !is_last {
         match pieces.try_next().await? {
             Some(piece) => plain.extend(piece),
             None => is_last = true,
         }
+
         if plain.len() >= BLOCK || is_last {
             checked.update(&plain);
             let block = std::mem::take(&mut plain);
             blocks.push_back(spawn_blocking(move || Block::compress(&block)));
         }
+
         while (is_last || blocks.len() > cores)
             && let Some(block) = blocks.pop_front()
         {
             upload.write(&gzip.add(block.await.map_err(io::Error::from)??)).await?;
         }
     }
+
     let copied = checked.finish().ok_or_else(|| SnapshotError::Damaged(url.to_owned()))?;
     upload.write(&gzip.finish()).await?;
     Ok(copied)
@@ -307,11 +317,13 @@ mod tests {
         let sum: Vec<u8> =
             (0..32).map(|at| u8::from_str_radix(&expected[at * 2..at * 2 + 2], 16).unwrap()).collect();
         let whole = [database, sum].concat();
+
         for length in [1, 31, 32, 33, 4096, 9999] {
             let mut checked = Checked::new();
             whole.chunks(length).for_each(|bytes| checked.update(bytes));
             assert_eq!(checked.finish(), Some((4096, expected.clone())), "pieces of {length} bytes");
         }
+
         for damaged in [&whole[..whole.len() - 1], &whole[1..], &[]] {
             let mut checked = Checked::new();
             checked.update(damaged);

@@ -64,13 +64,16 @@ pub(crate) async fn supervise(arguments: &[OsString]) -> io::Result<()> {
             Ok((status, said)) => describe_exit(status, &said),
             Err(error) => format!("the backup process can't be started: {error}"),
         };
+
         if is_stopping {
             return Err(io::Error::other(fault));
         }
+
         telemetry::write(format!("error: {fault}\n").as_bytes());
         if began.elapsed() > Duration::from_mins(10) {
             backoff.succeeded();
         }
+
         let pause = async {
             if let Some(pod) = pod_of_environment() {
                 // If that fails, the next process reports it.
@@ -78,6 +81,7 @@ pub(crate) async fn supervise(arguments: &[OsString]) -> io::Result<()> {
             }
             sleep(backoff.failed()).await;
         };
+
         tokio::select! {
             () = pause => {}
             _ = signals.next() => return Ok(()),
@@ -94,10 +98,12 @@ async fn run_child(
 ) -> io::Result<(ExitStatus, String)> {
     let mut command = Command::new(std::env::current_exe()?);
     command.args(arguments).env(SUPERVISED, fault).stderr(Stdio::piped()).process_group(0);
+
     // The stack and the arena of each thread count towards the limit of its memory.
     let mut child = command.env("TOKIO_WORKER_THREADS", "2").env("MALLOC_ARENA_MAX", "1").spawn()?;
     let pid = child.id().and_then(|id| Pid::from_raw(id.cast_signed()));
     let mut lines = BufReader::new(child.stderr.take().ok_or(io::ErrorKind::BrokenPipe)?).split(b'\n');
+
     let mut said = String::new();
     loop {
         tokio::select! {

@@ -85,11 +85,13 @@ pub fn timelines(objects: impl IntoIterator<Item = Object>) -> Vec<Timeline> {
             Object::Note(_, note) => timeline.notes.push(note),
         }
     }
+
     let mut timelines: Vec<Timeline> = found.into_values().collect();
     for timeline in &mut timelines {
         timeline.fulls.sort_by_key(|full| (full.at_most, full.taken));
         timeline.parts.sort_unstable();
     }
+
     timelines.sort_by_key(Timeline::newest);
     timelines
 }
@@ -152,6 +154,7 @@ impl Timeline {
                 (last, until) = (part.last, until.max(part.until));
             }
         }
+
         chain
     }
 
@@ -270,6 +273,7 @@ mod tests {
         assert_eq!(found(Target::Before(28)), Ok(10));
         assert_eq!(found(Target::Before(31)), Ok(25));
         assert_eq!(found(Target::Before(71)), Ok(60));
+
         for target in [Target::Time(at(99)), Target::Time(at(300)), Target::Before(12), Target::Before(40)] {
             let error = found(target).unwrap_err().to_string();
             assert!(error.ends_with("1970-01-01T00:01:40Z to 1970-01-01T00:03:20Z, 1970-01-01T00:08:20Z to 1970-01-01T00:08:30Z"), "{error}");
@@ -316,6 +320,7 @@ mod tests {
                 ..Timeline::empty(cluster)
             }
         };
+
         let new = Timeline::empty(ClusterId(2));
         let rival = |own: &Timeline, other: Timeline| own.rival(&[other, own.clone()], at(1000)).is_some();
         assert!(rival(&new, of(1, 10, 900, &[])));

@@ -161,6 +161,7 @@ impl Tools {
             paths.find(|path| path.is_file()).ok_or(ToolsError::Missing(name))
         };
         let (etcd, etcdutl) = (find("etcd")?, find("etcdutl")?);
+
         let said = output(command(&etcd).arg("--version"), &etcd).await?.1;
         match Release::of_binary(&said).filter(|release| release.minor >= OLDEST) {
             Some(release) => Ok(Self { etcd, etcdutl, launcher: None, release }),
@@ -190,6 +191,7 @@ impl Tools {
         let mut command = self.command(&self.etcd);
         // etcd deletes WAL files only every 30 seconds, and exits if another program is faster.
         command.args(["--pre-vote=true", "--snapshot-count=5000", "--max-wals=0"]);
+
         // Collecting garbage less often saves a third of the time. Near its share of the memory, Go collects more often.
         let shares =
             [memory::limit().map(|limit| limit / 2), memory::available().map(|available| available / 4)];
@@ -212,6 +214,7 @@ impl Tools {
         command.args(["--listen-peer-urls", peer_url, "--initial-advertise-peer-urls", NOWHERE]);
         command.arg("--socket-reuse-port");
         command.arg("--data-dir").arg(data).stdout(Stdio::null()).stderr(File::create(log).map_err(not_run)?);
+
         // A terminal's interrupt must not reach it before this process.
         let process = command.process_group(0).spawn().map_err(not_run)?;
         Ok(Etcd { process, log: log.to_owned() })
@@ -230,13 +233,16 @@ impl Tools {
         command.args(["--initial-cluster", &member.initial_cluster]);
         command.args(["--initial-advertise-peer-urls", &member.peer_urls]);
         command.args(["--initial-cluster-token", &member.token]);
+
         if let Some(bump) = member.revision_bump {
             command.arg(format!("--bump-revision={bump}")).arg("--mark-compacted");
         }
+
         let (has_succeeded, said) = output(&mut command, &self.etcdutl).await?;
         if has_succeeded {
             return Ok(());
         }
+
         let remedy = if said.contains("unknown flag: --bump") { "; use etcdutl 3.5.10 or later" } else { "" };
         Err(ToolsError::Restore { directory: directory.to_owned(), said: reason(&said) + remedy })
     }

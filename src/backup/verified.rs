@@ -50,6 +50,7 @@ impl Verified {
                 replay(recovery, history, (full, fulls.get(place + 1)), &mut compared, &mut marks).await?;
             last = Some((recovered, history.reach(full).1, compared.len() > before));
         }
+
         let ((recovered, lacks_v2), until, is_newest_compared) =
             last.ok_or(Refusal::NoSnapshot(history.id))?;
         let unmarked = find_unlisted(recovery.store, history, fulls, marks).await?;
@@ -59,6 +60,7 @@ impl Verified {
                 tracing::warn!(%error, "backup list goes on showing a time that can't be recovered");
             }
         }
+
         Ok(Self { recovered, until, compared, is_newest_compared, unmarked, lacks_v2 })
     }
 }
@@ -76,10 +78,12 @@ async fn replay(
     let (mut last, _) = history.reach(full);
     let mut checks: Vec<Check> = history.hashes().filter(|check| check.index >= base.index).collect();
     checks.extend(description.check);
+
     if let Some(next) = next.filter(|next| next.at_least <= last) {
         last = last.min(next.at_most + 1);
         checks.extend(read_description(recovery.store, recovery.cluster, next).await?.check);
     }
+
     checks.retain(|check| check.index <= last || Some(*check) == description.check);
     checks.sort_by_key(|check| check.index);
     let mut cursor = Cursor::new(recovery, base, Wal::fetch(recovery.store, history, full, Some(last)));
@@ -89,6 +93,7 @@ async fn replay(
             compared.push(hash.revision);
         }
     }
+
     cursor.advance_to(last).await?;
     marks.extend(cursor.read.iter().cloned());
     let lacks_v2 = description.lacks_v2 || cursor.has_dropped_v2;
@@ -107,10 +112,12 @@ async fn find_unlisted(
         !read.contains_key(part) && fulls.iter().any(is_after)
     };
     let rest: Vec<Part> = history.timeline.parts.iter().filter(follows).copied().collect();
+
     let mut fetched = prefetch(store, history, &rest);
     for part in rest {
         read.insert(part, parse_part(history.directory(), &part, &fetched.next().await?)?.marks().collect());
     }
+
     let mut marks: Vec<Mark> = read.into_values().flatten().chain(fulls.iter().map(mark_of)).collect();
     marks.sort_by_key(|mark| mark.time);
     let mut highest = 0;
@@ -118,6 +125,7 @@ async fn find_unlisted(
         highest = mark.index.max(highest);
         mark.index = highest;
     }
+
     let periods = history.periods();
     let first = fulls.first().map_or(Timestamp::MAX, |full| full.taken);
     let is_offered = |gap: &Unmarked| {

@@ -70,6 +70,7 @@ pub async fn verify(
         let newest = choose_fulls(&history, Target::Latest)?;
         Verified::verify(&recovery, &history, newest.get(..1).unwrap_or_default()).await
     };
+
     match verified.await {
         Ok(Verified { recovered, until, compared, .. }) => {
             Ok(Outcome { recovered, until, compared: compared.last().copied() })

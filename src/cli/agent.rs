@@ -120,6 +120,7 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
         return copy_to(path)
             .map_err(|error| failed(format!("can't copy this program to {}: {error}", path.display())));
     }
+
     telemetry::init(args.log_format, &args.log_level)
         .map_err(|error| Failure::Usage(format!("--log-level {:?}: {error}", args.log_level)))?;
     run_until_done(agent(args))
@@ -132,6 +133,7 @@ async fn agent(args: Args) -> Result<(), Failure> {
             "an agent needs its pod's service account token: set automountServiceAccountToken: true",
         ));
     };
+
     let address = args.listen.unwrap_or_else(all_addresses);
     let stop = CancellationToken::new();
     let (tell_port, port) = oneshot::channel();
@@ -156,6 +158,7 @@ async fn context(args: Args, cluster: Cluster, address: IpAddr, tell_port: onesh
         pod: args.pod_name.unwrap_or_default(),
         uid: args.pod_uid.unwrap_or_default(),
     };
+
     let search = std::env::var_os("PATH").unwrap_or_default();
     let mode =
         |port| Mode { is_plain: args.plain.contains(&port), is_automatic: args.auto_tls.contains(&port) };
@@ -166,10 +169,12 @@ async fn context(args: Args, cluster: Cluster, address: IpAddr, tell_port: onesh
         args.password_secret.map(|secret| root(api.clone(), PasswordRef::new(secret, args.password_key)));
     let mounted = Mounted::below(Path::new("/")).of_pod(&identity.etcd, &identity.namespace, modes, user);
     let mut endpoints = args.service_endpoints;
+
     // The Service may lead to a member with either scheme.
     endpoints
         .extend(endpoints.first().filter(|_| modes.clients.is_plain).map(|own| Scheme::Http.applied_to(own)));
     let own = if address.is_unspecified() { IpAddr::V4(Ipv4Addr::LOCALHOST) } else { address };
+
     Context {
         pod: identity.pod,
         api,

@@ -22,6 +22,7 @@ pub(super) fn normalize(root: &Command, arguments: Vec<OsString>) -> Vec<OsStrin
     if !is_plugin(&arguments) {
         return with_command(arguments);
     }
+
     if arguments.len() == 1 {
         arguments.push("--help".into());
     }
@@ -46,6 +47,7 @@ fn with_command_first(root: &Command, arguments: &[OsString]) -> Option<Vec<OsSt
             }
         }
     }
+
     if names.get(1).is_some_and(|name| OFFLINE.iter().any(|offline| name == offline)) {
         flags.clear();
     }
@@ -59,6 +61,7 @@ fn with_command(mut arguments: Vec<OsString>) -> Vec<OsString> {
         None => true,
         Some(first) => first.as_encoded_bytes().starts_with(b"-") && !of_root.contains(&first.as_os_str()),
     };
+
     if names_none {
         arguments.insert(arguments.len().min(1), "serve".into());
     }

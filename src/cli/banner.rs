@@ -27,6 +27,7 @@ fn banner(Addresses { https, probes }: Addresses, files: &Files, done: Done, ope
         Done::RenewedCa => "The CA had expired. Clients must trust the new one.\n",
         Done::Reused | Done::Made | Done::RenewedCertificate => "",
     };
+
     format!(
         "etcd-warden checks Etcds at https://{https} (metrics: http://{probes}/metrics). Ctrl-C ends it.\n{new_ca}\
          It applies the rules for {operator}.\n\

@@ -224,6 +224,7 @@ impl CertificateArgs {
                 return Err(Contradiction::NoTime { flag, example });
             }
         }
+
         if leaf > ca {
             return Err(Contradiction::LeafOutlivesCa { leaf, ca });
         }
@@ -233,6 +234,7 @@ impl CertificateArgs {
         if !cluster.is_available() {
             return Err(Contradiction::NoCluster);
         }
+
         Ok(())
     }
 
@@ -278,12 +280,14 @@ impl BackgroundTasks {
         let mut background = Self { answers_reviews: true, ..Self::default() };
         background.measure(telemetry::register);
         let Some(cluster) = connect(args).await? else { return Ok(background) };
+
         if let Some(certificates) = certificates {
             background.manage_certificates(&cluster, args, certificates);
         }
         if let Some(controller) = controller {
             background.control(&cluster, args, controller);
         }
+
         background.cluster = Some(cluster);
         Ok(background)
     }
@@ -319,6 +323,7 @@ impl BackgroundTasks {
             (None, Some(of_file)) => etcds.fill(of_file),
             (None, None) => return,
         }
+
         self.attached.conditions.insert(0, Arc::new(readiness::cache(Arc::clone(&etcds))));
         self.stored = Some(Arc::clone(&etcds) as Arc<dyn Stored>);
         self.measure(move |registry| {
@@ -356,6 +361,7 @@ impl BackgroundTasks {
         let lease_metrics = lease::Metrics::default();
         let health = Arc::new(controller::Health::new(metrics.clone()));
         let allowances = args.allowed.allowances();
+
         // The controller has its own Lease: certificates may not be self-managed, and two replicas may lead the two.
         let lease = KubernetesLease::new(cluster.client.clone(), &namespace, &args.controller_lease)
             .with_annotation(Namespaces::ANNOTATION, allowances.namespaces.to_annotation());

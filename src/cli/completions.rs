@@ -45,6 +45,7 @@ mod tests {
         let commands: Vec<String> =
             command().get_subcommands().map(|command| command.get_name().to_owned()).collect();
         assert!(commands.len() > 3);
+
         for shell in Shell::value_variants() {
             let script = String::from_utf8(script(*shell)).unwrap();
             let missing: Vec<_> = commands.iter().filter(|name| !script.contains(name.as_str())).collect();

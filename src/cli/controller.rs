@@ -47,6 +47,7 @@ async fn control(args: Args) -> Result<(), Failure> {
     for (name, task) in background.tasks(&shutdown) {
         server.attach(name, task);
     }
+
     tracing::info!(probes = %server.address(), version = env!("CARGO_PKG_VERSION"), "listening");
     tokio::select! {
         ended = server.run() => ended.map_err(failed),

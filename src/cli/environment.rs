@@ -71,6 +71,7 @@ fn is_service_link(name: &str, names: &BTreeSet<String>) -> bool {
             rest.is_empty() || rest.trim_start_matches('_').starts_with(|c: char| c.is_ascii_digit())
         }),
     ];
+
     marks.iter().any(|(mark, fits)| {
         name.match_indices(mark).any(|(at, _)| {
             let (service, rest) = name.split_at(at);
@@ -97,11 +98,13 @@ pub(super) fn with_variable(mut error: Error, command: &Command, arguments: &[Os
         }
         _ => return error,
     };
+
     let is_given = |argument: &OsString| argument.to_string_lossy().starts_with(&shown);
     let Some(variable) = variable_of(command, shown.trim_start_matches('-')) else { return error };
     if !shown.starts_with("--") || arguments.iter().any(is_given) || std::env::var_os(&variable).is_none() {
         return error;
     }
+
     let tip = StyledStr::from(format!("the value is that of the variable {variable}"));
     error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip]));
     error

@@ -76,6 +76,7 @@ impl EtcdAccess {
                 given.into_iter().map(with_scheme).collect()
             }
         };
+
         match urls.iter().find(|url| url.starts_with("https:")) {
             Some(url) if self.cacert.is_none() && !self.insecure_skip_tls_verify => Err(Failure::Usage(
                 format!("{url} needs --cacert, or --insecure-skip-tls-verify for etcd's automatic TLS"),
@@ -97,6 +98,7 @@ impl EtcdAccess {
                 both.split_once(':').ok_or_else(|| usage("--user has no password: set ETCDCTL_PASSWORD"))?,
             ),
         };
+
         let user = user.map(|(name, password)| User::with_password(name, password));
         Ok(Dialler {
             clients: Clients::new(None, user),

@@ -83,6 +83,7 @@ pub(super) fn ordinal(etcd: &Etcd, member: Option<&str>) -> Result<u32, Failure>
         return Err(Failure::Failed(format!("{} is hibernated: set its spec.replicas", etcd.name)));
     }
     let Some(member) = member else { return Ok(ready_ordinals(etcd).next().unwrap_or_default()) };
+
     etcd.ordinal(member).filter(|ordinal| *ordinal < members).ok_or_else(|| {
         let all: Vec<String> = (0..members).map(|ordinal| etcd.member(ordinal)).collect();
         Failure::Usage(escaped(&format!("{member:?} is no member: {}", all.join(", "))))
@@ -107,6 +108,7 @@ async fn in_pod(etcd: &str, password: &[String]) -> Result<Command, Failure> {
         pod: variable("POD_NAME")?,
         uid: variable("POD_UID")?,
     };
+
     let file = std::fs::read("/var/etcd/data/etcd.conf.yaml").unwrap_or_default();
     let url = find_own_url(&file, &identity).ok_or_else(|| {
         let Identity { pod, namespace, .. } = &identity;
@@ -114,10 +116,12 @@ async fn in_pod(etcd: &str, password: &[String]) -> Result<Command, Failure> {
     })?;
     let mut command = Command::new("etcdctl");
     let paths = Mounted::below(Path::new("/")).paths(&TlsFiles::CLIENT);
+
     // etcdctl rejects a flag that a variable sets, too.
     if !std::env::args().any(|argument| argument.starts_with("--endpoints")) {
         command.env("ETCDCTL_ENDPOINTS", &url);
     }
+
     if paths.ca.exists() {
         command.envs([
             ("ETCDCTL_CACERT", paths.ca),
@@ -127,18 +131,21 @@ async fn in_pod(etcd: &str, password: &[String]) -> Result<Command, Failure> {
     } else if url.starts_with("https:") {
         command.envs([("ETCDCTL_INSECURE_SKIP_TLS_VERIFY", "true"), ("ETCDCTL_INSECURE_TRANSPORT", "false")]);
     }
+
     if let [secret, key] = password
         && !std::env::args().any(|argument| argument.starts_with("--user"))
     {
         let Some(cluster) = Cluster::connect(None).await.map_err(failed)? else {
             return Err(failed("the pod has no service account token"));
         };
+
         let password = ApiServer::new(cluster.client, identity)
             .password(&PasswordRef::new(secret, key))
             .await
             .map_err(Failure::Failed)?;
         command.envs([("ETCDCTL_USER", ROOT), ("ETCDCTL_PASSWORD", &password)]);
     }
+
     Ok(command)
 }
 
@@ -156,11 +163,13 @@ mod tests {
             pod: "main-0".to_owned(),
             uid: "uid-1".to_owned(),
         };
+
         let find = |urls: &str| {
             find_own_url(json!({"advertise-client-urls": urls}).to_string().as_bytes(), &identity)
         };
         let own = "https://main-0.main-peer.shop.svc:2379";
         assert_eq!(find(&format!("{own},http://main-0.main-peer.shop.svc:2379")).as_deref(), Some(own));
+
         for host in ["main-0.main-peer.prod.svc", "main-1.main-peer.shop.svc", "old-0.old-peer.shop.svc"] {
             assert_eq!(find(&format!("http://{host}:2379")), None, "{host}");
         }

@@ -42,6 +42,7 @@ pub(super) fn printable_yaml(value: &impl serde::Serialize) -> Result<String, Fa
     if !text.contains(is_hidden) {
         return Ok(text);
     }
+
     let json = serde_json::to_string_pretty(value);
     let json = json.map_err(|error| Failure::Failed(format!("can't write YAML: {error}")))?;
     let escape = |character: char| match character {

@@ -32,6 +32,7 @@ pub(super) fn group(root: Command) -> Command {
         }
         list.push('\n');
     }
+
     let template = format!(
         "{{about}}\n\n{{usage-heading}} {{usage}}\n\n{list}{heading}Options:{heading:#}\n{{options}}{{after-help}}"
     );
@@ -92,6 +93,7 @@ mod tests {
         for id in COMMON {
             assert!(serve.get_arguments().any(|flag| flag.get_id() == id), "{id} is no flag");
         }
+
         let help = |flag: &str| {
             let error =
                 command().term_width(100).try_get_matches_from(["etcd-warden", "serve", flag]).unwrap_err();

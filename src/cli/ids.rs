@@ -81,6 +81,7 @@ mod tests {
             error.to_string().starts_with("error: --skip: no rule or warning is called \"port\";"),
             "{error}"
         );
+
         let error = parse(false, "port").unwrap_err().to_string();
         assert!(error.starts_with("error: no rule or warning is called \"port\";"), "{error}");
     }

@@ -76,6 +76,7 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
         let options = Options { allows_pause: args.allow_pause, proved: &[], progress: &progress };
         let survey = Survey::take(&endpoints, Some((&dialler, options))).await;
         end_progress();
+
         let survey = survey.map_err(|fault| Failure::Failed(escaped(&fault)))?;
         let peers = survey.members.iter().flat_map(|member| &member.peer_urls);
         let wish = Wish {
@@ -97,6 +98,7 @@ fn show_comparison(done: u64, all: u64, reported: &Mutex<Instant>) {
     if std::io::stderr().is_terminal() {
         return show_items("comparing keys", done, all);
     }
+
     let mut reported = reported.lock().unwrap_or_else(PoisonError::into_inner);
     if reported.elapsed() >= Duration::from_secs(10) {
         *reported = Instant::now();
@@ -123,10 +125,12 @@ fn print(survey: &Survey, Import { manifest, faults, notes }: &Import) -> Result
         releases.join(" and "),
         size(survey.size())
     );
+
     let (title, lines) = if faults.is_empty() { ("note", notes) } else { ("error", faults) };
     for line in [found].into_iter().chain(lines.iter().map(|line| format!("{title}: {line}"))) {
         telemetry::write(format!("{}\n", escaped(&line)).as_bytes());
     }
+
     if !faults.is_empty() {
         return Err(Failure::Reported(1));
     }

@@ -55,6 +55,7 @@ fn collect(command: &Command, pages: &mut Vec<(String, Vec<u8>)>) -> io::Result<
     man.render(&mut page)?;
     render_after_help(command).to_writer(&mut page)?;
     pages.push((man.get_filename(), page));
+
     command
         .get_subcommands()
         .filter(|command| !command.is_hide_set())
@@ -69,6 +70,7 @@ fn render_after_help(command: &Command) -> Roff {
         Some(rest) => rest.split_once("\n\n").unwrap_or((rest, "")),
         None => ("", after.as_str()),
     };
+
     let mut roff = Roff::new();
     for (title, text) in [("EXAMPLES", examples), ("NOTES", notes)] {
         if !text.is_empty() {
@@ -79,6 +81,7 @@ fn render_after_help(command: &Command) -> Roff {
             roff.control("fi", []);
         }
     }
+
     roff
 }
 
@@ -91,6 +94,7 @@ mod tests {
         let pages = pages().unwrap();
         let root = command();
         assert_eq!(pages[0].0, "etcd-warden.1");
+
         for command in root.get_subcommands() {
             let file = format!("etcd-warden-{}.1", command.get_name());
             let (_, page) = pages.iter().find(|(name, _)| *name == file).unwrap();
@@ -100,6 +104,7 @@ mod tests {
             {
                 assert!(page.contains(&flag.replace('-', "\\-")), "{file}: {flag}");
             }
+
             assert!(!page.contains("EXTRA"), "{page}");
             let (_, examples) = page.split_once(".SH EXAMPLES\n.nf\n").unwrap();
             assert!(examples.contains("etcd\\-warden "), "{examples}");
@@ -125,6 +130,7 @@ mod tests {
         let below = directory.path().join("share/man1");
         run(&Args { dir: Some(below.clone()) }).unwrap();
         assert!(fs::read_to_string(below.join("etcd-warden-explain.1")).unwrap().starts_with(".ie"));
+
         let taken = below.join("etcd-warden.1");
         let error = run(&Args { dir: Some(taken) }).unwrap_err().to_string();
         assert!(error.contains("can't write manual pages to"), "{error}");

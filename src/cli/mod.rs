@@ -190,6 +190,7 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
             }
         },
     };
+
     let status = match done {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
@@ -254,6 +255,7 @@ fn parse(arguments: Vec<OsString>) -> Result<Cli, clap::Error> {
     if arguments::is_plugin(&arguments) {
         command = command.bin_name("kubectl etcd-warden");
     }
+
     let arguments = arguments::normalize(&command, arguments);
     let matches = command.clone().try_get_matches_from(&arguments);
     let parsed = matches.and_then(|matches| Cli::from_arg_matches(&matches));
@@ -347,6 +349,7 @@ mod tests {
                 let examples = help.split_once("\nExamples:\n  ").map_or("", |(_, examples)| examples);
                 let named = [&[NAME.to_owned()], path.get(..1).unwrap_or_default()].concat().join(" ");
                 assert!(examples.contains(&named), "{path:?} {flag}: {help}");
+
                 for line in help.lines() {
                     assert!(line.chars().count() < 100, "{path:?} {flag}: {line}");
                 }
@@ -390,6 +393,7 @@ mod tests {
         ] {
             parse(arguments(&format!("etcd-warden {line}"))).unwrap();
         }
+
         let error = parse(arguments("etcd-warden status shop/main")).unwrap_err().to_string();
         assert!(error.contains("main -n shop"), "{error}");
     }

@@ -62,6 +62,7 @@ pub(super) fn confirm(name: &str) -> Result<(), Failure> {
     if !io::stdin().is_terminal() {
         return Err(usage("there is no terminal to ask at: add --yes to go on"));
     }
+
     print_as_is(format!("Type {name} to go on: ").as_bytes())?;
     let mut answer = String::new();
     let read = io::stdin().read_line(&mut answer);
@@ -90,6 +91,7 @@ pub(super) fn reader_is_gone() -> bool {
     let out = io::stdout();
     // macOS reports a hangup only together with a requested event.
     let mut polled = [PollFd::new(&out, PollFlags::OUT)];
+
     // If polling fails, the next write reports the error.
     let result = poll(&mut polled, Some(&Timespec::default()));
     let gone = PollFlags::ERR | PollFlags::HUP;

@@ -37,6 +37,7 @@ fn show(stage: &'static str, template: &str, done: u64, all: u64) {
     {
         bar.finish_and_clear();
     }
+
     let (bar, first) = shown.get_or_insert_with(|| {
         let style = ProgressStyle::with_template(template).unwrap_or_else(|_| ProgressStyle::default_bar());
         (
@@ -44,6 +45,7 @@ fn show(stage: &'static str, template: &str, done: u64, all: u64) {
             if template == BYTES { 0 } else { done },
         )
     });
+
     bar.update(|state| {
         state.set_len(all.saturating_sub(*first));
         state.set_pos(done - *first);

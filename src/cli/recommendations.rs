@@ -55,6 +55,7 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
                     continue;
                 }
             };
+
             let item = |recommendation| Item {
                 namespace: etcd.namespace.clone(),
                 name: etcd.name.clone(),
@@ -62,6 +63,7 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
             };
             items.extend(recommendations(&etcd, &[]).into_iter().map(item));
         }
+
         let text = match args.output.document(&items)? {
             Some(document) => document,
             None if objects.is_empty() => args.which.describe_none(&named) + "\n",

@@ -115,6 +115,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
                 format!("note: these Secrets are in no file, and count as missing: {names}\n").as_bytes(),
             );
         }
+
         let text = match args.output {
             Format::Yaml => printable_yaml(&preview)?,
             Format::Json => pretty_json(&preview)?,
@@ -128,6 +129,7 @@ fn print_findings(report: &Report, color: ColorArgs) -> Result<(), Failure> {
     for finding in &report.findings {
         telemetry::write((text::render(&report.source, finding, color.into()) + "\n\n").as_bytes());
     }
+
     if report.findings.iter().any(|finding| finding.level == Level::Error) {
         return Err(failed("the Etcd is rejected, so the controller never sees it"));
     }

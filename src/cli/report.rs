@@ -41,6 +41,7 @@ pub(super) async fn report(args: Args) -> Result<(), Failure> {
     let failed = |why: &dyn std::fmt::Display| {
         Failure::Failed(format!("can't write {}: {why}; choose another --file", path.display()))
     };
+
     let file = create_private(&path).map_err(|error| {
         if error.kind() == ErrorKind::AlreadyExists { failed(&"it exists") } else { failed(&error) }
     })?;
@@ -49,6 +50,7 @@ pub(super) async fn report(args: Args) -> Result<(), Failure> {
         let _ = fs::remove_file(&path);
         return Err(failed(&error));
     }
+
     for why in &report.missing {
         warn(&format!("the report is incomplete: {why}"));
     }

@@ -50,6 +50,7 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
     if args.file == Path::new(STDIN) && args.old.as_ref() == Some(&args.file) {
         return Err(usage("standard input can be read once: give a file as --old or as FILE"));
     }
+
     let manifest = read(&args.file)?;
     let old = args.old.as_deref().map(read).transpose()?;
     let action = match &old {
@@ -58,12 +59,14 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
         None if args.delete => Action::Delete,
         None => Action::Create,
     };
+
     let request = Request {
         action,
         key: (args.namespace.unwrap_or_default(), args.name.unwrap_or_default()),
         uid: &format!("{:032x}", fastrand::u128(..)),
         user: &args.user,
     };
+
     let review = request.to_review(&manifest).map_err(|error| Failure::Unreadable(error.to_string()))?;
     if let Some(note) = review.note {
         telemetry::write(format!("note: {note}\n").as_bytes());

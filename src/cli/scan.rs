@@ -57,6 +57,7 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
     if names_nothing(&args.allowed_images) {
         return Err(usage(NamesNothing("--allowed-images")));
     }
+
     let settings = args.levels.review_settings(&args.allowed)?;
     run_until_done(async move {
         let unreadable = |error: CallError| Failure::Unreadable(RemoteError::from(error).to_string());
@@ -68,6 +69,7 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
                 quoted(namespace)
             )));
         }
+
         let has_controller = match args.with_controller {
             Some(has_controller) => has_controller,
             None => has_own_crd(&named.cluster.client).await.map_err(unreadable)?,
@@ -78,13 +80,16 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
             controller_user: has_controller.then(String::new),
             ..Settings::default()
         };
+
         let settings = ReviewSettings { rules, ..settings };
         let scan = Scan::new(&etcds, &settings);
         let text = args.output.document(&scan)?.unwrap_or_else(|| describe(&scan, &settings));
         print_as_is(text.as_bytes())?;
+
         if args.cluster.namespace().is_none() {
             warn_of_unused_namespaces(&settings.levels, &etcds);
         }
+
         match (scan.unchecked.len(), scan.rejected) {
             (0, 0) => Ok(()),
             (0, _) => Err(Failure::Reported(1)),
@@ -113,6 +118,7 @@ fn describe(scan: &Scan, settings: &ReviewSettings) -> String {
         for Finding { namespace, name, .. } in findings.iter().take(1) {
             let _ = writeln!(text, "{}/{}", escaped(namespace), escaped(name));
         }
+
         for Finding { found: Scanned { level, field, message, .. }, .. } in findings {
             let field = if field.is_empty() || message.starts_with(field) {
                 String::new()
@@ -121,23 +127,28 @@ fn describe(scan: &Scan, settings: &ReviewSettings) -> String {
             };
             let _ = writeln!(text, "  {:7} {}{message}", level.word(), escaped(&field));
         }
+
         text.push('\n');
     }
+
     for key in &scan.unchecked {
         let _ = writeln!(text, "{} isn't checked: it is larger or deeper than a review may be", escaped(key));
     }
+
     let warned = scan.findings.iter().map(|finding| &finding.found).filter(|it| it.level == Level::Warn);
     for rule in warned.map(|found| found.rule).collect::<BTreeSet<_>>() {
         if let Some(by) = list_enforcers(rule, &settings.rules).next() {
             let _ = writeln!(text, "{rule} is lowered, but still enforced at least in part by {by}");
         }
     }
+
     let Scan { operator, etcds, rejected, warned, .. } = scan;
     let etcds = counted(*etcds, "Etcd");
     let _ = writeln!(
         text,
         "{etcds} checked for {operator}: {rejected} would be rejected, {warned} more with warnings"
     );
+
     if *rejected > 0 {
         text.push_str("A stored Etcd keeps running, and stays editable. It is rejected if it is created again, or if such a value changes.\n");
     }

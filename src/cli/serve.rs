@@ -234,6 +234,7 @@ pub(super) fn run(mut args: Args) -> Result<(), Failure> {
     if args.prints_audit_log() && Output::from_args(&args) == Output::Terminal {
         args.logs.omit("etcd_warden::server::log");
     }
+
     args.logs.start()?;
     environment::warn_of_unknown(&<Args as clap::Args>::augment_args(clap::Command::new(NAME)));
     run_until_done(serve(args))
@@ -251,6 +252,7 @@ async fn serve(args: Args) -> Result<(), Failure> {
     settings.rules = args.rules.settings(background.controller_user.clone());
     background.keep_etcds(settings.clone(), of_file);
     log_levels(&settings);
+
     let operator = settings.rules.operator();
     let rules = Arc::new(Rules { settings, stored: background.stored.clone() });
     let (config, certs) = plan(args, output, &background, Arc::clone(&rules)).map_err(failed)?;
@@ -258,6 +260,7 @@ async fn serve(args: Args) -> Result<(), Failure> {
     for (name, task) in background.tasks(&server.shutdown()) {
         server.attach(name, task);
     }
+
     let addresses = server.addresses();
     if output != Output::Terminal || certs.is_none() {
         tracing::info!(https = %addresses.https, probes = %addresses.probes, version = env!("CARGO_PKG_VERSION"), "listening");
@@ -265,6 +268,7 @@ async fn serve(args: Args) -> Result<(), Failure> {
     if let Some((files, done)) = certs.as_ref().filter(|_| output != Output::AuditLog) {
         banner::print(addresses, files, *done, operator);
     }
+
     let shutdown = server.shutdown();
     tokio::select! {
         ended = server.run() => ended.map_err(failed),
@@ -328,9 +332,11 @@ fn check(args: &Args) -> Result<(), Contradiction> {
         (names_nothing(&args.client_names), NamesNothing("--client-names").into()),
         (share_a_port(args.listen, args.probes_listen), Contradiction::SamePort(args.listen)),
     ];
+
     if let Some((_, contradiction)) = contradictions.into_iter().find(|(found, _)| *found) {
         return Err(contradiction);
     }
+
     args.rules.check()?;
     if args.controller {
         args.controlling.check(&args.cluster)?;
@@ -384,6 +390,7 @@ fn plan(
         rules: _,
         logs: _,
     } = args;
+
     let (source, certs) = match (source, tls_cert, tls_key) {
         (Certificates::SelfManaged, ..) => (Source::CertificateHandle(background.held.clone()), None),
         (_, Some(certificate), Some(key)) => (Source::Files { certificate, key }, None),
@@ -393,6 +400,7 @@ fn plan(
         MinimumVersion::V1_2 => TlsVersion::V1_2,
         MinimumVersion::V1_3 => TlsVersion::V1_3,
     };
+
     let clients = client_ca.map(|ca| Clients { ca, names: given(client_names) });
     let (target, format) = match (audit_log.as_os_str() == "-", output) {
         (true, Output::Terminal) => (Target::Stdout, Format::Text { coloured: telemetry::colours() }),
@@ -402,6 +410,7 @@ fn plan(
             (Target::File(audit_log, rotation), Format::Json)
         }
     };
+
     let default_drain_time = if listen.ip().is_loopback() { Duration::ZERO } else { DRAIN_TIME };
     let config = Config {
         listen,
@@ -431,6 +440,7 @@ fn own_certificate(directory: &std::path::Path) -> Result<(Source, OwnFiles), pk
             tracing::warn!(ca = %files.ca_certificate.display(), "CA had expired: made again, clients must trust the new one");
         }
     }
+
     let source = Source::Files { certificate: files.certificate.clone(), key: files.key.clone() };
     Ok((source, Some((files, done))))
 }

@@ -52,11 +52,13 @@ async fn show(args: &Args) -> Result<(), Failure> {
             args.interval
         )));
     }
+
     let etcd = args.which.connect().await?;
     let mut screen = Screen::from_args(args);
     if args.which.name.is_none() {
         return list(args, &etcd, &mut screen).await;
     }
+
     let first = etcd.summary().await?;
     screen.show(&first, |ages| first.lines(ages))?;
     if args.watch { follow(args, &etcd, &first.uid, &mut screen).await } else { Ok(()) }
@@ -76,9 +78,11 @@ async fn list(args: &Args, any: &Named, screen: &mut Screen<'_>) -> Result<(), F
             }
             Err(error) => screen.note(&format!("{error}; asked again"))?,
         }
+
         if !args.watch || reader_is_gone() {
             return Ok(());
         }
+
         tokio::time::sleep(args.interval).await;
         found = args.which.read(any).await;
     }
@@ -91,6 +95,7 @@ async fn follow(args: &Args, etcd: &Named, uid: &str, screen: &mut Screen<'_>) -
         if reader_is_gone() {
             return Ok(());
         }
+
         match etcd.observe().await {
             Ok(Some(summary)) if summary.uid == uid => {
                 screen.show(&summary, |ages| summary.lines(ages))?;
@@ -168,6 +173,7 @@ fn new(before: &[Line], now: &[Line]) -> Vec<Line> {
             new.push(line.clone());
         }
     }
+
     new
 }
 
@@ -215,6 +221,7 @@ mod tests {
         let shown = |now| new(&before, &lines(now)).into_iter().map(|line| line.text).collect::<Vec<_>>();
         let row = ["Etcd main: Running", "votes 3", "MEMBER", "main-0 voter", "main-1 leader"];
         assert_eq!(shown(row), ["MEMBER", "main-0 voter", "main-1 leader"]);
+
         let title = ["Etcd main: Updating", "votes 3", "MEMBER", "main-0 leader", "main-1 voter"];
         assert_eq!(shown(title), ["Etcd main: Updating"]);
         assert!(

@@ -19,6 +19,7 @@ pub(super) fn read(file: &Path) -> Result<Vec<Watched>, Failure> {
     if let Some(error) = read.errors.first() {
         return Err(unreadable(&error.message));
     }
+
     let documents: Vec<Value> = read.documents.iter().map(|document| document.root(&text).value()).collect();
     let objects = documents
         .iter()
@@ -27,6 +28,7 @@ pub(super) fn read(file: &Path) -> Result<Vec<Watched>, Failure> {
         .filter(|object| at(object, "kind") == KIND)
         .map(|etcd| Watched::from_json(&etcd.to_string()))
         .collect();
+
     if etcds.is_empty() || etcds.iter().any(|etcd| etcd.key().is_none()) {
         return Err(unreadable(
             "give Etcds with name and namespace, as `kubectl get etcds -A -o yaml` prints them",

@@ -68,11 +68,13 @@ fn suggest_command(error: &mut Error, root: &Command) {
             meant.insert(0, command.to_owned());
         }
     }
+
     if let Some(ContextValue::Strings(alike)) = error.remove(ContextKind::SuggestedSubcommand)
         && meant.is_empty()
     {
         meant.extend(alike.into_iter().filter(|name| name != CONTROLLER));
     }
+
     if !meant.is_empty() {
         error.insert(ContextKind::SuggestedSubcommand, ContextValue::Strings(meant));
     }
@@ -84,6 +86,7 @@ fn suggest_flag(error: &mut Error, command: &Command) {
     if is_like_controller {
         CONTROLLER_FLAG.clone_into(&mut tried);
     }
+
     let has_flag = |name: &str| command.get_arguments().any(|flag| flag.get_long() == Some(name));
     let slip = FLAGS.iter().find(|slip| slip.tried.contains(&tried.as_str()) && has_flag(slip.flag));
     if slip.is_some() || is_like_controller {
@@ -91,6 +94,7 @@ fn suggest_flag(error: &mut Error, command: &Command) {
         // clap writes its suggestion into the usage, too.
         error.remove(ContextKind::Usage);
     }
+
     // clap's tip to pass the flag as a value would make it the name of a file.
     if command.get_name() != "etcdctl" && !command.has_subcommands() {
         error.remove(ContextKind::Suggested);
@@ -175,6 +179,7 @@ mod tests {
             word.remove(at);
             words.push(word);
         }
+
         for word in words {
             for line in [format!("--{word}"), format!("serve --{word}"), format!("help {word}"), word] {
                 let error = parse(&line).unwrap_err().to_string();

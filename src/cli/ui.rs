@@ -57,6 +57,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
                 args.port
             ))
         })?;
+
         let url = format!("http://{}/{}/", listener.local_addr().map_err(failed)?, sources.token);
         print_as_is(format!("Open {url}\nThe URL is the password. Ctrl-C stops the page.\n").as_bytes())?;
         tokio::select! {
@@ -80,6 +81,7 @@ impl Args {
             }
             None => None,
         };
+
         let rejected = (!self.audit_log.is_empty()).then(|| Rejected::follow(&self.audit_log)).transpose();
         let rejected = rejected.map_err(|error| match error {
             FollowError::Log(_) => Failure::Unreadable(error.to_string()),
@@ -103,6 +105,7 @@ impl Args {
                 connected => Some(connected?),
             },
         };
+
         let cluster = cluster.map(|named| {
             let fleet = Arc::new(Fleet::new(named.cluster.client.clone(), self.cluster.namespace()));
             (named, fleet)
@@ -110,6 +113,7 @@ impl Args {
         let mut token = [0; 16];
         aws_lc_rs::rand::fill(&mut token)
             .map_err(|_| failed("the system has no random bytes for a token"))?;
+
         Ok(Sources {
             token: hexadecimal(&token),
             cluster,

@@ -73,6 +73,7 @@ pub(super) fn decide(inputs: Inputs) -> Outcome {
     if let Some(status) = inputs.recall_status() {
         return Outcome::new(inputs.etcd, Plan::default(), status, Risk::Irreversible, Duration::ZERO);
     }
+
     let mut derived = Derived::new(inputs);
     takeover::shape(&mut derived);
     if let Some(outcome) = decide_takeover(&derived) {
@@ -82,17 +83,21 @@ pub(super) fn decide(inputs: Inputs) -> Outcome {
         let status = derived.etcd.status.clone();
         return Outcome::new(derived.into_etcd(), Plan::default(), status, Risk::Reversible, IDLE);
     }
+
     let observed = change::shape(derived);
     let mut plan = change::plan(&observed);
     plan.time_waits(&observed, observed.security.changeover.is_some());
     let status = status(&observed, &plan);
+
     // Before it has the finalizer, the Etcd could go without its members, whose objects have no owner.
     let first = if observed.etcd.has_finalizer() { adoptions(&observed) } else { vec![Write::AddFinalizer] };
+
     // An adoption fails if the ConfigMap has changed.
     let record = if first.is_empty() { record_status(&observed, &status) } else { None };
     if !first.is_empty() {
         plan = plan.replaced_by(first);
     }
+
     let events = events(&observed, &status, &plan);
     let again = requeue_after(&observed, &plan, &status);
     let stops_pods = observed.held_pods() == Some(0) && !observed.pods.is_empty();
@@ -100,6 +105,7 @@ pub(super) fn decide(inputs: Inputs) -> Outcome {
         if observed.security.is_changed || stops_pods { Risk::Irreversible } else { Risk::Reversible };
     let risk = risk(&observed.etcd, &plan, &status).max(least);
     let untried = untried(&observed, observed.next_template.as_ref(), &plan, risk);
+
     Outcome {
         record,
         events,
@@ -115,6 +121,7 @@ fn decide_takeover(derived: &Derived) -> Option<Outcome> {
         let changes_client_ca = false;
         plan.time_waits(derived, changes_client_ca);
     }
+
     let status = takeover_status(derived, &plan, state);
     let mut events = Vec::new();
     if let Some(condition) = status.condition(takeover::TAKEN_OVER)
@@ -122,9 +129,11 @@ fn decide_takeover(derived: &Derived) -> Option<Outcome> {
     {
         events.push(EtcdEvent::new(&condition.reason, "Takeover", condition.message.clone()));
     }
+
     if takeover_phase(state).is_none() && events.is_empty() {
         return None;
     }
+
     let again = match state {
         State::ManagedByDruid => LEFT_ALONE,
         State::ChecksFailed => WAITING,
@@ -132,6 +141,7 @@ fn decide_takeover(derived: &Derived) -> Option<Outcome> {
     };
     let risk = risk(&derived.etcd, &plan, &status);
     let untried = untried(derived, None, &plan, risk);
+
     // The direction in a watch's copy of the Etcd may be the former one.
     let least = if plan.writes().is_empty() { Risk::Reversible } else { Risk::Irreversible };
     Some(Outcome {
@@ -186,10 +196,12 @@ fn untried(observed: &Derived, next: Option<&Value>, plan: &Plan, risk: Risk) ->
         let takes_risk = is_at_work && risk > Risk::Reversible;
         next.is_some() || plan.may_delete_pod || takes_risk || lacks_pod(observed)
     };
+
     if !is_needed {
         return Vec::new();
     }
     let Some(set) = observed.stateful_set() else { return Vec::new() };
+
     let all = next.into_iter().chain(observed.template());
     let untried = all.filter(|template| observed.trials.iter().all(|(tried, _)| tried != *template));
     untried
@@ -205,6 +217,7 @@ fn lacks_pod(observed: &Derived) -> bool {
     if observed.has_members {
         return true;
     }
+
     let status = observed
         .stateful_set()
         .and_then(|set| StatefulSetStatus::deserialize(set.object.get("status")?).ok());

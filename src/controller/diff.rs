@@ -71,6 +71,7 @@ impl Adjustments {
         if found.is_empty() {
             return Ok(None);
         }
+
         let paths: Vec<String> = found.iter().map(Difference::path).collect();
         let warning =
             format!("the API server has stored the {title} with other values: {}", paths.join(", "));
@@ -116,6 +117,7 @@ fn compare(wanted: &Value, existing: &Value, keys: &[&str], found: &mut Vec<Diff
             found.push(Difference::at(&[keys, &[key.as_str()]].concat(), value));
         }
     }
+
     match (wanted, existing) {
         (Value::Object(wanted), _) => {
             for (key, wanted) in wanted {
@@ -154,6 +156,7 @@ fn compare_in_any_order(entries: &[Value], existing: &Value, keys: &[&str], foun
             }
             continue;
         }
+
         let index = index.to_string();
         let keys = [keys, &[index.as_str()]].concat();
         match all.iter().find(|one| wanted.get("name").is_some_and(|name| one["name"] == *name)) {
@@ -213,15 +216,18 @@ pub(super) fn without_edited_copies(name: &str, wanted: &Value, existing: &Value
                     kept.push(entry.clone());
                     continue;
                 }
+
                 // A volume can be mounted at several paths.
                 let namesake = wanted
                     .iter()
                     .find(|wanted| ["name", "mountPath"].iter().all(|key| wanted.get(key) == entry.get(key)));
+
                 match wanted.iter().find(|wanted| is_edited_copy(name, wanted, entry)) {
                     Some(original) => originals.push(original),
                     None => kept.push(without_edited_copies("", namesake.unwrap_or(&Value::Null), entry)),
                 }
             }
+
             for original in originals {
                 if kept.iter().all(|entry| entry.get("name") != original.get("name")) {
                     kept.push(original.clone());
@@ -259,10 +265,12 @@ mod tests {
         let (wanted, mut all) = (set("50m", 3), Adjustments::default());
         let mut answer = with_hash(wanted.clone());
         answer["spec"] = json!({"replicas": 3, "cpu": "250m"});
+
         assert!(!all.is_applied(&wanted, &answer));
         assert!(all.note(&wanted, &answer).unwrap().unwrap().ends_with("values: /spec/cpu"));
         assert!(all.is_applied(&wanted, &answer));
         assert!(!all.is_applied(&set("60m", 3), &answer));
+
         answer["spec"]["cpu"] = "1".into();
         assert!(!all.is_applied(&wanted, &answer));
         assert!(all.note(&wanted, &set("50m", 2)).unwrap_err().contains("/spec/replicas"));

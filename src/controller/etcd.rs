@@ -54,6 +54,7 @@ impl Etcd {
         let status = part("status", object.data.get("status").cloned().unwrap_or_default())?;
         let mut unknown = Vec::new();
         unread(&raw, &serde_json::to_value(&spec).unwrap_or_default(), "spec", &mut unknown);
+
         Ok(Self {
             name: metadata.name.unwrap_or_default(),
             namespace: metadata.namespace.unwrap_or_default(),
@@ -110,6 +111,7 @@ impl Etcd {
         if status.is_true(SOURCES_LEFT) {
             return 0;
         }
+
         match (&status.bootstrap_with_existing_cluster, self.spec.source()) {
             (Some(snapshot), _) => snapshot.members.len(),
             (None, Some(source)) => source.members.len(),
@@ -190,6 +192,7 @@ mod tests {
         });
         let etcd = read(&spec, &Value::Null).unwrap();
         assert_eq!(etcd.unknown, ["spec.etcd.clientService.x", "spec.etcd.metrix", "spec.more"]);
+
         let limits = etcd.spec.etcd.resources.unwrap().limits.unwrap();
         assert_eq!(limits["cpu"].0, "1");
     }

@@ -169,6 +169,7 @@ impl OpsTask {
             if self.spec.config.keys().any(|kind| GO_BACK.contains(&kind.as_str())) {
                 return None;
             }
+
             let ended = self.status.last_transition_time.as_ref()?.parse::<Timestamp>().ok()?;
             let kept = self.spec.ttl_seconds_after_finished.unwrap_or(KEPT);
             return (now.duration_since(ended).as_secs() >= kept.into()).then_some(TaskStep::Delete);
@@ -180,6 +181,7 @@ impl OpsTask {
             return self.report(&self.unrecorded("ERR_COPIED_TASK", message), now);
         }
         let Some(operations) = operations else { return self.report(&self.without_etcd(), now) };
+
         let operation = operations.iter().find(|operation| operation.id == self.uid)?;
         self.report(operation, now)
     }
@@ -217,15 +219,18 @@ impl OpsTask {
             State::Succeeded => (State::Succeeded, "Execution", "Completed"),
             State::Failed | State::Cancelled => (State::Failed, "Execution", "Failed"),
         };
+
         let is_new = self.state() != Some(state);
         if !is_new && self.message() == operation.message {
             return None;
         }
+
         let now = format!("{now:.0}");
         let description = operation.message.clone();
         let error = |code: &String| {
             vec![LastError { code: code.clone(), description: description.clone(), observed_at: now.clone() }]
         };
+
         Some(TaskStep::Report(Box::new(TaskStatus {
             state: Some(state.name().to_owned()),
             kind: Some(operation.kind.clone()),

@@ -99,6 +99,7 @@ pub(super) async fn reconcile<E: Environment>(
             drop(lock.take());
             lock = Some(environment.lock().await);
         }
+
         let Some(inputs) = environment.read(true).await? else { return Ok(Again::Never) };
         outcome = environment.decide(Inputs { trials: trials.clone(), ..memory.recall(inputs) });
         let is_locked = lock.as_ref().is_some_and(|lock| environment.covers(lock));
@@ -142,6 +143,7 @@ async fn carry_out<E: Environment>(
     memory.secrets_fault = None;
     memory.verification_fault = None;
     environment.publish(etcd, events).await;
+
     let mut is_recorded = true;
     if let Some(record) = &outcome.record
         && let Err(error) = environment.write(etcd, record).await
@@ -149,6 +151,7 @@ async fn carry_out<E: Environment>(
         is_recorded = false;
         memory.note(record, error, now);
     }
+
     let mut skips_secrets = false;
     for write in writes {
         // After a loss of the status, an earlier stage would be carried out again.
@@ -158,6 +161,7 @@ async fn carry_out<E: Environment>(
         if skips_secrets && is_about_secrets(write) {
             continue;
         }
+
         let answer = environment.write(etcd, write).await;
         match answer.and_then(|answer| memory.accept(write, answer.as_ref())) {
             Ok(None) => {}
@@ -171,6 +175,7 @@ async fn carry_out<E: Environment>(
             }
         }
     }
+
     Ok(())
 }
 

@@ -32,10 +32,12 @@ pub fn append(data: &Path, requests: impl IntoIterator<Item = Vec<u8>>) -> Resul
             checksum = wal::checksum(checksum, &data);
             writer.write_all(&wal::framed(&Record { r#type, crc: checksum, data }))
         };
+
         for data in requests {
             last += 1;
             record(ENTRY, Entry { r#type: 0, term: state.term, index: last, data }.encode_to_vec())?;
         }
+
         record(STATE, HardState { commit: last, ..state }.encode_to_vec())?;
         writer.flush()?;
         Ok(last)
@@ -55,5 +57,6 @@ fn end(file: &Path) -> io::Result<End> {
             _ => {}
         }
     }
+
     Ok(end)
 }

@@ -68,6 +68,7 @@ pub(super) fn is_behind_older_root(path: &Path) -> bool {
         let Some(&root) = Root::read(&newer.file).get(1) else { return Ok(false) };
         let older = Database { file: newer.file.try_clone()?, length: newer.length, root };
         let position = newer.position()?;
+
         // `etcdutl snapshot restore` sets the index back to the number of members.
         let is_restored = members(path).is_ok_and(|members| position.index <= members.len() as u64);
         let last = older.bucket(b"key").and_then(|keys| keys.last()).ok().flatten();
@@ -258,18 +259,22 @@ impl Database {
         let size = self.root.page_size;
         let at = number.checked_mul(size as u64).filter(|at| *at < self.length);
         let at = at.ok_or(Fault::Page(number, "is beyond its end"))?;
+
         // Neighbours mostly have the same length, so one read is enough.
         let expected = (page.len() as u64).min(self.length - at).min(EXPECTED_MAX);
         let read = usize::try_from(expected).unwrap_or_default().max(size);
         page.resize(read);
         self.file.read_exact_at(page, at)?;
+
         if page::number(page) != Some(number) || !matches!(page::flags(page), BRANCH | LEAF) {
             return Err(Fault::Page(number, "is overwritten"));
         }
+
         let length = page::length(page, size);
         if length > PAGE_MAX.min(self.length - at) {
             return Err(Fault::Page(number, "has an impossible length"));
         }
+
         page.resize(usize::try_from(length).unwrap_or_default());
         self.file.read_exact_at(page.get_mut(read..).unwrap_or_default(), at + read as u64)?;
         Ok(())
@@ -304,6 +309,7 @@ impl<V: FnMut(Change<'_>) -> io::Result<()>> Walk<'_, V> {
     fn enter(&mut self, page: &[u8], first: Option<&[u8]>, depth: usize) -> Result<bool, Fault> {
         let below = depth.checked_sub(1).ok_or(Fault::Damaged("its pages lead in a circle"))?;
         let entries = entries(page)?;
+
         // bbolt removes such a page. Through many paths to one, the visit would never end.
         if entries.is_empty() && depth < DEPTH {
             return Err(Fault::Damaged("a page is empty"));
@@ -311,6 +317,7 @@ impl<V: FnMut(Change<'_>) -> io::Result<()>> Walk<'_, V> {
         if self.is_strict && !is_well_formed(page, &entries, first) {
             return Err(Fault::Page(page::number(page).unwrap_or_default(), "is damaged or outdated"));
         }
+
         let mut buffer = Buffer::default();
         for (seen, entry) in entries.iter().rev().enumerate() {
             let goes_on = if let Some(child) = entry.child {
@@ -323,6 +330,7 @@ impl<V: FnMut(Change<'_>) -> io::Result<()>> Walk<'_, V> {
                 return Ok(false);
             }
         }
+
         Ok(true)
     }
 
@@ -334,9 +342,11 @@ impl<V: FnMut(Change<'_>) -> io::Result<()>> Walk<'_, V> {
         if self.oldest.is_some_and(|oldest| oldest <= revision) {
             return Err(Fault::Damaged("its revisions are out of order"));
         }
+
         if ends_leaf {
             self.check_follows(revision.next())?;
         }
+
         self.oldest = Some(revision);
         let is_wanted = revision.main > self.after;
         if is_wanted && !leaf::is_bump(entry) {
@@ -348,6 +358,7 @@ impl<V: FnMut(Change<'_>) -> io::Result<()>> Walk<'_, V> {
                 place: Some(place),
             })?;
         }
+
         Ok(is_wanted)
     }
 
@@ -406,6 +417,7 @@ impl Bucket<'_> {
             let child = children.get(choose(&children)).and_then(|entry| entry.child);
             page = self.database.page(child.ok_or(Fault::Damaged("a branch is empty"))?)?;
         }
+
         Err(Fault::Damaged("its pages lead in a circle"))
     }
 }
@@ -427,6 +439,7 @@ mod tests {
         page.extend(flags.to_le_bytes());
         page.extend(u16::try_from(entries.len()).unwrap().to_le_bytes());
         page.extend([0; 4]);
+
         let mut data = Vec::new();
         for (position, (key, value)) in entries.iter().enumerate() {
             let offset =
@@ -442,6 +455,7 @@ mod tests {
                 data.extend([*key, value].concat());
             }
         }
+
         page.extend(data);
         page
     }
@@ -488,10 +502,12 @@ mod tests {
     fn position_is_read_from_the_newest_root() {
         let expected = Position { index: 812, revision: 9 };
         assert_eq!(position(written(&database()).path()).unwrap(), expected);
+
         // The other page is being written.
         let mut torn = database();
         torn[1] = meta(1, 8, 10);
         torn[1][HEADER + 20] ^= 1;
+
         assert_eq!(position(written(&torn).path()).unwrap(), expected);
         let mut first = database();
         first.swap(0, 1);
@@ -503,6 +519,7 @@ mod tests {
         for length in 0..6 {
             assert!(position(written(&database()[..length]).path()).is_err(), "{length} pages");
         }
+
         // Every byte of the pages that lead to the position.
         for (number, length) in [(0, 80), (3, 200), (4, 90), (6, 90)] {
             for at in 0..length {
@@ -514,6 +531,7 @@ mod tests {
                 let _ = position(written(&pages).path());
             }
         }
+
         let mut circle = database();
         circle[4] = page(4, BRANCH, &[(b"", 4_u64.to_le_bytes().to_vec())]);
         assert!(position(written(&circle).path()).unwrap_err().to_string().contains("circle"));

@@ -138,10 +138,12 @@ pub(crate) struct Corrupt {
 impl Corrupt {
     fn describe(&self) -> String {
         const ADVICE: &str = "Any value in its database may be wrong: use another member's data, or a backup";
+
         let member = match &self.name {
             Some(name) => format!("member {name} ({})", self.id),
             None => format!("member {}", self.id),
         };
+
         match self.is_own {
             _ if self.id.0 == 0 => format!("a member that it can't name, which may be this one. {ADVICE}"),
             Some(true) => format!("{member}, which is this one. {ADVICE}"),

@@ -144,6 +144,7 @@ impl Follower {
                 length += entry.data.len();
                 entries.push(entry);
             }
+
             if is_at_end || length >= size {
                 return Ok(entries);
             }
@@ -159,11 +160,13 @@ impl Follower {
             Some(_) => return Err(FollowError::Replaced(self.next.saturating_sub(1))),
             None => Place::begin_of(self.file_of_next(&files)?),
         };
+
         let mut left = AT_ONCE;
         loop {
             let before = place.offset;
             self.read_file(&mut place, left)?;
             left = left.saturating_sub(place.offset - before);
+
             // etcd creates a file after the last record of the one before it. `files` is older than what was read.
             match files.iter().find(|file| **file > place.file) {
                 Some(following) if left > 0 => place = Place::begin_of(following.clone()),
@@ -191,6 +194,7 @@ impl Follower {
         let mut reader = BufReader::new(wal::open(&place.file)?);
         reader.seek(SeekFrom::Start(place.offset)).map_err(unreadable)?;
         let end = place.offset.saturating_add(most);
+
         // A record that is being written is read again the next time.
         while let Ok(record) = wal::record(&mut reader, ENTRY_MAX) {
             let checksum = match (record.r#type, place.checksum) {
@@ -198,9 +202,11 @@ impl Follower {
                 (_, Some(before)) => wal::checksum(before, &record.data),
                 (_, None) => break,
             };
+
             if checksum != record.crc {
                 break;
             }
+
             (place.checksum, place.previous) = (Some(checksum), place.offset);
             place.offset = reader.stream_position().map_err(unreadable)?;
             match record.r#type {
@@ -215,10 +221,12 @@ impl Follower {
                 }
                 _ => {}
             }
+
             if place.offset >= end {
                 break;
             }
         }
+
         Ok(())
     }
 
@@ -241,11 +249,13 @@ impl Follower {
                 _ => Ok(()),
             };
         }
+
         while self.waiting.pop_back_if(|last| last.index >= entry.index).is_some() {}
         let expected = self.waiting.back().map_or(self.next, |last| last.index + 1);
         if entry.index != expected {
             return Err(FollowError::Gap { next: expected, found: entry.index });
         }
+
         self.waiting.push_back(entry);
         Ok(())
     }
@@ -343,10 +353,12 @@ mod tests {
         let mut follower = log.follow(1);
         (1..=4).for_each(|index| log.entry(index, 2));
         log.commit(2);
+
         assert_eq!(indices(&mut follower, 0), [1, 2]);
         assert_eq!(indices(&mut follower, 3), [3]);
         log.begin_file(5);
         log.entry(5, 2);
+
         assert_eq!(indices(&mut follower, 5), [4, 5]);
         assert_eq!(indices(&mut follower, 5), [0_u64; 0]);
         assert_eq!(follower.next(), 6);
@@ -364,6 +376,7 @@ mod tests {
             assert_eq!(indices(&mut follower, 1), [0_u64; 0]);
             log.write(bytes);
         }
+
         assert_eq!(indices(&mut follower, 1), [1]);
     }
 
@@ -373,14 +386,17 @@ mod tests {
         let mut follower = log.follow(1);
         (1..=3).for_each(|index| log.entry(index, 2));
         log.commit(1);
+
         assert_eq!(indices(&mut follower, 1), [1]);
         log.entry(2, 3);
         log.commit(2);
         let entries = follower.entries(2, usize::MAX).unwrap();
         assert_eq!(entries.iter().map(|entry| (entry.index, entry.term)).collect::<Vec<_>>(), [(2, 3)]);
+
         // An entry that was returned too early.
         log.entry(3, 3);
         assert_eq!(indices(&mut follower, 3), [3]);
+
         log.entry(3, 4);
         assert!(matches!(follower.entries(3, usize::MAX), Err(FollowError::Replaced(3))));
     }
@@ -391,9 +407,11 @@ mod tests {
         log.entry(1, 2);
         log.entry(9, 2);
         assert!(matches!(log.follow(1).entries(9, 1), Err(FollowError::Gap { next: 2, found: 9 })));
+
         log.begin_file(10);
         fs::remove_file(wal::files(log.data.path()).unwrap().unwrap().remove(0)).unwrap();
         assert!(matches!(log.follow(1).entries(9, 1), Err(FollowError::Gap { next: 1, found: 10 })));
+
         let nowhere = tempfile::tempdir().unwrap();
         assert!(matches!(Follower::new(nowhere.path(), 1).entries(1, 1), Err(FollowError::Wal(_))));
     }
@@ -417,6 +435,7 @@ mod tests {
         (1..=9).for_each(|index| other.entry(index, 3));
         let mut follower = log.follow(1);
         assert_eq!(indices(&mut follower, 3), [1, 2, 3]);
+
         fs::copy(other.file(), log.file()).unwrap();
         assert!(matches!(follower.entries(9, usize::MAX), Err(FollowError::Replaced(3))));
     }

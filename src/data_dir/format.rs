@@ -146,11 +146,13 @@ fn decompress(
                     return Err(io::Error::new(io::ErrorKind::UnexpectedEof, error));
                 }
             };
+
             let mut found = Vec::new();
             for index in 0..archive.len() {
                 let is_database = recognize(&read_start(archive.by_index(index)?)?) == Ok(Format::Plain);
                 found.extend(is_database.then_some(index));
             }
+
             let [index] = found[..] else {
                 let why = format!("it has {} snapshots", found.len());
                 return Err(io::Error::new(io::ErrorKind::Unsupported, why));

@@ -78,8 +78,10 @@ impl<'a> Fields<'a> {
                 (6, WireType::Varint) => fields.lease = number,
                 _ => return None,
             }
+
             previous = field;
         }
+
         Some(fields)
     }
 
@@ -102,6 +104,7 @@ pub(super) fn check(page: &[u8], is_dropped: impl Fn(&Entry<'_>) -> bool) -> Vec
     let count = page::count(page).min(page.len() / HEADER);
     let (mut found, mut newest) = (Vec::with_capacity(count), None);
     let mut end = Some(HEADER + page::count(page) * HEADER);
+
     // Damage that shows where an entry begins may have begun in the value before.
     let distrust_last = |found: &mut Vec<Option<Revision>>| _ = found.last_mut().map(Option::take);
     for number in 0..count {
@@ -111,6 +114,7 @@ pub(super) fn check(page: &[u8], is_dropped: impl Fn(&Entry<'_>) -> bool) -> Vec
             found.push(None);
             continue;
         };
+
         let follows = |revision: &Revision| {
             newest < Some(*revision) && start.is_none_or(|start| start == entry.place.start)
         };
@@ -118,9 +122,11 @@ pub(super) fn check(page: &[u8], is_dropped: impl Fn(&Entry<'_>) -> bool) -> Vec
         if revision.is_none() {
             distrust_last(&mut found);
         }
+
         newest = newest.max(revision);
         found.push(revision);
     }
+
     // bbolt fills the rest of a page with zeros.
     if end.and_then(|end| page.get(end..)).is_some_and(|rest| !page::is_zero(rest)) {
         distrust_last(&mut found);

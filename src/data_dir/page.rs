@@ -38,6 +38,7 @@ impl Buffer {
     /// Keeps the content. Added bytes have any value.
     pub(super) fn resize(&mut self, length: usize) {
         const ALIGNMENT: usize = 64;
+
         if self.bytes.len() < self.used.start + length {
             let mut bytes: Vec<u8> = Vec::with_capacity(length + ALIGNMENT);
             let start = bytes.as_ptr().align_offset(ALIGNMENT).min(ALIGNMENT);
@@ -46,6 +47,7 @@ impl Buffer {
             bytes.resize(start + length, 0);
             (self.bytes, self.used.start) = (bytes, start);
         }
+
         self.used.end = self.used.start + length;
     }
 }
@@ -190,6 +192,7 @@ pub(super) fn entry(page: &[u8], number: usize) -> Option<Entry<'_>> {
     } else {
         (word(4)?, word(8)?, word(12)?, None)
     };
+
     let start = at.checked_add(offset)?;
     let place = start..start.checked_add(key)?.checked_add(value)?;
     let (key, value) = page.get(place.clone())?.split_at(key);
@@ -216,10 +219,13 @@ impl Entry<'_> {
     pub(super) fn seems_overwritten(&self, page: &[u8], page_size: usize) -> bool {
         /// So many zeros before a sector are taken for the value's own.
         const BEFORE: usize = 8;
+
         /// So few zeros at the end of a value are taken for its own, unless they are alone in a page.
         const FEW: usize = 16;
+
         /// How Kubernetes ends each object in protobuf.
         const ENVELOPE: &[u8] = b"\x1a\0\x22\0";
+
         let (start, end) = (self.place.end - self.value.len(), self.place.end);
         let has_zeros = |from: usize, to: usize| page.get(from..to.min(page.len())).is_some_and(is_zero);
         (start.next_multiple_of(SECTOR).max(SECTOR)..end).step_by(SECTOR).any(|at| {

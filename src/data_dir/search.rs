@@ -37,6 +37,7 @@ pub(super) fn snap_directory_of(file: &Path) -> Option<PathBuf> {
     if !is_named_by_etcd(file.file_name()?.to_str()?) {
         return None;
     }
+
     let files = [Some(file.to_owned()), file.canonicalize().ok()];
     let mut parents = files.iter().flatten().filter_map(|file| file.parent());
     parents
@@ -65,10 +66,12 @@ pub(crate) fn search(directory: &Path, of_store: &[&str]) -> Vec<PathBuf> {
     if let Some(database) = member.map(|member| member.join("snap/db")).filter(|it| it.is_file()) {
         return vec![database];
     }
+
     let is_store = |path: &Path| of_store.iter().any(|name| path.join(name).is_dir());
     let walk = WalkDir::new(directory).max_depth(DEPTH).sort_by_file_name().into_iter();
     let visible = walk
         .filter_entry(|entry| entry.depth() == 0 || !entry.file_name().as_encoded_bytes().starts_with(b"."));
+
     let mut files = Vec::new();
     for entry in visible.flatten().take(FILES_MAX) {
         if entry.file_type().is_dir() && is_store(entry.path()) {
@@ -76,6 +79,7 @@ pub(crate) fn search(directory: &Path, of_store: &[&str]) -> Vec<PathBuf> {
         }
         files.extend(entry.path().is_file().then(|| entry.into_path()));
     }
+
     // A member's other databases are witnesses of its own one.
     let is_witness = |file: &Path| {
         snap_directory_of(file).is_some() && file.with_file_name("db").is_file() && !file.ends_with("db")

@@ -106,10 +106,12 @@ impl SnapshotFile {
         {
             return Err(file.damaged(cut));
         }
+
         file.position = database::position(&file.database).map_err(|error| error.of_original(path))?;
         if database::is_behind_older_root(&file.database) {
             return Err(file.damaged("lacks writes that its older meta page leads to"));
         }
+
         let suspects = if file.has_checksum { Suspects::Proven } else { Suspects::Dropped };
         let buckets = read_buckets(&file.database, suspects).map_err(|cause| unreadable(path, &cause))?;
         file.buckets = buckets.map_err(|page| file.damaged(&format!("is damaged at page {page}")))?.into();
@@ -128,10 +130,12 @@ impl SnapshotFile {
             let checking = scope.spawn(|| file.has_checksum && file.checksum().is_ok());
             (read(suspects), checking.join().unwrap_or(false))
         });
+
         let mut salvage = salvage?;
         if is_proven && !salvage.loss.is_empty() {
             salvage = read(Suspects::Proven)?;
         }
+
         // Damage that was found explains a wrong checksum. A suspect value doesn't, since it may be intact.
         let is_explained = !salvage.loss.has_all_changes() && salvage.loss.suspects.is_empty();
         if is_garbled || (file.has_checksum && !is_proven && !is_explained) {
@@ -188,10 +192,12 @@ impl SnapshotFile {
             found => found.map_err(|other| describe_other(path, other)),
         };
         let (mut database, mut broken) = (path.to_owned(), None);
+
         let mut file = File::open(path).map_err(|cause| unreadable(path, &cause))?;
         if flock(&file, FlockOperation::NonBlockingLockShared) == Err(rustix::io::Errno::WOULDBLOCK) {
             return Err(FileError::InUse(database));
         }
+
         let mut is_behind_text = false;
         let mut is_compressed = false;
         while let format = identify(&file)?
@@ -202,6 +208,7 @@ impl SnapshotFile {
             } else if std::mem::replace(&mut is_compressed, true) {
                 return Err(unusable("is compressed twice: unpack it once"));
             }
+
             database = scratch.join(format!("unpacked-{:016x}.db", fastrand::u64(..)));
             let mut plain =
                 File::create_new(&database).map_err(|error| describe_unpacking(path, &error, scratch))?;
@@ -214,8 +221,10 @@ impl SnapshotFile {
                     failure => return Err(failure),
                 }
             }
+
             file = File::open(&database).map_err(|cause| unreadable(path, &cause))?;
         }
+
         let (length, roots) = (file.metadata().map_err(|it| unreadable(path, &it))?.len(), Root::read(&file));
         let is_garbled = broken.as_ref().is_some_and(|(kind, _)| *kind != io::ErrorKind::UnexpectedEof);
         let cut = describe_length(length, &roots);
@@ -255,6 +264,7 @@ impl SnapshotFile {
         if let Some(cut) = &self.cut {
             return Err(self.damaged(cut));
         }
+
         let compare = || {
             let file = File::open(&self.database)?;
             let computed = hash((&file).take(self.size))?;
@@ -264,6 +274,7 @@ impl SnapshotFile {
             }
             io::Result::Ok((!self.has_checksum || computed.as_ref() == stated).then_some(computed))
         };
+
         match compare() {
             Ok(Some(checksum)) => Ok(checksum),
             Ok(None) => Err(self.damaged("is damaged: its SHA-256 is wrong")),

@@ -90,10 +90,12 @@ pub(crate) fn read_in(directory: &Path) -> Result<Option<(MemberId, ClusterId)>,
 pub fn end(data: &Path) -> Result<Option<End>, WalError> {
     let Some(file) = files(data)?.unwrap_or_default().pop() else { return Ok(None) };
     let opened = open(&file)?;
+
     // The agent reports this end, so that the log must not be shorter after a power failure.
     opened.sync_data().map_err(|cause| WalError::Unreadable { path: file.clone(), cause })?;
     let mut end = End { last: first_index(&file).saturating_sub(1), committed: 0 };
     let mut reader = BufReader::new(opened);
+
     // A file ends in zeros, or in a record that was being written.
     while let Ok(record) = record(&mut reader, ENTRY_MAX) {
         let data = record.data.as_slice();
@@ -108,6 +110,7 @@ pub fn end(data: &Path) -> Result<Option<End>, WalError> {
             _ => {}
         }
     }
+
     Ok(Some(end))
 }
 
@@ -131,6 +134,7 @@ pub(crate) fn last_entry(data: &Path) -> Result<Option<LastEntry>, WalError> {
                 _ => {}
             }
         }
+
         if last.is_some() {
             return Ok(last);
         }
@@ -162,6 +166,7 @@ pub(crate) fn files_in(directory: &Path) -> Result<Option<Vec<PathBuf>>, WalErro
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(unreadable(error)),
     };
+
     let mut files = Vec::new();
     for entry in entries {
         let path = entry.map_err(unreadable)?.path();
@@ -169,6 +174,7 @@ pub(crate) fn files_in(directory: &Path) -> Result<Option<Vec<PathBuf>>, WalErro
             files.push(path);
         }
     }
+
     files.sort();
     Ok(Some(files))
 }
@@ -186,6 +192,7 @@ fn metadata(mut file: impl Read) -> Result<(MemberId, ClusterId), &'static str> 
     if first.r#type != CHECKSUM {
         return Err("it doesn't begin with a checksum");
     }
+
     let second = record(&mut file, RECORD_MAX)?;
     if second.r#type != METADATA {
         return Err("its second record is not the metadata");
@@ -193,6 +200,7 @@ fn metadata(mut file: impl Read) -> Result<(MemberId, ClusterId), &'static str> 
     if second.crc != checksum(first.crc, &second.data) {
         return Err("the checksum of its metadata is wrong");
     }
+
     let Metadata { node_id, cluster_id } =
         Metadata::decode(second.data.as_slice()).map_err(|_| "its metadata is damaged")?;
     if node_id == 0 || cluster_id == 0 {
@@ -205,14 +213,17 @@ fn metadata(mut file: impl Read) -> Result<(MemberId, ClusterId), &'static str> 
 /// padded, and the three bits above the length by how many bytes. After the last record, a file has zeros.
 pub fn record(file: &mut impl Read, longest: u64) -> Result<Record, &'static str> {
     const SHORT: &str = "it is cut off";
+
     let mut frame = [0; 8];
     file.read_exact(&mut frame).map_err(|_| SHORT)?;
     let frame = u64::from_le_bytes(frame);
     let length = frame & ((1 << 56) - 1);
     let padding = if frame >> 63 == 1 { (frame >> 56) & 0b111 } else { 0 };
+
     if length == 0 || length > longest {
         return Err("a record has an impossible length");
     }
+
     // The length may be damaged.
     let mut bytes = Vec::with_capacity(usize::try_from((length + padding).min(1 << 20)).unwrap_or_default());
     file.take(length + padding).read_to_end(&mut bytes).map_err(|_| SHORT)?;
@@ -263,6 +274,7 @@ mod tests {
         for (name, bytes) in files {
             fs::write(wal.join(name), bytes).unwrap();
         }
+
         let read = read(directory.path());
         (directory, read)
     }
@@ -296,6 +308,7 @@ mod tests {
             let state = HardState { term: 2, vote: 1, commit };
             Record { r#type: STATE, crc: 0, data: state.encode_to_vec() }
         };
+
         let snapshot =
             |index| Record { r#type: SNAPSHOT, crc: 0, data: Snapshot { index, term: 2 }.encode_to_vec() };
         for (records, last, committed) in [
@@ -311,6 +324,7 @@ mod tests {
             let wal = directory.path().join(DIRECTORY);
             fs::create_dir_all(&wal).unwrap();
             assert_eq!(end(directory.path()).unwrap(), None);
+
             let old: Vec<u8> = [entry(1), state(1)].iter().flat_map(framed).collect();
             fs::write(wal.join("0000000000000000-0000000000000000.wal"), old).unwrap();
             let mut new: Vec<u8> = records.iter().flat_map(framed).collect();
@@ -340,6 +354,7 @@ mod tests {
                 assert_eq!(ids, (MemberId(IDS.node_id), ClusterId(7)), "byte {at}");
             }
         }
+
         for cut in 0..length - 8 {
             assert!(metadata(&whole[..cut]).is_err(), "cut at {cut}");
         }

@@ -10,6 +10,7 @@ pub fn line(source: &Source, finding: &Finding) -> String {
         let region = source.region(place.span);
         properties.push(("line", region.start.line.to_string()));
         properties.push(("endLine", region.end.line.to_string()));
+
         // GitHub shows columns only within one line, and counts the end column as part of the range.
         if region.start.line == region.end.line {
             properties.push(("col", region.start.column.to_string()));
@@ -17,6 +18,7 @@ pub fn line(source: &Source, finding: &Finding) -> String {
             properties.push(("endColumn", last.to_string()));
         }
     }
+
     properties.push(("title", finding.rule.clone()));
     let properties: Vec<String> =
         properties.into_iter().map(|(name, value)| format!("{name}={}", property(&value))).collect();

@@ -90,6 +90,7 @@ fn result<'f>(source: &Source, finding: &'f Finding, rules: &[Rule<'_>]) -> Sari
         logical_locations: field.map(|field| json!({"fullyQualifiedName": field})).into_iter().collect(),
         ..Place::default()
     };
+
     let alias = finding.place.and_then(|place| place.alias).map(|alias| Place {
         physical_location: physical(source, Some(alias)),
         message: Some(text("comes here by this alias")),

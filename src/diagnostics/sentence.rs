@@ -31,6 +31,7 @@ impl Sentence {
         {
             return Self::new(&format!("{what}: {found}"), Some(&format!("write {expected}")));
         }
+
         match last_sentence(message).or_else(|| last_outside_quotes(message, "; ")) {
             Some((what, help)) => Self::new(what, Some(help)),
             None => Self::new(message, None),

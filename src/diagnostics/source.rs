@@ -43,6 +43,7 @@ impl Source {
         if text.starts_with('\u{feff}') {
             text.drain(..'\u{feff}'.len_utf8());
         }
+
         let breaks = text.match_indices('\n').map(|(at, _)| at + 1);
         let lines = std::iter::once(0).chain(breaks).collect();
         let counted = counted(&text);
@@ -114,6 +115,7 @@ mod tests {
         for (count, (at, _)) in line.char_indices().enumerate().step_by(997) {
             assert_eq!(source.position(start + at), Position { line: 2, column: count + 1 }, "{at}");
         }
+
         let end = Position { line: 2, column: 4 * 3 * STEP + 1 };
         assert_eq!(source.position(start + line.len()), end);
         assert_eq!(source.position(usize::MAX), Position { line: 3, column: 2 });

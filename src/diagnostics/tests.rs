@@ -124,6 +124,7 @@ fn colours_come_only_when_asked_for() {
         object: None,
         place: None,
     };
+
     let plain = render(&source, &finding, Style::PLAIN);
     assert_eq!(plain, "warning[r]: m\\u{1b}[31m\n--> x\\u{1b}[31m");
     assert!(render(&source, &finding, Style::COLOURED).contains("\u{1b}["));

@@ -59,6 +59,7 @@ pub fn render(source: &Source, finding: &Finding, style: Style) -> String {
     if let Some(help) = &finding.help {
         group = group.element(Shown::HELP.message(escaped(help)));
     }
+
     let shown = renderer(style).render(&[group]);
     match finding.place {
         Some(place) => at_its_column(shown, source.position(clipped(source, place.span).start)),
@@ -76,6 +77,7 @@ fn at_its_column(mut shown: String, Position { line, column }: Position) -> Stri
         let count = shown.bytes().skip(digits).take_while(u8::is_ascii_digit).count();
         shown.replace_range(digits..digits + count, &column.to_string());
     }
+
     shown
 }
 
@@ -88,6 +90,7 @@ pub fn annotated(source: &Source, findings: &[Finding], style: Style) -> String 
         let label = escaped(&format!("{}{help} [{}]", finding.message, finding.rule));
         Some(AnnotationKind::Primary.span(excerpt.range(span)).label(label))
     });
+
     let worst = findings.iter().map(|finding| finding.level).min().unwrap_or(Level::Warning);
     let snippet =
         Snippet::source(excerpt.text.as_str()).line_start(excerpt.line).fold(false).annotations(marks);
@@ -122,12 +125,14 @@ fn snippet(source: &Source, place: Location) -> Snippet<'static, Annotation<'sta
     if let Some(alias) = place.alias.filter(|alias| is_near(place.span, *alias)) {
         marks.push((AnnotationKind::Context, clipped(source, alias), Some("comes here by this alias")));
     }
+
     let first = marks.iter().map(|(_, span, _)| span.start).min().unwrap_or_default();
     let last = marks.iter().map(|(_, span, _)| span.end).max().unwrap_or_default();
     let excerpt = Excerpt::new(source, around(source, Span::new(first, last)));
     let annotations =
         marks.into_iter().map(|(kind, span, label)| kind.span(excerpt.range(span)).label(label));
     let annotations: Vec<Annotation<'static>> = annotations.collect();
+
     Snippet::source(excerpt.text)
         .path(escaped(&source.name))
         .line_start(excerpt.line)
@@ -221,6 +226,7 @@ mod tests {
             let excerpt = Excerpt::new(&source, around(&source, span));
             assert!(excerpt.text.len() <= 2 * BESIDE + 16, "{} bytes", excerpt.text.len());
             assert_eq!(excerpt.text.get(excerpt.range(span)), Some("VALUE"));
+
             let column = half.chars().count() + 1;
             for style in [Style::PLAIN, Style::COLOURED] {
                 let shown = render(&source, &finding(&source, span, None), style);
@@ -253,6 +259,7 @@ mod tests {
         let shown = clipped(&source, span);
         assert_eq!(shown, Span::new(3, 3 + UNDERLINED_MAX));
         assert_eq!(around(&source, shown), Span::new(0, 3 + UNDERLINED_MAX + BESIDE));
+
         let shown = render(&source, &finding(&source, span, None), Style::PLAIN);
         assert!(shown.contains("a.json:1:4\n"), "{shown}");
         assert!(shown.contains("\n  |    ^^^^^^^^^^"), "{shown}");
@@ -266,6 +273,7 @@ mod tests {
         let finding = finding(&source, Span::new(6, 11), Some(Span::new(alias, alias + 2)));
         let shown = render(&source, &finding, Style::PLAIN);
         let note = format!("  = note: the alias at line {}, column 4 brings it in\n", NEAR + 2);
+
         assert!(shown.contains("a.yaml:1:7\n"), "{shown}");
         assert!(shown.contains(&note), "{shown}");
         assert!(shown.lines().count() < 10, "{shown}");

@@ -58,9 +58,11 @@ impl Address {
         let https = read_scheme(scheme)?;
         let (authority, tail) = rest.split_at(rest.find(['/', '?', '#', '\\']).unwrap_or(rest.len()));
         check_tail(tail)?;
+
         if authority.contains('@') {
             return Err(Fault::UserInfo);
         }
+
         let (host, port) = split_port(authority)?;
         Ok(Self { https, host: read_host(host)?, port: port.map(read_port).transpose()? })
     }
@@ -125,6 +127,7 @@ impl fmt::Display for Address {
             Host::Ipv6(ip) => write!(formatter, "{scheme}://[{ip}]")?,
             host => write!(formatter, "{scheme}://{host}")?,
         }
+
         match self.port {
             Some(port) => write!(formatter, ":{port}"),
             None => Ok(()),
@@ -278,10 +281,12 @@ fn check_characters(text: &str) -> Result<(), Fault> {
     if text.len() <= URL_MAX && text.bytes().all(plain) {
         return Ok(());
     }
+
     let length = text.chars().count();
     if length > URL_MAX {
         return Err(Fault::Long(length));
     }
+
     match text.chars().find(|c| !c.is_ascii_graphic() || *c == ',') {
         Some(',') => Err(Fault::Comma),
         Some(c) if c.is_whitespace() || c.is_control() => Err(Fault::Blank),
@@ -321,6 +326,7 @@ fn split_port(authority: &str) -> Result<(&str, Option<&str>), Fault> {
     if authority.starts_with('[') {
         return Err(not_ipv6(authority));
     }
+
     match authority.split_once(':') {
         Some((_, port)) if port.contains(':') && is_bare_ipv6(authority) => Err(Fault::Bare6),
         Some((host, port)) => Ok((host, Some(port))),
@@ -360,6 +366,7 @@ fn read_host(text: &str) -> Result<Host<String>, Fault> {
     if ends_in_a_number(text) {
         return text.parse().map(Host::Ipv4).map_err(|_| Fault::NotIpv4(shown()));
     }
+
     let name = text.to_ascii_lowercase();
     if is_host_name(&name) { Ok(Host::Domain(name)) } else { Err(Fault::NotName(shown())) }
 }
@@ -498,6 +505,7 @@ mod tests {
             let fault = Address::read(text).expect_err(text).to_string();
             assert!(fault.contains(part), "{text}: {fault}");
         }
+
         assert!(matches!(Address::with_port("http://h"), Err(Fault::NoPort(_))));
     }
 

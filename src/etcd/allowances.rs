@@ -61,6 +61,7 @@ impl Allowances {
             (namespace.is_empty() || ["*", namespace].contains(&place)) && ["*", account].contains(&name)
         });
         let slash = if namespace.is_empty() { "" } else { "/" };
+
         (!is_allowed).then(|| {
             phrase!(
                 "spec.serviceAccountName: the pods run as {}, until the controller's --service-accounts allows {}{}{}",
@@ -78,6 +79,7 @@ impl Allowances {
             volume.as_object()?.iter().filter(|(key, source)| *key != "name" && !source.is_null());
         let (kind, _) = types.find(|(kind, _)| !self.volume_types.contains(kind))?;
         let name = quote(at(volume, "name").as_str().unwrap_or_default());
+
         Some(phrase!(
             "spec.volumes: {} is left out, until the controller's --volume-types allows {}",
             name,

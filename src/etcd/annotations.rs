@@ -46,6 +46,7 @@ pub(crate) const ALIKE: f64 = 0.7;
 pub(crate) fn has_similar_domain(key: &str) -> bool {
     // A longer key is invalid anyway, and isn't compared.
     const KEY_MAX: usize = 317;
+
     let domain = key.split_once('/').filter(|_| key.len() <= KEY_MAX && key.starts_with(['e', 'E']));
     domain.is_some_and(|(domain, _)| {
         strsim::normalized_damerau_levenshtein(&domain.to_ascii_lowercase(), PREFIX.trim_end_matches('/'))

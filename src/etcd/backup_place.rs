@@ -25,6 +25,7 @@ impl BackupPlace {
         if shares_its_cluster(etcd) {
             return None;
         }
+
         let secret = match kind {
             // Names of Google's buckets are unique in the world.
             StoreType::Google | StoreType::Local => None,
@@ -99,10 +100,12 @@ mod tests {
             json_patch::merge(&mut store, &changes);
             store
         };
+
         let first = of_store("shop", &store);
         for same in [json!({"provider": "S3"}), json!({"prefix": "/a/b/"}), json!({"endpointOverride": ""})] {
             assert_eq!(of_store("shop", &with(same.clone())), first, "{same}");
         }
+
         for other in [
             json!({"provider": "gcp"}),
             json!({"container": "c"}),
@@ -112,6 +115,7 @@ mod tests {
         ] {
             assert_ne!(of_store("shop", &with(other.clone())), first, "{other}");
         }
+
         // Two Secrets may name different accounts, except where a name is unique in the world.
         assert_ne!(of_store("bank", &store), first);
         let google = with(json!({"provider": "gcp"}));
@@ -125,11 +129,13 @@ mod tests {
         assert_eq!(place("shop", &store, &joins), None);
         assert_eq!(place("shop", &store, &json!({"status": {"otherVoters": ["a"]}})), None);
         assert_eq!(place("shop", &store, &json!({"status": {"bootstrapWithExistingCluster": {}}})), None);
+
         let alone = json!({"status": {
             "bootstrapWithExistingCluster": {},
             "otherVoters": [],
             "conditions": [{"type": "SourcesLeft", "status": "True"}],
         }});
+
         assert!(place("shop", &store, &alone).is_some());
         assert_eq!(place("shop", &json!({"prefix": "a"}), &json!({})), None);
     }

@@ -28,6 +28,7 @@ impl<P: Borrow<BackupPlace> + Clone + Eq + Hash> BackupPlaces<P> {
         for place in self.names.keys() {
             buckets.entry(place.borrow().bucket()).or_default().push(place);
         }
+
         for places in buckets.values_mut() {
             places.sort_unstable_by_key(|place| P::borrow(place).prefix());
             // All prefixes that begin with one follow it directly.
@@ -42,6 +43,7 @@ impl<P: Borrow<BackupPlace> + Clone + Eq + Hash> BackupPlaces<P> {
                 }
             }
         }
+
         !self.near.is_empty() || self.names.values().any(|names| names.len() > 1)
     }
 

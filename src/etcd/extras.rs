@@ -53,6 +53,7 @@ pub(crate) fn reserved_name(variable: &Value) -> Option<Phrase> {
     if name.is_empty() {
         return Some("a variable has no name".into());
     }
+
     let is_reserved =
         VARIABLES.contains(&name) || VARIABLE_PREFIXES.iter().any(|prefix| name.starts_with(prefix));
     let remedy =
@@ -79,6 +80,7 @@ fn malformed<T: DeserializeOwned + Serialize>(entry: &Value) -> Option<String> {
             _ => None,
         }
     }
+
     let why = match T::deserialize(entry) {
         Ok(known) => format!("it has the unknown field {}", quoted(unknown(entry, &json!(known))?)),
         Err(error) => escaped(&shortened(&error.to_string(), VALUE_MAX)),
@@ -98,6 +100,7 @@ pub(crate) fn reserved_path(mount: &Value) -> Option<Phrase> {
     if !path.has_root() || path.components().any(|part| part == Component::ParentDir) {
         return Some(phrase!("the mountPath {} must begin with /, and have no ..", quote(text)));
     }
+
     let reserved =
         PATHS.iter().find(|reserved| path.starts_with(reserved) || Path::new(reserved).starts_with(path));
     reserved
@@ -114,6 +117,7 @@ pub(crate) fn reserved(object: &Value) -> impl Iterator<Item = (&'static str, St
         ("spec.etcd.volumeMounts", reserved_mount),
         ("spec.backup.volumeMounts", reserved_mount),
     ];
+
     fields.into_iter().flat_map(|(field, check)| {
         items_of(at(object, field)).iter().filter_map(check).map(move |why| (field, why))
     })
@@ -131,6 +135,7 @@ mod tests {
         });
         let named: Vec<String> = reserved(&json!({"spec": spec})).map(|(_, why)| why).collect();
         let expected = ["\"configmap\"", "\"nmae\"", "expected a string", "\"vaule\""];
+
         assert_eq!(named.len(), 4, "{named:?}");
         assert!(named.iter().zip(expected).all(|(why, end)| why.ends_with(end)), "{named:?}");
     }
@@ -149,6 +154,7 @@ mod tests {
             "/var/etcd/data/x",
             "/var/run",
         ];
+
         assert!(hiding.iter().all(is_reserved));
         let usual =
             ["/etc/ssl/certs", "/var/run/secrets/eks.amazonaws.com/serviceaccount", "/library", "/tmp"];

@@ -107,10 +107,12 @@ mod tests {
         for good in ["a", "0", "a-b", "0a", "a--b", &longest] {
             assert!(is_rfc1123_label(good), "{good}");
         }
+
         let long = "a".repeat(64);
         for bad in ["", "-", "-a", "a-", "A", "a.b", "a_b", "ä", "a b", &long] {
             assert!(!is_rfc1123_label(bad), "{bad}");
         }
+
         assert!(is_dns1035_label("a0"));
         assert!(!is_dns1035_label("0a"));
     }
@@ -120,10 +122,12 @@ mod tests {
         for good in ["app", "app.kubernetes.io/name", "A_b.c-1", "x/y"] {
             assert!(is_qualified_name(good), "{good}");
         }
+
         let long = "a".repeat(64);
         for bad in ["", "/", "a/", "/a", "a/b/c", "-a", "a b", "UPPER/a", &long] {
             assert!(!is_qualified_name(bad), "{bad}");
         }
+
         assert!(is_label_value(""));
         assert!(is_label_value("A.b"));
         assert!(!is_label_value("a b"));
@@ -143,6 +147,7 @@ mod tests {
         ] {
             assert_eq!(plain.ordinal(member), ordinal, "{member}");
         }
+
         let prefixed = MemberNames { prefix: Some("p"), name: "c2" };
         assert_eq!((prefixed.ordinal("p-c2-1"), prefixed.ordinal("c2-1")), (Some(1), None));
         assert_eq!(prefixed.to_string(), "p-c2");

@@ -179,6 +179,7 @@ mod tests {
         assert_eq!(Release::of_binary(output), Some(release("3.6.16")));
         assert_eq!(Release::of_binary("etcdctl version: 3.6.16"), None);
         assert_eq!(release("3.6.0-rc.1"), Release::new(3, 6, 0));
+
         for text in ["", "3.6", "v3.6.1", "3.6.x", "3.6.1.2"] {
             assert!(text.parse::<Release>().is_err(), "{text}");
         }

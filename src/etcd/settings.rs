@@ -205,6 +205,7 @@ fn read(name: &str, value: &Value, minor: Option<Minor>) -> Result<(Value, Spell
         let fix = phrase!("{}, or write an image of {} or newer", removal("remove it"), plain(V3_6));
         return Err(Mistake::new(phrase!("etcd {} doesn't have it", plain(minor)), fix));
     }
+
     let unit = match name {
         HEARTBEAT | ELECTION => ", in milliseconds",
         REQUEST_BYTES => ", in bytes",
@@ -269,6 +270,7 @@ pub(crate) fn faults(settings: &Settings, minor: Option<Minor>) -> Vec<(&str, Mi
         let why = Mistake::new(problem, "write a longer timeout or a shorter interval");
         found.push((if set().any(|(name, _)| name == ELECTION) { ELECTION } else { HEARTBEAT }, why));
     }
+
     if set().any(|(name, _)| name == CIPHERS)
         && settings.get(TLS_MINIMUM).is_some_and(|least| least == "TLS1.3")
     {
@@ -294,6 +296,7 @@ pub fn entries(settings: &Settings, minor: Minor) -> Result<Map<String, Value>, 
         };
         file.insert(key, value);
     }
+
     file.extend((!gates.is_empty()).then(|| ("feature-gates".to_owned(), gates.join(",").into())));
     Ok(file)
 }

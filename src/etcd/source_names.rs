@@ -17,9 +17,11 @@ pub(crate) fn alias(name: &str, id: u64, is_taken: impl Fn(&str) -> bool) -> Str
     if similar.is_empty() {
         similar.push_str("member");
     }
+
     if !needs_alias(&similar) && !is_taken(&similar) {
         return similar;
     }
+
     let suffix = format!("-id{id:x}");
     similar.truncate(LABEL_MAX - suffix.len());
     similar + &suffix

@@ -53,6 +53,7 @@ pub(crate) fn faults(users: &[OwnedUser]) -> Vec<Fault> {
                 why,
             });
         };
+
         let name = user.name.as_str();
         if index == USERS_MAX {
             add(
@@ -81,12 +82,14 @@ pub(crate) fn faults(users: &[OwnedUser]) -> Vec<Fault> {
         } else if users.iter().take(index).any(|earlier| earlier.name == name) {
             add(".name", name, Mistake::new("an earlier entry has this name", "merge the two"));
         }
+
         if !(1..=PREFIXES_MAX).contains(&user.prefixes().count()) {
             let example = value("[/orders/]").at(format!("{USERS}[{index}].readWrite"));
             let fix =
                 phrase!("list 1 to {} prefixes in read and readWrite, such as {}", PREFIXES_MAX, example);
             add("", name, Mistake::new("", fix));
         }
+
         for (list, prefixes) in [("read", &user.read), ("readWrite", &user.read_write)] {
             for (at, prefix) in prefixes.iter().enumerate().take(PREFIXES_MAX) {
                 if let Some(why) = prefix_fault(prefix) {
@@ -95,6 +98,7 @@ pub(crate) fn faults(users: &[OwnedUser]) -> Vec<Fault> {
             }
         }
     }
+
     faults
 }
 

@@ -44,10 +44,12 @@ impl Endpoint {
             }
             Box::pin(self.send_once(method, time, request, &send))
         };
+
         let kept = self.login.as_ref().and_then(|login| login.token.load_full());
         let signed = || self.token_key.as_ref().map(|key| key.sign(Timestamp::now()));
         let token = kept.map(|token| token.to_string()).or_else(signed);
         let has_token = token.is_some();
+
         // Without a token, the unknown user is that of the certificate. With one, the request is about a user.
         let needs_login =
             |fault: &Fault| fault.kind == Kind::Authentication && !(has_token && fault.says(NO_USER));
@@ -55,6 +57,7 @@ impl Endpoint {
             (Err(fault), Some(login)) if needs_login(&fault) => login,
             (answer, _) => return answer,
         };
+
         let password = (login.user.password)().await.map_err(|why| Fault::of_login(self.url(), &why))?;
         let token = self.log_in(&login.user.name, &password).await?;
         login.token.store(Some(Arc::new(token.clone())));
@@ -101,11 +104,13 @@ impl Endpoint {
             client.ready().await.map_err(|error| Status::unknown(format!("not ready: {error}")))?;
             send(client, method.path(), request).await
         };
+
         let fault = match timeout(time, call).await {
             Ok(Ok(answer)) => return Ok(answer.into_inner()),
             Ok(Err(status)) => Fault::of_status(self.url(), &status),
             Err(_) => Fault::late(self.url(), time),
         };
+
         // A token expires. With one from before a rewind, etcd doesn't answer until it has reached the token's index.
         if let Some(login) = &self.login {
             login.token.store(None);
@@ -144,6 +149,7 @@ mod tests {
             let url = format!("http://{}", listener.local_addr().unwrap());
             let router = Router::new().route("/version", get(move || async move { versions }));
             tokio::spawn(async move { axum::serve(listener, router).await });
+
             let endpoint = Endpoint::new(&url, None, None).unwrap().with_patience(Duration::from_mins(1));
             // The server knows no gRPC, so a request that is sent fails in another way.
             let fail = async |method| endpoint.unary::<(), ()>(method, CHANGE, ()).await.unwrap_err();

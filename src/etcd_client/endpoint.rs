@@ -132,6 +132,7 @@ impl Endpoint {
             Trust::Unverified(files) => Some((with_identity(plain, files), Arc::new(Trusted::Any))),
             Trust::Anybody => Some((plain, Arc::new(Trusted::Any))),
         };
+
         let dialled = match tls {
             Some((config, verifier)) => with_any_version(|| {
                 dialled.clone().tls_config_with_verifier(config.clone(), Arc::clone(&verifier))
@@ -226,6 +227,7 @@ impl Endpoint {
             kind: raised.alarm().as_str_name().to_owned(),
             member: MemberId(raised.member_id),
         };
+
         let mut alarms: Vec<Alarm> = raised.map(alarm).collect();
         alarms.sort();
         Ok(alarms)

@@ -113,6 +113,7 @@ impl Fault {
                 message: format!("{url}: {text}{}", remedy(Kind::Certificate)),
             };
         }
+
         let by_word = WORDS.iter().find(|(word, _)| text.contains(word)).map(|(_, kind)| *kind);
         let kind = by_word.unwrap_or(otherwise);
         let is_password = text.contains("authentication failed");
@@ -128,6 +129,7 @@ impl Fault {
             let text = "the client certificate has X.509 version 1: issue it again, with extendedKeyUsage=clientAuth";
             return Self { kind: Kind::Certificate, message: format!("{url}: {text}") };
         }
+
         let certificate = text.contains("ertificate") || text.contains("key");
         let kind = if certificate { Kind::Certificate } else { Kind::Unreachable };
         Self { kind, message: format!("{url}: {}", tail(&text)) }
@@ -274,6 +276,7 @@ mod tests {
         let rejected = fault("https://source:2379", "transport error: received fatal alert: UnknownCA");
         assert_eq!(rejected.kind, Kind::Certificate);
         assert_eq!(fault("https://source:2379", "stream closed because of a broken pipe"), rejected);
+
         // ECONNRESET and EPIPE, as Linux words them.
         for code in [104, 32] {
             let error = std::io::Error::from_raw_os_error(code).to_string();

@@ -69,6 +69,7 @@ impl Endpoint {
     async fn v2_keys(&self) -> V2Keys {
         /// The API's code for a request without a user.
         const UNAUTHORIZED: u64 = 110;
+
         let answer = self.fetch("/v2/keys/").await;
         let text = answer.unwrap_or_default();
         let answer: serde_json::Value = serde_json::from_str(&text).unwrap_or_default();

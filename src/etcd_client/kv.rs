@@ -126,6 +126,7 @@ pub(crate) fn prefix_range(from: &[u8], prefix: &[u8]) -> (Vec<u8>, Vec<u8>) {
         Some(last) => *last += 1,
         None => range_end.push(0),
     }
+
     let key = if from.is_empty() { vec![0] } else { from.to_vec() };
     (key, range_end)
 }

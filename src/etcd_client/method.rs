@@ -65,6 +65,7 @@ impl Method {
     const fn declaration(self) -> (&'static str, Needs) {
         const ANY: Needs = Needs::AnyVersion;
         const SINCE_3_5: Needs = Needs::AtLeast(Minor::new(3, 5));
+
         match self {
             Self::Range => ("/etcdserverpb.KV/Range", ANY),
             Self::DeleteRange => ("/etcdserverpb.KV/DeleteRange", ANY),

@@ -65,6 +65,7 @@ impl Files {
         let name = name.map_err(|_| Unusable(format!("{host} is no name that a certificate can be for")))?;
         let chain = self.chain()?;
         let [own, rest @ ..] = chain.as_slice() else { return Err(Unusable("no certificate".to_owned())) };
+
         let chains = chain_verifier(self.authorities()?)?;
         let checked = chains.verify_server_cert(own, rest, &name, &[], UnixTime::now());
         Ok(checked.err().map(|error| error.to_string()))
@@ -143,6 +144,7 @@ impl ServerCertVerifier for Trusted {
                 parsed.extended_key_usage().is_ok_and(|usage| usage.is_none_or(|it| it.value.server_auth));
             serves && parsed.validity().is_valid()
         };
+
         if own.iter().any(|own| own == certificate) && parse_x509_certificate(certificate).is_ok_and(is_valid)
         {
             return verify_server_name(&certificate.try_into()?, name)
@@ -186,10 +188,12 @@ mod tests {
         let mut ca_params = rcgen::CertificateParams::new(Vec::new()).unwrap();
         ca_params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
         ca_params.distinguished_name.push(rcgen::DnType::CommonName, names.join(" "));
+
         let ca = ca_params.self_signed(&authority).unwrap().pem();
         let names: Vec<String> = names.iter().map(|name| (*name).to_owned()).collect();
         let mut params = rcgen::CertificateParams::new(names).unwrap();
         params.extended_key_usages = vec![usage];
+
         let issuer = rcgen::Issuer::new(ca_params, authority);
         Files {
             ca: ca.into_bytes(),
@@ -201,17 +205,20 @@ mod tests {
     #[test]
     fn unusable_server_certificate_is_rejected() {
         use rcgen::ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
+
         let rejected = |files: &Files, hosts: &[&str]| {
             files.rejected_as_server(&hosts.iter().map(|host| (*host).to_owned()).collect::<Vec<_>>())
         };
         let good = signed(&["main-0.main-peer.shop.svc", "10.0.0.7"], ServerAuth);
         assert_eq!(rejected(&good, &["main-0.main-peer.shop.svc"]), None);
         assert_eq!(rejected(&good, &["10.0.0.7"]), None);
+
         // One valid host is enough.
         assert_eq!(rejected(&good, &["elsewhere", "main-0.main-peer.shop.svc"]), None);
         let other = rejected(&good, &["main-1.main-peer.shop.svc"]).unwrap();
         assert!(other.contains("main-1.main-peer.shop.svc"), "{other}");
         assert!(rejected(&signed(&["a"], ClientAuth), &["a"]).is_some());
+
         let foreign = Files { ca: signed(&["a"], ServerAuth).ca, ..good.clone() };
         assert!(rejected(&foreign, &["10.0.0.7"]).unwrap().contains("UnknownIssuer"));
         let empty = Files { ca: Vec::new(), ..good };

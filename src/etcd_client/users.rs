@@ -66,6 +66,7 @@ impl Endpoint {
             Err(fault) if fault.kind == Kind::Authentication => return Ok(true),
             read => read?,
         }
+
         // The client certificate may name a user. A failed login tells the two cases apart, but etcd logs a warning for it.
         unless(anonymous.accepts("", "").await, "authentication is not enabled")
     }
@@ -123,6 +124,7 @@ impl Endpoint {
         let user = || AuthenticateRequest { name: name.to_owned(), password: password.to_owned() };
         let found: Result<(), _> =
             self.unary(Method::UserGet, READ, AuthNameRequest { name: name.to_owned() }).await;
+
         // Every change of a user invalidates the tokens of all clients.
         if !unless(found, NO_USER)? {
             self.unary(Method::UserAdd, CHANGE, user()).await.map(|()| true)

@@ -70,6 +70,7 @@ impl Endpoint {
         let send = |mut client: Client, path, request| async move {
             client.streaming(request, path, ProstCodec::default()).await
         };
+
         Ok(Watch {
             endpoint: self,
             answers: self.call(Method::Watch, self.patience.max(TIMEOUT), request, send).await?,

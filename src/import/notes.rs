@@ -97,6 +97,7 @@ fn silent_members(join: &Join<'_>) -> Option<String> {
             Evidence::Down => None,
         }
     });
+
     let purpose = if join.survey.has_authentication {
         "with authentication, the new pods must reach the leader's client port, so"
     } else {
@@ -122,6 +123,7 @@ fn little_room(join: &Join<'_>) -> Option<String> {
                 .to_owned(),
         );
     };
+
     (fullest.db_size_in_use > fullest.db_size_quota / 2).then(|| {
         format!(
             "the source uses {} of its quota of {}, and grows with each write while a new member copies it. That member withdraws \
@@ -169,6 +171,7 @@ fn peer_secret(join: &Join<'_>) -> Option<String> {
         None => ". If the source has --peer-auto-tls, give that flag instead",
         Some(_) => "",
     };
+
     Some(format!(
         "create the Secret {secret} with the source's peer CA in ca.crt, and with tls.crt and tls.key from that CA: for \
          {hosts}, with serverAuth and clientAuth. etcd also checks the caller's IP address: if the source can't resolve the pods' \
@@ -184,6 +187,7 @@ fn client_secrets(join: &Join<'_>) -> Option<String> {
     } else {
         ""
     };
+
     Some(format!(
         "create the Secret {server} with the source's CA in ca.crt, and with tls.crt and tls.key for *.{}, {}-client and {}, with \
          serverAuth and clientAuth; and the Secret {client} with a client's tls.crt and tls.key. The new members demand a \

@@ -81,10 +81,12 @@ pub(crate) fn plan(survey: &Survey, wish: &Wish) -> Import {
     if let Some(patch) = &wish.patch {
         json_patch::merge(&mut manifest, patch);
     }
+
     let faults = obstacles(survey, &manifest).collect();
     let mut import = Import { faults, notes: notes(survey, wish, &manifest), manifest };
     import.faults.extend(survey.comparison.as_ref().and_then(disagreement));
     import.faults.extend(other_scheme(survey, wish));
+
     let namespace = wish.namespace.as_deref().unwrap_or("default");
     let own = format!("://{0}-0.{0}-peer.{namespace}.svc", wish.name);
     if survey.members.iter().flat_map(|member| &member.peer_urls).any(|url| url.contains(&own)) {
@@ -93,8 +95,10 @@ pub(crate) fn plan(survey: &Survey, wish: &Wish) -> Import {
             wish.name
         )];
     }
+
     let text = import.manifest.to_string();
     let settings = Settings { controller_user: Some(String::new()), ..Settings::default() };
+
     // A member without a name breaks rules, too.
     if let Some(etcd) = Etcd::parse(&text).filter(|_| import.faults.is_empty()) {
         let view = View::new(&etcd, namespace);
@@ -111,6 +115,7 @@ pub(crate) fn plan(survey: &Survey, wish: &Wish) -> Import {
             format!("{}: {}{remedy}", violation.field, violation.message)
         }));
     }
+
     import
 }
 
@@ -182,6 +187,7 @@ fn manifest(survey: &Survey, wish: &Wish) -> Value {
             },
         },
     });
+
     let secret = |purpose: &str| json!({"name": format!("{}-{purpose}", wish.name)});
     let peers = match wish.peer_auto_tls {
         _ if !has_peer_tls(survey) => json!({}),
@@ -190,6 +196,7 @@ fn manifest(survey: &Survey, wish: &Wish) -> Value {
             json!({"etcd": {"peerUrlTls": {"tlsCASecretRef": secret("peer"), "serverTLSSecretRef": secret("peer")}}})
         }
     };
+
     let clients = match wish.client_auto_tls {
         _ if !wish.endpoints.iter().any(|url| is_https(url)) => json!({}),
         true => json!({"security": {"clientAutoTLS": true}}),
@@ -197,6 +204,7 @@ fn manifest(survey: &Survey, wish: &Wish) -> Value {
             "tlsCASecretRef": secret("server"), "serverTLSSecretRef": secret("server"), "clientTLSSecretRef": secret("client"),
         }}}),
     };
+
     let image = wish.image.clone().or_else(|| survey.release().map(image_for));
     let others = json!({"etcd": {"image": image, "authSecretRef": survey.has_authentication.then(|| secret("password"))}});
     for spec in [peers, clients, others] {
@@ -229,12 +237,14 @@ mod tests {
             client_urls: vec!["http://localhost:2379".to_owned(), format!("http://10.0.0.{id}:2379")],
             is_learner: false,
         };
+
         let status = StatusResponse {
             version: "3.5.30".to_owned(),
             db_size: 3 << 29,
             leader: 1,
             ..StatusResponse::default()
         };
+
         Survey {
             v2_keys: V2Keys::NoneServed,
             has_kubernetes_keys: false,
@@ -310,6 +320,7 @@ mod tests {
         for member in &mut survey.members {
             member.client_urls = vec![format!("https://10.0.0.{}:2379", member.id)];
         }
+
         let block = json!({"bootstrapWithExistingCluster": {"clientEndpoints": ["http://10.0.0.1:2379"]}});
         for patch in [None, Some(json!({"spec": {"etcd": block}}))] {
             let faults = plan(&survey, &Wish { patch, ..wish() }).faults;
@@ -346,6 +357,7 @@ mod tests {
             ),
             (|_, wish| wish.name = "Main".to_owned(), "[name]"),
         ];
+
         for (change, expected) in cases {
             let (mut survey, mut wish) = (survey(), wish());
             change(&mut survey, &mut wish);

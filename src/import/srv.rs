@@ -22,6 +22,7 @@ pub(crate) async fn discover(domain: &str, name: Option<&str>) -> Result<Vec<Str
     let searched = config.get_last_search_or_domain().filter(|_| !domain.ends_with('.'));
     let domains = [domain.to_owned()].into_iter().chain(searched.map(|suffix| format!("{domain}.{suffix}")));
     let suffix = name.map(|name| format!("-{name}")).unwrap_or_default();
+
     let mut fault = String::new();
     for domain in domains {
         let mut urls = Vec::new();
@@ -31,11 +32,13 @@ pub(crate) async fn discover(domain: &str, name: Option<&str>) -> Result<Vec<Str
                 Err(error) => fault = format!(" ({error})"),
             }
         }
+
         if !urls.is_empty() {
             urls.sort();
             return Ok(urls);
         }
     }
+
     Err(format!(
         "DNS has no SRV record _etcd-client{suffix}._tcp.{domain} or _etcd-client-ssl{suffix}._tcp.{domain}{fault}: correct the \
          domain, or give --endpoints"
@@ -52,16 +55,19 @@ async fn look_up(servers: &[SocketAddr], name: &str) -> io::Result<Vec<String>> 
         CLASS::IN.into(),
         false,
     ));
+
     let mut answer = Err(io::Error::other("no name server"));
     for server in servers {
         answer = timeout(ANSWER, ask(*server, &query))
             .await
             .unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
         answer = answer.map_err(|error| io::Error::other(format!("{server}: {error}")));
+
         if answer.is_ok() {
             break;
         }
     }
+
     answer
 }
 
@@ -70,6 +76,7 @@ async fn ask(server: SocketAddr, query: &Packet<'_>) -> io::Result<Vec<String>> 
     let socket = UdpSocket::bind(if server.is_ipv4() { "0.0.0.0:0" } else { "[::]:0" }).await?;
     socket.connect(server).await?;
     socket.send(&bytes).await?;
+
     let length = socket.recv(&mut buffer).await?;
     buffer.truncate(length);
     if Packet::parse(&buffer).map_or(true, |answer| answer.has_flags(PacketFlag::TRUNCATION)) {
@@ -79,10 +86,12 @@ async fn ask(server: SocketAddr, query: &Packet<'_>) -> io::Result<Vec<String>> 
         buffer.resize(stream.read_u16().await?.into(), 0);
         stream.read_exact(&mut buffer).await?;
     }
+
     let answer = Packet::parse(&buffer).map_err(io::Error::other)?;
     if answer.id() != query.id() || !matches!(answer.rcode(), RCODE::NoError | RCODE::NameError) {
         return Err(io::Error::other(format!("the answer is {:?}, or about another query", answer.rcode())));
     }
+
     let address = |data: &RData<'_>| match data {
         RData::SRV(record) => Some(format!("{}:{}", record.target, record.port)),
         _ => None,

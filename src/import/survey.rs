@@ -85,6 +85,7 @@ impl Survey {
                 its.cluster
             ));
         }
+
         let known: Vec<AtClientPort> = answers.iter().flatten().map(|(known, _)| known.clone()).collect();
         let answering: Vec<Endpoint> = known.iter().map(|known| known.endpoint.clone()).collect();
         let by_id =
@@ -100,9 +101,11 @@ impl Survey {
             has_kubernetes_keys: matches!(endpoint.get(KUBERNETES_KEY).await, Ok(Some(_))),
             comparison: None,
         };
+
         if survey.has_authentication {
             endpoint.check_password().await.map_err(|fault| explain(&[fault]))?;
         }
+
         survey.members.sort_by(|one, other| one.name.cmp(&other.name));
         if let Some((dial, options)) = dial {
             let asked =
@@ -111,6 +114,7 @@ impl Survey {
             survey.add_members(&contacts).await;
             survey.compare(contacts, options).await;
         }
+
         Ok(survey)
     }
 
@@ -125,6 +129,7 @@ impl Survey {
                 }
                 Err(fault) => fault,
             };
+
             let evidence = match &contact.peer {
                 Ok(peer) => Evidence::Runs(peer.answer.release),
                 Err(_) if is_disconnected(MemberId(id), contacts).await => Evidence::Down,
@@ -141,9 +146,11 @@ impl Survey {
                 && contact.why_silent().is_none()
                 && self.why_unhealthy(contact.member.id).is_none()
         });
+
         if contacts.len() < 2 {
             return;
         }
+
         let mut pause = Duration::ZERO;
         for attempt in 0..ATTEMPTS {
             sleep(pause).await;
@@ -170,6 +177,7 @@ impl Survey {
                 listed_for: Duration::ZERO,
             }
         };
+
         let alarm = |alarm: &Alarm| {
             let remedy =
                 if alarm.kind == "NOSPACE" { "compact and defragment" } else { "replace that member" };
@@ -186,6 +194,7 @@ impl Survey {
         if let Some(status) = self.statuses.get(&id) {
             return why_unhealthy(status);
         }
+
         let is_down = self.silent.get(&id)?.evidence == Evidence::Down;
         is_down.then(|| {
             format!(

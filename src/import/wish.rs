@@ -38,5 +38,6 @@ pub(super) fn names_in_spec(survey: &Survey, wish: &Wish) -> Vec<String> {
             member.name.clone()
         });
     }
+
     names
 }

@@ -24,6 +24,7 @@ impl Backoff {
         let doubling = ExponentialBuilder::new()
             .with_min_delay(self.first.min(self.longest))
             .with_max_delay(self.longest);
+
         // After 64 doublings, every wait is the longest. The crate's own jitter could double it again.
         let wait =
             doubling.without_max_times().build().nth(self.failures.min(64) as usize).unwrap_or(self.longest);
@@ -54,6 +55,7 @@ mod tests {
             assert!(wait >= whole, "{wait:?} for {whole:?}");
             assert!(wait <= whole.mul_f64(1.2), "{wait:?} for {whole:?}");
         }
+
         backoff.succeeded();
         assert!(backoff.failed() <= Duration::from_millis(1200));
     }

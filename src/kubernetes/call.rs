@@ -159,6 +159,7 @@ impl fmt::Display for Target {
         if let Some(namespace) = namespace {
             write!(formatter, " in namespace {namespace:?}")?;
         }
+
         Ok(())
     }
 }

@@ -128,6 +128,7 @@ mod tests {
             subject(&format!("e30.{claims}.x\n")).as_deref(),
             Some("system:serviceaccount:warden:warden")
         );
+
         for token in ["", "opaque", "a.b.c", "e30.e30.x"] {
             assert_eq!(subject(token), None, "{token}");
         }
@@ -170,6 +171,7 @@ mod tests {
             if let Some(content) = content {
                 fs::write(&path, content).unwrap();
             }
+
             let error = from_files(std::slice::from_ref(&path), None).await.unwrap_err().to_string();
             assert!(error.contains("broken"), "{error}");
             assert!(error.contains("--kubeconfig"), "{error}");

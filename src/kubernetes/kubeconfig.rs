@@ -61,6 +61,7 @@ pub(super) fn load(paths: &[PathBuf], context: Option<&str>) -> Result<Config, C
         let read = Kubeconfig::read_from(path).and_then(|file| merged.merge(file));
         merged = read.map_err(|error| unusable(path, &error))?;
     }
+
     let path = paths.first().cloned().unwrap_or_default();
     let (context, cluster) = select_context(&merged, context).map_err(|error| unusable(&path, &error))?;
     let mut config = configure_client(&merged, context, cluster).map_err(|error| unusable(&path, &*error))?;
@@ -92,17 +93,20 @@ fn configure_client(
 ) -> Result<Config, Box<dyn Error>> {
     let server = cluster.server.as_deref().ok_or(KubeconfigError::MissingClusterUrl)?;
     let mut config = Config::new(server.parse().map_err(KubeconfigError::ParseClusterUrl)?);
+
     // This conversion reads the CA, from a file or from base64.
     let loaded = ExecAuthCluster::try_from(cluster)?;
     if let Some(pem) = &loaded.certificate_authority_data {
         let certificates = CertificateDer::pem_slice_iter(pem).map(|read| read.map(|der| der.to_vec()));
         config.root_cert = Some(certificates.collect::<Result<_, _>>()?);
     }
+
     config.accept_invalid_certs = cluster.insecure_skip_tls_verify.unwrap_or_default();
     config.tls_server_name.clone_from(&cluster.tls_server_name);
     if let Some(namespace) = &context.namespace {
         config.default_namespace.clone_from(namespace);
     }
+
     // As in client-go, a context whose user is missing is anonymous.
     let user = file.auth_infos.iter().find(|named| Some(&named.name) == context.user.as_ref());
     config.auth_info = user.and_then(|named| named.auth_info.clone()).unwrap_or_default();

@@ -61,6 +61,7 @@ impl Environment {
         if host == "localhost" || host.parse().is_ok_and(|address: IpAddr| address.is_loopback()) {
             return true;
         }
+
         // The matcher knows domains and networks. Go also accepts ports, `*.example.com`, and `*` for addresses.
         let port = format!(":{}", server.port_u16().unwrap_or(443));
         self.no_proxy.split(',').map(str::trim).any(|entry| {
@@ -82,6 +83,7 @@ fn parse_proxy(url: &str) -> Option<Uri> {
         "socks5" | "socks5h" => "socks5",
         _ => return None,
     };
+
     // This escapes an `@` in the password, at which kube would cut it.
     let url = url::Url::parse(&format!("{scheme}://{rest}")).ok()?;
     if scheme == "socks5" && !url.username().is_empty() {

@@ -103,6 +103,7 @@ impl Candidate {
         let acquired = held.and_then(|stored| stored.acquired).unwrap_or(wall);
         let transitions = stored
             .map_or(0, |stored| stored.transitions.saturating_add(i32::from(stored.holder != self.identity)));
+
         Record {
             holder: self.identity.clone(),
             duration: self.timing.lease,
@@ -210,6 +211,7 @@ mod tests {
             Step::Write(record) => (record.transitions, record.acquired),
             Step::Wait => panic!("waits"),
         };
+
         assert_eq!(written(&held("", 1)), (5, Some(wall(9))));
         assert_eq!(written(&held("me", 1)), (4, Some(wall(0))));
     }

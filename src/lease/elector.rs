@@ -64,6 +64,7 @@ impl Metrics {
             format!("How often this replica has acquired {lease}"),
             self.terms.clone(),
         );
+
         registry.register(
             format!("{prefix}_lease_errors"),
             format!("Failed reads and writes of {lease}"),
@@ -122,16 +123,19 @@ impl<S: Store> Elector<S> {
             over.cancel();
             self.candidate.stopped();
             self.metrics.leader.set(0);
+
             match end {
                 End::Work(result) => return Err(self.work_ended(result).await),
                 End::Lost => tracing::warn!("lease lost: the leader's work is stopped"),
                 End::Stopped => {}
             }
+
             match timeout(self.timing.renew_deadline, working).await {
                 Ok(Ok(())) => {}
                 Ok(result @ Err(_)) => return Err(self.work_ended(result).await),
                 Err(_) => return Err(LeaseError::WorkGoesOn(self.timing.renew_deadline)),
             }
+
             if stop.is_cancelled() {
                 self.release().await;
             }
@@ -178,6 +182,7 @@ impl<S: Store> Elector<S> {
                 result = &mut *working => return End::Work(result),
                 renewed = timeout_at(deadline, renewal) => renewed,
             };
+
             match renewed {
                 // Another replica holds the Lease, or the renewal wasn't accepted in time.
                 Ok(Ok(false)) | Err(_) => return End::Lost,
@@ -206,6 +211,7 @@ impl<S: Store> Elector<S> {
         let Step::Write(record) = self.candidate.step(record, Instant::now(), Timestamp::now()) else {
             return Ok(false);
         };
+
         let sent = Instant::now();
         self.known = Some(self.store.write(record, stored.map(|stored| stored.version)).await?);
         self.candidate.accepted(sent);
@@ -242,6 +248,7 @@ impl<S: Store> Elector<S> {
             None => self.store.read().await?,
         };
         let Some(Stored { record, version }) = known else { return Ok(()) };
+
         if let Some(released) = self.candidate.released(&record, Timestamp::now()) {
             self.store.write(released, Some(version)).await?;
         }

@@ -6,6 +6,7 @@ use std::time::SystemTime;
 pub(crate) fn identity() -> String {
     let host = rustix::system::uname().nodename().to_string_lossy().into_owned();
     let mut bytes = [0_u8; 8];
+
     // Without random bytes, the time distinguishes two starts.
     if aws_lc_rs::rand::fill(&mut bytes).is_err() {
         let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();

@@ -27,6 +27,7 @@ fn attempts() -> impl Strategy<Value = Vec<Attempt>> {
     let attempt = (200_u64..4000, 0_u64..3000, 0_u64..20_000, 0_u64..3000, any::<bool>()).prop_map(
         |(pause, read, write, answer, answer_lost)| Attempt { pause, read, write, answer, answer_lost },
     );
+
     // Most writes are quick: if all were slow, no candidate would lead.
     let quick = (200_u64..2500, 0_u64..200, 0_u64..200, 0_u64..200, Just(false)).prop_map(
         |(pause, read, write, answer, answer_lost)| Attempt { pause, read, write, answer, answer_lost },
@@ -79,6 +80,7 @@ fn simulate(scripts: [Vec<Attempt>; 2], rates: [u64; 2]) -> [Vec<(u64, u64)>; 2]
         number += 1;
         Actor { candidate, rate: rates[number - 1], zero, script: script.into_iter(), acted: Vec::new() }
     });
+
     let mut server = Server::default();
     let mut events: Vec<(u64, usize, Event)> = vec![(0, 0, Event::Begin), (0, 1, Event::Begin)];
     while let Some(next) = (0..events.len()).min_by_key(|index| events[*index].0) {
@@ -94,6 +96,7 @@ fn simulate(scripts: [Vec<Attempt>; 2], rates: [u64; 2]) -> [Vec<(u64, u64)>; 2]
                 if actor.candidate.acts_until().is_some_and(|until| until <= local) {
                     actor.candidate.stopped();
                 }
+
                 let wall = Timestamp::from_microsecond(i64::try_from(now).unwrap() * 1000).unwrap();
                 match actor.candidate.step(server.stored.as_ref(), local, wall) {
                     Step::Write(record) => {
@@ -126,6 +129,7 @@ fn simulate(scripts: [Vec<Attempt>; 2], rates: [u64; 2]) -> [Vec<(u64, u64)>; 2]
             }
         }
     }
+
     actors.map(|actor| actor.acted)
 }
 
@@ -188,6 +192,7 @@ impl Store for Memory {
         if stored != version {
             return Err(StoreError::Conflict);
         }
+
         server.version += 1;
         server.stored = Some(record.clone());
         Ok(Stored { record, version: server.version.to_string() })
@@ -227,18 +232,22 @@ async fn stopped_leader_is_replaced_by_the_other_replica() {
     let (stop_a, stop_b) = (CancellationToken::new(), CancellationToken::new());
     let a = replica(&store, "a", &stop_a, &at_work);
     wait_until("a leads", || store.holder() == "a").await;
+
     let b = replica(&store, "b", &stop_b, &at_work);
     sleep(Duration::from_mins(1)).await;
     assert_eq!((store.holder().as_str(), at_work.load(Ordering::SeqCst)), ("a", 1));
+
     let ended = Instant::now();
     stop_a.cancel();
     assert_eq!(a.await.unwrap(), Ok(()));
+
     wait_until("b leads", || store.holder() == "b").await;
     assert!(
         ended.elapsed() < Duration::from_secs(6),
         "a released lease is waited for: {:?}",
         ended.elapsed()
     );
+
     stop_b.cancel();
     assert_eq!(b.await.unwrap(), Ok(()));
     assert_eq!((store.holder().as_str(), at_work.load(Ordering::SeqCst)), ("", 0));
@@ -250,9 +259,11 @@ async fn leader_that_can_not_renew_stops_its_work_and_retries() {
     let running = replica(&store, "a", &stop, &at_work);
     wait_until("a works", || at_work.load(Ordering::SeqCst) == 1).await;
     store.away.store(true, Ordering::SeqCst);
+
     let cut = Instant::now();
     wait_until("the work stops", || at_work.load(Ordering::SeqCst) == 0).await;
     assert!(cut.elapsed() <= Duration::from_millis(10_200), "{:?}", cut.elapsed());
+
     store.away.store(false, Ordering::SeqCst);
     wait_until("a works again", || at_work.load(Ordering::SeqCst) == 1).await;
     stop.cancel();

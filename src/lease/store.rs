@@ -119,12 +119,14 @@ impl Store for KubernetesLease {
                 None => annotations.remove(*key),
             };
         }
+
         let lease = Lease { metadata, spec: Some(record.into()) };
         let written = if creates {
             self.target("create").call(self.api.create(&params, &lease)).await
         } else {
             self.target("update").call(self.api.replace(&self.name, &params, &lease)).await
         };
+
         match written {
             // The namespace is missing: no other replica will create the Lease either.
             Err(error) if creates && error.is_not_found() => Err(StoreError::Failed(error.to_string())),
@@ -187,6 +189,7 @@ mod tests {
             renewed: Some(Timestamp::from_microsecond(2_000_002).unwrap()),
             transitions: 3,
         };
+
         let metadata = ObjectMeta { resource_version: Some("7".into()), ..ObjectMeta::default() };
         let lease = Lease { metadata, spec: Some(record.clone().into()) };
         let json = serde_json::to_string(&lease).unwrap();

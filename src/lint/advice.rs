@@ -49,6 +49,7 @@ pub(super) fn name_controller_flag(
     fn places(found: &Findings) -> HashSet<(&str, &str)> {
         found.all.iter().map(|finding| (finding.id, finding.field.as_str())).collect()
     }
+
     let only_for_druid = &places(for_druid) - &places(for_controller);
     for finding in findings {
         let place = (finding.rule.as_str(), finding.field.as_deref().unwrap_or_default());

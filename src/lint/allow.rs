@@ -38,6 +38,7 @@ pub(super) fn apply(
             None => ineffective.push(malformed(comment)),
         }
     }
+
     ineffective.extend(allows.iter().flat_map(|allow| allow.ineffective(levels)));
     let allowed: HashSet<(usize, &str)> =
         allows.iter().flat_map(|allow| allow.ids.iter().map(|id| (allow.line, *id))).collect();
@@ -114,5 +115,6 @@ fn next_content(text: &str, from: usize) -> usize {
         }
         at += line.len();
     }
+
     at
 }

@@ -15,6 +15,7 @@ pub(crate) fn complete_base(linted: &mut Linted, patches: &[String]) -> bool {
         let is_of_rules = OWN.iter().all(|own| own.id != finding.rule);
         is_of_rules && name.is_some_and(|name| patches.iter().any(|patch| has_key(patch, name)))
     };
+
     let findings = &mut linted.report.findings;
     let before = findings.len();
     findings.retain(|finding| !(is_missing(finding) && is_patched(finding)));
@@ -23,6 +24,7 @@ pub(crate) fn complete_base(linted: &mut Linted, patches: &[String]) -> bool {
             finding.add_help(ADVICE);
         }
     }
+
     findings.len() < before
 }
 

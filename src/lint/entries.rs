@@ -67,6 +67,7 @@ fn offered(asked: &str) -> Vec<&'static str> {
     if (1..=OFFERED_MAX).contains(&holding.len()) {
         return holding;
     }
+
     let likeness = |id: &str| strsim::normalized_damerau_levenshtein(&asked, id);
     let mut alike: Vec<(f64, &str)> =
         ids().map(|id| (likeness(id), id)).filter(|(how, _)| *how >= ALIKE).collect();
@@ -116,6 +117,7 @@ mod tests {
         assert_eq!(found("Peer URL unique"), ["bootstrap-peer-url-unique"]);
         assert_eq!(found("even number of voters"), ["even-voters"]);
         assert!(found("member count is unequal").contains(&"bootstrap-members"));
+
         for nothing in ["", " ", "xyzzy"] {
             assert!(found(nothing).is_empty(), "{nothing:?}");
         }

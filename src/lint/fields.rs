@@ -56,6 +56,7 @@ pub(super) fn unknown(etcd: Part<'_>) -> Vec<UnknownField> {
             (_, None) => found.push(finding(part, name, "", &names(properties))),
         }
     }
+
     found
 }
 
@@ -65,6 +66,7 @@ fn below(part: Part<'_>, schema: &Value, path: &str, found: &mut Vec<UnknownFiel
             below(item, items, &format!("{path}[{index}]"), found);
         }
     }
+
     let is_closed = schema.get("x-kubernetes-preserve-unknown-fields").is_none();
     let Some(properties) = properties(schema).filter(|_| is_closed) else { return };
     for (name, field) in part.fields() {
@@ -90,6 +92,7 @@ fn finding(part: Part<'_>, name: &str, path: &str, known: &[&str]) -> UnknownFie
         };
         return unknown_field(part, name, path, Some(help)).into();
     }
+
     let is_miscased = known.iter().any(|known| known.eq_ignore_ascii_case(name));
     match elsewhere(name).filter(|_| !is_miscased) {
         Some(other) => {
@@ -103,6 +106,7 @@ fn finding(part: Part<'_>, name: &str, path: &str, known: &[&str]) -> UnknownFie
 fn mistyped(part: Part<'_>, name: &str, path: &str, known: &[&str]) -> UnknownField {
     let meant = nearest(name, known.iter().copied());
     let finding = unknown_field(part, name, path, meant.map(|known| format!("write \"{known}\"")));
+
     // A name with a dot stands for nested fields, and is no typo.
     let meant = meant.filter(|_| finding.rule == UNKNOWN_FIELD && !name.contains('.'));
     UnknownField {
@@ -131,6 +135,7 @@ fn unknown_field(part: Part<'_>, name: &str, path: &str, help: Option<String>) -
     if let Some(placeholder) = placeholder::find(name) {
         return own::variable(span, &own::not_replaced(placeholder));
     }
+
     let parent = if path.is_empty() { "an Etcd" } else { path };
     let message = format!("{} is no field of {parent}: kubectl rejects it", quoted(name));
     let help = help.unwrap_or_else(|| "remove it, or look for its name with kubectl explain etcd".to_owned());

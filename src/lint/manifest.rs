@@ -166,6 +166,7 @@ pub(super) fn as_sent(mut manifest: Value, old: Option<&Value>) -> Value {
         if let Some(status) = old.get("status") {
             fields.insert("status".to_owned(), status.clone());
         }
+
         if let (Some(Value::Object(new)), Some(old)) = (fields.get_mut("metadata"), old.get("metadata")) {
             for name in KEPT {
                 if let (None, Some(stored)) = (new.get(name), old.get(name)) {
@@ -175,6 +176,7 @@ pub(super) fn as_sent(mut manifest: Value, old: Option<&Value>) -> Value {
         }
         keep_annotations_of_others(&mut manifest, old);
     }
+
     crd::fill_in(&mut manifest);
     manifest
 }
@@ -190,6 +192,7 @@ fn keep_annotations_of_others(manifest: &mut Value, old: &Value) {
         if name == LAST_APPLIED || at(&applied, "metadata.annotations").get(name).is_some() {
             continue;
         }
+
         let annotations = metadata.entry("annotations").or_insert_with(|| serde_json::Map::new().into());
         if let Some(annotations) = annotations.as_object_mut() {
             annotations.entry(name.as_str()).or_insert_with(|| value.clone());
@@ -208,20 +211,24 @@ fn advise_quotes(found: &mut Findings, part: Part<'_>, validate: impl Fn(Value) 
             unquoted.push((finding, written));
         }
     }
+
     if unquoted.is_empty() {
         return;
     }
+
     let mut quoted = part.value();
     for (finding, written) in &unquoted {
         if let Some(value) = quoted.pointer_mut(part.pointer(&finding.field).as_str()) {
             *value = Value::from(*written);
         }
     }
+
     let in_quotes = validate(quoted);
     let mut still_wrong = HashMap::new();
     for violation in in_quotes.violations() {
         still_wrong.entry(violation.field.as_str()).or_insert(violation);
     }
+
     for (finding, written) in unquoted {
         finding.fix = if let Some(wrong) = still_wrong.get(finding.field.as_str()) {
             let why = Mistake::new(&wrong.problem, &wrong.fix);
@@ -256,6 +263,7 @@ mod tests {
             duration.starts_with("write a string, but not \"10\": not a duration; write numbers"),
             "{duration}"
         );
+
         let name = &remedies("123", "metrics: basic")[0];
         assert!(name.starts_with("write a string, but not \"123\": Services are named after it"), "{name}");
     }
@@ -283,11 +291,13 @@ mod tests {
         let mut found =
             validate_write(&View::new(&etcd, ""), None, "", &ReviewSettings::default(), Vec::new());
         found.all.retain(|finding| finding.id == rules::TYPE);
+
         let seen = std::cell::RefCell::new(Vec::new());
         advise_quotes(&mut found, part, |manifest| {
             seen.borrow_mut().push(manifest["spec"]["annotations"].clone());
             Findings::default()
         });
+
         assert_eq!(seen.into_inner(), [serde_json::json!({"a": "1", "b": "2", "c": [3]})]);
         let help: Vec<&str> = found.all.iter().map(|finding| finding.fix.as_str()).collect();
         assert_eq!(help, ["write a string: \"1\"", "write a string: \"2\"", "write a string"]);

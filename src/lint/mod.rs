@@ -127,6 +127,7 @@ impl Lint {
             let report = Report { source, findings: Vec::new() };
             return (Linted { report, counts, unreadable: false }, Vec::new());
         }
+
         let file = reader::read(source.text());
         let none = BackupPlaces::default();
         let Run { mut findings, mut counts, mut found_backups, keys, .. } =
@@ -171,6 +172,7 @@ impl Lint {
         findings.retain(|finding| self.filter.lets(&finding.rule));
         findings.sort_by_key(|finding| finding.place.map(|place| (place.span, place.alias)));
         advice::merge_encrypted(&mut findings);
+
         for finding in &mut findings {
             if self.deny_warnings && !ANNOUNCEMENTS.contains(&finding.rule.as_str()) {
                 finding.level = Level::Error;
@@ -245,9 +247,11 @@ impl<'l> Run<'l> {
             counts: Counts::default(),
             is_full: false,
         };
+
         for document in &file.documents {
             run.document(document, source);
         }
+
         run.findings.extend(allow::apply(Vec::new(), &file.loose, source, &lint.filter.settings.levels));
         run
     }
@@ -290,6 +294,7 @@ impl<'l> Run<'l> {
                 Subject::Other(kind) => *self.counts.passed_over.entry(kind).or_default() += 1,
             }
         }
+
         found.extend(own::replaced_etcd(document, document.root(text), source));
         let levels = &self.lint.filter.settings.levels;
         self.findings.extend(allow::apply(found, &document.comments, source, levels));
@@ -307,10 +312,12 @@ impl<'l> Run<'l> {
         advice::merge_mistyped(&mut found, fields::unknown(part));
         found.extend(own::duplicate_keys(document, part, source));
         found.extend(own::replaced_bytes(document, part));
+
         let object = select::described(part, self.lint.namespace.as_deref());
         for own in found.iter_mut().skip(of_rules) {
             own.object = Some(object.clone());
         }
+
         advice::merge_variables(&mut found);
         for finding in &mut found {
             let field = finding.field.as_deref().filter(|field| !field.is_empty());
@@ -328,6 +335,7 @@ impl<'l> Run<'l> {
                 return vec![own::ambiguous(part, &ambiguous)];
             }
         };
+
         self.counts.updates += usize::from(old.is_some());
         self.counts.creations += usize::from(old.is_none());
         let mut validate =
@@ -337,6 +345,7 @@ impl<'l> Run<'l> {
             Some(joined) => validate(Some(joined)).or_while_joining(validate(old)),
             None => validate(old),
         };
+
         if old.is_none() {
             let key = stored::key(etcd, self.lint.namespace.as_deref());
             let candidates = self.stored.candidates(&key);
@@ -350,10 +359,12 @@ impl<'l> Run<'l> {
                 );
                 validated.keep_errors_of(&update);
             }
+
             if let Some((placeholder, _)) = candidates.first() {
                 validated.findings.push(own::may_be_update(part, placeholder));
             }
         }
+
         self.counted(validated, part)
     }
 
@@ -363,6 +374,7 @@ impl<'l> Run<'l> {
         self.counts.validated += usize::from(!is_rejected);
         self.counts.not_validated += usize::from(is_rejected);
         self.counts.left_out += left_out;
+
         if left_out > 0 {
             let object = findings.first().and_then(|finding| finding.object.clone());
             findings.push(Finding { object, ..own::left_out(left_out, part) });

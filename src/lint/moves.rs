@@ -84,12 +84,14 @@ impl Moves {
                 ways.push((former.key, former.file, present.file.clone()));
                 found.entry(present.file).or_default().objects.insert(present.key, former.object);
             }
+
             gone.sort_by(|one, other| one.file.cmp(&other.file));
             for former in
                 gone.iter().filter(|former| !new.iter().any(|present| fit(&former.key, &present.key)))
             {
                 removed.entry(former.file.clone()).or_default().gone.insert(former.key.clone());
             }
+
             for Placed { file, key, .. } in new {
                 let origins = gone.iter().filter(|former| fit(&former.key, &key)).take(NAMED_MAX);
                 let origins: Vec<String> = origins.map(|former| former.file.display().to_string()).collect();
@@ -100,6 +102,7 @@ impl Moves {
                 }
             }
         }
+
         removed.retain(|_, removed| !removed.gone.is_empty());
         ways.sort();
         Moved { origins: found, removed, ways }
@@ -112,12 +115,15 @@ impl Namesakes {
         for depth in (2..=DEPTH_MAX).rev() {
             self.pair_by(|placed| placed.file.iter().rev().take(depth).collect::<PathBuf>());
         }
+
         self.pair_by(|placed| placed.file.parent().map(Path::to_owned));
         self.pair_by(|placed| placed.file.parent().and_then(Path::file_name).map(OsStr::to_owned));
+
         // If there are more new ones than former ones, a file's name may be that of a copy.
         if self.gone.len() == self.new.len() {
             self.pair_by(|placed| placed.file.file_name().map(OsStr::to_owned));
         }
+
         self.pair_by(|_| ());
         // One equal content proves nothing: a cluster may have shrunk to the size of another.
         for etcds in [&mut self.gone, &mut self.new] {
@@ -139,6 +145,7 @@ impl Namesakes {
             for placed in self.new.drain(..) {
                 groups.entry(group(&placed)).or_default().new.push(placed);
             }
+
             for Self { gone, new, .. } in groups.into_values() {
                 if matches!((&*gone, &*new), ([former], [present]) if fit(&former.key, &present.key)) {
                     self.pairs.extend(gone.into_iter().zip(new));

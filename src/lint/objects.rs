@@ -159,6 +159,7 @@ impl<'s> Files<'s> {
             if let Some(twice) = own::duplicate_keys(document, root, source).into_iter().next() {
                 return Err(unreadable(source, twice));
             }
+
             for subject in select::subjects(root) {
                 if let Subject::Foreign { part, why } = subject {
                     return Err(unreadable(source, own::foreign_etcd(part, &why)));
@@ -263,6 +264,7 @@ fn each_once<'s>(objects: Vec<Object<'s>>, namespace: &str) -> Result<Vec<Object
         }
         unique.insert(identity, object);
     }
+
     Ok(unique.into_values().collect())
 }
 
@@ -297,6 +299,7 @@ fn blank_outside(source: &Source, span: Span) -> Source {
             text.extend(std::iter::repeat_n(' ', character.len_utf8()));
         }
     }
+
     Source::new(source.name.clone(), text)
 }
 

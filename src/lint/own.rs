@@ -247,6 +247,7 @@ pub(super) fn foreign_etcd(part: Part<'_>, why: &Foreign<'_>) -> Finding {
             (message, help, ["kind", "apiVersion"])
         }
     };
+
     let place = places.iter().find_map(|name| part.field(name)).unwrap_or(part).location();
     let level = if matches!(why, Foreign::Version(version) if is_of_others(version)) {
         Level::Warning
@@ -355,12 +356,14 @@ pub(super) fn replaced_etcd(document: &Document, root: Part<'_>, source: &Source
         let rest = rest.trim_start_matches([' ', '\t', ':', '"', '\'']).strip_prefix(KIND);
         rest.is_some_and(|rest| !rest.starts_with(char::is_alphanumeric))
     };
+
     // Only keys of the document's own mapping count, and those begin in one column.
     let own = column(kind.location().key?);
     let repeated = |name: &'static str| {
         let duplicates = document.duplicates.iter();
         duplicates.filter(move |duplicate| duplicate.name == name && column(duplicate.second) == own)
     };
+
     let is_another = kind.text() != Some(KIND) || repeated("metadata").next().is_some();
     let duplicate = repeated("kind").find(|duplicate| is_another && was_etcd(duplicate.first))?;
     let line = source.position(duplicate.first.start).line;
@@ -384,6 +387,7 @@ pub(super) fn duplicate_keys(document: &Document, part: Part<'_>, source: &Sourc
     let first = document.duplicates.partition_point(|duplicate| duplicate.second.start < whole.start);
     let here =
         document.duplicates.iter().skip(first).take_while(|duplicate| duplicate.second.end <= whole.end);
+
     here.map(|duplicate| {
         let line = source.position(duplicate.first.start).line;
         let name = quoted(&duplicate.name);

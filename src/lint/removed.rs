@@ -42,6 +42,7 @@ impl Removed {
     /// Says what has become of an Etcd, and what to do.
     fn fate(&self, gone: &Key) -> Mistake {
         const SKIP: &str = "if you mean that, lint with --skip etcd-removed";
+
         if let Some(file) = &self.elsewhere {
             let problem = phrase!(
                 "moves to {}, which isn't checked: a tool that prunes these files deletes its cluster",
@@ -49,12 +50,14 @@ impl Removed {
             );
             return Mistake::new(problem, SKIP);
         }
+
         let namesakes: Vec<&Key> = self.added.iter().filter(|added| added.1 == gone.1).collect();
         let successor = match (namesakes.as_slice(), self.added.as_slice()) {
             ([namesake], _) => *namesake,
             (_, [only]) if self.gone.len() == 1 => only,
             _ => return Mistake::new("is removed: a tool that prunes deletes its cluster", SKIP),
         };
+
         let new = quote(&shown(successor));
         if successor.1 == gone.1 && (successor.0.is_empty() || gone.0.is_empty()) {
             let problem = phrase!(
@@ -63,6 +66,7 @@ impl Removed {
             );
             return Mistake::new(problem, "give the namespace of manifests without one with --namespace");
         }
+
         let problem = phrase!(
             "is renamed to {}: that is a new cluster without this one's data, and a tool that prunes deletes this one",
             new

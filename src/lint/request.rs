@@ -74,6 +74,7 @@ impl Request<'_> {
         if let Action::Delete = self.action {
             old = manifest.clone();
         }
+
         crd::fill_in(&mut old);
         let note = self.describe_ignored(&manifest, &old);
         let (operation, mut new) = match self.action {
@@ -82,10 +83,12 @@ impl Request<'_> {
             Action::UpdateStatus(_) => ("UPDATE", with_status_of(&manifest, old.clone())),
             Action::Delete => ("DELETE", Value::Null),
         };
+
         let (namespace, name) = &key;
         let namespace = if namespace.is_empty() { "default" } else { namespace };
         set_namespace(&mut new, namespace);
         set_namespace(&mut old, namespace);
+
         let request = EtcdRequest {
             uid: self.uid,
             operation,
@@ -136,9 +139,11 @@ fn find(source: &Source, (namespace, name): &Key) -> Result<Etcd, NoEtcd> {
     };
     let (wanted, others): (Vec<Etcd>, Vec<Etcd>) = read(source, namespace)?.into_iter().partition(is_wanted);
     let file = escaped(&source.name);
+
     if wanted.len() > 1 {
         return Err(NoEtcd::Several { file, found: list(&wanted) });
     }
+
     wanted.into_iter().next().ok_or_else(|| {
         let wanted = if name.is_empty() {
             format!("in {namespace}")
@@ -160,6 +165,7 @@ fn read(source: &Source, namespace: &str) -> Result<Vec<Etcd>, NoEtcd> {
     if let Some(error) = file.errors.first() {
         return Err(unreadable(source, own::syntax(error)));
     }
+
     let mut etcds = Vec::new();
     let mut why_none = NoEtcd::Empty(escaped(&source.name));
     let subjects = file.documents.iter().flat_map(|document| {
@@ -187,6 +193,7 @@ fn read(source: &Source, namespace: &str) -> Result<Vec<Etcd>, NoEtcd> {
             Subject::Unknown { .. } | Subject::Other(_) => {}
         }
     }
+
     if etcds.is_empty() { Err(why_none) } else { Ok(etcds) }
 }
 

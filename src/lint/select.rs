@@ -82,9 +82,11 @@ fn collect<'d>(part: Part<'d>, inherited: Inherited<'d>, found: &mut Vec<Subject
         (kind, _) => (kind, part.text_of("apiVersion").unwrap_or_default()),
     };
     let items = part.field("items").filter(Part::is_list);
+
     if let Some(unknown) = unknown_type(part) {
         return found.push(unknown);
     }
+
     match (kind, items) {
         (Some(kind), Some(items)) if kind.ends_with("List") => {
             let of_items = kind.strip_suffix("List").filter(|kind| !kind.is_empty());
@@ -110,6 +112,7 @@ fn unknown_type(part: Part<'_>) -> Option<Subject<'_>> {
         let field = part.field(name)?;
         Some(Subject::Unknown { part, field, placeholder: placeholder::find(field.text()?)? })
     };
+
     // SOPS encrypts both by default, but no keys.
     let has = |name| part.field("spec").is_some_and(|spec| spec.field(name).is_some());
     let is_alike = kind == KIND || is_ours(api_version) || (has("replicas") && !has("template"));
@@ -157,6 +160,7 @@ fn other<'d>(part: Part<'d>, kind: Option<&'d str>) -> Vec<Subject<'d>> {
         .filter(|item| item.text_of("apiVersion").is_some_and(is_ours))
         .map(|part| Subject::Foreign { part, why: Foreign::Listed })
         .collect();
+
     let kind = kind.unwrap_or(WITHOUT_KIND);
     if hidden.is_empty() {
         hidden = unwrapped(part);
@@ -195,6 +199,7 @@ fn unwrapped(object: Part<'_>) -> Vec<Subject<'_>> {
             manifest.wrapper = Some(object);
         }
     }
+
     found
 }
 

@@ -39,6 +39,7 @@ impl Stored {
         for (key, object) in &others.objects {
             self.objects.entry(key.clone()).or_insert_with(|| object.clone());
         }
+
         self.unclear.extend(others.unclear.clone());
         self.namespaces.take();
         self.unknown.take();
@@ -96,6 +97,7 @@ impl Stored {
         } else {
             self.unknown.get_or_init(|| self.keys().filter(is_unknown).cloned().collect()).iter().collect()
         };
+
         keys.sort_unstable();
         keys.into_iter()
             .filter_map(|other| hiding_placeholder(key, other).zip(self.objects.get(other)))
@@ -114,6 +116,7 @@ impl Stored {
             }
             by_name
         });
+
         let all = by_name.get(name).map_or(&[][..], Vec::as_slice);
         match all.binary_search(own).or_else(|_| all.binary_search(&String::new())) {
             Ok(at) => all.get(at..=at).unwrap_or_default(),
@@ -146,6 +149,7 @@ impl Lint {
                 }
             }
         }
+
         (Stored { objects, ..Stored::default() }, self.report(source, findings, Counts::default(), &file))
     }
 }
@@ -181,6 +185,7 @@ pub(super) fn hiding_placeholder<'k>(one: &'k Key, other: &'k Key) -> Option<&'k
     if !may_share_namespace || !may_equal(&one.1, &other.1) {
         return None;
     }
+
     let mut differing =
         [(&one.1, &other.1), (&one.0, &other.0)].into_iter().filter(|(one, other)| one != other);
     differing.find_map(|(one, other)| placeholder::find(one).or_else(|| placeholder::find(other)))

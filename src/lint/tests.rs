@@ -75,6 +75,7 @@ fn comments_that_allow_nothing_are_reported() {
             assert_eq!(found(&text), [(Level::Warning, "allow".to_owned(), line)], "{text}");
         }
     }
+
     for prose in [
         "etcd-warden is great",
         "etcd-warden allows it",
@@ -85,6 +86,7 @@ fn comments_that_allow_nothing_are_reported() {
     ] {
         assert_eq!(found(&etcd(&format!("  replicas: 3 # {prose}\n"))), [], "{prose}");
     }
+
     assert_eq!(found(&etcd("  replicas: 3 # etcd-warden: allow(even-replicas) one day\n")), []);
 }
 
@@ -96,6 +98,7 @@ fn malformed_comment_finding_shows_the_syntax() {
         finding.message,
         "\"etcd-warden: allow(ports\" allows nothing: it isn't written as such a comment is"
     );
+
     let help = "write \"# etcd-warden: allow(id) reason\", the id in the warning's brackets";
     assert_eq!(finding.help.as_deref(), Some(help));
     assert_eq!(finding.place.unwrap().span.of(linted.report.source.text()), "# etcd-warden: allow(ports");
@@ -246,6 +249,7 @@ fn foreign_secret_is_rejected_if_namespace_is_known() {
     let tls = "peerUrlTls: {tlsCASecretRef: {name: a, namespace: x}, serverTLSSecretRef: {name: b}}";
     let text = etcd("  replicas: 1\n").replace("etcd: {}", &format!("etcd: {{{tls}}}"));
     assert_eq!(found(&text), []);
+
     let mut lint = Lint::default();
     for (namespace, errors) in [("x", 0), ("y", 1)] {
         lint.namespace = Some(namespace.to_owned());
@@ -262,23 +266,29 @@ fn update_is_compared_with_the_stored_object() {
         let rules = linted.report.findings.iter().map(|finding| (finding.level, finding.rule.clone()));
         rules.collect::<Vec<_>>()
     };
+
     let error = |rule: &str| (Level::Error, rule.to_owned());
     let (three, five) = (etcd("  replicas: 3\n"), etcd("  replicas: 5\n"));
     assert_eq!(validate(&three, &five), [error("replicas-no-shrink")]);
     assert_eq!(validate(&five, &three), []);
+
     let elsewhere = five.replace("name: main", "name: main, namespace: x");
     assert_eq!(
         validate(&three, &elsewhere),
         [error("replicas-no-shrink")],
         "one of the two names no namespace"
     );
+
     let here = three.replace("name: main", "name: main, namespace: z");
     assert_eq!(validate(&here, &elsewhere), [], "another object");
+
     // A violation that the stored object already has is a warning, and only if the spec changes.
     let wrong = etcd("  replicas: 3\n  storageCapacity: -1Gi\n");
     assert_eq!(validate(&wrong, &wrong), []);
+
     let changed = wrong.replace("replicas: 3", "replicas: 5");
     assert_eq!(validate(&changed, &wrong), [(Level::Warning, "quantities".to_owned())]);
+
     // Writing out a default is no change.
     assert_eq!(validate(&etcd("  replicas: 3\n  storageCapacity: 16Gi\n"), &three), []);
 }
@@ -294,10 +304,12 @@ fn status_and_finalizers_come_from_the_stored_object() {
             .text(Source::new("x.yaml", edited.as_str()), &Lint::default().stored(Source::new("old", old)).0);
         linted.report.findings.iter().map(|finding| finding.rule.clone()).collect::<Vec<_>>()
     };
+
     assert_eq!(rules(&new), ["bootstrap-frozen"]);
     let complete =
         format!("{new}status: {{conditions: [{{type: BootstrappedWithExistingCluster, status: 'True'}}]}}\n");
     assert_eq!(rules(&complete), ["edit-after-join"]);
+
     let with_finalizer = complete.replace("name: main", "name: main, finalizers: [etcd-warden.dev/leave]");
     assert_eq!(rules(&(with_finalizer + "  \n")), ["edit-after-join"]);
 }
@@ -308,6 +320,7 @@ fn reviews_are_validated_as_the_server_does() {
     assert_eq!(found(delete), [(Level::Error, "deletion-protected".to_owned(), 12)]);
     let no_uid = delete.replace("  uid: x\n", "");
     assert_eq!(found(&no_uid), [(Level::Error, "not-judged".to_owned(), 1)]);
+
     let answered =
         "apiVersion: admission.k8s.io/v1\nkind: AdmissionReview\nresponse: {uid: x, allowed: true}\n";
     assert_eq!(found(answered), []);
@@ -333,8 +346,10 @@ fn etcds_of_one_text_cannot_share_their_backups() {
              replicas: 1\n  backup:\n    store: {{provider: S3, container: backups, prefix: {prefix}}}\n"
         )
     };
+
     let shares = |text: &str| found(text).iter().any(|(_, rule, _)| rule == "backup-store-shared");
     assert!(!shares(&(backed_up("a", "x") + &backed_up("b", "y"))));
+
     // An overlay repeats the Etcd that it changes.
     assert!(!shares(&(backed_up("a", "x") + &backed_up("a", "x"))));
     let linted = linted(&(backed_up("a", "x") + &backed_up("b", "y") + &backed_up("c", "x")));

@@ -41,6 +41,7 @@ pub(super) fn manifests(object: Part<'_>) -> Vec<Part<'_>> {
     if found.is_list() {
         return found.items().collect();
     }
+
     // Crossplane gives a manifest without a name that of its Object.
     below(found, &["metadata", "name"]).map(|_| found).into_iter().collect()
 }
@@ -94,6 +95,7 @@ fn contains_etcd(text: &str) -> bool {
     if !text.contains(GROUP) {
         return false;
     }
+
     let is_separator = |character: char| character.is_whitespace() || ":,{}\"'".contains(character);
     let words: Vec<&str> = text.split(is_separator).filter(|word| !word.is_empty()).collect();
     let has = |key: &str, value: &str| words.windows(2).any(|pair| pair == [key, value]);

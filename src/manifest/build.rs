@@ -57,9 +57,11 @@ pub(super) fn build(text: &str, chunk: Span, spent: &mut Spent) -> Result<Built,
         Some(root) => builder.rest(root)?,
         None => None,
     };
+
     let Builder { comments, mut duplicates, .. } = builder;
     duplicates.sort_by_key(|duplicate| duplicate.second);
     let Some(node) = root else { return Ok(Built { document: None, unread, loose: comments }) };
+
     let root = Child { key: None, alias: None, node };
     Ok(Built { document: Some(Document { root, comments, duplicates }), unread, loose: Vec::new() })
 }
@@ -86,6 +88,7 @@ impl<'t> Builder<'t> {
             let message = format!("control character U+{:04X} can't stand in YAML", u32::from(character));
             return Err(SyntaxError::at(text, chunk.start + at, message));
         }
+
         Ok(Self {
             text,
             chunk,
@@ -108,6 +111,7 @@ impl<'t> Builder<'t> {
             let (event, place) = next.map_err(|error| self.scan_error(&error))?;
             let bytes = place.byte_range().unwrap_or_default();
             let span = Span::new(self.chunk.start + bytes.start, self.chunk.start + bytes.end);
+
             match event {
                 _ if self.spent.values > VALUES_MAX => return Err(self.too_many(span)),
                 Event::Comment(text, _) => {
@@ -131,6 +135,7 @@ impl<'t> Builder<'t> {
             ErrorKind::RecursionLimitExceeded => SyntaxError::too_deep(self.text, at),
             _ => SyntaxError::at(self.text, at, error.info()),
         };
+
         let is_tab = self.text.get(..at).is_some_and(|before| before.ends_with('\t'));
         let is_tab = is_tab || found.span.of(self.text) == "\t";
         let spaces = is_tab.then(|| "indent with spaces".to_owned());
@@ -209,6 +214,7 @@ impl<'t> Builder<'t> {
             self.spent.values += node.size;
             return self.bounded(Child { key, alias: Some(span), node });
         }
+
         let anchor = event.anchor_id();
         let node = Rc::new(match event {
             Event::Scalar(text, style, _, tag) => self.scalar(&text, style, tag.as_deref(), span)?,
@@ -216,6 +222,7 @@ impl<'t> Builder<'t> {
             Event::MappingStart(style, ..) => self.object(style, span)?,
             _ => return Err(SyntaxError::new(span, "no value stands here")),
         });
+
         if let Some(id) = anchor {
             self.anchors.insert(id, Rc::clone(&node));
         }
@@ -240,6 +247,7 @@ impl<'t> Builder<'t> {
         if self.spent.values > VALUES_MAX {
             return Err(self.too_many(place));
         }
+
         Ok(child)
     }
 
@@ -279,12 +287,14 @@ impl<'t> Builder<'t> {
                 let content = Content::Object(mapping.fields.into_iter().collect());
                 return Ok(Node::new(covered, content, style == StructureStyle::Flow));
             }
+
             let is_merge = matches!(&event, Event::Scalar(text, style, _, tag)
                 if scalar::is_merge(text, *style, tag.as_deref()));
             let name = if is_merge { None } else { Some(self.key(event, key)?) };
             let (event, span) = self.step()?;
             let value = self.child(event, span, Some(key))?;
             mapping.last = Some(value.clone());
+
             match name {
                 Some(name) => mapping.insert(name, value, key),
                 None => mapping.merge_from(&value, key)?,
@@ -329,6 +339,7 @@ fn unknown_anchor(text: &str, at: usize) -> SyntaxError {
     let name = rest.split(is_end).next().unwrap_or_default();
     let span = Span::new(at, at + 1 + name.len());
     let name = quoted(name).trim_matches('"').to_owned();
+
     SyntaxError {
         span,
         message: format!("no anchor &{name} stands before this alias in its document"),
@@ -371,6 +382,7 @@ impl Mapping {
             }
             Content::List(_) | Content::Scalar(_) => return Err(wrong()),
         }
+
         Ok(())
     }
 

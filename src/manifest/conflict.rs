@@ -20,6 +20,7 @@ pub(super) fn found(text: &str, chunk: Span) -> Option<SyntaxError> {
         }
         at += line.len();
     }
+
     None
 }
 

@@ -147,6 +147,7 @@ impl<'d> Part<'d> {
             alias = next.alias.or(alias);
             key = next.key;
         }
+
         locate(self.text, child, alias, key, false)
     }
 
@@ -164,6 +165,7 @@ impl<'d> Part<'d> {
             steps.push(step);
             rest = behind;
         }
+
         steps
     }
 }
@@ -182,6 +184,7 @@ fn in_brackets<'p>(node: Option<&Node>, inner: &'p str) -> (Cow<'p, str>, &'p st
         let key = if node.and_then(|node| node.field(shown)).is_some() { None } else { key() };
         return (key.map_or(Cow::Borrowed(shown), |key| Cow::Owned(key.clone())), "");
     }
+
     let (index, behind) = inner.split_once(']').unwrap_or((inner, ""));
     (Cow::Borrowed(index), behind)
 }

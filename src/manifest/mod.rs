@@ -123,6 +123,7 @@ pub fn read(text: &str) -> File {
         if spent.is_too_much() && !file.errors.is_empty() {
             break;
         }
+
         let conflict = || conflict::found(text, chunk.span);
         match build::build(text, chunk.span, &mut spent) {
             // If a conflict marker is alone between two `---`, it is valid YAML: a string.
@@ -140,6 +141,7 @@ pub fn read(text: &str) -> File {
             }
         }
     }
+
     file.errors.sort_by_key(|error| error.span);
     file
 }

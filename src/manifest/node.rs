@@ -93,6 +93,7 @@ impl Node {
             Content::List(items) => sum(&mut items.iter()),
             Content::Object(fields) => sum(&mut fields.iter().map(|(_, field)| field)),
         };
+
         let own_level = usize::from(!matches!(content, Content::Scalar(_)));
         let bytes = match &content {
             Content::Scalar(value) => value.as_str().map_or(0, str::len),

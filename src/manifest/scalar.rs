@@ -66,6 +66,7 @@ fn plain(text: &str) -> Result<Value, String> {
     if NOT_JSON.contains(&text) {
         return Err(format!("JSON has no number {text}: write it in quotes if a text is meant"));
     }
+
     Ok(number(text).map_or_else(|| text.into(), Value::Number))
 }
 
@@ -88,10 +89,12 @@ fn integer(text: &str) -> Option<Number> {
         _ => ("", text),
     };
     let (radix, digits) = radix(digits);
+
     // Rust's `from_str_radix` would accept a second sign here.
     if !digits.bytes().all(|digit| digit.is_ascii_alphanumeric()) {
         return None;
     }
+
     let signed = i64::from_str_radix(&format!("{sign}{digits}"), radix).ok().map(Number::from);
     let has_sign = text.starts_with(['+', '-']);
     signed.or_else(|| u64::from_str_radix(digits, radix).ok().filter(|_| !has_sign).map(Number::from))

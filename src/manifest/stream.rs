@@ -33,9 +33,11 @@ pub(super) fn split(text: &str) -> (Vec<Chunk>, Vec<SyntaxError>) {
     let begins_with_json = !chunks.is_empty();
     let mut errors = Vec::new();
     yaml_documents(text, at, &mut chunks, &mut errors);
+
     if let Some(first) = chunks.first_mut().filter(|_| !begins_with_json) {
         first.not_json = not_json;
     }
+
     if chunks.len() + errors.len() > DOCUMENTS_MAX {
         let error = SyntaxError::at(text, 0, format!("the file has more than {DOCUMENTS_MAX} documents"));
         return (Vec::new(), vec![error.with_help("split it into several files")]);
@@ -49,6 +51,7 @@ fn json_values(text: &str) -> (Vec<Chunk>, usize, Option<SyntaxError>) {
     if !text.trim_start().starts_with('{') {
         return (chunks, 0, None);
     }
+
     let mut values = serde_json::Deserializer::from_str(text).into_iter::<IgnoredAny>();
     let mut at = 0;
     loop {
@@ -70,6 +73,7 @@ fn json_error(text: &str, error: &serde_json::Error) -> SyntaxError {
         _ => text.match_indices('\n').nth(number - 2).map_or(text.len(), |(at, _)| at + 1),
     };
     let at = (line_start(error.line()) + error.column().saturating_sub(1)).min(text.len());
+
     let sentence = error.to_string();
     match sentence.rsplit_once(" at line ").map_or(&*sentence, |(sentence, _)| sentence) {
         // serde_json has no error category for this.
@@ -93,6 +97,7 @@ fn yaml_documents(text: &str, from: usize, chunks: &mut Vec<Chunk>, errors: &mut
         }
         at += line.len();
     }
+
     chunks.extend(document(start, text.len()));
 }
 
@@ -102,6 +107,7 @@ fn bad_separator(rest: &str, line: usize) -> Option<SyntaxError> {
     if content.is_empty() || content.starts_with('#') {
         return None;
     }
+
     let start = line + SEPARATOR.len() + (rest.len() - rest.trim_start().len());
     let span = Span::new(start, start + content.len());
     let error = SyntaxError::new(span, "kubectl takes nothing but a comment behind \"---\"");

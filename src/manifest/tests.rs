@@ -58,11 +58,13 @@ fn unusual_texts_are_read_like_kubectl() {
         };
         let expected: Vec<Value> = expected.into_iter().map(whole).filter(|value| !value.is_null()).collect();
         let (got, errors) = (documents(&text), read(&text).errors);
+
         let same = if error.is_some() { !errors.is_empty() } else { errors.is_empty() && got == expected };
         if same == OTHERWISE.iter().any(|(otherwise, _)| *otherwise == text) {
             wrong.push(format!("{text:?}: kubectl {expected:?} {error:?}, here {got:?} {errors:?}"));
         }
     }
+
     assert!(wrong.is_empty(), "{} differ:\n{}", wrong.len(), wrong.join("\n"));
 }
 
@@ -139,6 +141,7 @@ fn invalid_second_line_is_an_error() {
             "{text}: {file:?}"
         );
     }
+
     let ended = read("a: 1\n...\nb c\nd: [\n");
     assert_eq!((ended.errors.len(), ended.documents.len(), ended.unread.len()), (0, 1, 1), "{ended:?}");
 }
@@ -162,6 +165,7 @@ fn merge_conflict_is_reported() {
         assert_eq!(error.span.of(text), first, "{text}");
         assert!(error.help.is_some_and(|help| help.starts_with("keep what is meant")), "{text}");
     }
+
     let text = "a: |\n  <<<<<<< HEAD\nb: [\n";
     assert_ne!(read(text).errors[0].message, "this is a merge conflict that isn't resolved");
 }
@@ -174,6 +178,7 @@ fn aliases_are_bounded() {
         let before = format!("*a{}", level - 1);
         let _ = writeln!(text, "a{level}: &a{level} [{}]", [before.as_str(); 9].join(", "));
     }
+
     assert_eq!(error(&text), ("aliases repeat more than 400000 values".to_owned(), "[".to_owned()));
     // Many aliases of one small anchor are harmless.
     let uses: Vec<String> = (0..2000).map(|number| format!("u{number}: *a0\n")).collect();
@@ -188,6 +193,7 @@ fn nesting_is_bounded() {
     for text in [nested(130), nested(100_000), "[".repeat(100_000), "{\"a\":".repeat(100_000)] {
         assert_eq!(read(&text).errors.len(), 1);
     }
+
     // Nesting through anchors counts, too, although each line on its own has only one level.
     let mut text = "a0: &a0 [x]\n".to_owned();
     for level in 1..200 {
@@ -211,6 +217,7 @@ fn duplicate_keys_are_reported() {
         .iter()
         .map(|duplicate| (duplicate.name.clone(), duplicate.first.of(text), duplicate.second.of(text)))
         .collect();
+
     assert_eq!(found, [("x".to_owned(), "x", "x"), ("b".to_owned(), "b", "<<")]);
     assert_eq!(documents(text)[0]["c"]["b"], 1, "as kubectl has it");
 }

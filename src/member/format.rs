@@ -91,6 +91,7 @@ mod tests {
         assert_eq!(decode(&encode(&sample)), Ok(sample));
         assert_eq!(decode(r#"{"number":1,"more":{}}"#), Ok(Sample { number: 1, later: None }));
         assert_eq!(decode(r#"{"number":1,"later":"sometimes"}"#), Ok(Sample { number: 1, later: None }));
+
         let error = decode::<Sample>(r#"{"format":2,"number":1}"#).unwrap_err();
         assert!(error.contains("format 2"), "{error}");
         assert!(error.contains("later release"), "{error}");

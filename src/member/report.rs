@@ -391,6 +391,7 @@ impl Report {
         if is_out || self.waiting.as_ref().is_some_and(|waiting| waiting.why == WaitReason::ForeignData) {
             return None;
         }
+
         let committed = self.committed.unwrap_or_default();
         match self.volume {
             Volume::Data { member, starts, .. } => {
@@ -440,6 +441,7 @@ impl Report {
         while written.len() > Self::BYTES_MAX && report.cut_message(written.len() - Self::BYTES_MAX) {
             written = report.written(security, usage, stamp);
         }
+
         if written.len() > Self::BYTES_MAX {
             report.members.clear();
             written = report.written(security, usage, stamp);
@@ -468,11 +470,13 @@ impl Report {
         const MARK: char = '…';
         // One byte becomes at most six in JSON.
         const ESCAPED: usize = 6;
+
         let Some(waiting) = &mut self.waiting else { return false };
         let kept = waiting.message.trim_start_matches(MARK);
         if kept.is_empty() {
             return false;
         }
+
         let from = kept.ceil_char_boundary(excess.div_ceil(ESCAPED));
         waiting.message = format!("{MARK}{}", kept.get(from..).unwrap_or_default());
         true
@@ -545,9 +549,11 @@ mod tests {
         let volume = Volume::Data { member, cluster: ClusterId(9), starts: 2 };
         let mut report = Report { id: Some(member), volume, ..report() };
         assert_eq!(report.seen(), Some(SeenStarts { member, starts: 2, committed: 0 }));
+
         let listed = |id| Listed { id, name: "main-0".to_owned(), learner: false, unhealthy: false };
         report.members = vec![listed(MemberId(8))];
         assert_eq!(report.seen(), None);
+
         report.members.push(listed(member));
         assert!(report.seen().is_some());
     }
@@ -567,6 +573,7 @@ mod tests {
         json["more"] = 1.into();
         json["role"] = "Witness".into();
         json["waiting"] = serde_json::json!({"why": "NewReason", "message": "m", "since": "", "more": 1});
+
         let waiting = Waiting { why: WaitReason::Other, message: "m".to_owned(), since: String::new() };
         assert_eq!(Report::read(&json.to_string()), Ok(Report { waiting: Some(waiting), ..report() }));
         json["volume"] = serde_json::json!({"encrypted": {}});
@@ -581,6 +588,7 @@ mod tests {
         let report = Report { waiting: Some(waiting(&long, "")), ..report() };
         let annotation = report.annotation().unwrap();
         assert!(annotation.len() <= Report::BYTES_MAX);
+
         let message = Report::read(&annotation).unwrap().waiting.unwrap().message;
         assert!(message.starts_with('…'), "{message}");
         assert!(message.ends_with("ä and the cause"), "{message}");

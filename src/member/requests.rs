@@ -67,6 +67,7 @@ impl BootstrapPermit {
             let (name, url) = entry.split_once('=')?;
             urls.entry(name).or_default().push(url);
         }
+
         let id = |mut urls: Vec<&str>| {
             urls.sort_unstable();
             hashed((urls.concat() + &self.token).as_bytes()).map(MemberId)
@@ -300,6 +301,7 @@ mod tests {
         assert_eq!(default.member("default"), Some(MemberId(0x8e9e_05c5_2164_694d)));
         assert_eq!(default.cluster(), Some(ClusterId(0xcdf8_1819_4e3a_8c32)));
         assert_eq!(default.member("another"), None);
+
         let turned =
             [with("a=http://a:1,a=http://b:1,b=http://c:1"), with("b=http://c:1,a=http://b:1,a=http://a:1")];
         assert_eq!(turned[0].cluster(), turned[1].cluster());

@@ -37,6 +37,7 @@ impl PasswordRef {
     pub(crate) fn read(&self, value: Option<&[u8]>) -> Result<Zeroizing<String>, String> {
         /// bcrypt's limit, in bytes.
         const LONGEST: usize = 72;
+
         let fault = |what: &str| format!("the Secret {} {what} {}", self.secret, self.key);
         let value = value.ok_or_else(|| fault("has no key"))?;
         match str::from_utf8(value).map(without_line_end) {
@@ -126,6 +127,7 @@ mod tests {
         for saved in ["s3 cret", "s3 cret\n", "\u{feff}s3 cret\r\n"] {
             assert_eq!(read(saved.as_bytes()).unwrap().as_str(), "s3 cret");
         }
+
         for unusable in [&b"\n"[..], b"s3cret\xff", "s3cret".repeat(13).as_bytes()] {
             let error = read(unusable).unwrap_err();
             assert!(error.contains("main-root"), "{error}");

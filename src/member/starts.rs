@@ -89,6 +89,7 @@ mod tests {
             starts.note("main-0", reported);
             assert_eq!(starts.of("main-0"), Some(seen(reported.member.0, kept.0, kept.1)));
         }
+
         assert_eq!(starts.of("main-1"), None);
         let text = r#"{"format":1,"members":{"main-0":{"member":"8","starts":1,"committed":9}}}"#;
         assert_eq!(starts.text(), text);

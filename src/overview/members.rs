@@ -78,6 +78,7 @@ pub(super) fn members(etcd: &Etcd, pods: &[Pod]) -> Vec<Member> {
     let mut others: Vec<Member> = others.map(|listed| listed_one(etcd, listed)).collect();
     others.sort_by(|one, other| one.name.cmp(&other.name));
     members.extend(others);
+
     if list.is_empty() {
         members.extend(sources(etcd).map(unknown));
     }
@@ -94,6 +95,7 @@ pub(super) fn votes(pods: &[Pod], members: &[Member]) -> Option<Votes> {
     let list = list(pods);
     let listed: BTreeSet<String> =
         list.iter().filter(|listed| !listed.learner).map(|listed| listed.id.to_string()).collect();
+
     // What a member reports of itself is newer than the list of another one.
     let is_voter = |member: &&Member| match member.role {
         Some(role) => role != Role::Learner,
@@ -104,6 +106,7 @@ pub(super) fn votes(pods: &[Pod], members: &[Member]) -> Option<Votes> {
         let all = members.iter().filter(|member| (member.of == Of::Own) == is_own && member.ready == ready);
         all.filter(is_voter).count()
     };
+
     (voters > 0).then(|| Votes {
         voters,
         needed: quorum(voters),
@@ -139,6 +142,7 @@ fn own(etcd: &Etcd, pods: &[Pod], ordinal: u32) -> Member {
     let recorded = etcd.status.members.iter().find(|member| member.name == name);
     let id = report.and_then(|report| report.id).map(|id| id.to_string());
     let doubt = pod.and_then(|pod| describe_doubt(pod, pods));
+
     Member {
         of: Of::Own,
         id: id.or_else(|| recorded.and_then(|recorded| recorded.id.clone())),

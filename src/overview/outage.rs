@@ -73,6 +73,7 @@ impl Summary {
         let mut of_members: Vec<Cause> =
             self.members.iter().filter_map(|member| self.cause_of(member)).collect();
         of_members.sort_by_key(Cause::only_waits);
+
         let is_explained = of_members.first().is_some_and(|first| !first.only_waits());
         for mut cause in of_members {
             if is_explained && cause.only_waits() {
@@ -84,6 +85,7 @@ impl Summary {
                 None => causes.push(cause),
             }
         }
+
         if let Some(obstacle) = self.obstacle() {
             let is_of_member = |member: &Member| {
                 member
@@ -101,6 +103,7 @@ impl Summary {
                 causes.insert(0, Cause::of_cluster(obstacle));
             }
         }
+
         if causes.is_empty() {
             causes.push(Cause::of_cluster(without_hint(&outage.message)));
         }
@@ -127,6 +130,7 @@ impl Summary {
             }
             (None, None) => return None,
         };
+
         Some(Cause {
             members: vec![name.clone()],
             reason: member.waiting.as_ref().map(|waiting| waiting.why),
@@ -155,6 +159,7 @@ impl Summary {
             let command = format!("kubectl edit etcd {} -n {namespace}", self.name);
             return NextStep { purpose: "correct the field that is named above".to_owned(), command };
         }
+
         let pods = format!("-n {namespace} -l app.kubernetes.io/part-of={}", self.name);
         if causes.first().is_some_and(|cause| cause.reason.is_some()) {
             let command = format!("kubectl logs {pods} -c etcd --prefix --tail 30");
@@ -170,6 +175,7 @@ impl Summary {
         if let Some(deleted) = self.conditions.iter().find(|it| it.reason == "ClaimDeleted") {
             return steps_for(&deleted.reason);
         }
+
         let disaster =
             DISASTERS.iter().find(|(kind, _)| self.recommendations.iter().any(|it| it.kind == *kind));
         match disaster {
@@ -219,6 +225,7 @@ fn wrap(long: &Line, most: usize) -> Vec<Line> {
         .into_iter()
         .map(|text| line(long.mark, text))
         .collect();
+
     if lines.len() > most {
         let head = most.div_ceil(2);
         lines.drain(head..head + lines.len() - most);

@@ -58,6 +58,7 @@ impl Row {
         let phase = status.phase.clone().unwrap_or_default();
         let is_bad = |condition: &&OwnedCondition| condition.is_bad();
         let outage = ["Ready", "Writable"].into_iter().filter_map(|kind| status.condition(kind)).find(is_bad);
+
         // An error says more than that the controller is at work.
         let is_telling = |it: &&OwnedCondition| it.kind != "Reconciling" || status.last_errors.is_empty();
         let bad = outage.or_else(|| status.conditions.iter().filter(is_telling).find(is_bad));
@@ -78,6 +79,7 @@ impl Row {
             "Running" if is_current => Level::Healthy,
             _ => Level::Changing,
         };
+
         let ready = status.members.iter().filter(|member| member.status == "Ready").count();
         Self {
             namespace: etcd.namespace.clone(),
@@ -104,6 +106,7 @@ pub(crate) fn ranked(
         }
         _ => row,
     };
+
     let mut rows: Vec<Row> = rows.into_iter().map(doubt).collect();
     rows.sort_by_key(|row| row.level);
     rows

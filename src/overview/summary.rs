@@ -170,6 +170,7 @@ fn event(event: &KubernetesEvent) -> (Timestamp, Event) {
     let created = || event.metadata.creation_timestamp.as_ref().map(|time| time.0);
     let first = event.event_time.as_ref().map(|time| time.0);
     let last = series.map(|series| series.last_observed_time.0);
+
     // The kubelet and the controllers of Kubernetes still set only the deprecated fields.
     let deprecated = || event.deprecated_last_timestamp.as_ref().map(|time| time.0);
     let time = last.or_else(deprecated).or(first).or_else(created).unwrap_or_default();

@@ -134,6 +134,7 @@ fn unreported_members_have_no_role() {
     etcd.status = crate::etcd::OwnedStatus::default();
     let overview = Overview::of(&etcd, &[], Some(&[]));
     assert_eq!((overview.votes, overview.clusters.len(), overview.up_to_date), (None, 0, false));
+
     let names: Vec<&str> = overview.members.iter().map(|member| member.name.as_str()).collect();
     assert_eq!(names, ["c2-0", "c2-1", "src-0"]);
     assert!(overview.members.iter().all(|member| member.role.is_none() && member.ready != Some(true)));
@@ -159,10 +160,12 @@ fn quorum_is_shown_only_if_proved() {
     };
     let sound = report(0, Role::Leader);
     assert!(votes_line(&sound).ends_with("; there is quorum"));
+
     let waiting =
         Waiting { why: WaitReason::Unhealthy, message: "no leader".to_owned(), since: STARTED.to_owned() };
     let without_leader = Report { waiting: Some(waiting), ..sound.clone() };
     assert!(votes_line(&without_leader).ends_with("no member here proves that there is quorum"));
+
     let mut alone = sound;
     alone.members[2].unhealthy = true;
     let votes_line = votes_line(&alone);
@@ -190,14 +193,17 @@ fn advice_names_what_will_do_harm() {
     report.expiring = Some(Expiring { file: "/tls.crt".to_owned(), at: "2027-01-01T00:00:00Z".to_owned() });
     let mut etcd = joining();
     etcd.status.join = Some("joined".to_owned());
+
     let text = shown(&Overview::of(&etcd, &[pod(0, &report, true)], None), Ages::Without);
     for expected in ["of c2-0 is valid until 2027-01-01T00:00:00Z (/tls.crt)", "c2-0 uses 85 % of its quota"]
     {
         assert!(text.contains(expected), "{expected}: {text}");
     }
+
     for only_later in ["there are no backups", "an odd number"] {
         assert!(!text.contains(only_later), "{only_later}");
     }
+
     (etcd.spec.etcd.bootstrap_with_existing_cluster, etcd.spec.replicas) = (None, 3);
     for (security, advice) in
         [("{}", "set spec.security.tls"), (r#"{"tls": {}}"#, "set spec.security.authentication")]
@@ -205,6 +211,7 @@ fn advice_names_what_will_do_harm() {
         etcd.spec.security = serde_json::from_str(security).unwrap();
         assert!(Overview::of(&etcd, &[], None).advice[1].starts_with(advice));
     }
+
     etcd.spec.security = serde_json::from_str(r#"{"tls": {}, "authentication": {}}"#).unwrap();
     assert_eq!(
         Overview::of(&etcd, &[], None).advice,

@@ -106,6 +106,7 @@ fn head(summary: &Summary) -> Vec<Line> {
         "Running" if is_false("AllMembersReady") => ", but not all members are ready",
         _ => "",
     };
+
     let title = format!("Etcd {}/{}: {phase}{join}{outage}", summary.namespace, summary.name);
     let mut lines = vec![line(Mark::Title, title)];
     if summary.phase.is_none() {
@@ -116,6 +117,7 @@ fn head(summary: &Summary) -> Vec<Line> {
     } else if !summary.up_to_date {
         lines.push(line(Mark::Waiting, "the spec isn't carried out yet as it is now"));
     }
+
     let mark = if summary.clusters.len() > 1 { Mark::Bad } else { Mark::Plain };
     let clusters = match summary.clusters.as_slice() {
         [] => "no member reports one".to_owned(),
@@ -123,6 +125,7 @@ fn head(summary: &Summary) -> Vec<Line> {
     };
     lines.push(line(mark, format!("cluster  {clusters}")));
     lines.extend(summary.votes.map(votes));
+
     if let Some(agreed) = summary.conditions.iter().find(|it| it.kind == MEMBERS_AGREE && it.status == "True")
     {
         lines.push(line(Mark::Good, format!("keys     {}", clean(&agreed.message))));
@@ -137,6 +140,7 @@ pub(super) fn votes(votes: Votes) -> Line {
     } else {
         (Mark::Bad, "no member here proves that there is quorum")
     };
+
     let down = if down > 0 { format!(", not answering: {down}") } else { String::new() };
     let unseen = if unseen > 0 { format!(", not seen from here: {unseen}") } else { String::new() };
     let all = counted(voters, "voter");
@@ -149,6 +153,7 @@ fn members(summary: &Summary, ages: Ages) -> Vec<Line> {
     if summary.members.is_empty() {
         return Vec::new();
     }
+
     let rows = [HEADINGS.map(str::to_owned)].into_iter().chain(summary.members.iter().map(row));
     let mut rows = aligned(&rows.map(Vec::from).collect::<Vec<_>>(), &[]).into_iter();
     let heading = line(Mark::Title, rows.next().unwrap_or_default());
@@ -171,6 +176,7 @@ fn row(member: &Member) -> [String; 6] {
         Of::Source => "the source",
         Of::Other => "another",
     };
+
     let role = member.role.map(|role| match role {
         Role::Learner => "learner",
         Role::Voter => "voter",
@@ -178,6 +184,7 @@ fn row(member: &Member) -> [String; 6] {
     });
     let ready = member.ready.map(|ready| if ready { "yes" } else { "no" });
     let name = if member.name.is_empty() { "(never started)".to_owned() } else { clean(&member.name) };
+
     [
         name,
         owner.to_owned(),
@@ -198,6 +205,7 @@ fn details(member: &Member, ages: Ages) -> Vec<Line> {
         };
         format!("{} waits{since}: {} [{:?}]", member.name, clean(&waiting.message), waiting.why)
     });
+
     let progress = member.progress.map(|behind| format!("{} is at {}", member.name, progress(behind)));
     let details = [member.trouble.as_deref().map(clean), waiting, progress];
     details.into_iter().flatten().map(|text| line(Mark::Waiting, format!("  {text}"))).collect()
@@ -256,6 +264,7 @@ fn conditions(summary: &Summary, ages: Ages) -> Vec<Line> {
         for earlier in shown.iter().filter(|earlier| earlier.message.len() > REPEATED_MAX) {
             condition.message = condition.message.replace(&earlier.message, &format!("see {}", earlier.kind));
         }
+
         shown.push(condition.clone());
         let OwnedCondition { kind, status, reason, message, last_transition_time, .. } = &condition;
         let since = since(last_transition_time, ages);
@@ -298,6 +307,7 @@ fn advice(summary: &Summary, about_disaster: bool) -> Vec<Line> {
             lines.extend(command.into_iter().chain(steps).map(|text| line(Mark::Plain, text)));
         }
     }
+
     lines
 }
 

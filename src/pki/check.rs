@@ -88,6 +88,7 @@ impl Pair<'_> {
         if matches!(certified, Err(Error::InconsistentKeys(InconsistentKeys::KeyMismatch))) {
             return Err(Flaw::OtherKey);
         }
+
         let valid = validity(&own).ok_or(Flaw::NoCertificate)?;
         let time = |second| Timestamp::from_second(second).unwrap_or(Timestamp::MAX);
         match now.as_second() {

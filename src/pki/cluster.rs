@@ -55,6 +55,7 @@ impl Authority {
         let mut params = issue::named(&name, Vec::new(), now.into(), life)?;
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
+
         let certificate = params.self_signed(&*key)?.pem();
         let mut links = String::new();
         if let Some(predecessor) = predecessor.filter(|predecessor| !predecessor.left(now).is_zero()) {
@@ -63,6 +64,7 @@ impl Authority {
             links = predecessor.sign(&params, &key)?;
             links.extend(unexpired(&predecessor.links, now).take(LINKS_MAX - 1));
         }
+
         Ok(Self {
             certificate,
             key: key.serialize_pem().into(),
@@ -117,6 +119,7 @@ impl Authority {
         let mut params = issue::named(&subject.common_name, hosts, now.into(), life.min(self.left(now)))?;
         params.use_authority_key_identifier_extension = true;
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+
         // etcd also connects with a serving certificate: to its peers, and to itself for the JSON gateway.
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
         if !subject.hosts.is_empty() {
@@ -163,6 +166,7 @@ pub(crate) fn milestones(bundle: &[u8], lives: &[Duration], margin_seconds: i64)
             all.extend([life / 2, 2 * life / 3, 2 * life / 3 + wanted / 6 + 1].map(|age| created + age));
         }
     }
+
     all
 }
 

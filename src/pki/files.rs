@@ -95,6 +95,7 @@ pub(super) fn write(path: &Path, content: &str, mode: u32) -> Result<(), CertsEr
             file.sync_all()?;
             fs::rename(&new, path)
         });
+
     written.map_err(|cause| {
         // An incomplete file is useless. If it can't be removed, the first error is still the one to report.
         let _ = fs::remove_file(&new);

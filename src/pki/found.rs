@@ -43,12 +43,14 @@ impl Found {
         if !renew_ca && !self.validity.has_expired(now) {
             return Ok(Done::Reused);
         }
+
         let ca_pem = if renew_ca { issue::ca(&self.ca_key, now)? } else { self.ca_pem };
         let issuer = Issuer::from_ca_cert_pem(&ca_pem, self.ca_key)?;
         let certificate = issue::server(&self.key, &issuer, now)?;
         if renew_ca {
             write(&files.ca_certificate, &ca_pem, 0o644)?;
         }
+
         write(&files.certificate, &certificate, 0o644)?;
         Ok(if renew_ca { Done::RenewedCa } else { Done::RenewedCertificate })
     }
@@ -79,6 +81,7 @@ fn check_chain(
     let fault = || foreign(&files.certificate, "is not signed by ca.crt");
     let mut roots = RootCertStore::empty();
     roots.add(ca.clone()).map_err(|_| foreign(&files.ca_certificate, "is no usable CA certificate"))?;
+
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
     let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider).build();
     let name = ServerName::try_from("localhost").map_err(|_| fault())?;

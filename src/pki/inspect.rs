@@ -122,6 +122,7 @@ mod tests {
         params.distinguished_name.push(rcgen::DnType::CommonName, "kube-apiserver");
         let certificate = params.self_signed(&KeyPair::generate().unwrap()).unwrap();
         let found = names(certificate.der());
+
         for name in ["kube-apiserver", "api.example", "10.0.0.1", "::1"] {
             assert!(found.iter().any(|found| found == name), "{name} in {found:?}");
         }

@@ -88,6 +88,7 @@ pub(super) fn named(
     } else {
         params.distinguished_name.push(DnType::CommonName, name);
     }
+
     params.not_before = (now - BACKDATED).into();
     params.not_after = (now + life).into();
     Ok(params)

@@ -99,6 +99,7 @@ mod tests {
         let before = contents(&files);
         assert_eq!(ensure(directory.path(), SystemTime::now()).unwrap().1, Done::Reused);
         assert_eq!(contents(&files), before);
+
         let mode = |path: &Path| fs::metadata(path).unwrap().permissions().mode() & 0o777;
         assert_eq!((mode(&files.ca_key), mode(&files.key)), (0o600, 0o600));
         assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 4, "nothing else is left behind");
@@ -129,6 +130,7 @@ mod tests {
         let before = contents(&files);
         let later = SystemTime::now() + YEAR;
         assert_eq!(ensure(directory.path(), later).unwrap().1, Done::RenewedCertificate);
+
         let after = contents(&files);
         assert_eq!((&before[0], &before[1], &before[3]), (&after[0], &after[1], &after[3]));
         assert_ne!(before[2], after[2]);
@@ -166,6 +168,7 @@ mod tests {
                 fs::copy(other.ca_key.with_file_name(file), to).unwrap();
             });
         }
+
         let (_other_directory, other) = made();
         rejects("tls.crt", |files| {
             fs::copy(&other.certificate, &files.certificate).unwrap();

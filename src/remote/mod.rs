@@ -128,6 +128,7 @@ impl Named {
         if location.provider == Provider::Directory {
             return Ok(None);
         }
+
         let credentials = match secret {
             Some(secret) => self.credentials(&secret).await?,
             None => Credentials::default(),
@@ -141,6 +142,7 @@ impl Named {
                 escaped(&url)
             )));
         }
+
         let store = Store::open(location, &credentials);
         store.map(Some).map_err(|error| RemoteError::Store(error.to_string()))
     }

@@ -63,6 +63,7 @@ pub(crate) async fn create_task(
     let mut task = DynamicObject::new("", &ops_tasks()).data(json!({"spec": spec}));
     task.metadata.name = None;
     task.metadata.generate_name = Some(format!("{}-{}-", named.name, request.kind.to_lowercase()));
+
     let target = Target { namespace: Some(named.namespace.clone()), ..Target::all("create", TASKS) };
     let params = PostParams { dry_run, ..PostParams::default() };
     Ok(OpsTask::read(&target.call(named.tasks().create(&params, &task)).await?))
@@ -105,6 +106,7 @@ pub(crate) async fn earlier_request(
     if !["recover", "replaceMember", "restore", "revert"].contains(&request.kind.as_str()) {
         return Ok(None);
     }
+
     let (etcd, new) = with_all_operations(named).await?;
     // A new cluster that has lost its quorum again needs another one.
     let is_lost = |operation: &Operation| {
@@ -114,10 +116,12 @@ pub(crate) async fn earlier_request(
         operation.kind == request.kind
             && serde_json::from_str::<Value>(&operation.parameters).is_ok_and(|all| all == request.parameters)
     };
+
     let active = etcd.status.operations.iter().filter(|operation| operation.is_active());
     if let Some(operation) = active.filter(|operation| !is_lost(operation)).find(is_same) {
         return Ok(Some(Earlier::Operation(Box::new(operation.clone()))));
     }
+
     let task = new.into_iter().find(|task| task.requests(&request.kind, &request.parameters));
     Ok(task.map(|task| Earlier::Task(Box::new(task))))
 }
@@ -126,12 +130,14 @@ pub(crate) async fn earlier_request(
 pub(crate) async fn with_all_operations(named: &Named) -> Result<(Etcd, Vec<OpsTask>), RemoteError> {
     const POLL: Duration = Duration::from_millis(500);
     const PATIENCE: Duration = Duration::from_secs(10);
+
     let began = Instant::now();
     loop {
         let etcd = named.etcd().await?;
         // A user may have no permission to list tasks.
         let tasks = Target::all("list", TASKS).call(named.tasks().list(&ListParams::default())).await;
         let tasks = tasks.into_iter().flatten().map(|task| OpsTask::read(&task));
+
         let new: Vec<OpsTask> = tasks.filter(|task| task.is_new_to(&etcd)).collect();
         if new.is_empty() || began.elapsed() > PATIENCE {
             return Ok((etcd, new));

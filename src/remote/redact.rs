@@ -58,6 +58,7 @@ pub(super) fn object(value: &mut Value, own: &[&str]) {
             if about.is_some_and(|container| !own.contains(&container)) {
                 keep_only(fields, |key| key != "message");
             }
+
             for (name, value) in fields {
                 field(name, value, own);
                 object(value, own);

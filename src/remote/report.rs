@@ -100,10 +100,12 @@ impl<'a> Report<'a> {
             ("resourcequotas", ApiResource::erase::<ResourceQuota>(&()), ""),
             ("limitranges", ApiResource::erase::<LimitRange>(&()), ""),
         ];
+
         for (title, resource, labels) in rendered.into_iter().chain(others) {
             let objects = self.list(Some(namespace), title, &resource, labels).await;
             self.add_objects(&format!("objects/{}", resource.plural), &objects, OF_ETCD);
         }
+
         let mut tasks = self.list(Some(namespace), TASKS, &ops_tasks(), "").await;
         tasks.retain(|task| text_at(task, "/spec/etcdName") == name);
         self.add_objects("objects/etcdopstasks", &tasks, OF_ETCD);
@@ -113,10 +115,12 @@ impl<'a> Report<'a> {
                 "no pod has the labels {own}: the Etcd is hibernated, is etcd-druid's, or has no pods yet"
             ));
         }
+
         pods.extend(self.list_pods(namespace, &verification).await);
         self.add_objects("objects/pods", &pods, OF_ETCD);
         self.collect_claims(&pods).await;
         self.collect_nodes(&pods).await;
+
         let mut events = self.list(Some(namespace), "events", &ApiResource::erase::<Event>(&()), "").await;
         events.retain(|event| self.names.contains(text_at(event, "/involvedObject/name")));
         events.sort_by_key(DynamicObject::creation_timestamp);
@@ -170,11 +174,13 @@ impl<'a> Report<'a> {
     /// Adds etcd-warden's own objects. Returns its pods.
     async fn collect_installation(&mut self, home: &str) -> Vec<DynamicObject> {
         const LABEL: &str = "app.kubernetes.io/name=etcd-warden";
+
         let deployments =
             self.list(Some(home), "deployments.apps", &ApiResource::erase::<Deployment>(&()), LABEL).await;
         self.add_objects("installation/deployments", &deployments, OF_INSTALLATION);
         let pods = self.list_pods(home, LABEL).await;
         self.add_objects("installation/pods", &pods, OF_INSTALLATION);
+
         if pods.is_empty() {
             self.missing.insert(format!(
                 "no pod of etcd-warden was found in the namespace {home}: check --controller-namespace"
@@ -198,12 +204,14 @@ impl<'a> Report<'a> {
                 tail_lines: Some(LINES),
                 ..LogParams::default()
             };
+
             let log = Target::in_namespace("get", "pods/log", &namespace, &name)
                 .call(api.logs(&name, &params))
                 .await?;
             let run = if previous { ".previous" } else { "" };
             Ok::<_, RemoteError>((format!("logs/{name}/{container}{run}.log"), log))
         });
+
         for read in join_all(reads).await {
             if let Some((file, log)) = self.note(read) {
                 self.add_text(file, &clean(&log));

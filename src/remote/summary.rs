@@ -28,6 +28,7 @@ impl Named {
             Some(set) => self.pods(&etcd, set).await?,
             None => Vec::new(),
         };
+
         let events = self.events(&event_selectors(&etcd, set.as_deref(), &pods)).await?;
         let mut summary = Summary::new(etcd, &pods, events.as_deref());
         if let Some(lease) = ControllerLease::find(&self.cluster.client).await
@@ -54,6 +55,7 @@ impl Named {
         for pod in &mut pods {
             pod.expire_report(jiff::Timestamp::now());
         }
+
         Ok(pods)
     }
 
@@ -70,6 +72,7 @@ impl Named {
                 Err(error) => return Err(error.into()),
             }
         }
+
         Ok(Some(all))
     }
 }

@@ -29,6 +29,7 @@ pub(crate) async fn survey(
     for ordinal in 0..etcd.spec.replicas {
         tunnels.push(Tunnel::open(kubectl(), named, etcd, ordinal, &clients).await?);
     }
+
     let endpoints: Vec<_> = tunnels.iter().map(|tunnel| tunnel.endpoint.clone()).collect();
     let survey = Survey::take(&endpoints, None).await.map_err(RemoteError::Member)?;
     match survey.members.iter().find(|member| !survey.statuses.contains_key(&member.id)) {
@@ -48,6 +49,7 @@ pub(crate) fn checks_of_cluster(survey: &Survey, config: &Config, image: &str) -
         };
         !survey.members.iter().any(|member| is_it(&member.name, &member.peer_urls))
     });
+
     let stranger = stranger.map(|ordinal| {
         format!(
             "the cluster has no member {} at {}: run etcdctl member update",
@@ -55,12 +57,14 @@ pub(crate) fn checks_of_cluster(survey: &Survey, config: &Config, image: &str) -
             config.peer_urls(ordinal).join(",")
         )
     });
+
     let mut releases = survey.statuses.values().map(|status| &status.version);
     let other = releases.find(|version| {
         Minor::of_version(version) != Minor::of_image(image)
             || Minor::of_version(version) < Some(Minor::new(3, 5))
     });
     let is_full = survey.size() >= config.etcd.quota_bytes;
+
     [
         ("all members are healthy voters, without an alarm", faults(survey).into_iter().next()),
         ("they have the names and URLs of the spec", stranger),
@@ -92,6 +96,7 @@ pub(crate) async fn release_secrets(named: &Named, etcd: &Etcd) -> Result<(), Re
             find(value, names);
         }
     }
+
     let (spec, mut secrets) = (json!(etcd.spec), BTreeSet::new());
     find(&spec, &mut secrets);
     let api = named.objects::<Secret>();
@@ -100,6 +105,7 @@ pub(crate) async fn release_secrets(named: &Named, etcd: &Etcd) -> Result<(), Re
         let Some(secret) = target("get").call(api.get_metadata_opt(name)).await? else {
             continue;
         };
+
         let others: Vec<&String> =
             secret.finalizers().iter().filter(|finalizer| *finalizer != DRUID_FINALIZER).collect();
         if others.len() < secret.finalizers().len() {
@@ -109,5 +115,6 @@ pub(crate) async fn release_secrets(named: &Named, etcd: &Etcd) -> Result<(), Re
             target("patch").call(api.patch_metadata(name, &PatchParams::default(), &patch)).await?;
         }
     }
+
     Ok(())
 }

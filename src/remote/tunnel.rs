@@ -41,6 +41,7 @@ impl Tunnel {
                 why.trim()
             )))
         };
+
         let mut command = Command::from(kubectl);
         command.args([
             "port-forward",
@@ -51,6 +52,7 @@ impl Tunnel {
             &format!(":{port}"),
         ]);
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
+
         let mut kubectl = command.spawn().map_err(|error| failed(&format!("{error}; install kubectl")))?;
         let mut lines =
             BufReader::new(kubectl.stdout.take().ok_or_else(|| failed("it has no output"))?).lines();
@@ -61,6 +63,7 @@ impl Tunnel {
             let said = kubectl.wait_with_output().await.map(|output| output.stderr).unwrap_or_default();
             return Err(failed(&String::from_utf8_lossy(&said)));
         };
+
         // It writes a line for each connection, and would end at a closed pipe.
         tokio::spawn(async move { while let Ok(Some(_)) = lines.next_line().await {} });
         let host = format!("{pod}.{}-peer.{}.svc", etcd.name, etcd.namespace);
@@ -73,12 +76,14 @@ impl Tunnel {
             }),
             None => None,
         };
+
         let (scheme, trust) = match &files {
             Some(files) => ("https", Trust::Authorities(files, Some(&host))),
             None if etcd.spec.security.client_auto_tls => ("https", Trust::Anybody),
             None => ("http", Trust::Nobody),
         };
         let endpoint = clients.connect(&format!("{scheme}://{address}"), trust, false);
+
         Ok(Self {
             endpoint: endpoint.map_err(|fault| RemoteError::Member(escaped(&fault.to_string())))?,
             _kubectl: kubectl,
@@ -94,6 +99,7 @@ pub(crate) async fn as_root(named: &Named, etcd: &Etcd) -> Result<Clients, Remot
         .await
         .ok()
         .map(Zeroizing::new);
+
     let secret = match named.secret(&place).await {
         Err(failure) if key.is_none() => return Err(failure),
         secret => secret.ok().map(Zeroizing::new),

@@ -62,6 +62,7 @@ impl Rejection {
         if is_manifest(body) {
             return Self::Manifest;
         }
+
         match body {
             [0xEF, 0xBB, 0xBF, ..] | [0xFF, 0xFE, ..] | [0xFE, 0xFF, ..] => Self::ByteOrderMark,
             _ => self,
@@ -99,6 +100,7 @@ impl IntoResponse for Rejection {
             Self::SlowBody => close(&mut response),
             _ => {}
         }
+
         response
     }
 }

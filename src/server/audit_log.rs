@@ -71,6 +71,7 @@ impl AuditLog {
             }
             dedup_key = Some(key);
         }
+
         let format = self.format;
         let Ok(Ok(text)) = call.run(move || format.print(&record)).await else {
             self.counters().failed(Failure::io);

@@ -111,6 +111,7 @@ impl Server {
             audit_log = Some(Arc::new(log));
             audit_writer_exit = Some(writer_exit);
         }
+
         let metrics =
             Arc::new(Metrics::new(audit_log.as_deref().map(AuditLog::counters), &config.attached.metrics));
         metrics.show_levels(levels);
@@ -123,6 +124,7 @@ impl Server {
         let probe_connections = Arc::new(Connections::new(PROBE_CONNECTIONS, metrics.displaced.clone()));
         let connections = vec![Arc::clone(&https_connections), Arc::clone(&probe_connections)];
         let gauge = metrics.connections.clone();
+
         Ok(Self {
             https: Listener::new(https, https_connections, gauge, closing.clone()),
             probes: Listener::new(probes, probe_connections, Gauge::default(), Closing::default()),
@@ -174,6 +176,7 @@ pub(super) fn listen(
         // A restarted server need not wait until the system forgets the connections of the previous process.
         socket.set_reuseaddr(true)?;
         socket.bind(address)?;
+
         let socket = socket.listen(BACKLOG)?;
         let bound = socket.local_addr()?;
         Ok((socket, bound))

@@ -40,14 +40,17 @@ pub(super) async fn read(body: &mut Body, deadline: Instant) -> Result<Received,
             if read.is_empty() && body.is_end_stream() {
                 return Ok(Received::Whole(data));
             }
+
             if read.is_empty() {
                 read.reserve(announced(body).saturating_add(data.len()).min(SHORT_BODY_BYTES));
             }
+
             read.extend_from_slice(&data);
             if read.len() > SHORT_BODY_BYTES {
                 return Ok(Received::Begun(read));
             }
         }
+
         Ok(Received::Whole(read.freeze()))
     })
     .await

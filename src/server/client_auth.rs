@@ -69,6 +69,7 @@ impl ClientCertVerifier for NamedClients {
             Some(chain) => chain.verify_client_cert(end_entity, intermediates, now),
             None => Err(CertificateError::UnknownIssuer.into()),
         };
+
         // Clusters have certificates that Go accepts and rustls doesn't: of version 1, with a critical extension, of a CA,
         // or listed in the CA file themselves. Only those get a second check, so that their API servers can connect.
         let verified = match chained {
@@ -79,6 +80,7 @@ impl ClientCertVerifier for NamedClients {
             }
             verified => verified?,
         };
+
         if self.accepts(end_entity) {
             return Ok(verified);
         }
@@ -96,6 +98,7 @@ impl ClientCertVerifier for NamedClients {
             Err(error) if is_unsupported_certificate(&error) => {}
             verified => return verified,
         }
+
         let parsed = pki::parse(certificate).ok_or(CertificateError::BadEncoding)?;
         let key = &parsed.public_key().subject_public_key.data;
         let of_scheme = self.algorithms.mapping.iter().filter(|(scheme, _)| *scheme == signature.scheme);
@@ -104,6 +107,7 @@ impl ClientCertVerifier for NamedClients {
         {
             return Ok(HandshakeSignatureValid::assertion());
         }
+
         Err(CertificateError::BadSignature.into())
     }
 

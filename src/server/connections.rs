@@ -159,6 +159,7 @@ impl Connections {
             connection.waits_since = Some(Instant::now());
             connection.has_request = false;
         });
+
         if with_review {
             self.open().prove(number);
         }
@@ -195,6 +196,7 @@ impl Open {
             has_request: false,
             closed: Arc::clone(&closed),
         };
+
         self.by_number.insert(self.last, connection);
         self.by_address.entry(address).or_default().unproven += 1;
         Registration { number: self.last, closed }
@@ -209,6 +211,7 @@ impl Open {
                 self.by_address.remove(&connection.address);
             }
         }
+
         Some(connection)
     }
 
@@ -217,6 +220,7 @@ impl Open {
         if connection.proven {
             return;
         }
+
         connection.proven = true;
         if let Some(counts) = self.by_address.get_mut(&connection.address) {
             counts.unproven -= 1;
@@ -273,6 +277,7 @@ impl Open {
                 late.push(*number);
             }
         }
+
         for number in late {
             self.close(number);
         }
@@ -307,11 +312,13 @@ mod tests {
         let served = add_later(&connections, 1).await;
         let (first, second) = (add_later(&connections, 1).await, add_later(&connections, 2).await);
         connections.begins_serving(served.number);
+
         let third = add_later(&connections, 1).await;
         assert!(is_closed(&first));
         assert!(!is_closed(&served));
         assert!(!is_closed(&second));
         assert!(!is_closed(&third));
+
         tokio::time::advance(Duration::from_millis(1)).await;
         connections.begins_request(second.number);
         let _fourth = add_later(&connections, 1).await;
@@ -328,17 +335,21 @@ mod tests {
         for _ in 0..=FEW {
             crowd.push(add_later(&connections, 2).await);
         }
+
         crowd.push(add_later(&connections, 2).await);
         assert!(is_closed(&crowd[0]));
         assert!(!is_closed(&api_server));
+
         connections.was_answered(api_server.number, true);
         for Registration { number, .. } in &crowd {
             tokio::time::advance(Duration::from_millis(1)).await;
             connections.was_answered(*number, true);
         }
+
         crowd.push(add_later(&connections, 2).await);
         assert!(is_closed(&crowd[1]));
         assert!(!is_closed(&api_server));
+
         crowd.push(add_later(&connections, 2).await);
         assert!(is_closed(&crowd[FEW + 2]), "no review was answered on it");
         assert!(!is_closed(&crowd[2]), "no review was answered on it");
@@ -351,6 +362,7 @@ mod tests {
         connections.begins_serving(number);
         let room = async || tokio::time::timeout(Duration::from_secs(1), connections.room()).await.is_ok();
         assert!(!room().await);
+
         connections.was_answered(number, false);
         assert!(room().await);
     }
@@ -362,14 +374,17 @@ mod tests {
         connections.was_answered(other.number, false);
         connections.was_answered(proven.number, true);
         connections.begins_serving(served.number);
+
         let closed = || [&silent, &other, &proven, &served].map(is_closed);
         let late = |after| connections.open().close_late(Instant::now() + after, TIMEOUTS);
         late(Duration::from_secs(9));
         assert_eq!(closed(), [false; 4]);
+
         late(TIMEOUTS.unproven);
         assert_eq!(closed(), [true, true, false, false]);
         late(TIMEOUTS.proven);
         assert_eq!(closed(), [true, true, true, false]);
+
         connections.remove(served.number);
         assert!(connections.open().by_address.is_empty());
     }

@@ -24,10 +24,12 @@ pub fn go_duration(text: &str) -> Option<Duration> {
     if text == "0" {
         return Some(Duration::ZERO);
     }
+
     let mut rest = text.strip_prefix('+').unwrap_or(text);
     if rest.is_empty() {
         return None;
     }
+
     let mut nanoseconds = 0.0;
     while !rest.is_empty() {
         let (number, after) = number(rest)?;
@@ -35,6 +37,7 @@ pub fn go_duration(text: &str) -> Option<Duration> {
         nanoseconds += number * unit;
         rest = after;
     }
+
     let seconds = nanoseconds / 1e9;
     if seconds > 3.2e9 { None } else { Duration::try_from_secs_f64(seconds).ok() }
 }

@@ -102,6 +102,7 @@ impl Call {
             let reply = finished?.map_err(Rejection::NoReview)?;
             return Ok(Decided { reply, late: false });
         }
+
         self.give_up(reviewer).await
     }
 
@@ -122,6 +123,7 @@ impl Call {
         if self.body.len() <= SHORT_BODY_BYTES {
             return catch_panic(work);
         }
+
         let place = Arc::clone(&self.place);
         let done = spawn_blocking(move || {
             let _place = place;

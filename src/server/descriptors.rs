@@ -13,6 +13,7 @@ pub(super) fn connections_within(max_connections: usize) -> usize {
     let raised = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, maximum: limit.maximum });
     let files = if raised.is_ok() { limit.maximum } else { limit.current };
     let files = files.and_then(|files| usize::try_from(files).ok()).unwrap_or(usize::MAX);
+
     let possible = files.saturating_sub(OTHER_FILES).max(1);
     if possible < max_connections {
         tracing::warn!(
@@ -22,5 +23,6 @@ pub(super) fn connections_within(max_connections: usize) -> usize {
             "fewer open files than connections: raise the limit (ulimit -n), or lower --max-connections"
         );
     }
+
     max_connections.min(possible)
 }

@@ -44,6 +44,7 @@ pub(super) fn verify_directly(
     if [OID_PKCS1_SHA1WITHRSA, OID_SHA1_WITH_RSA].contains(&certificate.signature_algorithm.algorithm) {
         return Err(Distrust::WeakSignature);
     }
+
     let mut issuers = trusted.iter().filter_map(|der| pki::parse(der));
     if issuers.any(|issuer| has_issued(&issuer, &certificate) && check_usable(&issuer, now).is_ok()) {
         return Ok(());
@@ -55,6 +56,7 @@ fn check_usable(certificate: &X509Certificate<'_>, now: ASN1Time) -> Result<(), 
     if !certificate.validity().is_valid_at(now) {
         return Err(Distrust::NotValidNow);
     }
+
     for extension in certificate.extensions() {
         match extension.parsed_extension() {
             ParsedExtension::ParseError { .. } => return Err(Distrust::Unreadable),
@@ -70,6 +72,7 @@ fn check_usable(certificate: &X509Certificate<'_>, now: ASN1Time) -> Result<(), 
             _ => {}
         }
     }
+
     Ok(())
 }
 

@@ -44,6 +44,7 @@ impl Webhooks {
         if let Err(rejection) = &answered {
             self.metrics.rejected(rejection);
         }
+
         let response = answered.unwrap_or_else(IntoResponse::into_response);
         self.metrics.answered(stage, response.status(), started.elapsed());
         response
@@ -64,9 +65,11 @@ impl Webhooks {
             Err(rejection) => Err(rejection),
             Ok(()) => self.receive(peer, &mut body, started, limit).await,
         };
+
         if received.as_ref().is_err_and(Rejection::leaves_a_body) {
             body::discard(&mut body).await;
         }
+
         let (body, place) = received?;
         self.metrics.body_bytes(body.len());
         self.validate(Call { stage, body, started, limit, place: Arc::new(place) }).await
@@ -88,6 +91,7 @@ impl Webhooks {
             let turn = timeout_at(queue_deadline, turns.take(peer.address())).await;
             turn.map_err(|_| Rejection::Overloaded)
         };
+
         match body::read(body, deadline).await? {
             Received::Whole(bytes) => {
                 peer.begins_serving();
@@ -108,6 +112,7 @@ impl Webhooks {
         self.metrics.decided(&reply, late);
         let started = call.started;
         let deadline = call.deadline();
+
         if let Some(audit_log) = &self.audit_log {
             let line = audit_log.line(&call, &mut reply).await;
             // Frees the place: other reviews needn't wait for the audit log as well.
@@ -116,6 +121,7 @@ impl Webhooks {
                 audit_log.write(line, deadline, &reply.facts.uid).await;
             }
         }
+
         log::decision(&reply.facts, started.elapsed());
         Ok(answer::review(reply.body))
     }

@@ -41,6 +41,7 @@ impl<S: Send + 'static> Accept<Stream, S> for Acceptor {
         let address = stream.address;
         let handshake = TlsAcceptor::from(self.tls.get_inner()).accept(stream).into_fallible();
         let handshake = timeout(self.time, handshake);
+
         Box::pin(async move {
             match in_turns(&turns, address, handshake).await {
                 Ok(Ok(stream)) => Ok((stream, service)),
@@ -102,6 +103,7 @@ mod tests {
         let turns = Turns::new(1);
         let mut silent = pin!(in_turns(&turns, ADDRESS, std::future::pending::<()>()));
         assert!(silent.as_mut().now_or_never().is_none());
+
         let works = in_turns(&turns, ADDRESS, async {
             sleep(Duration::from_secs(1)).await;
             7

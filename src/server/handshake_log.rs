@@ -26,6 +26,7 @@ impl HandshakeLog {
         let cause = shortened(&escaped(&explain(error)), CAUSE_MAX);
         let mut recent = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         recent.retain(|(at, _)| at.elapsed() < PERIOD);
+
         if recent.len() < LINES_MAX && recent.iter().all(|(_, logged)| *logged != cause) {
             tracing::warn!(client = %client.to_canonical(), cause, "TLS handshake failed");
             recent.push((Instant::now(), cause));

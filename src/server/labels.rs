@@ -90,6 +90,7 @@ pub(super) fn all_decisions() -> Vec<Decided> {
         (Stage::Mutate, Decision::Allowed),
         (Stage::Mutate, Decision::Found),
     ];
+
     let mut all = Vec::new();
     for (stage, decision) in decisions {
         for operation in OPERATIONS {
@@ -98,5 +99,6 @@ pub(super) fn all_decisions() -> Vec<Decided> {
             }
         }
     }
+
     all
 }

@@ -70,10 +70,12 @@ impl Server {
             grace: self.config.shutdown_grace,
             limits: self.config.limits,
         };
+
         let watched = spawn_attached(std::mem::take(&mut self.attached), shutdown.clone());
         let mut tasks = self.spawn(handle);
         let ended = run(&mut tasks, shutdown.draining(), drain.run()).await;
         shutdown.drain();
+
         let attached = finish_attached(watched).await;
         finish_audit(&mut tasks, audit_log.as_deref()).await;
         ended.and(attached)
@@ -92,11 +94,13 @@ impl Server {
         tasks.spawn("https", serve_https(self.https, acceptor, app, handle, limits, metrics));
         tasks.spawn("probes", serve_probes(self.probes, probes, limits));
         tasks.spawn("connections", close_late(self.connections, limits));
+
         let reloader = self.reloader;
         tasks.spawn("certificates", async {
             reloader.run().await;
             Ok(())
         });
+
         if let Some(end) = self.audit_writer_exit {
             tasks.spawn("audit", wait_for_thread(end));
         }
@@ -134,6 +138,7 @@ fn check_exit(ended: Ended, is_draining: bool, cut: Option<usize>) -> Result<(),
     if !is_expected {
         return Err(ended.into());
     }
+
     match cut {
         Some(connections) if connections > 0 => Err(RunError::Cut(connections)),
         _ => Ok(()),
@@ -149,11 +154,13 @@ impl Drain {
                 "shutting down: accepts requests for another {seconds} s; a second signal ends the process at once"
             );
         }
+
         sleep(self.closing_time).await;
         tracing::info!("shutting down: accepts no more requests");
         self.stop_accepting().await;
         self.handle.graceful_shutdown(None);
         sleep(self.grace).await;
+
         let cut = self.handle.connection_count();
         self.handle.shutdown();
         cut
@@ -168,6 +175,7 @@ impl Drain {
             self.closing.fresh.close();
             self.closing.fresh.wait().await;
         };
+
         let bound = self.limits.handshake + self.limits.first_request;
         if timeout(bound, first_requests).await.is_err() {
             tracing::warn!(
@@ -204,6 +212,7 @@ async fn watch(mut attached: Tasks, shutdown: Shutdown) -> Result<(), RunError> 
         early = early.and(Err(RunError::Ended { name, cause }));
         shutdown.drain();
     }
+
     early
 }
 
@@ -288,6 +297,7 @@ async fn finish_audit(tasks: &mut Tasks, audit_log: Option<&AuditLog>) {
             }
         }
     };
+
     if timeout(AUDIT_WAIT, written).await.is_err() {
         tracing::error!("the audit log did not take its last records in time");
     }
@@ -315,6 +325,7 @@ mod tests {
             let error = ended(name, false, || Ok(())).await.unwrap_err();
             assert_eq!(error.to_string(), format!("the task {name:?} ended early: without an error"));
         }
+
         let error = ended("audit", true, || panic!("a defect")).await.unwrap_err();
         assert!(
             matches!(&error, RunError::Ended { name: "audit", cause } if cause.contains("panic")),
@@ -332,6 +343,7 @@ mod tests {
             draining.cancelled().await;
             Ok(())
         });
+
         let watched = timeout(Duration::from_secs(90), watch(tasks, shutdown.clone())).await;
         let error = watched.expect("the others are told to end").unwrap_err();
         assert_eq!(error.to_string(), "the task \"lease\" ended early: lost");

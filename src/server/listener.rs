@@ -137,6 +137,7 @@ impl Listener {
         let mut phase = self.phase();
         *phase = std::mem::replace(&mut *phase, Phase::Closed).stop_waiting()?;
         let Phase::Emptying(socket) = &*phase else { return Ok(None) };
+
         match socket.accept() {
             Ok((socket, address)) => {
                 socket.set_nonblocking(true)?;
@@ -236,6 +237,7 @@ mod tests {
         for _ in 0..8 {
             accepted_connections.push(timeout(SOON, listener.accept_stream()).await.unwrap().unwrap());
         }
+
         assert!(timeout(Duration::from_millis(200), listener.accept_stream()).await.is_err());
         assert!(closing.closed.is_cancelled());
         assert!(Client::connect(address).is_err(), "nobody listens any more");
@@ -247,6 +249,7 @@ mod tests {
         let _clients = [Client::connect(address).unwrap(), Client::connect(address).unwrap()];
         let (_stream, first) = timeout(SOON, listener.accept_stream()).await.unwrap().unwrap();
         assert_eq!(listener.gauge.get(), 1);
+
         first.begins_serving();
         assert!(timeout(Duration::from_millis(50), listener.accept_stream()).await.is_err());
         drop(first);
@@ -261,10 +264,12 @@ mod tests {
         let (_, answered) = listener.accept_stream().await.unwrap();
         let (_, ended) = listener.accept_stream().await.unwrap();
         closing.fresh.close();
+
         assert_eq!(closing.fresh.len(), 2);
         answered.has_been_answered(true);
         answered.has_been_answered(true);
         assert_eq!(closing.fresh.len(), 1);
+
         drop(ended);
         assert!(timeout(SOON, closing.fresh.wait()).await.is_ok());
     }

@@ -94,10 +94,12 @@ impl Metrics {
             certificate_errors: Counter::default(),
             certificate_not_after: Gauge::default(),
         };
+
         metrics.create_series();
         metrics.register_requests();
         metrics.register_server();
         metrics.register_own();
+
         if let Some(audit) = audit {
             metrics.register_audit(audit);
         }
@@ -115,6 +117,7 @@ impl Metrics {
                 drop(self.requests.get_or_create(&Answered { webhook, code }));
             }
         }
+
         for decided in all_decisions() {
             drop(self.decisions.get_or_create(&decided));
         }
@@ -157,6 +160,7 @@ impl Metrics {
             "Reads of the certificate files",
             self.certificate_reads.clone(),
         );
+
         registry.register(
             "certwatcher_read_certificate_errors",
             "Reads that found no usable certificate and key",
@@ -231,6 +235,7 @@ impl Metrics {
             "Reviews that weren't received or validated in time",
             self.deadline_exceeded.clone(),
         );
+
         registry.register(
             "etcd_warden_malformed",
             "Requests whose body was no AdmissionReview",
@@ -250,6 +255,7 @@ impl Metrics {
             "Records that weren't in the audit log when the response was sent",
             audit.failed.clone(),
         );
+
         registry.register(
             "etcd_warden_audit_rotations",
             "Rotations of the audit log",
@@ -308,6 +314,7 @@ impl Metrics {
                 self.violations.get_or_create(&Rule { rule }).inc();
             }
         }
+
         for id in &facts.warnings {
             self.warnings.get_or_create(&Warning { id }).inc();
         }

@@ -39,9 +39,11 @@ impl ProbeServer {
         let readiness = Readiness::without_certificate(shutdown.draining(), attached.conditions.clone());
         let mut registry = Registry::default();
         register_build(&mut registry);
+
         for register in &attached.metrics {
             register(&mut registry);
         }
+
         let probes = Probes { readiness: Arc::new(readiness), metrics: Arc::new(move |_| encode(&registry)) };
         Ok(Self { address, listener, connections, shutdown, probes, attached: Vec::new() })
     }
@@ -68,10 +70,12 @@ impl ProbeServer {
         let draining = self.shutdown.draining();
         let limits = Limits::default();
         let attached = spawn_attached(self.attached, self.shutdown.clone());
+
         // The probe port stays open until the tasks have ended, so that no probe fails earlier.
         let mut own = Tasks::default();
         own.spawn("probes", serve_probes(self.listener, probes::router(self.probes), limits));
         own.spawn("connections", close_late(vec![self.connections], limits));
+
         let ended = tokio::select! {
             () = draining.cancelled() => Ok(()),
             Some(ended) = own.next() => Err(ended.into()),

@@ -62,6 +62,7 @@ impl Readiness {
         if let Some(served) = &self.certificate {
             conditions.push(("certificate", certificate(served.load().as_deref(), now)));
         }
+
         conditions.push(("serving", self.serving()));
         conditions.extend(self.audit.as_ref().map(|audit| ("audit", audit.state())));
         conditions.extend(self.attached.iter().map(|condition| (condition.name(), condition.state(now))));
@@ -120,6 +121,7 @@ impl Report {
                 State::Good | State::Degraded(_) => Ok(()),
             };
         }
+
         text.push_str(if self.is_ready() { "ready\n" } else { "not ready\n" });
         text
     }
@@ -148,6 +150,7 @@ mod tests {
         for (second, ready) in [(99, false), (100, true), (200, true), (201, false)] {
             assert_eq!(readiness.report(at(second)).is_ready(), ready, "{second}");
         }
+
         assert!(
             readiness
                 .report(at(201))
@@ -205,10 +208,12 @@ mod tests {
             let counters = Counters::new();
             let (readiness, _) = readiness(Some(Audit { counters: counters.clone(), required }));
             assert!(readiness.report(at(150)).text(true).contains("[+] audit: ok"));
+
             counters.is_behind(1);
             let report = readiness.report(at(150));
             assert_eq!(report.is_ready(), !required);
             assert_eq!(report.text(true).contains("[!] audit: degraded"), !required);
+
             counters.wrote(1, 1);
             assert!(readiness.report(at(150)).is_ready());
         }

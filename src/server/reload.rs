@@ -73,6 +73,7 @@ impl Reloader {
                     Source::Files { .. } => pending().await,
                 }
             };
+
             tokio::select! {
                 () = sleep(self.tls.poll) => {}
                 () = handed_over => {}
@@ -85,6 +86,7 @@ impl Reloader {
         self.metrics.certificate_reads.inc();
         let tls = Arc::clone(&self.tls);
         let seen = self.seen.clone();
+
         // A volume that hangs blocks only this task.
         match spawn_blocking(move || seen.read(&tls)).await {
             Ok(Read::Unchanged) => self.seen.bad = None,
@@ -126,6 +128,7 @@ impl Seen {
             Ok(files) => files,
             Err(error) => return Read::Bad(None, error.to_string()),
         };
+
         if files == self.good {
             return Read::Unchanged;
         }
@@ -134,6 +137,7 @@ impl Seen {
         {
             return Read::Bad(Some(files), bad.fault.clone());
         }
+
         match files.check(tls) {
             Ok(loaded) => Read::Good(files, loaded),
             Err(error) => Read::Bad(Some(files), error.to_string()),

@@ -54,6 +54,7 @@ async fn finish(
     if draining.is_cancelled() {
         close(&mut response);
     }
+
     // Only a review is answered with 200. Every other response of this port is an error.
     peer.has_been_answered(response.status() == StatusCode::OK);
     response

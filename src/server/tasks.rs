@@ -57,6 +57,7 @@ mod tests {
         tasks.spawn("failing", async { Err(io::Error::other("broken")) });
         let ended = tasks.next().await.unwrap();
         assert_eq!((ended.name, ended.result), ("failing", Err("broken".to_owned())));
+
         tasks.spawn("panicking", async { panic!("a defect") });
         let ended = tasks.next().await.unwrap();
         assert_eq!(ended.name, "panicking");

@@ -105,6 +105,7 @@ impl PemFiles {
             }
             Source::CertificateHandle(handle) => handle.pair(),
         };
+
         let client_ca = match &tls.clients {
             Some(clients) => Some(read(&clients.ca)?),
             None => None,
@@ -118,6 +119,7 @@ impl PemFiles {
             let config = harden(self.builder(tls)?.with_cert_resolver(Arc::new(NoCertificate)));
             return Ok(LoadedConfig { config, validity: None });
         };
+
         let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(certificate).collect();
         let chain = chain.map_err(|_| no_certificate(tls))?;
         let validity =
@@ -127,6 +129,7 @@ impl PemFiles {
             wanted: "private key",
             remedy: "give a key that is not encrypted",
         })?;
+
         let certified = certify(tls, chain, &key)?;
         let config = self.builder(tls)?.with_cert_resolver(Arc::new(SingleCertAndKey::from(certified)));
         Ok(LoadedConfig { config: harden(config), validity: Some(validity) })
@@ -137,6 +140,7 @@ impl PemFiles {
         let builder = ServerConfig::builder_with_provider(Arc::clone(&provider))
             .with_protocol_versions(versions(tls.minimum))
             .map_err(|cause| mismatch(tls, cause))?;
+
         Ok(match self.clients(tls, provider)? {
             None => builder.with_no_client_auth(),
             Some(clients) => builder.with_client_cert_verifier(clients),
@@ -159,6 +163,7 @@ impl PemFiles {
                 roots.add(certificate).map_err(|error| failed(error.to_string()))?;
             }
         }
+
         let named = NamedClients::new(roots, trusted, clients.names.clone(), provider);
         let named = named.map_err(|error| failed(error.to_string()))?;
         Ok(Some(Arc::new(named)))
@@ -180,12 +185,14 @@ fn certify(
     if key.public_key().as_deref() != Some(leaf.public_key().raw) {
         return Err(mismatch(tls, InconsistentKeys::KeyMismatch.into()));
     }
+
     Ok(CertifiedKey::new(chain, key))
 }
 
 fn harden(mut config: ServerConfig) -> Arc<ServerConfig> {
     // The API server uses HTTP/1.1 for webhooks. HTTP/2 would only increase the attack surface.
     config.alpn_protocols = vec![b"http/1.1".to_vec()];
+
     // A resumed session would skip checking the client's certificate against the current CA and names. The API server
     // keeps its connections open, so it wouldn't gain from resumption anyway.
     config.session_storage = Arc::new(NoServerSessionStorage {});
@@ -228,6 +235,7 @@ fn one_directory(certificate: &Path, key: &Path) -> (PathBuf, PathBuf) {
         if key.parent()? != directory {
             return None;
         }
+
         let data = fs::canonicalize(directory.join("..data")).ok()?;
         let certificate = data.join(certificate.file_name()?);
         let key = data.join(key.file_name()?);

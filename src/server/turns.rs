@@ -81,6 +81,7 @@ impl Queue {
             self.free += 1;
             return None;
         };
+
         let next = waiting.pop_front();
         if !waiting.is_empty() {
             self.waiting.push_back((address, waiting));
@@ -118,9 +119,11 @@ mod tests {
             .into_iter()
             .map(|number| (number, Box::pin(turns.take(address(number)))))
             .collect();
+
         for (_, turn) in &mut waiting {
             assert!(turn.now_or_never().is_none());
         }
+
         drop(first);
         while !waiting.is_empty() {
             let mut given = None;
@@ -134,6 +137,7 @@ mod tests {
             });
             assert!(given.is_some(), "one place, one turn");
         }
+
         assert_eq!(order, [1, 2, 3, 1, 2, 1, 1]);
         assert!(turns.take(address(9)).now_or_never().is_some(), "the place is free again");
     }
@@ -144,10 +148,12 @@ mod tests {
         let first = turns.take(address(1)).await;
         let mut early = Box::pin(turns.take(address(1)));
         let mut late = Box::pin(turns.take(address(2)));
+
         assert!(early.as_mut().now_or_never().is_none());
         assert!(late.as_mut().now_or_never().is_none());
         drop(early);
         drop(first);
+
         // It received the place, but was not polled again.
         drop(late);
         assert!(turns.take(address(3)).now_or_never().is_some());

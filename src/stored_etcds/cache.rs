@@ -63,6 +63,7 @@ impl Metrics {
             "Size of the Etcds in the watch cache",
             self.bytes.clone(),
         );
+
         registry.register(
             "etcd_warden_cache_errors",
             "Failed requests to list or watch Etcds",
@@ -166,6 +167,7 @@ impl Etcds {
             let broken: BTreeSet<_> = found.iter().map(|found| (found.rule, found.level)).collect();
             Some(broken.into_iter().collect())
         };
+
         Entry {
             uid: watched.uid().to_owned(),
             version: watched.version().to_owned(),
@@ -184,10 +186,12 @@ impl Etcds {
             by_rule: in_use.map(|series| (series, 0)).collect(),
             unchecked: i64::try_from(inner.kept.left_out.len()).unwrap_or(i64::MAX),
         };
+
         let entries = &inner.kept.entries;
         let mut places = BackupPlaces::default();
         places.extend(entries.iter().filter_map(|(key, entry)| Some((entry.backups.as_ref()?, key.clone()))));
         places.compare();
+
         for (key, entry) in entries {
             let (namespace, _) = key.split_once('/').unwrap_or_default();
             let neighbours = entry
@@ -195,12 +199,14 @@ impl Etcds {
                 .as_ref()
                 .map(|place| scanner.neighbours(place, key, &places))
                 .unwrap_or_default();
+
             let own = entry.broken.iter().flatten().copied();
             for series in own.chain(scanner.scan_neighbours(namespace, &neighbours)) {
                 *counts.by_rule.entry(series).or_default() += 1;
             }
             counts.unchecked += i64::from(entry.broken.is_none());
         }
+
         Some(counts)
     }
 
@@ -227,6 +233,7 @@ impl Etcds {
             (Event::Delete(watched), _) => inner.kept.remove(&watched),
             (Event::InitApply(_) | Event::Apply(_), None) => {}
         }
+
         // A list that has only begun doesn't prove that the watch works again.
         if inner.listing.is_none() && inner.fault.take().is_some() {
             tracing::info!(etcds = inner.kept.entries.len(), "Etcds are watched again");
@@ -309,6 +316,7 @@ impl Kept {
             tracing::warn!("an Etcd without a readable name is passed over");
             return;
         };
+
         self.remove(watched);
         let bytes = entry.bytes();
         if self.entries.len() >= bounds.objects || self.bytes + bytes > bounds.bytes {
@@ -321,9 +329,11 @@ impl Kept {
                     "the cache of Etcds is full: Scales of this and further ones are rejected"
                 );
             }
+
             self.left_out.insert(key(namespace, name));
             return;
         }
+
         self.bytes += bytes;
         self.entries.insert(key(namespace, name), entry);
     }
@@ -357,6 +367,7 @@ impl Stored for Etcds {
                 format!("{}, or {REMEDY}", self.describe_full(&inner.kept))
             });
         };
+
         let is_same = asked.uid.is_none_or(|uid| uid == entry.uid);
         let is_current = asked.resource_version.is_none_or(|version| version == entry.version);
         match &entry.json {
@@ -397,6 +408,7 @@ mod tests {
         for watched in listed {
             etcds.take(Event::InitApply(watched.clone()));
         }
+
         etcds.take(Event::InitDone);
         etcds
     }
@@ -415,6 +427,7 @@ mod tests {
         assert!(matches!(etcds.health(), Health::Waiting(_)));
         etcds.take(Event::Init);
         etcds.take(Event::InitApply(etcd("main", "u", "1", "")));
+
         assert!(look_up(&etcds, "main", "u", "1").unwrap_err().contains("not listed"));
         etcds.take(Event::InitDone);
         assert!(look_up(&etcds, "main", "u", "1").unwrap().contains("main"));
@@ -440,9 +453,11 @@ mod tests {
         assert_eq!(etcds.health(), Health::Degraded("the watch is interrupted: away".to_owned()));
         assert!(look_up(&etcds, "main", "u", "2").unwrap_err().contains("interrupted"));
         assert!(look_up(&etcds, "main", "u", "1").is_ok());
+
         // A list that has only begun doesn't prove that the watch works again.
         etcds.take(Event::Init);
         assert!(look_up(&etcds, "main", "u", "2").is_err());
+
         etcds.take(Event::InitApply(etcd("main", "u", "2", "")));
         etcds.take(Event::InitDone);
         assert!(look_up(&etcds, "main", "u", "2").is_ok());
@@ -461,9 +476,11 @@ mod tests {
             let place = Watched::from_json(&backed_up(name, prefix)).backup_place().unwrap();
             etcds.with_backups_at(&place, ("shop", name))
         };
+
         assert_eq!(other("x", "new").as_deref(), Some("shop/old"));
         assert_eq!(other("x", "old"), None);
         assert_eq!(other("z", "new"), None);
+
         etcds.take(Event::Delete(Watched::from_json(&backed_up("old", "x"))));
         assert_eq!(other("x", "new"), None);
     }
@@ -481,12 +498,15 @@ mod tests {
         assert!(look_up(&etcds, "b", "u", "1").is_ok());
         assert!(look_up(&etcds, "c", "u", "1").unwrap_err().contains("spec.replicas of the Etcd itself"));
         assert!(matches!(etcds.health(), Health::Degraded(why) if why.starts_with("1 Etcds are not kept")));
+
         // An update of an Etcd without room doesn't make it two.
         etcds.take(Event::Apply(etcd("c", "u", "2", "")));
         assert!(matches!(etcds.health(), Health::Degraded(why) if why.starts_with("1 Etcds are not kept")));
+
         // An Etcd that is already in the cache is updated, not left out.
         etcds.take(Event::Apply(etcd("a", "u", "2", "changed")));
         assert!(look_up(&etcds, "a", "u", "2").unwrap().contains("changed"));
+
         etcds.take(Event::Delete(etcd("c", "u", "2", "")));
         assert_eq!(etcds.health(), Health::Good);
     }

@@ -24,6 +24,7 @@ impl Collector for StoredFindings {
             ConstGauge::new(count)
                 .encode(family.encode_family(&[("rule", rule), ("level", level.word())])?)?;
         }
+
         let help = "Stored Etcds that the server has no room to check.";
         let unchecked =
             encoder.encode_descriptor("etcd_warden_stored_unchecked", help, None, MetricType::Gauge)?;

@@ -15,6 +15,7 @@ pub(crate) async fn list(client: &Client, namespace: Option<&str>) -> Result<Vec
         None => Api::all(client.clone()),
     };
     let (mut all, mut params) = (Vec::new(), ListParams::default().limit(PAGE));
+
     loop {
         let page = Target::list(DEFINITION, namespace).call(api.list(&params)).await?;
         all.extend(page.items);

@@ -40,6 +40,7 @@ impl Scan {
         let mut places = BackupPlaces::default();
         places.extend(named.iter().filter_map(|(place, key)| place.as_ref().zip(key.clone())));
         places.compare();
+
         for (etcd, (place, key)) in etcds.iter().zip(&named) {
             let (namespace, name) = etcd.key().unwrap_or_default();
             let key = key.clone().unwrap_or_default();
@@ -49,14 +50,17 @@ impl Scan {
                 scan.unchecked.push(key);
                 continue;
             };
+
             match found.iter().map(|found| found.level).max() {
                 Some(Level::Reject) => scan.rejected += 1,
                 Some(Level::Warn) => scan.warned += 1,
                 Some(Level::Off) | None => {}
             }
+
             let finding = |found| Finding { namespace: namespace.to_owned(), name: name.to_owned(), found };
             scan.findings.extend(found.into_iter().map(finding));
         }
+
         scan
     }
 }

@@ -29,6 +29,7 @@ pub async fn watch(client: Client, etcds: Arc<Etcds>, stop: CancellationToken) -
             None => return Err(io::Error::other("the watch of Etcds has ended")),
         }
     }
+
     Ok(())
 }
 

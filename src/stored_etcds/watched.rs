@@ -95,11 +95,13 @@ fn reduce(object: &Fields<'_>, metadata: Fields<'_>) -> String {
         metadata.remove(*name);
         metadata.extend(map.as_deref().map(|map| ((*name).to_owned(), map)));
     }
+
     let reduced = Reduced {
         metadata,
         spec: object.get("spec").map(|raw| part(raw, Spec::FIELDS)),
         status: object.get("status").map(|raw| part(raw, Status::FIELDS)),
     };
+
     // Raw values can always be serialized.
     serde_json::to_string(&reduced).unwrap_or_default()
 }
@@ -170,6 +172,7 @@ mod tests {
                   "annotations":{"kubectl.kubernetes.io/last-applied-configuration":"{}","etcd-warden.dev/x":"true"}},
                 "spec":{"replicas":3,"unknown":{"b":2}},"status":{"members":[{"name":"m"}],"conditions":[],"peerUrlTLSEnabled":true}}"#,
         );
+
         assert_eq!(watched.key(), Some(("shop", "main")));
         assert_eq!((watched.uid(), watched.version()), ("u", "7"));
         assert_eq!(
@@ -192,6 +195,7 @@ mod tests {
             assert_eq!(watched.key(), Some(("n", "m")));
             assert!(watched.json().ends_with(&format!(r#""spec":{kept}}}"#)), "{}", watched.json());
         }
+
         let json = format!(
             r#"{{"items":[{{"metadata":{{"name":"m","namespace":"n"}},"spec":{{"etcd":{deep},"other":{deep}}}}},3]}}"#
         );

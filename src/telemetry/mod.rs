@@ -54,6 +54,7 @@ pub fn init(format: Format, level: &str) -> Result<(), InvalidFilter> {
     if !names_levels(level) {
         return Err(InvalidFilter);
     }
+
     let mut filter = EnvFilter::try_new(level).map_err(|_| InvalidFilter)?;
     // kube warns of a forbidden watch at every attempt. Its callers report that once.
     if !level.contains("kube")
@@ -61,13 +62,16 @@ pub fn init(format: Format, level: &str) -> Result<(), InvalidFilter> {
     {
         filter = filter.add_directive(quiet);
     }
+
     // If the thread can't start, lines are written where they are logged.
     if let Ok(queue) = start_queue() {
         let _ = STANDARD_ERROR.set(queue);
     }
+
     let terminal = io::stderr().is_terminal();
     // By default, tracing-subscriber prints its own errors to standard error, and panics if that fails.
     let builder = fmt().with_env_filter(filter).with_writer(|| Log).log_internal_errors(false);
+
     // An error means that a logger is already installed, for example by a test.
     let _ = match format {
         Format::Text => builder.with_ansi(terminal && colours()).try_init(),

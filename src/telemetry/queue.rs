@@ -101,6 +101,7 @@ impl<W: Write> Writer<W> {
                     Entry::Text(text) => batch.extend(text),
                 }
             }
+
             self.write_batch(&mut batch, &report);
             thread::sleep(PAUSE);
         }
@@ -110,6 +111,7 @@ impl<W: Write> Writer<W> {
         if batch.is_empty() {
             return;
         }
+
         let mut rest = batch.as_slice();
         let written = self.write(&mut rest);
         let waiting = self.waiting.fetch_sub(batch.len(), Ordering::SeqCst) - batch.len();
@@ -118,6 +120,7 @@ impl<W: Write> Writer<W> {
         } else if waiting == 0 {
             self.report(report);
         }
+
         batch.clear();
     }
 
@@ -136,6 +139,7 @@ impl<W: Write> Writer<W> {
             self.file.write_all(b"\n")?;
             self.torn = false;
         }
+
         let text = *rest;
         while !rest.is_empty() {
             match self.file.write(rest) {
@@ -148,6 +152,7 @@ impl<W: Write> Writer<W> {
                 }
             }
         }
+
         Ok(())
     }
 }
@@ -189,6 +194,7 @@ mod tests {
             if fits == 0 {
                 return Err(io::ErrorKind::StorageFull.into());
             }
+
             disk.0.extend_from_slice(&bytes[..fits]);
             disk.1 -= fits;
             Ok(fits)
@@ -231,12 +237,14 @@ mod tests {
         queue.push(b"one\n");
         queue.push(b"two\nthree\n");
         queue.flush(SOON);
+
         assert_eq!(queue.dropped().get(), 3);
         assert!(reported.try_recv().is_err(), "it can't be written yet");
         disk.inner().1 = 100;
         queue.push(b"four\n");
         queue.push(b"five\n");
         queue.flush(SOON);
+
         assert_eq!((disk.text().as_str(), reported.recv()), ("on\nfour\nfive\n", Ok(3)));
         assert!(reported.try_recv().is_err(), "it is reported once");
     }
@@ -248,9 +256,11 @@ mod tests {
         let (report, reported) = channel();
         let queue = Queue::start(Stalled(closed, disk.clone()), move |lines| report.send(lines).unwrap());
         let (queue, line) = (queue.unwrap(), [b"x".repeat(1023), b"\n".to_vec()].concat());
+
         for _ in 0..QUEUE_BYTES / 1024 + 7 {
             queue.push(&line);
         }
+
         assert_eq!(queue.dropped().get(), 7);
         queue.flush(Duration::from_millis(10));
         drop(gate);

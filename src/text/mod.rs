@@ -46,6 +46,7 @@ pub fn escaped(text: &str) -> String {
     if is_plain(text) {
         return text.to_owned();
     }
+
     let mut out = String::with_capacity(text.len());
     for character in text.chars() {
         match character {
@@ -54,6 +55,7 @@ pub fn escaped(text: &str) -> String {
             _ => out.push(character),
         }
     }
+
     out
 }
 
@@ -67,6 +69,7 @@ pub(crate) fn printable(bytes: &[u8]) -> String {
             let _ = write!(text, "\\x{byte:02x}");
         }
     }
+
     text
 }
 
@@ -100,6 +103,7 @@ pub fn causes(error: &dyn Error) -> String {
         }
         cause = error.source();
     }
+
     text
 }
 
@@ -120,6 +124,7 @@ pub fn shortened(text: &str, max: usize) -> String {
     if text.len() <= max || text.chars().count() <= max {
         return text.to_owned();
     }
+
     let kept = max.saturating_sub(1);
     let (head, tail) = (kept - kept / 2, kept / 2);
     let tail_start = text.char_indices().rev().nth(tail.saturating_sub(1)).map_or(text.len(), |(at, _)| at);
@@ -132,6 +137,7 @@ pub fn shortened(text: &str, max: usize) -> String {
 pub(crate) fn nearest<'k>(name: &str, known: impl IntoIterator<Item = &'k str>) -> Option<&'k str> {
     /// Similarity, from 0 to 1, at which a name counts as another one mistyped.
     const ALIKE: f64 = 0.8;
+
     let folded = shortened(name, VALUE_MAX).to_lowercase();
     let likeness = |known: &str| strsim::jaro_winkler(&folded, &known.to_lowercase());
     let alike =
@@ -150,6 +156,7 @@ const UNITS: [&str; 4] = ["KiB", "MiB", "GiB", "TiB"];
 /// Formats bytes in the largest unit of which there is at least one, with one decimal.
 pub fn size(bytes: u64) -> String {
     const STEP: u64 = 1024;
+
     let powers = UNITS.iter().zip([STEP, STEP.pow(2), STEP.pow(3), STEP.pow(4)]);
     let largest = powers.rev().find(|(_, unit)| bytes >= *unit);
     largest.map_or_else(

@@ -105,6 +105,7 @@ impl Phrase {
                 rest = after;
             }
         }
+
         filled.text.to_mut().push_str(rest);
         filled
     }
@@ -232,6 +233,7 @@ pub(crate) const fn count_holes(template: &str) -> usize {
         }
         rest = after;
     }
+
     count
 }
 

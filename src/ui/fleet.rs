@@ -64,6 +64,7 @@ impl Fleet {
                     }
                 }
             }
+
             tokio::time::sleep(Duration::from_secs(2)).await;
         }
     }
@@ -76,6 +77,7 @@ impl Fleet {
             .call(self.api.list_metadata(&ListParams::default().limit(1)))
             .await
             .map_err(RemoteError::from)?;
+
         let lease = ControllerLease::find(&self.api.clone().into_client()).await;
         let rows = self.rows();
         let rows = rows.as_ref().map_err(String::clone)?;

@@ -53,6 +53,7 @@ pub(crate) async fn serve(listener: TcpListener, sources: Sources) -> io::Result
             None => std::future::pending().await,
         }
     };
+
     tokio::select! {
         served = axum::serve(listener, routes::router(sources)) => served,
         () = watch => Ok(()),

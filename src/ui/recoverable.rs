@@ -58,6 +58,7 @@ impl Commands<'_> {
         } else {
             format!("backup restore {store} ./restored")
         };
+
         json!({
             "diff": format!("etcd-warden backup diff {store} --from before:{index} {timeline}"),
             "undo": format!("etcd-warden backup undo {store} --from before:{index} --last-values {timeline}"),
@@ -87,6 +88,7 @@ impl Backups {
                 json!({"none": format!("{} has no backup with a WAL. etcd-warden backup list says more.", store.location())}),
             );
         };
+
         let steps = window.steps(start, end);
         let activity = self.0.lock().await.count(store, &histories, steps).await?;
         let columns = activity.steps.iter().map(|(step, (count, timeline))| {
@@ -98,6 +100,7 @@ impl Backups {
                 "commands": count.first.map(|index| commands.before(index, &flags)),
             })
         });
+
         let snapshots = histories
             .iter()
             .flat_map(|history| &history.timeline.fulls)

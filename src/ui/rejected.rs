@@ -48,6 +48,7 @@ impl Rejected {
         let found = Found { groups: Groups::new(ENTRIES_MAX), watched, skipped: 0, notes: Vec::new() };
         let (rejected, (sender, receiver)) = (Self(Arc::new(Mutex::new(found))), sync_channel(WAITING_MAX));
         let thread = |name: &str| std::thread::Builder::new().name(name.to_owned());
+
         for path in paths {
             let log = Log::open(path)?.follow();
             let (rejected, sender) = (rejected.clone(), sender.clone());
@@ -60,6 +61,7 @@ impl Rejected {
             };
             thread("audit-log").spawn(read)?;
         }
+
         let collector = rejected.clone();
         thread("rejections").spawn(move || collector.collect(&receiver))?;
         Ok(rejected)
@@ -81,6 +83,7 @@ impl Rejected {
             {
                 quiet_since = Instant::now();
             }
+
             let is_quiet = next.is_err() || quiet_since.elapsed() >= QUIET;
             let is_over = matches!(next, Err(RecvTimeoutError::Disconnected));
             match next {
@@ -88,9 +91,11 @@ impl Rejected {
                 Ok(Err(_)) => self.found().skipped += 1,
                 Err(_) => {}
             }
+
             while let Some(alone) = pairs.next_alone(is_quiet) {
                 self.add(&alone);
             }
+
             if is_over {
                 return;
             }
@@ -120,6 +125,7 @@ impl Rejected {
             json!({"id": group.first, "rank": [time.as_millisecond(), number], "times": group.times, "html": html})
         });
         let entries: Vec<_> = entries.collect();
+
         json!({
             "entries": entries, "count": found.groups.added(), "skipped": found.skipped, "notes": found.notes,
             "watched": found.watched,

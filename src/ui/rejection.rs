@@ -44,6 +44,7 @@ impl Rejection {
             Self::Whole(recorded) => describe(recorded),
             Self::Shortened { json, .. } => json.clone(),
         };
+
         if let Some(fields) = json.as_object_mut() {
             fields.insert("times".to_owned(), times.into());
         }
@@ -65,6 +66,7 @@ fn describe(recorded: &Recorded) -> Value {
     let violations = entry.violations.iter().take(VIOLATIONS_MAX).map(|it| {
         json!({"rule": short(&it.rule), "field": short(&it.field), "message": short(&it.message), "about": about_rule(&it.rule)})
     });
+
     json!({
         "time": entry.time.at.as_millisecond(), "decision": entry.decision.word(), "operation": short(&entry.operation()),
         "object": short(&entry.object()), "user": short(&entry.user.name), "dryRun": entry.dry_run,

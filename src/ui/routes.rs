@@ -59,6 +59,7 @@ async fn handle(State(sources): State<Arc<Sources>>, request: Request) -> Respon
             },
         },
     };
+
     for (name, value) in HEADERS {
         response.headers_mut().insert(name, HeaderValue::from_static(value));
     }
@@ -78,6 +79,7 @@ fn admit<'p>(
     if !["127.0.0.1", "localhost", "[::1]"].contains(&name) {
         return Err((StatusCode::MISDIRECTED_REQUEST, "open this page at 127.0.0.1 or localhost\n"));
     }
+
     let parts = path.strip_prefix('/').and_then(|path| path.split_once('/'));
     match parts.filter(|(given, _)| verify_slices_are_equal(given.as_bytes(), token.as_bytes()).is_ok()) {
         None => Err((
@@ -135,6 +137,7 @@ impl Sources {
                 json!({"none": "Its backups are in a directory of the nodes. Run etcd-warden ui --store there."}),
             );
         };
+
         let words =
             [&[named.name.clone(), "-n".to_owned(), named.namespace.clone()], self.cluster_flags.as_slice()]
                 .concat();
@@ -166,6 +169,7 @@ mod tests {
         for path in ["/", "//", "/t0ke/", "/t0ken", "/main.js", "/api/t0ken/"] {
             assert_eq!(status(&Method::GET, "localhost", path), Err(403));
         }
+
         assert_eq!(status(&Method::POST, "localhost", "/t0ken/"), Err(405));
     }
 }

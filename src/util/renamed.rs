@@ -81,6 +81,7 @@ impl<T: Serialize> WithFormerKeys<T> {
 /// Repeats the renamed metrics of an `OpenMetrics` text under their former names.
 pub(crate) fn with_former_metrics(text: &str) -> String {
     const END: &str = "# EOF\n";
+
     let mut all = text.strip_suffix(END).unwrap_or(text).to_owned();
     for (name, former) in METRICS {
         let help = format!("# HELP {name} ");
@@ -88,12 +89,14 @@ pub(crate) fn with_former_metrics(text: &str) -> String {
         if family.next().is_none() {
             continue;
         }
+
         all.extend(["# HELP ", former, " Deprecated: the former name of ", name, ".\n"]);
         for line in family.take_while(|line| !line.starts_with("# HELP ") && *line != END) {
             let line = line.replacen(name, former, 1);
             all += &LABELS.iter().fold(line, |line, (label, former)| line.replace(label, former));
         }
     }
+
     all + END
 }
 

@@ -67,6 +67,7 @@ async fn until_terminal_closes(hangup: Option<&mut Hangup>) {
         }
         tracing::info!("SIGHUP ignored: rotated audit logs and renewed certificates need no signal");
     }
+
     pending::<()>().await;
 }
 

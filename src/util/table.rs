@@ -17,14 +17,17 @@ pub(crate) fn aligned(rows: &[Vec<String>], widths: &[usize]) -> Vec<String> {
         // The empty cell keeps the padding of the one before it.
         table.add_row(cells.iter().map(|cell| shortened(cell, CELL_MAX)).chain([String::new()]));
     }
+
     let count = table.column_count();
     for (at, column) in table.column_iter_mut().enumerate().take(count.saturating_sub(1)) {
         let least = widths.get(at).and_then(|width| u16::try_from(width + 2).ok()).unwrap_or_default();
         column.set_padding((0, 2)).set_constraint(ColumnConstraint::LowerBoundary(Width::Fixed(least)));
     }
+
     if let Some(last) = table.column_iter_mut().last() {
         last.set_constraint(ColumnConstraint::Hidden);
     }
+
     let whole = |(start, row): (String, &Vec<String>)| {
         (start + row.last().map_or("", String::as_str)).trim_end().to_owned()
     };

@@ -29,6 +29,7 @@ pub(crate) fn parse_ago(text: &str, now: Timestamp) -> Option<Timestamp> {
     if text == "now" {
         return Some(now);
     }
+
     let span: Span = text.strip_suffix(" ago").unwrap_or(text).parse().ok()?;
     // A day has 24 hours, because UTC has no daylight saving time.
     let duration = span.to_duration(SpanRelativeTo::days_are_24_hours()).ok()?;
@@ -55,6 +56,7 @@ fn split(text: &str) -> Option<(Date, Option<Time>, Offset)> {
         }
         None => text.to_owned(),
     };
+
     let pieces = Pieces::parse(&iso).ok()?;
     let offset = match pieces.to_numeric_offset() {
         Some(offset) => offset,

@@ -94,6 +94,7 @@ impl<'de> Visitor<'de> for Without {
                 Some((_, None)) => drop(object.next_value::<IgnoredAny>()?),
             }
         }
+
         fields.sort_by(|(one, _), (other, _)| one.cmp(other));
         fields.dedup_by(|later, kept| {
             let is_duplicate = later.0 == kept.0;

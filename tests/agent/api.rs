@@ -148,6 +148,7 @@ impl Store {
         if count == 0 || self.requests % count != which {
             return Fate::Answered;
         }
+
         if (self.requests / count).is_multiple_of(2) { Fate::Rejected } else { Fate::Unanswered }
     }
 }
@@ -175,6 +176,7 @@ fn typed(plural: &str, object: &Value) -> Value {
         "secrets" => ("v1", "Secret"),
         _ => ("v1", "ConfigMap"),
     };
+
     let mut object = object.clone();
     object["apiVersion"] = group.into();
     object["kind"] = kind.into();
@@ -186,6 +188,7 @@ async fn read(State(api): State<Api>, Path((_, plural, name)): Name) -> Answer {
     if !matches!(store.fate(), Fate::Answered) {
         return status(StatusCode::INTERNAL_SERVER_ERROR);
     }
+
     match store.objects.get(&(plural.clone(), name)) {
         Some(object) => answer(StatusCode::OK, &typed(&plural, object)),
         None => status(StatusCode::NOT_FOUND),
@@ -198,25 +201,30 @@ async fn patch(State(api): State<Api>, Path((_, plural, name)): Name, body: Byte
     if matches!(fate, Fate::Rejected) {
         return status(StatusCode::INTERNAL_SERVER_ERROR);
     }
+
     let patch: Value = serde_json::from_slice(&body).unwrap();
     let version = (store.version + 1).to_string();
     let Some(object) = store.objects.get_mut(&(plural.clone(), name.clone())) else {
         return status(StatusCode::NOT_FOUND);
     };
+
     for checked in ["uid", "resourceVersion"] {
         let wanted = &patch["metadata"][checked];
         if !wanted.is_null() && *wanted != object["metadata"][checked] {
             return status(StatusCode::CONFLICT);
         }
     }
+
     json_patch::merge(object, &patch);
     object["metadata"]["resourceVersion"] = version.into();
     let written = typed(&plural, object);
     store.version += 1;
     store.writes += 1;
+
     if let Some(report) = patch["metadata"]["annotations"][MEMBER_REPORT].as_str() {
         store.written.push((name, report.to_owned()));
     }
+
     if matches!(fate, Fate::Unanswered) {
         return status(StatusCode::INTERNAL_SERVER_ERROR);
     }

@@ -39,6 +39,7 @@ impl Authority {
         if is_expired {
             params.not_after = date_time_ymd(2026, 1, 1);
         }
+
         params.extended_key_usages =
             vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
         let key = KeyPair::generate().unwrap();

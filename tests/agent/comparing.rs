@@ -108,18 +108,22 @@ async fn join_under_compaction(source: &str, image: &str) {
     let gateway = shop.source_gateway(1);
     let compactor = std::thread::spawn(move || keep_compacting(gateway, &stopped));
     (0..2).for_each(|ordinal| shop.start(ordinal));
+
     for ordinal in 0..2 {
         shop.until_voter(ordinal).await;
         assert_eq!(shop.comparison(ordinal)["verdict"], "equal");
     }
+
     assert_eq!(shop.compare(0, "before the source leaves").await["verdict"], "equal");
     let logs = [0, 1].map(|ordinal| fs::read_to_string(shop.log(ordinal)).unwrap()).concat();
     assert_eq!(logs.lines().find(|line| line.contains("verdict=Different")), None);
+
     drop(running);
     let compactions = compactor.join().unwrap();
     let acknowledged = writer.lost_nothing(&shop, &shop.client_url(0)).writes;
     assert!(compactions > 1);
     assert!(logs.contains("verdict=Equal"));
+
     println!(
         "{image} joined {source}: {acknowledged} writes, {compactions} compactions, {} retries",
         logs.matches("verdict=Undecided").count()

@@ -28,6 +28,7 @@ impl Disk {
         let mut command = Command::new("setpriv");
         command.args(["--pdeathsig", "KILL", "--", "unshare", "--mount", "sh", "-c", script, "sh"]);
         command.arg(path).arg(MEGABYTES.to_string());
+
         let mut holder = command.stdin(Stdio::null()).stdout(Stdio::piped()).spawn().unwrap();
         let mut line = String::new();
         BufReader::new(holder.stdout.take().unwrap()).read_line(&mut line).unwrap();

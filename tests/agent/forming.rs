@@ -17,6 +17,7 @@ async fn one_member_forms_a_cluster_and_serves_with_each_minor() {
         let cluster = shop.form().await;
         let report = shop.report(0).unwrap();
         assert_eq!((report.used_permit.as_deref(), report.cluster), (Some("uid-1/1"), Some(cluster)));
+
         // The report that accepts the permit must have no reason to wait.
         let taking =
             shop.api.reports("main-0").into_iter().find(|report| report.used_permit.is_some()).unwrap();
@@ -50,11 +51,13 @@ async fn late_bootstrap_permit_leads_to_the_same_cluster() {
         let mut shop = Shop::open(3, &binary).await;
         (0..3).for_each(|ordinal| shop.start(ordinal));
         shop.until_empty().await;
+
         let permit = shop.give_word_to(0, 1);
         shop.until(0, "began", |report| matches!(report.volume, Volume::Data { .. })).await;
         shop.give_word_to(1, 1);
         shop.until_voter(1).await;
         shop.give_word_to(2, 1);
+
         for ordinal in 0..3 {
             let report = shop.until_voter(ordinal).await;
             assert_eq!(report.cluster, permit.cluster());
@@ -75,6 +78,7 @@ async fn a_member_restarts_before_the_cluster_has_agreed_on_a_version() {
     shop.until_empty().await;
     (0..2).for_each(|ordinal| drop(shop.give_word_to(ordinal, 1)));
     shop.until_voter(0).await;
+
     let before = shop.until_voter(1).await.id;
     shop.end(1, Signal::KILL);
     shop.start(1);
@@ -91,6 +95,7 @@ async fn agent_without_bootstrap_permit_waits() {
         report.waiting.as_ref().is_some_and(|waiting| waiting.why == WaitReason::AwaitingBootstrap)
     };
     shop.until(0, "waited for the word", waits).await;
+
     assert!(shop.probe(0, "/livez").await.unwrap().starts_with("HTTP/1.1 200"));
     assert!(shop.probe(0, "/readyz").await.unwrap().starts_with("HTTP/1.1 503"));
     assert!(!shop.volume(0).join("new.etcd").exists());
@@ -104,10 +109,12 @@ async fn used_bootstrap_permit_is_not_used_again() {
     shop.form().await;
     let permit = shop.api.annotation("main-0", BOOTSTRAP_PERMIT).unwrap();
     shop.end(0, Signal::KILL);
+
     // A new pod with an empty volume gets the same permit. Only the record of the cluster shows that it was used.
     shop.empty_volume(0);
     shop.start(0);
     shop.api.annotate("main-0", BOOTSTRAP_PERMIT, &permit);
+
     let report = shop.until(0, "waited", |report| report.waiting.is_some()).await;
     assert_eq!(report.volume, Volume::Empty);
     assert_eq!(report.waiting.unwrap().why, WaitReason::DataLost);
@@ -126,6 +133,7 @@ async fn a_cluster_forms_whichever_requests_fail() {
         (0..3).for_each(|ordinal| shop.start(ordinal));
         shop.until_empty().await;
         shop.api.fail_one_of(failing, seed);
+
         let permit = shop.give_word_to(0, 1);
         let until = Instant::now() + Duration::from_secs(4);
         while Instant::now() < until {
@@ -133,6 +141,7 @@ async fn a_cluster_forms_whichever_requests_fail() {
             (1..3).for_each(|ordinal| drop(shop.give_word_to(ordinal, 1)));
             tokio::time::sleep(Duration::from_millis(500)).await;
         }
+
         shop.api.fail_one_of(0, 0);
         for ordinal in 0..3 {
             let report = shop.until_voter(ordinal).await;

@@ -22,6 +22,7 @@ async fn members_stay_ready_when_authentication_is_enabled() {
         shop.etcdctl(&url, &["user", "add", "root:pass"]);
         shop.etcdctl(&url, &["user", "grant-role", "root", "root"]);
         shop.etcdctl(&url, &["auth", "enable"]);
+
         let writes = shop.api.writes();
         // Longer than two probes, and than the time between two checks of a settled member.
         tokio::time::sleep(std::time::Duration::from_secs(12)).await;
@@ -30,10 +31,12 @@ async fn members_stay_ready_when_authentication_is_enabled() {
             let report = shop.until_voter(ordinal).await;
             assert_eq!(report.members.len(), 3, "{minor}: {report:?}");
         }
+
         assert!(shop.api.writes() <= writes + 3, "nothing has changed");
         // Without a quorum, etcd's demand for a user proves nothing.
         (1..3).for_each(|ordinal| shop.end(ordinal, Signal::KILL));
         shop.until_waiting(0, WaitReason::Unhealthy, &["no quorum"]).await;
+
         assert!(!is_ready(&shop, 0).await, "{minor}");
         (1..3).for_each(|ordinal| shop.start(ordinal));
         for ordinal in 0..3 {
@@ -50,6 +53,7 @@ async fn a_full_database_is_reported() {
     shop.config.etcd.quota_bytes = 1 << 20;
     shop.render();
     shop.form().await;
+
     let (url, value) = (shop.client_url(0), "x".repeat(100_000));
     until("was full", || {
         !shop
@@ -57,6 +61,7 @@ async fn a_full_database_is_reported() {
             .status
             .success()
     });
+
     let report = shop.until(0, "reported the alarm", |report| !report.alarms.is_empty()).await;
     assert_eq!((report.alarms[0].kind.as_str(), Some(report.alarms[0].member)), ("NOSPACE", report.id));
     assert!(is_ready(&shop, 0).await, "reads are answered");

@@ -19,6 +19,7 @@ async fn replace_a_disk_while_a_follower_lags(minor: &str) {
     shop.connect(0).await;
     shop.form().await;
     shop.network.delay_raft(Node::Member(0), Duration::from_millis(700));
+
     // A Service leads to any member. If it led to the one that lags behind, the agent would wait.
     shop.service = Some(shop.address(1));
     for _ in 0..2 {
@@ -26,6 +27,7 @@ async fn replace_a_disk_while_a_follower_lags(minor: &str) {
         shop.end(2, Signal::KILL);
         shop.empty_volume(2);
         shop.start(2);
+
         assert_ne!(shop.until_voter(2).await.id, before);
         let all = ["main-0", "main-1", "main-2"].map(str::to_owned).to_vec();
         assert_eq!(shop.members(&shop.client_url(1)), (all, Vec::new()));
@@ -64,6 +66,7 @@ async fn a_cluster_at_the_own_service_is_not_joined_without_a_source() {
     shop.until_waiting(0, WaitReason::SourceMismatch, &["main-client", "not joined"]).await;
     shop.give_word_to(0, 1);
     shop.until_waiting(0, WaitReason::SourceMismatch, &["main-client", "not joined"]).await;
+
     assert_eq!(shop.members(&shop.source_url(1)), (vec!["source-1".to_owned()], Vec::new()));
     shop.service = None;
     shop.names_have_changed();
@@ -82,10 +85,12 @@ async fn a_namesake_in_another_kubernetes_cluster_loses_nothing() {
     second.config.source = first.config.source.clone();
     second.render();
     first.start(0);
+
     let joined = first.until_voter(0).await;
     second.start(0);
     let words = ["main-0", "another Kubernetes cluster", "create it under another name"];
     second.until_waiting(0, WaitReason::Collision, &words).await;
+
     let (voters, learners) = first.members(&first.source_url(1));
     assert_eq!((voters.len(), learners.len()), (4, 0), "{voters:?} {learners:?}");
     assert_eq!(first.until_voter(0).await.id, joined.id);
@@ -107,9 +112,11 @@ async fn lost_disk_during_another_join_blocks_neither_member() {
     shop.empty_volume(1);
     shop.start(3);
     shop.start(1);
+
     for ordinal in [3, 1] {
         shop.until_voter(ordinal).await;
     }
+
     let all = ["main-0", "main-1", "main-2", "main-3"].map(str::to_owned).to_vec();
     assert_eq!(shop.members(&shop.client_url(0)), (all, Vec::new()));
 }
@@ -133,10 +140,12 @@ async fn at_the_address_of_a_source(traits: Traits) {
     let mut shop = Shop::open(3, &binary).await;
     shop.source(1, &binary).await;
     (0..3).for_each(|ordinal| shop.start(ordinal));
+
     let mut cluster = None;
     for ordinal in 0..3 {
         cluster = shop.until_voter(ordinal).await.cluster;
     }
+
     let formed = ClusterRecord { cluster: cluster.unwrap() };
     shop.api.put_map("main-cluster", &formed.data());
     let id = shop.source_id(1);
@@ -147,13 +156,16 @@ async fn at_the_address_of_a_source(traits: Traits) {
     fs::remove_dir_all(shop.directory().join(Shop::source_name(1))).unwrap();
     shop.start_source(1, 1, &binary, traits);
     shop.until_source_answers().await;
+
     let before = shop.report(2).unwrap().id;
     shop.end(2, Signal::KILL);
     shop.empty_volume(2);
     shop.start(2);
+
     let after = shop.until_voter(2).await;
     assert_eq!(after.cluster, cluster);
     assert_ne!(after.id, before);
+
     let list = |url: &str| shop.etcdctl(url, &["member", "list"]).lines().count();
     assert_eq!([0, 2].map(|ordinal| list(&shop.client_url(ordinal))), [3, 3], "it is with the others");
     assert_eq!(list(&shop.source_url(1)), 1, "it is alone");
@@ -169,16 +181,20 @@ async fn a_joined_etcd_that_is_created_again_comes_back_with_its_source() {
     shop.source(3, &binary).await;
     let writer = Writer::to_source(&shop, 3);
     (0..3).for_each(|ordinal| shop.start(ordinal));
+
     for ordinal in 0..3 {
         shop.until_voter(ordinal).await;
     }
+
     let ids: Vec<_> = (0..3).map(|ordinal| shop.report(ordinal).unwrap().id).collect();
     (0..3).for_each(|ordinal| shop.end(ordinal, Signal::KILL));
     (1..=3).for_each(|number| shop.stop_source(number));
     shop.create_again();
+
     for number in 1..=3 {
         shop.start_source(number, 3, &binary, Traits::default());
     }
+
     (0..3).for_each(|ordinal| shop.start(ordinal));
     for (ordinal, id) in (0..).zip(ids) {
         assert_eq!(shop.until_voter(ordinal).await.id, id);

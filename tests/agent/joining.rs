@@ -15,15 +15,18 @@ async fn three_join_three(old: &Path, new: &Path) {
     for ordinal in 0..3 {
         shop.start(ordinal);
     }
+
     let mut clusters = Vec::new();
     for ordinal in 0..3 {
         clusters.extend(shop.until_voter(ordinal).await.cluster);
     }
+
     assert!(clusters.iter().all(|cluster| *cluster == clusters[0]), "{clusters:?}");
     assert_eq!(clusters.len(), 3, "{clusters:?}");
     let all = ["main-0", "main-1", "main-2", "source-1", "source-2", "source-3"];
     let (voters, learners) = shop.members(&shop.client_url(0));
     assert_eq!((voters, learners), (all.map(str::to_owned).to_vec(), Vec::new()));
+
     let value = shop.etcdctl(&shop.client_url(2), &["get", "before", "--print-value-only"]);
     assert_eq!(value.trim(), "the join");
     writer.lost_nothing(&shop, &shop.client_url(1));
@@ -62,6 +65,7 @@ async fn more_targets_than_sources_join_one_source() {
     shop.start(1);
     shop.until_voter(0).await;
     shop.until_voter(1).await;
+
     assert_eq!(shop.members(&shop.source_url(1)).0, ["main-0", "main-1", "source-1"]);
     writer.lost_nothing(&shop, &shop.client_url(1));
 }
@@ -74,9 +78,11 @@ async fn source_unreachable_at_first_start_then_reachable() {
     shop.config.source = Some(shop.source_spec(1));
     shop.render();
     shop.start(0);
+
     let endpoint = shop.source_url(1);
     shop.until_waiting(0, WaitReason::Unreachable, &[&endpoint]).await;
     assert!(!shop.volume(0).join("new.etcd").exists());
+
     shop.source(1, &binary).await;
     shop.until_voter(0).await;
     assert_eq!(shop.members(&endpoint).0, ["main-0", "source-1"]);
@@ -88,15 +94,18 @@ async fn a_source_whose_client_urls_are_private_is_joined() {
     let binary = etcd("3.6");
     let mut shop = Shop::open(1, &binary).await;
     shop.odd_source(3, &binary, Traits { private_clients: true, ..Traits::default() }).await;
+
     // The target only knows one endpoint, such as a load balancer.
     shop.config.source.as_mut().unwrap().client_endpoints.truncate(1);
     shop.render();
     shop.start(0);
     shop.until_voter(0).await;
+
     let text = std::fs::read_to_string(shop.log(0)).unwrap();
     let named = text.lines().find(|line| line.contains("not seen at their client URLs")).unwrap();
     assert!(named.contains("source-2"), "{named}");
     assert!(named.contains("source-3"), "{named}");
+
     let (voters, _) = shop.members(&shop.client_url(0));
     assert_eq!(voters, ["main-0", "source-1", "source-2", "source-3"]);
 }
@@ -109,6 +118,7 @@ async fn scaling_out_is_a_join_against_oneself() {
     let cluster = shop.form().await;
     shop.config.replicas = 3;
     shop.render();
+
     for ordinal in 1..3 {
         shop.start(ordinal);
     }
@@ -127,26 +137,31 @@ async fn two_targets_join_one_source_at_the_same_time() {
     "uid-2".clone_into(&mut spare.config.owner.uid);
     (shop.more_hosts, spare.more_hosts) = (spare.names(false), shop.names(false));
     shop.source(1, &binary).await;
+
     // The controller lists the members of other Etcds that have joined the same source.
     let members = |shop: &Shop| {
         (0..2)
             .map(|ordinal| (shop.config.member(ordinal), shop.config.peer_urls(ordinal)))
             .collect::<Vec<_>>()
     };
+
     let (ours, theirs) = (members(&shop), members(&spare));
     spare.config.source = shop.config.source.clone();
     spare.config.source.as_mut().unwrap().members.extend(ours);
     shop.config.source.as_mut().unwrap().members.extend(theirs);
+
     let writer = Writer::to_source(&shop, 1);
     for target in [&mut shop, &mut spare] {
         target.render();
         target.start(0);
         target.start(1);
     }
+
     for target in [&shop, &spare] {
         target.until_voter(0).await;
         target.until_voter(1).await;
     }
+
     let (voters, learners) = shop.members(&shop.source_url(1));
     assert_eq!(voters, ["main-0", "main-1", "source-1", "spare-0", "spare-1"]);
     assert!(learners.is_empty());
@@ -165,11 +180,13 @@ async fn etcds_of_one_name_join_one_source_with_a_prefix() {
     shop.start(0);
     shop.until_voter(0).await;
     other.config.source = shop.config.source.clone();
+
     let listed = &mut other.config.source.as_mut().unwrap().members;
     listed.insert(shop.config.member(0), shop.config.peer_urls(0));
     other.render();
     other.start(0);
     other.until_waiting(0, WaitReason::Collision, &["main-0.main-peer.shop.svc", "memberNamePrefix"]).await;
+
     assert_eq!(shop.members(&shop.source_url(1)).0, ["main-0", "source-1"]);
     other.config.owner.member_name_prefix = Some("other".to_owned());
     other.render();

@@ -39,6 +39,7 @@ impl Lasting {
             std::thread::sleep(std::time::Duration::from_millis(700));
             clients.take_each().iter().all(|notes| notes.answered > 0)
         });
+
         assert!(is_served, "the clients never connected");
         clients
     }
@@ -73,6 +74,7 @@ impl Lasting {
             all.pause = all.pause.max(notes.pause);
             all.elections = all.elections.max(notes.elections);
         }
+
         all
     }
 }

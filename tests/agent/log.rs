@@ -23,10 +23,12 @@ exec sleep 300
 async fn unread_log_stops_neither_agent_nor_etcd() {
     let directory = tempfile::tempdir().unwrap();
     let (all_read, etcd) = (directory.path().join("said-all"), directory.path().join("etcd"));
+
     // Another process writes the script: the kernel doesn't execute a file that a child of this process may still have
     // open.
     let writer = ["-c", "printf %s \"$2\" >\"$1\" && chmod 755 \"$1\"", "sh"];
     assert!(Command::new("sh").args(writer).arg(&etcd).arg(TALKATIVE).status().unwrap().success());
+
     let (log, _reader) = full_pipe(directory.path());
     let shop = Shop::open(1, directory.path()).await;
     shop.api.put_pod("main-0", "pod-uid");
@@ -37,6 +39,7 @@ async fn unread_log_stops_neither_agent_nor_etcd() {
     command.args(["--listen", &shop.address(0).to_string()]);
     command.env("PATH", format!("{}:/usr/bin:/bin", directory.path().display())).env("SAID_ALL", &all_read);
     command.env("POD_NAME", "main-0").env("POD_NAMESPACE", "shop").env("POD_UID", "pod-uid");
+
     let mut agent = command.stdin(Stdio::null()).stderr(log).spawn().unwrap();
     shop.give_word(1).await;
     until("etcd has said all that it has to say", || all_read.exists());

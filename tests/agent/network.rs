@@ -85,6 +85,7 @@ impl Shop {
         let nodes: Vec<Node> = members.chain((1..=sources).map(Node::Source)).collect();
         let ports = [self.config.endpoints.peer_port, self.config.endpoints.client_port];
         let pairs = nodes.iter().flat_map(|from| nodes.iter().map(|to| (*from, *to)));
+
         let pairs: Vec<(Node, Node)> = pairs.filter(|(from, to)| from != to).collect();
         for (number, (from, to)) in (0..).zip(pairs) {
             let (address, line) = (self.line_address(number), watch::Sender::default());
@@ -116,11 +117,13 @@ async fn pass(client: TcpStream, to: SocketAddr, mut line: watch::Receiver<Line>
     let server = TcpStream::connect(to).await?;
     client.set_nodelay(true)?;
     server.set_nodelay(true)?;
+
     let (mut from_client, to_client) = client.into_split();
     let (from_server, mut to_server) = server.into_split();
     let mut request = vec![0; 4096];
     let length = from_client.read(&mut request).await?;
     to_server.write_all(&request[..length]).await?;
+
     // A member requests the messages that are for it, and receives them as the response.
     let has_raft = request[..length].starts_with(b"GET /raft/stream");
     let both = async {
@@ -129,6 +132,7 @@ async fn pass(client: TcpStream, to: SocketAddr, mut line: watch::Receiver<Line>
             forward(from_server, to_client, line.clone(), has_raft)
         )
     };
+
     let mut watched = line.clone();
     tokio::select! {
         _ = both => {}
@@ -157,12 +161,14 @@ async fn forward(
             if let Some(rate) = line.bytes_per_second {
                 tokio::time::sleep(Duration::from_secs(length as u64) / rate).await;
             }
+
             let delay = if has_raft { line.delay + line.raft_delay } else { line.delay };
             if later.send((Instant::now() + delay, buffer[..length].to_vec())).is_err() {
                 break;
             }
         }
     };
+
     let write = async move {
         while let Some((at, bytes)) = due.recv().await {
             tokio::time::sleep_until(at.into()).await;

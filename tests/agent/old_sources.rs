@@ -37,6 +37,7 @@ fn import(shop: &Shop, number: u8, flags: &[&str]) -> String {
     let patch = format!("{{spec: {{etcd: {{bootstrapWithExistingCluster: {source}}}}}}}");
     let mut command = Command::new(env!("CARGO_BIN_EXE_etcd-warden"));
     command.env_clear().args(["import", "main", "--endpoints", &shop.source_url(number), "--patch", &patch]);
+
     let output = command.args(flags).output().unwrap();
     assert!(output.status.success(), "{output:?}");
     String::from_utf8(output.stdout).unwrap()
@@ -49,10 +50,12 @@ async fn import_leaves_a_half_upgraded_cluster_running() {
     shop.stop_source(1);
     shop.start_source(1, 3, &etcd("3.5"), Traits::default());
     shop.until_source_answers().await;
+
     for number in [1, 2] {
         assert!(!import(&shop, number, &[]).contains("authSecretRef"));
         assert_every_source_member_writes(&shop);
     }
+
     enable_authentication(&shop);
     for number in [1, 2] {
         assert!(import(&shop, number, &[AS_ROOT]).contains("authSecretRef"));

@@ -59,6 +59,7 @@ async fn endpoints_of_another_cluster_are_named_and_not_joined() {
     shop.config.source.as_mut().unwrap().members = meant;
     shop.render();
     shop.start(0);
+
     let words = ["lead to another cluster", "source-1 (", "source-2 (", "correct clientEndpoints"];
     shop.until_waiting(0, WaitReason::SourceMismatch, &words).await;
     nothing_happened(&shop, 1);
@@ -72,6 +73,7 @@ async fn peer_url_as_client_endpoint_is_named() {
     shop.config.source.as_mut().unwrap().client_endpoints = vec![url.clone()];
     shop.render();
     shop.start(0);
+
     let mistake = format!("{url} is the peer URL of source-1");
     let text = shop.until_waiting(0, WaitReason::Unreachable, &[&mistake, "2379"]).await;
     assert!(text.starts_with(&format!("waits for {url}: ")), "{text}");
@@ -87,6 +89,7 @@ async fn an_unhealthy_voter_is_named_and_waited_for() {
     let writer = Writer::to_source(&shop, 2);
     shop.stop_source(3);
     shop.start(0);
+
     let words = ["2 of 3", "source-3", &shop.source_url(3), "refused"];
     shop.until_waiting(0, WaitReason::Unhealthy, &words).await;
     nothing_happened(&shop, 3);
@@ -112,6 +115,7 @@ async fn stale_learner_of_another_owner_is_named_and_kept() {
     let mut shop = with_source(1).await;
     let source = shop.source_url(1);
     let stale = ["member", "add", "stale", "--learner", "--peer-urls", "http://192.0.2.1:2380"];
+
     // etcd rejects this during the first seconds of a source.
     until("took the learner", || shop.try_etcdctl(&source, &stale).status.success());
     shop.start(0);
@@ -143,6 +147,7 @@ async fn a_foreign_data_volume_stops_a_join_until_it_is_taken_away() {
     let mut other = Shop::open(1, &binary).await;
     let foreign = other.form().await;
     other.end(0, rustix::process::Signal::TERM);
+
     let mut shop = with_source(1).await;
     super::files::copy(&other.volume(0).join("new.etcd"), &shop.volume(0).join("new.etcd"));
     shop.start(0);
@@ -157,8 +162,10 @@ async fn a_foreign_data_volume_stops_a_join_until_it_is_taken_away() {
 #[ignore = "needs root and etcd: tests/run agent"]
 async fn a_volume_that_only_root_may_write_is_named_with_the_remedy() {
     use std::os::unix::fs::PermissionsExt as _;
+
     let mut shop = with_source(1).await;
     shop.user = Some(65532);
+
     // The test's directory contains the volume, and only root can enter it.
     std::fs::set_permissions(shop.directory(), std::fs::Permissions::from_mode(0o755)).unwrap();
     shop.start(0);
@@ -175,6 +182,7 @@ async fn unreachable_learner_is_removed_and_joins_again() {
     shop.hosts_of_source();
     let writer = Writer::to_source(&shop, 1);
     shop.start(0);
+
     let taken_out = |report: &Report| {
         let waiting = report.waiting.as_ref();
         waiting.is_some_and(|waiting| waiting.message.contains("it took itself out as member"))
@@ -182,6 +190,7 @@ async fn unreachable_learner_is_removed_and_joins_again() {
     let report = shop.until(0, "took itself out", taken_out).await;
     let message = report.waiting.unwrap().message;
     assert!(message.contains("no connection to its peer URL comes from source-1"), "{message}");
+
     shop.hidden = false;
     shop.hosts_of_source();
     let after = shop.until_voter(0).await;
@@ -197,6 +206,7 @@ async fn a_learner_whose_data_is_damaged_is_copied_again() {
     shop.hidden = true;
     shop.hosts_of_source();
     shop.start(0);
+
     let before = shop.until(0, "was started", |report| matches!(report.volume, Volume::Data { .. })).await;
     let database = shop.volume(0).join("new.etcd/member/snap/db");
     until("had a database", || database.exists());
@@ -205,6 +215,7 @@ async fn a_learner_whose_data_is_damaged_is_copied_again() {
     shop.hidden = false;
     shop.hosts_of_source();
     shop.start(0);
+
     let after = shop.until_voter(0).await;
     assert_ne!(after.id, before.id);
     assert!(shop.volume(0).join("new.etcd.aside").exists());

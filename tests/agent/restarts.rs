@@ -13,16 +13,19 @@ async fn a_restart_keeps_the_id_and_needs_no_api_server() {
     let mut shop = Shop::open(1, &binary).await;
     shop.form().await;
     shop.etcdctl(&shop.client_url(0), &["put", "k", "kept"]);
+
     let before = shop.report(0).unwrap();
     shop.end(0, Signal::TERM);
     shop.api.set_away(true);
     shop.start(0);
+
     let read = || shop.etcdctl(&shop.client_url(0), &["get", "k", "--print-value-only"]);
     let deadline = std::time::Instant::now() + super::shop::SOON;
     while !shop.probe(0, "/readyz").await.is_some_and(|answer| answer.starts_with("HTTP/1.1 200")) {
         assert!(std::time::Instant::now() < deadline, "never ready");
         tokio::time::sleep(std::time::Duration::from_millis(100)).await;
     }
+
     assert_eq!(read().trim(), "kept");
     shop.api.set_away(false);
     let after = shop.until_voter(0).await;
@@ -51,10 +54,12 @@ async fn a_lost_disk_of_one_of_three_is_replaced_by_a_new_member() {
     let mut shop = Shop::open(3, &binary).await;
     let cluster = shop.form().await;
     shop.etcdctl(&shop.client_url(0), &["put", "k", "kept"]);
+
     let before = shop.report(2).unwrap().id;
     shop.end(2, Signal::KILL);
     shop.empty_volume(2);
     shop.start(2);
+
     let after = shop.until_voter(2).await;
     assert_eq!(after.cluster, Some(cluster));
     assert_ne!(after.id, before);
@@ -73,14 +78,17 @@ async fn two_lost_disks_of_five_are_both_replaced() {
             shop.end(ordinal, Signal::KILL);
             shop.empty_volume(ordinal);
         }
+
         for ordinal in [3, 4] {
             shop.start(ordinal);
         }
+
         for ordinal in [3, 4] {
             assert_eq!(shop.until_voter(ordinal).await.cluster, Some(cluster));
             let value = shop.etcdctl(&shop.client_url(ordinal), &["get", "k", "--print-value-only"]);
             assert_eq!(value.trim(), "kept");
         }
+
         let all = (0..5).map(|ordinal| format!("main-{ordinal}")).collect();
         assert_eq!(shop.members(&shop.client_url(0)), (all, Vec::new()));
     }
@@ -96,9 +104,11 @@ async fn a_member_leaves_on_request_and_joins_again_only_when_it_is_wanted() {
     shop.config.remaining = Some(1);
     shop.render();
     shop.api.annotate("main-1", REMOVAL_REQUEST, &encode(&RemovalRequest { member }));
+
     let left = shop.until(1, "left", |report| report.left).await;
     assert_eq!(left.waiting.map(|waiting| waiting.why), Some(WaitReason::Removed));
     assert_eq!(shop.members(&shop.client_url(0)).0, ["main-0", "main-2"]);
+
     shop.config.remaining = None;
     shop.render();
     assert_ne!(shop.until_voter(1).await.id, Some(member));
@@ -110,12 +120,14 @@ async fn nothing_is_written_while_nothing_changes() {
     let binary = etcd("3.6");
     let mut shop = Shop::open(1, &binary).await;
     shop.form().await;
+
     // The first measurement of CPU takes two samples, and is a change.
     let deadline = tokio::time::Instant::now() + std::time::Duration::from_mins(2);
     while shop.usage(0).cpu_millicores == 0 {
         assert!(tokio::time::Instant::now() < deadline, "no usage is reported");
         tokio::time::sleep(std::time::Duration::from_millis(200)).await;
     }
+
     let before = shop.api.writes();
     // Longer than the time between two checks of a settled member.
     tokio::time::sleep(std::time::Duration::from_secs(25)).await;
@@ -129,6 +141,7 @@ async fn image_older_than_the_cluster_waits_without_a_record() {
     let mut shop = Shop::open(3, &new).await;
     shop.form().await;
     shop.until_agreed("3.6").await;
+
     let before = shop.report(2).unwrap().id;
     shop.end(2, Signal::TERM);
     std::fs::remove_file(shop.volume(2).join("etcd-warden.json")).unwrap();
@@ -153,10 +166,12 @@ async fn a_voter_that_is_down_is_listed_as_unhealthy_by_the_others() {
     let mut shop = Shop::open(1, &binary).await;
     shop.source(3, &binary).await;
     shop.start(0);
+
     let unhealthy = |report: &etcd_warden::member::Report| {
         let unhealthy = report.members.iter().filter(|member| member.unhealthy);
         unhealthy.map(|member| member.name.clone()).collect::<Vec<_>>()
     };
+
     assert!(unhealthy(&shop.until_voter(0).await).is_empty());
     shop.stop_source(2);
     shop.until(0, "listed it as unhealthy", |report| unhealthy(report) == ["source-2"]).await;

@@ -21,11 +21,13 @@ fn back_up(shop: &Shop, store: &Path) {
         .stderr(Stdio::null())
         .spawn()
         .unwrap();
+
     let deadline = Instant::now() + SOON;
     while fs::read_dir(store.join("v2")).is_err() {
         assert!(Instant::now() < deadline, "there is no full snapshot");
         std::thread::yield_now();
     }
+
     // It uploads the rest before it ends.
     kill_process(Pid::from_child(&backup), Signal::TERM).unwrap();
     assert!(backup.wait().unwrap().success());
@@ -80,15 +82,18 @@ async fn an_interrupted_recovery_begins_again() {
         shop.etcdctl(&shop.client_url(0), &["put", "order", "42"]);
         back_up(&shop, store.path());
     }
+
     let mut shop = Shop::open(1, &binary).await;
     shop.start(0);
     shop.until_empty().await;
     let permit = shop.give_word_to_restore(1, store.path(), "latest");
+
     let mut random = fastrand::Rng::with_seed(crate::seed::seed());
     for _ in 0..8 {
         tokio::time::sleep(Duration::from_millis(random.u64(0..1000))).await;
         shop.restart_container(0);
     }
+
     let report = shop.until_voter(0).await;
     assert_eq!(report.cluster, permit.cluster());
     assert!(shop.etcdctl(&shop.client_url(0), &["get", "order"]).contains("42"));

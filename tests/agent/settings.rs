@@ -20,10 +20,12 @@ async fn start(minor: &str, mut file: Map<String, Value>) -> Result<(), String> 
         "name": "a", "initial-cluster": format!("a={peers}"), "listen-peer-urls": peers, "initial-advertise-peer-urls": peers,
         "listen-client-urls": clients, "advertise-client-urls": clients,
     });
+
     file.extend(own.as_object().unwrap().clone());
     std::fs::write(folder.path().join("file"), json!(file).to_string()).unwrap();
     let mut command = tokio::process::Command::new(etcd(minor).join("etcd"));
     command.env_clear().current_dir(folder.path()).arg("--config-file=file").stderr(Stdio::piped());
+
     let mut child = command.kill_on_drop(true).spawn().unwrap();
     let (mut lines, mut output) = (BufReader::new(child.stderr.take().unwrap()).lines(), String::new());
     while let Some(line) = lines.next_line().await.unwrap() {
@@ -32,6 +34,7 @@ async fn start(minor: &str, mut file: Map<String, Value>) -> Result<(), String> 
         }
         output += &line;
     }
+
     Err(output)
 }
 
@@ -43,6 +46,7 @@ async fn etcd_reads_each_setting_and_starts_with_its_extremes() {
         for (setting, _, values) in known() {
             let alone = entries(&[(setting.to_owned(), values[1].clone())].into(), minor);
             let key = alone.as_ref().map_or(setting, |alone| alone.keys().next().unwrap());
+
             // etcd ignores a key that it doesn't know, and exits if one that it knows has the wrong type.
             let started = start(name, [(key.to_owned(), json!([{}]))].into_iter().collect()).await;
             assert_eq!(
@@ -50,10 +54,12 @@ async fn etcd_reads_each_setting_and_starts_with_its_extremes() {
                 alone.is_ok(),
                 "{name} {key}: {started:?}"
             );
+
             for (all, value) in extremes.iter_mut().zip(values).filter(|_| alone.is_ok()) {
                 all.insert(setting.to_owned(), value);
             }
         }
+
         // It would hide that etcd serves, and the two contradict each other.
         extremes[1].retain(|setting, _| !["log-level", "cipher-suites"].contains(&setting.as_str()));
         for all in extremes {

@@ -76,6 +76,7 @@ impl Shop {
     /// Creates an Etcd without pods. Must be called in a runtime that outlives it.
     pub async fn open(replicas: u32, etcd: &Path) -> Self {
         static NUMBER: AtomicU8 = AtomicU8::new(0);
+
         let number = NUMBER.fetch_add(1, Ordering::Relaxed);
         let process = u8::try_from(std::process::id() % 200).unwrap();
         let directory = tempfile::tempdir().unwrap();
@@ -86,6 +87,7 @@ impl Shop {
              users: [{{name: u, user: {{token: t}}}}]\n\
              contexts: [{{name: x, context: {{cluster: c, user: u, namespace: shop}}}}]\ncurrent-context: x\n"
         );
+
         fs::write(&kubeconfig, text).unwrap();
         let shop = Self {
             api,
@@ -169,6 +171,7 @@ impl Shop {
     fn write_hosts(&self, name: &str, names: &str) -> PathBuf {
         let path = self.directory.path().join(name);
         let text = format!("127.0.0.1 localhost\n{names}{}", self.more_hosts);
+
         // This very file is mounted for the members, which may read it at any time.
         if fs::read_to_string(&path).ok().as_ref() != Some(&text) {
             fs::write(&path, text).unwrap();
@@ -187,10 +190,12 @@ impl Shop {
             address.unwrap_or_else(|| self.real_address(node))
         };
         let service = format!("{}-client.{}.svc", self.config.owner.name, self.config.owner.namespace);
+
         let mut text = String::new();
         for number in 1..=3 {
             writeln!(text, "{} {}", seen(Node::Source(number)), Self::source_name(number)).unwrap();
         }
+
         for ordinal in 0..9 {
             let address = if hidden { self.source_address(150) } else { seen(Node::Member(ordinal)) };
             writeln!(text, "{address} {}", self.config.host(ordinal)).unwrap();
@@ -198,6 +203,7 @@ impl Shop {
                 writeln!(text, "{address} {service}").unwrap();
             }
         }
+
         if let Some(address) = self.service {
             writeln!(text, "{address} {service}").unwrap();
         }
@@ -266,12 +272,14 @@ impl Shop {
     /// Starts the pod with an ordinal. It is another pod than any earlier one of that name.
     pub fn start(&mut self, ordinal: u32) {
         static PODS: AtomicU8 = AtomicU8::new(0);
+
         let (pod, uid) = (self.config.pod(ordinal), format!("pod-{}", PODS.fetch_add(1, Ordering::Relaxed)));
         // A new pod has no report, but the controller has recorded what the last one reported.
         if let Some(seen) = self.report(ordinal).and_then(|report| report.seen()) {
             self.starts.note(&pod, seen);
             self.render();
         }
+
         self.api.put_pod(&pod, &uid);
         self.run(ordinal, &uid);
     }
@@ -281,8 +289,10 @@ impl Shop {
         let (hosts, volume, secrets) = (self.hosts_of(node), self.data_path(node), self.secrets());
         fs::create_dir_all(self.volume(ordinal)).unwrap();
         fs::create_dir_all(&secrets).unwrap();
+
         let log = self.directory.path().join(format!("log-{ordinal}"));
         let file = fs::OpenOptions::new().create(true).append(true).open(&log).unwrap();
+
         // Like a container, the pod has separate mounts and processes. All of its processes end with the first one, and
         // none outlives the test.
         let script = "mount --bind \"$1\" /etc/hosts && mount -t tmpfs none /var && mkdir -p /var/etcd/ssl /var/etcd/token \
@@ -292,6 +302,7 @@ impl Shop {
         let scheme = self.config.endpoints.client_scheme.name();
         let mut endpoints = vec![format!("{scheme}://{name}-client.{namespace}.svc:2379")];
         endpoints.extend(self.config.source.iter().flat_map(|source| source.client_endpoints.clone()));
+
         let mut command = self.command_of(node);
         command.args(["unshare", "--mount", "--pid", "--fork", "--kill-child"]);
         command.args(["--mount-proc", "sh", "-c", script, "sh"]).args([&hosts, &secrets]);
@@ -311,13 +322,16 @@ impl Shop {
         command.args(["--service-endpoints", &endpoints.join(","), "--data-dir"]).arg(&volume);
         command.args(["--listen", &self.address(ordinal).to_string()]);
         command.args(&self.flags).env_clear();
+
         if let Some(secret) = self.password_secret {
             command.args(["--password-secret", secret]).env("TOKEN_KEY", "the key that all members share");
         }
+
         // Every image of etcd has etcdutl; the bed builds it once.
         let tools = etcd("3.6");
         let path = format!("{}:{}:/usr/bin:/bin", self.etcd.display(), tools.display());
         command.env("PATH", path).env("POD_NAME", self.config.pod(ordinal)).env("POD_UID", uid);
+
         let user =
             self.user.map(|id| format!("--reuid {id} --regid {id} --clear-groups")).unwrap_or_default();
         command
@@ -438,17 +452,20 @@ impl Shop {
                 if let Some(report) = report.as_ref().filter(|report| fits(report)) {
                     return report.clone();
                 }
+
                 if Instant::now() > deadline {
                     let log =
                         self.members.get(&ordinal).map(|member| fs::read_to_string(&member.log).unwrap());
                     let log = log.unwrap_or_default();
                     let tail: Vec<&str> = log.lines().rev().take(40).collect();
+
                     panic!(
                         "{caller}: {}-{ordinal} never {what}: {report:#?}\n{}",
                         self.config.owner.name,
                         tail.join("\n")
                     );
                 }
+
                 tokio::time::sleep(STEP).await;
             }
         }
@@ -501,6 +518,7 @@ impl Shop {
             credentials: None,
             moment: moment.to_owned(),
         };
+
         let permit = BootstrapPermit {
             token: BootstrapPermit::token(&self.config.owner.uid, attempt),
             initial_cluster: self.config.initial_cluster_of(1),
@@ -515,11 +533,13 @@ impl Shop {
         for ordinal in 0..self.config.replicas {
             self.start(ordinal);
         }
+
         self.give_word(1).await;
         let mut cluster = None;
         for ordinal in 0..self.config.replicas {
             cluster = self.until_voter(ordinal).await.cluster;
         }
+
         let cluster = cluster.unwrap();
         self.api.put_map(&ClusterRecord::name(&self.config.owner.name), &ClusterRecord { cluster }.data());
         cluster
@@ -539,6 +559,7 @@ impl Shop {
         let script = "mount --bind \"$1\" /etc/hosts && shift && exec \"$@\"";
         command.args(["--mount", "sh", "-c", script, "sh"]).arg(self.hosts());
         command.arg(etcd("3.6").join("etcdctl")).args(["--endpoints", endpoint, "--command-timeout", "20s"]);
+
         if endpoint.starts_with("https") {
             let within = |path: &str| self.secrets().join(path.trim_start_matches("/var/etcd/ssl/"));
             command.arg("--cacert").arg(within(TlsFiles::CLIENT.ca).join("ca.crt"));
@@ -602,10 +623,12 @@ impl Shop {
 
     async fn get(&self, ordinal: u32, port: u16, request: &str) -> Option<String> {
         use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
         let address = (self.address(ordinal), port);
         let mut stream = tokio::net::TcpStream::connect(address).await.ok()?;
         let request = format!("GET {request}\r\nhost: x\r\nconnection: close\r\n\r\n");
         stream.write_all(request.as_bytes()).await.ok()?;
+
         let mut answer = String::new();
         stream.read_to_string(&mut answer).await.ok()?;
         Some(answer)
@@ -622,6 +645,7 @@ fn first_process(outer: u32) -> Pid {
         if let Some(pid) = child.and_then(Pid::from_raw) {
             return pid;
         }
+
         assert!(Instant::now() < deadline, "the pod has no process");
         std::thread::sleep(STEP);
     }
@@ -632,6 +656,7 @@ impl Drop for Shop {
         if std::thread::panicking() {
             self.print_ends_of_source_logs();
         }
+
         let members = self.members.values_mut().map(|member| &mut member.process);
         for process in members.chain(self.sources.values_mut()) {
             let _ = process.kill();

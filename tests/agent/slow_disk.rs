@@ -41,6 +41,7 @@ impl SlowDisk {
         let disk = block.join(if block.join("partition").exists() { "../dev" } else { "dev" });
         let disk = fs::read_to_string(disk).expect("TMPDIR is on a disk");
         let disk = disk.trim_end();
+
         if self.io == self.memory {
             fs::write(self.io.join("io.max"), format!("{disk} riops={reads_per_second}")).unwrap();
             // This fails once nothing is left to reclaim.

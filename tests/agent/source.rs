@@ -99,6 +99,7 @@ impl Shop {
         let all: Vec<String> = (1..=count)
             .map(|number| format!("{}={}", Self::source_name(number), self.source_peer_url(number)))
             .collect();
+
         // Source members must find the target's names, too.
         let script = "mount --bind \"$1\" /etc/hosts && shift && exec setpriv --pdeathsig KILL -- \"$@\"";
         let node = Node::Source(number);
@@ -109,10 +110,12 @@ impl Shop {
             .arg(etcd.join("etcd"));
         command.args(["--name", &Self::source_name(number), "--initial-cluster", &all.join(",")]);
         command.arg("--data-dir").arg(self.data_path(node).join("data"));
+
         let listen =
             |url: String| url.replace(&self.source_host(number), &self.source_address(number).to_string());
         let (peers, clients) = (self.source_peer_url(number), self.source_url(number));
         command.args(["--listen-peer-urls", &listen(peers.clone()), "--initial-advertise-peer-urls", &peers]);
+
         let advertised =
             if traits.private_clients { clients.replace(":2379", ":2399") } else { clients.clone() };
         let listens = format!("{},http://{}", listen(clients), self.source_gateway(number));
@@ -120,6 +123,7 @@ impl Shop {
         command.args(["--listen-client-urls", &listens, "--advertise-client-urls", &advertised]);
         command.args(traits.token.map(|token| format!("--initial-cluster-token={token}")));
         self.secure(&mut command);
+
         let log = fs::File::create(self.directory().join(format!("log-source-{number}"))).unwrap();
         let process = command.stdout(Stdio::null()).stderr(log).spawn().unwrap();
         self.sources.insert(number, process);
@@ -131,6 +135,7 @@ impl Shop {
         if self.secrets().exists() && !kept.exists() {
             super::files::copy(&self.secrets(), &kept);
         }
+
         let within = |path: &str| kept.join(path.trim_start_matches("/var/etcd/ssl/"));
         for (scheme, prefix, files) in [
             (self.config.endpoints.client_scheme, "", TlsFiles::CLIENT),
@@ -186,10 +191,12 @@ impl Shop {
             status(*number).is_some_and(|status| status["leader"] == status["header"]["member_id"])
         };
         let deadline = Instant::now() + SOON;
+
         loop {
             if let Some(leader) = (1..=3).find(leads) {
                 return leader;
             }
+
             assert!(Instant::now() < deadline, "no member of the source leads");
             // Rejected unless the joined member leads.
             let hand_over = ["--command-timeout=2s", "move-leader", &self.source_id(1)];

@@ -44,6 +44,7 @@ async fn fill(shop: &Shop) {
         let done = shop.try_etcdctl(&url, &["put", &format!("k{number}"), &value]);
         (!done.status.success()).then(|| String::from_utf8(done.stderr).unwrap())
     });
+
     assert!(rejected.is_some_and(|error| error.contains("database space exceeded")));
     shop.until(0, "reports the alarm", |report| !report.alarms.is_empty()).await;
 }
@@ -62,6 +63,7 @@ async fn compaction_lets_every_idle_member_defragment() {
         for _ in 0..30 {
             shop.etcdctl(&shop.client_url(0), &["put", "k", &"v".repeat(120_000)]);
         }
+
         assert!(!carried_out(&shop, 0, json!({"compact": {}})).await.failed);
         let deadline = Instant::now() + SOON;
         loop {
@@ -109,6 +111,7 @@ async fn a_full_cluster_accepts_writes_again_once_all_databases_are_defragmented
                 assert!(result.message.contains("its database had"), "{result:?}");
                 said.push(result.message.contains("accepts writes again"));
             }
+
             if said.contains(&true) {
                 break said;
             }
@@ -128,6 +131,7 @@ async fn a_member_leads_on_request() {
     let next = (leader(&shop) + 1) % 3;
     let result = carried_out(&shop, next, Task::Lead).await;
     assert_eq!((result.message.as_str(), result.failed), ("leads now", false));
+
     shop.until(next, "leads", |report| report.role == Some(Role::Leader)).await;
     let small = carried_out(&shop, next, Task::Defragment { seconds: 60 }).await;
     assert!(small.message.contains("stays as it is"), "{small:?}");
@@ -143,10 +147,12 @@ async fn an_agent_reports_during_a_long_task() {
     shop.render();
     shop.form().await;
     fill(&shop).await;
+
     let has_copy = || {
         let mut files = fs::read_dir(shop.volume(0).join("new.etcd/member/snap")).unwrap();
         files.any(|file| file.unwrap().file_name().to_string_lossy().starts_with("db.tmp"))
     };
+
     // Stops etcd in the middle of a defragmentation, and tries again if that was over too soon.
     let deadline = Instant::now() + 3 * SOON;
     let mut occasion = give(&shop, 0, &json!(Task::Defragment { seconds: 120 }));
@@ -162,8 +168,10 @@ async fn an_agent_reports_during_a_long_task() {
         } else if shop.report(0).is_some_and(|report| report.result_of(&occasion).is_some()) {
             occasion = give(&shop, 0, &json!(Task::Defragment { seconds: 120 }));
         }
+
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
+
     shop.until_waiting(0, WaitReason::Unhealthy, &["at work on the task defragment"]).await;
     shop.signal(0, true, Signal::CONT);
     let report = shop.until(0, "has done its task", |report| report.result_of(&occasion).is_some()).await;
@@ -179,11 +187,13 @@ async fn damage(shop: &Shop, ordinal: u32, value: &str) {
         for place in places {
             file.write_all_at(b"X", place as u64).unwrap();
         }
+
         // etcd answers from a cache until the next write.
         shop.etcdctl(&shop.client_url(ordinal), &["put", "next", "write"]);
         if shop.etcdctl(&shop.client_url(ordinal), &["get", "key", "--print-value-only"]).starts_with('X') {
             return;
         }
+
         assert!(Instant::now() < deadline, "the value never reaches the database");
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
@@ -275,6 +285,7 @@ async fn member_removes_itself_although_its_etcd_can_not_start() {
     fs::copy("/bin/false", shop.etcd.join("etcd")).unwrap();
     shop.restart_container(2);
     shop.until_waiting(2, WaitReason::Configuration, &[]).await;
+
     let request = EvictionRequest { member, name: "main-2".to_owned(), peer_urls: shop.config.peer_urls(2) };
     shop.api.annotate("main-2", EVICTION_REQUEST, &encode(&request));
     shop.until_waiting(2, WaitReason::Removed, &[]).await;

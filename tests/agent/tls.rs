@@ -29,6 +29,7 @@ async fn three_members_form_with_tls_on_peers_and_clients() {
     mount(&shop, &TlsFiles::PEER, &peers, &peers);
     mount(&shop, &TlsFiles::CLIENT, &clients, &clients);
     shop.form().await;
+
     assert_eq!(shop.members(&shop.client_url(0)).0, ["main-0", "main-1", "main-2"]);
     assert!(shop.probe(1, "/readyz").await.unwrap().starts_with("HTTP/1.1 200"));
 }
@@ -40,6 +41,7 @@ async fn scaling_out_joins_with_tls() {
     let (peers, clients) = (Authority::new("peers"), Authority::new("clients"));
     mount(&shop, &TlsFiles::PEER, &peers, &peers);
     mount(&shop, &TlsFiles::CLIENT, &clients, &clients);
+
     let cluster = shop.form().await;
     shop.config.replicas = 2;
     shop.render();
@@ -56,12 +58,14 @@ async fn joiner_with_a_wrong_ca_or_certificate_is_not_added() {
     mount(&shop, &TlsFiles::PEER, &peers, &peers);
     mount(&shop, &TlsFiles::CLIENT, &clients, &clients);
     shop.form().await;
+
     let members = shop.members(&shop.client_url(0));
     shop.config.replicas = 2;
     shop.render();
     mount(&shop, &TlsFiles::CLIENT, &other, &clients);
     shop.start(1);
     shop.until_waiting(1, WaitReason::Certificate, &["UnknownIssuer"]).await;
+
     // A running etcd reads its certificate again, but not its CA. So it rejects what the other authority has signed.
     mount(&shop, &TlsFiles::CLIENT, &other, &other);
     shop.until_waiting(1, WaitReason::Certificate, &["client certificate"]).await;
@@ -76,6 +80,7 @@ async fn a_source_with_tls_is_joined() {
     let (peers, clients) = (Authority::new("peers"), Authority::new("clients"));
     mount(&shop, &TlsFiles::PEER, &peers, &peers);
     mount(&shop, &TlsFiles::CLIENT, &clients, &clients);
+
     let binary = shop.etcd.clone();
     shop.source(3, &binary).await;
     shop.start(0);
@@ -91,10 +96,12 @@ async fn joiner_that_peers_would_reject_is_not_added() {
         (Authority::new("peers"), Authority::new("clients"), Authority::new("other"));
     mount(&shop, &TlsFiles::PEER, &peers, &peers);
     mount(&shop, &TlsFiles::CLIENT, &clients, &clients);
+
     let binary = shop.etcd.clone();
     shop.source(1, &binary).await;
     mount(&shop, &TlsFiles::PEER, &other, &peers);
     shop.start(0);
+
     // The member's certificate is signed by an authority that the member itself doesn't trust.
     shop.until_waiting(0, WaitReason::Certificate, &["peer certificate of main-0", "UnknownIssuer"]).await;
     mount(&shop, &TlsFiles::PEER, &other, &other);
@@ -108,6 +115,7 @@ async fn joiner_that_peers_would_reject_is_not_added() {
     trust(&shop, &TlsFiles::PEER, &[&peers, &other]);
     shop.until_waiting(0, WaitReason::Certificate, &["source-1", "rejects this member's peer certificate"])
         .await;
+
     assert_eq!(shop.members(&shop.source_url(1)), (vec!["source-1".to_owned()], Vec::new()));
     mount(&shop, &TlsFiles::PEER, &peers, &peers);
     shop.until_voter(0).await;
@@ -121,11 +129,13 @@ async fn a_changed_ca_is_reported_until_etcd_was_started_with_it() {
     mount(&shop, &TlsFiles::PEER, &peers, &peers);
     mount(&shop, &TlsFiles::CLIENT, &clients, &clients);
     shop.form().await;
+
     assert!(!shop.report(0).unwrap().ca_changed);
     trust(&shop, &TlsFiles::CLIENT, &[&clients, &next]);
     shop.until(0, "reported the change", |report| report.ca_changed).await;
     shop.end(0, Signal::TERM);
     shop.start(0);
+
     assert!(!shop.until_voter(0).await.ca_changed);
     // Now etcd trusts what the other authority has signed.
     mount(&shop, &TlsFiles::CLIENT, &next, &next);

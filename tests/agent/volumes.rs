@@ -37,18 +37,22 @@ async fn swapped_claims_stop_both_and_are_named() {
         fs::rename(shop.volume(2), shop.volume(1)).unwrap();
         fs::rename(&aside, shop.volume(2)).unwrap();
     };
+
     for ordinal in [1, 2] {
         shop.end(ordinal, Signal::TERM);
     }
+
     swap(&shop);
     for ordinal in [1, 2] {
         shop.start(ordinal);
     }
+
     shop.until_waiting(1, WaitReason::ForeignData, &["PVC of pod main-1", "main-2"]).await;
     shop.until_waiting(2, WaitReason::ForeignData, &["PVC of pod main-2", "main-1"]).await;
     for ordinal in [1, 2] {
         shop.end(ordinal, Signal::TERM);
     }
+
     swap(&shop);
     for ordinal in [1, 2] {
         shop.start(ordinal);
@@ -67,12 +71,14 @@ async fn a_claim_restored_from_an_older_copy_is_a_lost_disk() {
     shop.end(2, Signal::TERM);
     copy(&shop.volume(2), &shop.volume(7));
     shop.start(2);
+
     let restarted = shop.until_voter(2).await;
     assert!(matches!(restarted.volume, Volume::Data { starts: 2, .. }), "{restarted:?}");
     shop.end(2, Signal::TERM);
     shop.empty_volume(2);
     fs::rename(shop.volume(7), shop.volume(2)).unwrap();
     shop.start(2);
+
     let after = shop.until_voter(2).await;
     assert_ne!(after.id, before.id);
     assert!(shop.volume(2).join("new.etcd.aside").exists());
@@ -104,6 +110,7 @@ async fn a_claim_restored_from_a_copy_of_the_present_run_is_a_lost_disk() {
     shop.end(2, Signal::TERM);
     put_back(&shop, 2, &aside);
     shop.start(2);
+
     let after = shop.until_voter(2).await;
     assert_ne!(after.id, before.id);
     assert!(shop.volume(2).join("new.etcd.aside").exists());
@@ -120,25 +127,30 @@ async fn restored_claims_of_all_members_have_a_working_remedy() {
         shop.etcdctl(&shop.client_url(ordinal), &["put", "copy", &ordinal.to_string()]);
         copy_running(&shop, ordinal, &shop.volume(10 + ordinal));
     }
+
     shop.etcdctl(&shop.client_url(0), &["put", "k", "later"]);
     (0..3).for_each(|ordinal| shop.end(ordinal, Signal::TERM));
     for ordinal in 0..3 {
         put_back(&shop, ordinal, &shop.volume(10 + ordinal));
         shop.start(ordinal);
     }
+
     for ordinal in 0..3 {
         let words = ["put back to an older state", "kubectl delete etcd main -n shop", "keeps the PVCs"];
         shop.until_waiting(ordinal, WaitReason::RolledBack, &words).await;
     }
+
     // Follows the advice: a new object with the same claims.
     (0..3).for_each(|ordinal| shop.end(ordinal, Signal::TERM));
     shop.create_again();
     (0..2).for_each(|ordinal| shop.start(ordinal));
     shop.until_waiting(0, WaitReason::RolledBack, &["main-2, whose data may be newer"]).await;
     shop.start(2);
+
     for ordinal in 0..3 {
         shop.until_voter(ordinal).await;
     }
+
     three_with_the_value(&shop, 1);
     assert_eq!(shop.etcdctl(&shop.client_url(0), &["get", "copy", "--print-value-only"]).trim(), "2");
 }
@@ -168,10 +180,12 @@ async fn restarted_with(shop: &mut Shop, damage: Damage) {
     let members = 0..shop.config.replicas;
     let ids: Vec<_> = members.clone().map(|ordinal| shop.report(ordinal).unwrap().id).collect();
     members.clone().for_each(|ordinal| shop.end(ordinal, Signal::TERM));
+
     for ordinal in members.clone() {
         damage(&shop.volume(ordinal).join("etcd-warden.json"));
         shop.start(ordinal);
     }
+
     for (ordinal, id) in members.zip(ids) {
         assert_eq!(shop.until_voter(ordinal).await.id, id, "{what}");
         assert!(!shop.volume(ordinal).join("new.etcd.aside").exists(), "{what}");
@@ -208,6 +222,7 @@ async fn two_lost_volumes_are_reported_without_a_new_cluster() {
         shop.empty_volume(ordinal);
         shop.start(ordinal);
     }
+
     for ordinal in [1, 2] {
         let report = shop.until(ordinal, "waited", |report| report.waiting.is_some()).await;
         assert_eq!(report.volume, Volume::Empty);
@@ -215,6 +230,7 @@ async fn two_lost_volumes_are_reported_without_a_new_cluster() {
         shop.until_waiting(ordinal, WaitReason::DataLost, &words).await;
         assert!(!shop.volume(ordinal).join("new.etcd").exists());
     }
+
     let read = ["get", "k", "--print-value-only", "--consistency", "s"];
     assert_eq!(shop.etcdctl(&shop.client_url(0), &read).trim(), "kept");
 }
@@ -227,9 +243,11 @@ async fn loss_of_all_volumes_is_reported_without_a_new_cluster() {
         shop.end(ordinal, Signal::KILL);
         shop.empty_volume(ordinal);
     }
+
     for ordinal in 0..3 {
         shop.start(ordinal);
     }
+
     for ordinal in 0..3 {
         shop.until_waiting(ordinal, WaitReason::DataLost, &["every member", "restore a backup"]).await;
         assert!(!shop.volume(ordinal).join("new.etcd").exists());
@@ -244,6 +262,7 @@ async fn a_recreated_object_goes_on_with_kept_volumes() {
     for ordinal in 0..3 {
         shop.end(ordinal, Signal::TERM);
     }
+
     shop.create_again();
     shop.empty_volume(2);
     for ordinal in 0..3 {
@@ -252,10 +271,12 @@ async fn a_recreated_object_goes_on_with_kept_volumes() {
     for ordinal in 0..2 {
         assert_eq!(shop.until_voter(ordinal).await.cluster, cluster);
     }
+
     // The controller records the cluster that has a quorum. Only then can a member join that isn't in it.
     shop.until_waiting(2, WaitReason::AwaitingBootstrap, &["has data already, and this volume is empty"])
         .await;
     shop.api.put_map("main-cluster", &ClusterRecord { cluster: cluster.unwrap() }.data());
+
     for ordinal in 0..3 {
         assert_eq!(shop.until_voter(ordinal).await.cluster, cluster);
     }

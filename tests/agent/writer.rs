@@ -56,12 +56,14 @@ impl Writer {
                     seen.push((register, Operation { value: Some(value), is_write: true, begin, end }));
                     acknowledged.fetch_add(is_done.into(), Ordering::Relaxed);
                     thread::sleep(PAUSE);
+
                     let begin = start.elapsed();
                     if let Some(value) = read(address, register) {
                         let end = Some(start.elapsed());
                         seen.push((register, Operation { value, is_write: false, begin, end }));
                     }
                 }
+
                 seen
             })
         };
@@ -90,10 +92,12 @@ impl Writer {
             let fault = history::fault(&of_register.collect::<Vec<_>>());
             assert_eq!(fault, None, "what clients saw of register {register} is not linearizable");
         }
+
         let written = seen.iter().filter(|(_, operation)| operation.is_write);
         let mut acknowledged: Vec<(Duration, u32)> =
             written.filter_map(|(_, operation)| operation.end.zip(operation.value)).collect();
         acknowledged.sort_unstable();
+
         assert!(!acknowledged.is_empty(), "nothing was ever acknowledged");
         let found = shop.etcdctl(endpoint, &["get", "written-", "--prefix", "--keys-only"]);
         let found: BTreeSet<&str> = found.lines().collect();
@@ -102,6 +106,7 @@ impl Writer {
             .map(|(_, value)| *value)
             .filter(|value| !found.contains(written_key(*value).as_str()))
             .collect();
+
         assert!(lost.is_empty(), "{} of {} writes were lost: {lost:?}", lost.len(), acknowledged.len());
         let gaps = acknowledged.array_windows().map(|[(before, _), (next, _)]| next.saturating_sub(*before));
         Summary { writes: acknowledged.len(), longest_gap: gaps.max().unwrap_or_default() }

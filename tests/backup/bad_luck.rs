@@ -58,6 +58,7 @@ async fn backup_goes_on_after_every_failure() {
     let (store, text) = store_in(&cluster);
     let mut backup = Backup::start(&cluster, 1, &text, &[]);
     put_and_wait(&cluster, &store, "first").await;
+
     // The store is unreachable for a while.
     let away = cluster.directory().join("away");
     fs::rename(&store, &away).unwrap();
@@ -65,6 +66,7 @@ async fn backup_goes_on_after_every_failure() {
     until("the failure is logged", || backup.log().contains("interrupted"));
     fs::rename(&away, &store).unwrap();
     put_and_wait(&cluster, &store, "with store again").await;
+
     // The member restarts, and so does the backup.
     cluster.kill(1);
     put(&cluster, "without member");
@@ -75,11 +77,13 @@ async fn backup_goes_on_after_every_failure() {
     backup = Backup::start(&cluster, 1, &text, &[]);
     put_and_wait(&cluster, &store, "last").await;
     backup.stop();
+
     let fulls = count_fulls(&store);
     assert_eq!(fulls, 1, "the log has no gap, so that no further snapshot was due");
     let recovered = cluster.directory().join("recovered");
     succeed(&cluster, &["restore", &text, recovered.to_str().unwrap()]);
     cluster.replace_by(&recovered);
+
     for key in ["first", "without store", "without member", "without backup", "last"] {
         assert!(get(&cluster, key), "{key}");
     }
@@ -97,6 +101,7 @@ async fn member_that_was_interrupted_goes_on_with_full_snapshots() {
     cluster.signal(0, Signal::STOP);
     until("the failure is logged", || backup.log().contains("interrupted"));
     cluster.signal(0, Signal::CONT);
+
     let before = fulls();
     until("another one was taken", || fulls() > before);
     backup.stop();
@@ -108,16 +113,19 @@ async fn sudden_loss_costs_a_few_seconds() {
     const PERIOD: Duration = Duration::from_secs(1);
     /// The log is read every second, and an entry counts a second later.
     const MORE: Duration = Duration::from_secs(3);
+
     let mut cluster = Cluster::start("3.6", 1);
     let (store, text) = store_in(&cluster);
     let backup = Backup::start(&cluster, 0, &text, &[]);
     put_and_wait(&cluster, &store, "first").await;
+
     let begin = Instant::now();
     let mut written = Vec::new();
     while begin.elapsed() < Duration::from_secs(8) {
         put(&cluster, &format!("key-{}", written.len()));
         written.push(begin.elapsed());
     }
+
     // Nothing has time to end orderly.
     drop(backup);
     cluster.kill(0);
@@ -125,6 +133,7 @@ async fn sudden_loss_costs_a_few_seconds() {
     let recovered = cluster.directory().join("recovered");
     succeed(&cluster, &["restore", &text, recovered.to_str().unwrap()]);
     cluster.replace_by(&recovered);
+
     let newest = (0..written.len()).rev().find(|number| get(&cluster, &format!("key-{number}"))).unwrap();
     let missing = lost.saturating_sub(written[newest]);
     println!("of {} writes in {lost:.1?}, those of the last {missing:.1?} are missing", written.len());
@@ -140,20 +149,24 @@ async fn sudden_loss_costs_a_few_seconds() {
 async fn one_of_several_members_uploads() {
     let cluster = Cluster::start("3.6", 3);
     let (store, text) = store_in(&cluster);
+
     // Another member waits three times as long. That must be enough on a busy machine.
     let period = ["--period", "4s"];
     let first = Backup::start(&cluster, 0, &text, &period);
     put_and_wait(&cluster, &store, "first").await;
+
     let second = Backup::start(&cluster, 1, &text, &period);
     until("the second one has begun", || second.log().contains("uploads the log"));
     for number in 0..3 {
         put_and_wait(&cluster, &store, &format!("key-{number}")).await;
     }
+
     let mut parts: Vec<_> = objects(&store)
         .into_iter()
         .filter_map(|(_, object)| if let Object::Part(_, part) = object { Some(part) } else { None })
         .collect();
     parts.sort_unstable();
+
     let overlaps = parts.windows(2).filter(|pair| pair[1].first <= pair[0].last).count();
     assert_eq!(overlaps, 0, "{parts:?}");
     drop(first);
@@ -168,6 +181,7 @@ fn uploader(store: &Path) -> Option<u64> {
         _ => None,
     });
     let (_, newest) = parts.max()?;
+
     // The object may be incomplete.
     PartContent::read(&fs::read(newest).ok()?).ok().map(|part| part.header.member)
 }
@@ -179,16 +193,19 @@ async fn follower_takes_the_upload_over_from_a_new_leader() {
     let (store, text) = store_in(&cluster);
     let backups = [0, 1, 2].map(|member| Backup::start(&cluster, member, &text, &[]));
     put_and_wait(&cluster, &store, "first").await;
+
     let mut uploads = 0;
     until("one member uploads", || {
         put(&cluster, "a");
         uploads = uploader(&store).unwrap_or_default();
         uploads > 0
     });
+
     for member in 0..3 {
         // Only the leader accepts this, and the others reject it.
         let _ = cluster.endpoint(member).move_leader(MemberId(uploads)).await;
     }
+
     assert_eq!(cluster.endpoint(0).status().await.unwrap().leader, uploads);
     until("another member uploads", || {
         put(&cluster, "b");
@@ -205,19 +222,23 @@ async fn deleted_keys_are_found_and_recovered() {
     let backup = Backup::start(&cluster, 0, &text, &[]);
     put_and_wait(&cluster, &store, "the full snapshot is taken before this").await;
     put(&cluster, "/registry/secrets/shop/important");
+
     let all = json!({"key": "AA==", "range_end": "AA=="});
     cluster.ask(0, "/v3/kv/deleterange", &all).unwrap();
     put_and_wait(&cluster, &store, "later").await;
     backup.stop();
+
     let found = succeed(&cluster, &["log", &text, "--key", "/registry/secrets/"]);
     let line =
         found.lines().find(|line| line.ends_with("delete all keys")).unwrap_or_else(|| panic!("{found}"));
     assert!(found.contains("put /registry/secrets/shop/important"), "{found}");
     assert!(!found.contains("later"), "{found}");
+
     let index = line.split_whitespace().next().unwrap();
     let recovered = cluster.directory().join("recovered");
     let said = succeed(&cluster, &["restore", &text, recovered.to_str().unwrap(), "--before", index]);
     assert!(said.contains("Start etcd with it"), "{said}");
+
     cluster.replace_by(&recovered);
     assert!(get(&cluster, "/registry/secrets/shop/important"));
     assert!(!get(&cluster, "later"));
@@ -232,41 +253,50 @@ async fn damage_is_named_and_nothing_is_overwritten() {
     let file = file.to_str().unwrap();
     let error = fail(&cluster, &["list", &text]);
     assert!(error.contains("has no backup"), "{error}");
+
     let backup = Backup::start(&cluster, 0, &text, &[]);
     for key in ["a", "b", "c"] {
         put_and_wait(&cluster, &store, key).await;
     }
+
     backup.stop();
     let mut parts = objects(&store);
     parts.retain(|(_, object)| matches!(object, Object::Part(..)));
     parts.sort_by(|one, other| one.0.cmp(&other.0));
+
     let (middle, Object::Part(_, part)) = &parts[parts.len() / 2] else { unreachable!() };
     let content = fs::read(middle).unwrap();
     let scratch_is_gone = || {
         let entries = fs::read_dir(cluster.directory()).unwrap();
         !entries.flatten().any(|entry| entry.file_name().to_string_lossy().starts_with(".etcd-warden"))
     };
+
     // A part is cut off.
     fs::write(middle, &content[..content.len() / 2]).unwrap();
     let error = fail(&cluster, &["export", &text, file]);
     assert!(error.contains("is damaged"), "{error}");
     assert!(error.contains(&format!("--before {}", part.first)), "{error}");
+
     let before = part.first.to_string();
     succeed(&cluster, &["export", &text, file, "--before", &before]);
     assert!(scratch_is_gone());
+
     let error = fail(&cluster, &["export", &text, file]);
     assert!(error.contains("nothing is overwritten"), "{error}");
     fs::remove_file(file).unwrap();
+
     // A part is missing.
     fs::remove_file(middle).unwrap();
     let error = fail(&cluster, &["export", &text, file, "--before", &(part.last + 2).to_string()]);
     assert!(error.contains("can't be recovered. What can be: --before "), "{error}");
+
     // The full snapshot was changed.
     let full = fs::read_dir(store.join("v2")).unwrap().next().unwrap().unwrap().path();
     let mut content = fs::read(&full).unwrap();
     let half = content.len() / 2;
     content[half] ^= 1;
     fs::write(&full, content).unwrap();
+
     let error = fail(&cluster, &["export", &text, file, "--before", &before]);
     assert!(error.contains("SHA-256"), "{error}");
     assert!(scratch_is_gone());
@@ -282,6 +312,7 @@ async fn older_etcd_is_rejected() {
     put_and_wait(&cluster, &store, "a").await;
     backup.stop();
     older.kill(0);
+
     let file = cluster.directory().join("main.db");
     let error = fail(&older, &["export", &text, file.to_str().unwrap()]);
     assert!(error.contains("use etcd 3.6 or later"), "{error}");
@@ -294,15 +325,18 @@ async fn full_snapshot_is_taken_on_request_and_its_proof_is_noted() {
     let (store, text) = store_in(&cluster);
     let backup = Backup::start(&cluster, 0, &text, &[]);
     put_and_wait(&cluster, &store, "first").await;
+
     let said = succeed(&cluster, &["now", &text]);
     assert!(said.contains("Took a full snapshot of "), "{said}");
     let count =
         |wanted: fn(&Object) -> bool| objects(&store).iter().filter(|(_, object)| wanted(object)).count();
     assert_eq!(count(|object| matches!(object, Object::Full(..))), 2);
+
     until("the request is deleted", || {
         count(|object| matches!(object, Object::Note(_, Note::FullWanted(_)))) == 0
     });
     put_and_wait(&cluster, &store, "second").await;
+
     let scratch = cluster.directory().to_str().unwrap();
     succeed(&cluster, &["verify", &text, "--scratch-dir", scratch]);
     assert!(succeed(&cluster, &["list", &text]).contains("Proved to be recoverable: "));
@@ -340,6 +374,7 @@ async fn backup_in_a_pod_has_the_last_write_of_its_member() {
     until("it follows the log", || backup.log().contains("uploads the log"));
     backup.terminate();
     (0..300).for_each(|number| put(&cluster, &format!("key-{number}")));
+
     let revision = cluster.sample(0).await.hash.revision;
     cluster.terminate(0);
     backup.wait();
@@ -354,6 +389,7 @@ async fn two_clusters_never_share_a_place() {
     let (store, text) = store_in(&first);
     let backup = Backup::start(&first, 0, &text, &[]);
     put_and_wait(&first, &store, "first").await;
+
     let other = Backup::start(&second, 0, &text, &[]);
     until("the second one is rejected", || other.log().contains("a prefix of its own"));
     put_and_wait(&first, &store, "still there").await;
@@ -361,15 +397,18 @@ async fn two_clusters_never_share_a_place() {
         let listed = succeed(&first, &["list", &text]);
         listed.lines().filter(|line| line.starts_with("Cluster ")).count()
     };
+
     assert_eq!(clusters(), 1);
     // It takes the place of one that has ended.
     backup.stop();
     until("the second one begins", || clusters() == 2);
+
     // A lost node notes no end. The member that is recovered has set the data of that cluster aside.
     drop(other);
     let third = Cluster::start("3.6", 1);
     let recovered = Backup::start(&third, 0, &text, &[]);
     until("the third one is rejected", || recovered.log().contains("a prefix of its own"));
+
     let lost = second.endpoint(0).list(None).await.unwrap().cluster;
     fs::create_dir(third.directory().join(format!("former-{lost}"))).unwrap();
     until("the third one begins", || clusters() == 3);
@@ -386,17 +425,21 @@ async fn encrypted_backup_needs_its_key() {
         fs::write(&path, format!("{}\n", STANDARD.encode([byte; 32]))).unwrap();
         path.to_str().unwrap().to_owned()
     };
+
     let (right, wrong) = (key("right", 1), key("wrong", 2));
     let backup = Backup::start(&cluster, 0, &text, &["--encryption-key", &right]);
     put_and_wait(&cluster, &store, "hidden").await;
     backup.stop();
+
     for (path, _) in objects(&store) {
         assert!(fs::read(&path).unwrap().starts_with(b"warden\0\x01"), "{}", path.display());
     }
+
     let recovered = cluster.directory().join("recovered");
     let restore = ["restore", &text, recovered.to_str().unwrap()];
     let why = fail(&cluster, &restore);
     assert!(why.contains("it is encrypted: give the key"), "{why}");
+
     let why = fail(&cluster, &[restore.as_slice(), &["--encryption-key", &wrong]].concat());
     assert!(why.contains("the key is another one"), "{why}");
     succeed(&cluster, &[restore.as_slice(), &["--encryption-key", &right]].concat());
@@ -413,6 +456,7 @@ async fn key_that_is_added_later_takes_effect() {
     let secret = cluster.directory().join("secret");
     fs::create_dir(&secret).unwrap();
     fs::write(secret.join("region"), "here").unwrap();
+
     let flags = ["--credentials", secret.to_str().unwrap()];
     let backup = Backup::start(&cluster, 0, &text, &flags);
     put_and_wait(&cluster, &store, "plain").await;
@@ -435,12 +479,14 @@ async fn recovery_needs_space() {
     let backup = Backup::start(&cluster, 0, &text, &[]);
     put_and_wait(&cluster, &store, "first").await;
     backup.stop();
+
     // The description claims a database that no disk can hold.
     let (path, _) =
         objects(&store).into_iter().find(|(_, object)| matches!(object, Object::Full(..))).unwrap();
     let mut description: serde_json::Value = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
     description["size"] = json!(1_u64 << 60);
     fs::write(&path, description.to_string()).unwrap();
+
     let recovered = cluster.directory().join("recovered");
     let why = fail(&cluster, &["restore", &text, recovered.to_str().unwrap()]);
     assert!(why.contains("the recovery needs 2097152.0 TiB"), "{why}");

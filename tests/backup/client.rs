@@ -63,6 +63,7 @@ impl Client {
             stream.write_all(request.as_bytes())?;
             stream.read_to_string(&mut answer)
         });
+
         sent.map_err(|error| error.to_string())?;
         let body = answer.split_once("\r\n\r\n").filter(|(head, _)| head.split(' ').nth(1) == Some("200"));
         body.and_then(|(_, body)| serde_json::from_str(body).ok()).ok_or(answer)
@@ -103,6 +104,7 @@ impl Client {
             (text(&kv["key"]), (text(&kv["value"]), number(&kv["lease"]), number(&kv["mod_revision"])))
         };
         let leases = list(&self.insist("/v3/lease/leases", &json!({})), "leases");
+
         State {
             revision: number(&range["header"]["revision"]),
             keys: list(&range, "kvs").iter().map(entry).collect(),

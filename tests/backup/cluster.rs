@@ -161,6 +161,7 @@ impl Cluster {
         command.args(["snapshot", "restore"]).arg(snapshot).arg("--data-dir").arg(self.data(member));
         command.args(["--name", &format!("m{member}"), "--initial-cluster", &self.initial_cluster()]);
         command.args(["--initial-cluster-token", &self.token()]);
+
         let output =
             command.args(["--initial-advertise-peer-urls", &self.peer_url(member)]).output().unwrap();
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
@@ -195,6 +196,7 @@ impl Cluster {
         command.args(["--name", &format!("m{member}"), "--initial-cluster", all, "--unsafe-no-fsync"]);
         command.arg("--data-dir").arg(data).args(["--initial-cluster-token", &self.token()]);
         command.args(["--listen-client-urls", &client, "--advertise-client-urls", &client]);
+
         let behind_relay = peer.replace(":2380", ":2381");
         command.args(&self.flags).args([
             "--listen-peer-urls",
@@ -258,6 +260,7 @@ impl Cluster {
             let revision = before.header.unwrap().revision;
             let hash = endpoint.hash(revision).await.unwrap();
             let after = endpoint.status().await.unwrap();
+
             // The status isn't one consistent state either.
             if before.raft_applied_index == after.raft_applied_index
                 && revision == after.header.unwrap().revision

@@ -43,12 +43,14 @@ impl Record {
                 record.present.retain(|key, _| !(&from..&to).contains(&key));
                 continue;
             }
+
             let value = |number: usize, dice: &mut Dice| {
                 let length = [20, 300, 300, 1500, 1500, 5000, 13_000][dice.below(7)] + dice.below(100);
                 let mark = format!("<{round}/{number}>").into_bytes();
                 let letters = std::iter::repeat_with(|| b'a' + u8::try_from(dice.below(26)).unwrap());
                 mark.into_iter().chain(letters.take(length)).collect::<Vec<u8>>()
             };
+
             let pairs: Vec<_> =
                 (first..=first + dice.below(8)).map(|it| (key(it), value(it, dice))).collect();
             let puts = pairs.iter().map(
@@ -56,14 +58,17 @@ impl Record {
             );
             let answer = client.ask("/v3/kv/txn", &json!({"success": puts.collect::<Value>()})).unwrap();
             let revision = number(&answer["header"]["revision"]);
+
             for (key, value) in pairs {
                 record.present.insert(key.clone(), revision);
                 record.written.insert((key, revision), value);
             }
+
             if round < 100 && dice.one_in(25) {
                 client.ask("/v3/kv/compaction", &json!({"revision": revision, "physical": true})).unwrap();
             }
         }
+
         assert!(record.pairs() == contents(&mut client));
         record
     }
@@ -82,9 +87,11 @@ impl Record {
             assert_fails(output, "has no key that can be read");
             return (Pairs::new(), true);
         }
+
         let document: Value = serde_json::from_slice(&output.stdout).unwrap();
         let (damage, mut found) = (&document["damage"], Pairs::new());
         assert_eq!(output.status.code(), Some((!damage.is_null()).into()), "{case}: {said}");
+
         for item in document["keys"].as_array().unwrap() {
             let (key, revision) = (bytes(&item["keyBase64"]), item["modRevision"].as_i64().unwrap());
             let (value, name) = (bytes(&item["valueBase64"]), &item["key"]);
@@ -93,6 +100,7 @@ impl Record {
             assert!(is_current || item["mayBeOutdated"] == true, "{case}: {name} is outdated: {said}");
             found.insert(key, value);
         }
+
         let gaps = damage["revisions"].as_array().cloned().unwrap_or_default();
         for (key, revision) in self.present.iter().filter(|(key, _)| !found.contains_key(*key)) {
             let covers = |gap: &Value| {
@@ -104,6 +112,7 @@ impl Record {
                 key.escape_ascii()
             );
         }
+
         (found, !damage.is_null())
     }
 }
@@ -181,6 +190,7 @@ pub fn serve(cluster: &mut Cluster, snapshot: &Path, output: &Output) {
         "restore --name m0 --initial-cluster m0={peer} --initial-advertise-peer-urls {peer} --data-dir {} {flags}",
         directory.display()
     );
+
     for line in ["status", &restore] {
         let mut etcdutl =
             Command::new(if own.exists() { own.clone() } else { cluster.tools.join("etcdutl") });
@@ -224,12 +234,14 @@ fn damage_invents_nothing_and_is_announced() {
             let steps: Vec<_> = (0..=dice.below(3)).map(|_| damage(&mut file, &mut dice)).collect();
             let case = format!("{minor}, case {case}: {steps:?}");
             let (found, _) = record.check(&read(directory, &file, "--salvage"), &case);
+
             let strict = read(directory, &file, "");
             if strict.status.success() {
                 assert!(pairs(&strict) == expected, "{case}");
             } else {
                 assert_fails(&strict, "--salvage");
             }
+
             if (1..fewest.0.len()).contains(&found.len()) {
                 fewest = (found, file);
             }
@@ -240,8 +252,10 @@ fn damage_invents_nothing_and_is_announced() {
             let leaf = dice.pick(&pages(&file, 2)).unwrap().clone();
             let lost = file[leaf.clone()].to_vec();
             file[leaf.clone()].fill(0);
+
             let case = format!("{minor}, leaf {}", leaf.start / PAGE);
             let (found, _) = record.check(&read(directory, &file, "--salvage"), &case);
+
             // A free leaf can reach into pages that have been reused.
             let is_one_leaf =
                 (1..lost.len() / PAGE).all(|at| word(&lost, at * PAGE) != leaf.start / PAGE + at);
@@ -288,6 +302,7 @@ fn lost_root_meta_page_or_end_leaves_the_keys() {
             let mut file = whole.clone();
             file[place].fill(0);
             assert_fails(&read(directory, &file, ""), "backup salvage bad.db salvaged.db");
+
             let output = read(directory, &file, "--salvage");
             assert_fails(&output, "and later");
             assert!(pairs(&output) == expected);
@@ -350,10 +365,12 @@ fn keys_that_return_from_free_pages_are_announced() {
     fill(&mut client, 300);
     etcdctl(&cluster, &["defrag"]);
     delete(&mut client, b"/k/1", b"/k/2");
+
     // A compaction keeps the deletions of its own revision.
     let revision = put(&mut client, b"/later", b"");
     etcdctl(&cluster, &["compact", "--physical", &revision.to_string()]);
     cluster.terminate(0);
+
     let mut file = fs::read(cluster.data(0).join("member/snap/db")).unwrap();
     zero_leaves(&mut file, b"/k/099");
     let output = read(directory, &file, "--salvage");

@@ -69,6 +69,7 @@ fn follow(cluster: &Cluster, line: &str) -> (Output, PathBuf) {
     let before = list();
     let output =
         run(cluster, &line.strip_prefix("etcd-warden backup ").unwrap().split(' ').collect::<Vec<_>>());
+
     assert!(list() == before);
     (output, snapshot)
 }
@@ -130,6 +131,7 @@ fn each_message_of_etcd_leads_to_a_command_that_helps() {
         cluster.inspect(&directory.join("etcd"));
         until(message, || fs::read_to_string(directory.join("etcd-0.log")).unwrap().contains(message));
         cluster.kill(0);
+
         let (output, _) = follow(&cluster, command_for(message));
         assert_eq!(output.status.code(), Some(*status), "{message}: {}", said(&output));
         assert!(get(directory, "salvaged.db") == expected, "{message}");
@@ -149,6 +151,7 @@ fn each_message_of_etcd_leads_to_a_command_that_helps() {
             "--data-dir",
             &message.len().to_string(),
         ]);
+
         assert_fails(&etcdutl.output().unwrap(), message);
         follow(&cluster, command_for(message));
         assert!(get(directory, "salvaged.db") == expected, "{message}");
@@ -273,6 +276,7 @@ fn outdated_last_leaf_shows_although_its_last_put_repeats() {
     let mut cluster = Cluster::start_with("3.6", 1, &["--backend-batch-limit=1"]);
     age(&mut cluster);
     let (mut client, directory) = (Client::new(cluster.client(0)), &cluster.directory().to_owned());
+
     // These split the last leaf, so that it has room for the rest.
     fill(&mut client, 2);
     let mut databases = Vec::new();
@@ -283,16 +287,19 @@ fn outdated_last_leaf_shows_although_its_last_put_repeats() {
         (0..2).for_each(|_| _ = client.insist("/v3/lease/grant", &json!({"TTL": 600})));
         databases.push(read_database(&cluster));
     }
+
     cluster.kill(0);
     let last_leaf = |file: &[u8]| {
         let count =
             |leaf: &std::ops::Range<usize>| memchr::memmem::find_iter(&file[leaf.clone()], b"idle").count();
         pages(file, 2).into_iter().max_by_key(count).unwrap().start
     };
+
     let mut file = databases[1].clone();
     let (from, to) = (last_leaf(&databases[0]), last_leaf(&file));
     file[to + 8..to + PAGE].copy_from_slice(&databases[0][from + 8..from + PAGE]);
     fs::write(copy_member(&cluster, 0).join("snap/db"), file).unwrap();
+
     assert_fails(&alone(directory, "backup get ./etcd"), "as after a lost page write");
     assert_fails(&salvage(&cluster, "./etcd").0, "as after a lost page write");
 }
@@ -306,6 +313,7 @@ fn rejected_requests_stay_rejected_and_contradict_nothing() {
     for user in ["root", "guest"] {
         etcdctl(&cluster, &["user", "add", &format!("{user}:{PASSWORD}")]);
     }
+
     let mut databases = Vec::new();
     for action in ["ACTIVATE", "DEACTIVATE"] {
         client.insist("/v3/maintenance/alarm", &json!({"action": action, "memberID": 7, "alarm": "NOSPACE"}));
@@ -314,22 +322,27 @@ fn rejected_requests_stay_rejected_and_contradict_nothing() {
             assert_fails(&cluster.etcdctl(0, &["put", "full", "1"]), "space exceeded");
         }
     }
+
     etcdctl(&cluster, &["auth", "enable"]);
     assert_fails(
         &cluster.etcdctl(0, &["put", "denied", "1", "--user", &format!("guest:{PASSWORD}")]),
         "permission denied",
     );
+
     delete(&mut client, b"/k/003", b"");
     let expected = client.read();
     cluster.terminate(0);
     databases.push(read_database(&cluster));
+
     for database in databases {
         fs::write(copy_member(&cluster, 0).join("snap/db"), database).unwrap();
         let salvaged = salvage(&cluster, "./etcd");
         assert_succeeds(&salvaged, "Saved revision");
+
         serve(&mut cluster, &salvaged.1, &salvaged.0);
         let mut client = Client::new(cluster.client(0));
         assert_eq!(client.read().keys, expected.keys);
+
         put(&mut client, b"no alarm is left", b"");
         assert_fails(&cluster.etcdctl(0, &["get", "begin"]), "user name is empty");
     }

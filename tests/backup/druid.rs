@@ -54,6 +54,7 @@ fn change(cluster: &Cluster, lease: &Value) -> Vec<Value> {
             let value = STANDARD.encode(number.to_string());
             cluster.ask(0, "/v3/kv/put", &json!({"key": key, "value": value, "lease": lease})).unwrap();
             let found = cluster.ask(0, "/v3/kv/range", &json!({"key": key})).unwrap()["kvs"][0].clone();
+
             // etcd's JSON has numbers as text, and Go's own doesn't.
             let number = |name: &str| found[name].as_str().map(|text| text.parse::<i64>().unwrap());
             let (revision, lease) = (number("mod_revision"), number("lease").unwrap_or_default());
@@ -61,6 +62,7 @@ fn change(cluster: &Cluster, lease: &Value) -> Vec<Value> {
         };
         events.push(json!({"etcdEvent": event, "time": Timestamp::now().to_string()}));
     }
+
     events
 }
 
@@ -89,20 +91,24 @@ async fn backups_of_etcd_druid_are_recovered() {
     let before = grant(600);
     let first = revision(&before);
     take_full(&cluster, &store.join("v2"), first, &[]);
+
     // One lease is in the full snapshot, and the other isn't.
     for lease in [&before["ID"], &grant(600)["ID"]] {
         write_delta(&store.join("v2"), &change(&cluster, lease));
     }
+
     let expected = cluster.sample(0).await.hash;
     let store = store.to_str().unwrap();
     let listed = succeed(&cluster, &["list", store]);
     assert!(listed.contains("etcd-druid"), "{listed}");
     assert!(listed.contains(&expected.revision.to_string()), "{listed}");
+
     let file = cluster.directory().join("recovered.db");
     succeed(&cluster, &["export", store, file.to_str().unwrap()]);
     let (earlier, wanted) = (cluster.directory().join("earlier.db"), (expected.revision - 3).to_string());
     let said = succeed(&cluster, &["export", store, earlier.to_str().unwrap(), "--revision", &wanted]);
     assert!(said.contains(&format!("Recovered revision {wanted}.")), "{said}");
+
     let tools = Tools::find(&std::env::join_paths([&cluster.etcd]).unwrap()).await.unwrap();
     assert_eq!(tools.hash(&file, cluster.directory(), expected.revision).await.unwrap(), expected);
 }
@@ -115,10 +121,12 @@ fn deltas_of_a_cluster_with_passwords_are_recovered() {
         let (store, text) = store_in(&cluster);
         let snapshots = store.join("v2");
         fs::create_dir(&snapshots).unwrap();
+
         let lease = cluster.ask(0, "/v3/lease/grant", &json!({"TTL": 600})).unwrap();
         etcdctl(&cluster, &["user", "add", "root:secret"]);
         etcdctl(&cluster, &["auth", "enable"]);
         take_full(&cluster, &snapshots, revision(&lease), &["--user=root:secret"]);
+
         // Deltas don't record this, and the test's client has no password.
         etcdctl(&cluster, &["auth", "disable", "--user=root:secret"]);
         let last = write_delta(&snapshots, &change(&cluster, &lease["ID"]));
@@ -179,6 +187,7 @@ fn backup_that_etcdbrctl_wrote_has_the_expected_keys() {
         let restore = ["restore", store.to_str().unwrap(), data.to_str().unwrap(), "--keep-revisions"];
         succeed(&cluster, &[&restore, moment].concat());
         cluster.replace_by(&data);
+
         let found = Client::new(cluster.client(0)).range().unwrap();
         assert_eq!(found["kvs"], expected[name]["kvs"], "{name}");
         assert_eq!(revision(&found), expected[name]["revision"].as_i64().unwrap());
@@ -198,6 +207,7 @@ fn damaged_object_is_bypassed_or_the_advice_works() {
         revision(&cluster.ask(0, "/v3/kv/range", &json!({"key": "AA=="})).unwrap()),
         &[],
     );
+
     let middle = write_delta(&folder, &change(&cluster, &json!("0")));
     let last = write_delta(&folder, &change(&cluster, &json!("0")));
     let later = Timestamp::now().as_second() + 1;
@@ -208,11 +218,13 @@ fn damaged_object_is_bypassed_or_the_advice_works() {
             "{output:?}"
         );
     };
+
     assert!(run(&cluster, &["import", "full.db", &text]).status.success());
     // An upload that failed.
     fs::write(folder.join(format!("Full-00000000-{middle:08}-{later}.gz")), "").unwrap();
     assert_reaches_last(exported("bypassed.db", &[]));
     assert_fails(&run(&cluster, &["verify", &text]), "is damaged");
+
     fs::write(folder.join(format!("Incr-{:08}-{:08}-{later}.gz", last + 1, last + 9)), "").unwrap();
     assert_fails(&exported("none.db", &[]), &format!("recover with --revision {last}"));
     assert_reaches_last(exported("advised.db", &["--revision", &last.to_string()]));

@@ -22,6 +22,7 @@ pub fn export(cluster: &Cluster, store: &str, moment: &[&str]) -> Result<i64, St
     if output.status.success() {
         return Ok(take_revision(cluster, &file));
     }
+
     assert!(!file.exists(), "a failed export leaves a file");
     Err(String::from_utf8_lossy(&output.stderr).into_owned())
 }
@@ -61,6 +62,7 @@ async fn back_up_in_parts(cluster: &Cluster, store: &Path) -> Vec<(PathBuf, Part
     for key in ["a", "b", "c"] {
         put_and_wait(cluster, store, key).await;
     }
+
     backup.stop();
     let part = |(path, object)| if let Object::Part(_, part) = object { Some((path, part)) } else { None };
     let mut parts: Vec<(PathBuf, Part)> = objects(store).into_iter().filter_map(part).collect();
@@ -143,6 +145,7 @@ fn revision_of_a_snapshot_under_load_is_exact() {
                 }
             });
         }
+
         until("there are snapshots under load", || under_load().count() >= 3);
         is_done.store(true, Ordering::Relaxed);
     });

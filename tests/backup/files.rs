@@ -53,6 +53,7 @@ fn read_at(client: &mut Client, revision: i64) -> Option<Versions> {
         .ask("/v3/kv/range", &json!({"key": "AA==", "range_end": "AA==", "revision": revision}))
         .ok()?;
     let pairs = answer["kvs"].as_array().into_iter().flatten();
+
     Some(
         pairs
             .map(|it| {
@@ -142,11 +143,13 @@ fn get_and_top_agree_with_etcd() {
                         .map(|((key, _), it)| key.len() + it.0)
                         .collect()
                 };
+
                 let expected = json!([
                     sizes(true).len(),
                     sizes(true).iter().sum::<usize>(),
                     sizes(false).iter().sum::<usize>()
                 ]);
+
                 assert_eq!(
                     json!([group["keys"], group["liveBytes"], group["historyBytes"]]),
                     expected,

@@ -59,6 +59,7 @@ impl Clients<'_> {
         } else {
             json!({"request_put": {"key": key, "value": encoded("new")}})
         };
+
         self.ask(
             "/v3/kv/txn",
             &json!({
@@ -134,10 +135,12 @@ async fn every_moment_is_recovered(minor: &str) {
     std::fs::create_dir(&store).unwrap();
     let store = store.to_str().unwrap().to_owned();
     let mut dice = Dice(seed());
+
     // The member that is backed up restarts, too.
     let backup = Backup::start(&cluster, dice.below(3), &store, &["--full-every", "4s"]);
     until("there is a full snapshot", || backup.log().contains("uploads the log"));
     let mut clients = Clients { cluster: &mut cluster, dice, leases: Vec::new(), users: 0, learner: None };
+
     let mut samples = Vec::new();
     for _ in 0..SAMPLES {
         (0..REQUESTS / SAMPLES).for_each(|_| clients.request());
@@ -146,16 +149,19 @@ async fn every_moment_is_recovered(minor: &str) {
         });
         samples.push(clients.cluster.sample(0).await);
     }
+
     let (users, leases) = (clients.cluster.ask(0, "/v3/auth/user/list", &json!({})), clients.leases.len());
     assert!(leases > 0);
     let last = samples.last().copied().unwrap();
     until("the last moment is in the store", || last_entry(store.as_ref()) >= last.index);
     println!("{}", backup.log());
     backup.stop();
+
     let search = std::env::join_paths([&cluster.etcd, &cluster.tools]).unwrap();
     let tools = Tools::find(&search).await.unwrap();
     let first = succeed(&cluster, &["list", &store]);
     println!("{first}");
+
     for (number, Sample { index, hash }) in samples.iter().enumerate() {
         let file = cluster.directory().join(format!("{number}.db"));
         let before = (index + 1).to_string();
@@ -166,6 +172,7 @@ async fn every_moment_is_recovered(minor: &str) {
             "sample {number}, entry {index}"
         );
     }
+
     // Some of the requests add no revision.
     for (number, revision) in [samples[0].hash.revision + 1, last.hash.revision - 1].into_iter().enumerate() {
         let (file, wanted) =
@@ -173,10 +180,12 @@ async fn every_moment_is_recovered(minor: &str) {
         let said = succeed(&cluster, &["export", &store, file.to_str().unwrap(), "--revision", &wanted]);
         assert!(said.contains(&format!("Recovered revision {revision}.")), "{said}");
     }
+
     let (file, later) = (cluster.directory().join("later.db"), (last.hash.revision + 1000).to_string());
     let error = fail(&cluster, &["export", &store, file.to_str().unwrap(), "--revision", &later]);
     assert!(error.contains("the backup ends with revision"), "{error}");
     assert!(succeed(&cluster, &["verify", &store]).contains("can be recovered"));
+
     let recovered = cluster.directory().join("recovered");
     let before = (last.index + 1).to_string();
     succeed(
@@ -184,6 +193,7 @@ async fn every_moment_is_recovered(minor: &str) {
         &["restore", &store, recovered.to_str().unwrap(), "--before", &before, "--keep-revisions"],
     );
     cluster.replace_by(&recovered);
+
     assert_eq!(
         cluster.ask(0, "/v3/auth/user/list", &json!({})).map(|list| list["users"].clone()),
         users.map(|list| list["users"].clone())

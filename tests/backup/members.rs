@@ -20,20 +20,24 @@ fn cluster_with_passwords_is_backed_up_and_verified() {
         let (_, store) = store_in(&cluster);
         etcdctl(&cluster, &["user", "add", &format!("root:{PASSWORD}")]);
         etcdctl(&cluster, &["auth", "enable"]);
+
         let file = cluster.directory().join("password");
         fs::write(&file, format!("{PASSWORD}\r\n")).unwrap();
         let backup =
             start_backup(&cluster, &store, &["--user=root", "--password-file", file.to_str().unwrap()]);
         let answer = Client::new(cluster.client(0)).insist("/v3/kv/put", &json!({"key": "a2V5"}));
         backup.stop();
+
         assert_eq!(
             recovered_revision(&cluster, &store, &[]),
             number::<i64>(&answer["header"]["revision"]),
             "{minor}"
         );
+
         let said =
             succeed(&cluster, &["verify", &store, "--scratch-dir", cluster.directory().to_str().unwrap()]);
         assert!(said.contains("had the cluster's hash"), "{said}");
+
         let requests = succeed(&cluster, &["log", &store, "--around=now"]);
         assert!(!requests.contains("change users"), "a login changes nothing: {requests}");
     }
@@ -48,10 +52,12 @@ fn wal_in_another_directory_is_asked_for_and_backed_up() {
     let error =
         fail(&cluster, &["run", &text, "--endpoint", &cluster.url(0), "--data-dir", data.to_str().unwrap()]);
     assert!(error.contains("--wal-dir"), "{error}");
+
     let backup = start_backup(&cluster, &text, &["--wal-dir", wal.to_str().unwrap()]);
     let last = put(&cluster);
     backup.stop();
     assert_eq!(recovered_revision(&cluster, &text, &[]), last);
+
     for entry in walkdir::WalkDir::new(store).min_depth(1).into_iter().flatten() {
         assert_eq!(entry.metadata().unwrap().permissions().mode() & 0o077, 0, "{}", entry.path().display());
     }
@@ -75,19 +81,23 @@ fn mount_point_gets_a_member_without_old_alarms() {
                 )
                 .unwrap()
         };
+
         let before = put(&cluster);
         let _ = is_in_snapshot.then(raise);
         let backup = start_backup(&cluster, &store, &[]);
         raise();
+
         assert!(cluster.ask(0, "/v3/kv/put", &json!({"key": "a2V5"})).is_none());
         backup.stop();
         let target = cluster.directory().join("mounted");
         fs::create_dir_all(target.join("lost+found")).unwrap();
         succeed(&cluster, &["restore", &store, target.to_str().unwrap(), "--keep-revisions"]);
+
         assert_eq!(fs::read_dir(&target).unwrap().count(), 2);
         assert!(
             fail(&cluster, &["restore", &store, target.to_str().unwrap()]).contains("nothing is overwritten")
         );
+
         cluster.replace_by(&target);
         assert_eq!(put(&cluster), before + 1, "{minor}");
     }

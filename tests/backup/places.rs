@@ -48,6 +48,7 @@ fn shell(directory: &Path, script: &str) {
 fn certificates_as_openssl_writes_them_work() {
     let (folder, network) = (tempfile::tempdir().unwrap(), Network::next());
     let (directory, host) = (folder.path(), network.address(0));
+
     // The server's is its own CA. Those of the clients have no extensions, and so version 1.
     shell(directory, &format!(
         "openssl req -x509 -newkey rsa:2048 -nodes -keyout server.key -out server.crt -subj /CN=server -addext subjectAltName=IP:{host}
@@ -60,6 +61,7 @@ fn certificates_as_openssl_writes_them_work() {
            openssl req -new -key $it.key -subj /CN=root | openssl x509 -req -CA server.crt -CAkey server.key | openssl x509 -text >$it.crt
          done"
     ));
+
     let url = format!("https://{host}:2379");
     for (trust, clients) in
         [("", &[""][..]), ("--client-cert-auth --trusted-ca-file server.crt", &["rsa", "ec", "large", "ed"])]
@@ -69,6 +71,7 @@ fn certificates_as_openssl_writes_them_work() {
              --listen-peer-urls http://{host}:2380 --cert-file server.crt --key-file server.key {trust}"
         );
         let _etcd = Running::start(&mut Command::new(etcd("3.6").join("etcd")), directory, &flags);
+
         for name in clients {
             let store = tempfile::tempdir().unwrap();
             let own =
@@ -77,6 +80,7 @@ fn certificates_as_openssl_writes_them_work() {
                 "run {} --data-dir data --endpoint {url} --cacert server.crt {own}",
                 store.path().display()
             );
+
             let _backup = Running::start(&mut command(&[]), directory, &line);
             until(&format!("{name} takes a snapshot"), || count_fulls(store.path()) == 1);
             assert_fails(
@@ -84,12 +88,14 @@ fn certificates_as_openssl_writes_them_work() {
                 "invalid peer certificate",
             );
         }
+
         let config = format!(
             "current-context: it\ncontexts: [{{name: it, context: {{cluster: it, user: it}}}}]\n\
              clusters: [{{name: it, cluster: {{server: '{url}', insecure-skip-tls-verify: true}}}}]\n\
              users: [{{name: it, user: {{client-certificate: rsa.crt, client-key: rsa.key}}}}]\n"
         );
         fs::write(directory.join("kubeconfig"), config).unwrap();
+
         // etcd checks the certificate as an API server does, and then doesn't know the path.
         assert_fails(&alone(directory, "backup save main new.db --kubeconfig kubeconfig"), "answers 404");
     }
@@ -103,14 +109,17 @@ fn keys_of_the_v2_api_are_never_dropped_silently() {
     let import = || alone(directory, &format!("import main --endpoints {}", cluster.url(0)));
     let warns = |output: std::process::Output| String::from_utf8_lossy(&output.stderr).contains("v2 API");
     let backup = start_backup(&cluster, &text, &[]);
+
     assert!(!warns(run(&cluster, &["verify", &text])));
     assert!(!warns(import()));
     assert!(!backup.log().contains("v2 API"));
+
     shell(
         directory,
         &format!("curl --fail --noproxy '*' -X PUT -d value=1 {}/v2/keys/leader", cluster.url(0)),
     );
     upload(&mut Client::new(cluster.client(0)), &store);
+
     assert!(backup.log().contains("v2 API"));
     assert!(warns(import()));
     for target in ["by-the-wal", "by-the-snapshot"] {
@@ -125,6 +134,7 @@ fn keys_of_the_v2_api_are_never_dropped_silently() {
 fn directory_without_hard_links_is_a_store() {
     let cluster = Cluster::start("3.6", 1);
     let ((store, text), directory) = (store_in(&cluster), cluster.directory());
+
     // What the kernel answers on an SMB share.
     fs::write(
         directory.join("share.c"),
@@ -132,6 +142,7 @@ fn directory_without_hard_links_is_a_store() {
     )
     .unwrap();
     shell(directory, "cc -shared -fPIC -o share.so share.c; ! LD_PRELOAD=./share.so ln share.c link");
+
     let line = format!("run {text} --data-dir data-0 --endpoint {} --period 1s", cluster.url(0));
     let _backup =
         Running::start(command(&[]).env("LD_PRELOAD", directory.join("share.so")), directory, &line);
@@ -152,12 +163,14 @@ fn plain_customer_key_and_bucket_in_the_host_reach_the_store() {
         "accessKeyID": "me", "secretAccessKey": "made-up", "region": "here", "endpoint": "http://store.localhost",
         "s3ForcePathStyle": false, "sseCustomerKey": "a-key-of-32-plain-characters-!!!",
     });
+
     fs::create_dir(directory.join("secret")).unwrap();
     fs::write(directory.join("secret/it.json"), secret.to_string()).unwrap();
     let line = "import file.db s3://backups/main --credentials secret";
     let _import =
         Running::start(command(&[]).env("HTTP_PROXY", format!("http://{address}")), directory, line);
     proxy.set_nonblocking(true).unwrap();
+
     let mut head = String::new();
     until("it asks for an object", || {
         let Ok((mut client, _)) = proxy.accept() else { return false };
@@ -165,6 +178,7 @@ fn plain_customer_key_and_bucket_in_the_host_reach_the_store() {
         client.write_all(b"HTTP/1.1 200 OK\r\nconnection: close\r\n\r\n<ListBucketResult/>").unwrap();
         !head.contains("list-type")
     });
+
     assert!(head.contains(" http://backups.store.localhost/main/"), "{head}");
     assert!(head.contains("customer-key: YS1rZXktb2YtMzItcGxhaW4tY2hhcmFjdGVycy0hISE="), "{head}");
 }

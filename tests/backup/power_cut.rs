@@ -35,6 +35,7 @@ fn request(state: &State, step: usize, dice: &mut Dice) -> (&'static str, Value)
     let value = STANDARD.encode(format!("{step}{}", "x".repeat(dice.below(400))));
     let lease = state.leases.iter().nth(dice.below(state.leases.len())).copied().unwrap_or_default();
     let user = format!("user-{:0100}", dice.below(20));
+
     match dice.below(20) {
         0..4 => ("/v3/kv/put", json!({"key": key, "value": value})),
         4 => ("/v3/kv/put", json!({"key": key, "value": value, "lease": lease})),
@@ -59,21 +60,25 @@ impl Recording {
     fn take(cluster: &mut Cluster, compacts: bool, dice: &mut Dice) -> Self {
         let mut client = Client::new(cluster.client(0));
         let mut recording = Self::default();
+
         // So many leases have pages of their own.
         (0..30).for_each(|_| _ = client.insist("/v3/lease/grant", &json!({"TTL": 3000})));
         let mut state = client.read();
         for step in 0..120 {
             recording.states.insert(state.revision, state.clone());
             let (path, body) = request(&state, step, dice);
+
             // A rejected request is in the WAL, too.
             let _ = client.ask(path, &body);
             if compacts && step == 70 {
                 client.insist("/v3/kv/compaction", &json!({"revision": state.revision, "physical": true}));
             }
+
             state = client.read();
             // The first ones can be from before the first recorded state.
             recording.databases.extend((step > 20).then(|| read_database(cluster)));
         }
+
         recording.databases.dedup();
         let delay = Duration::from_micros(dice.below(20_000) as u64);
         std::thread::scope(|scope| {
@@ -124,9 +129,11 @@ impl Recording {
                 assert!(revisions.any(is_lost), "{case}: {key} differs");
             }
         }
+
         let parts = report.lines().find(|line| line.contains("these may be missing")).unwrap_or_default();
         assert!(found.leases == expected.leases || parts.contains("leases"), "{case}");
         assert!(found.users == expected.users || parts.contains("users"), "{case}");
+
         if let Some(exact) = numbers_after(report, "exact up to revision ").first()
             && numbers_after(report, "Saved revision ") == [*exact]
             && let Some(then) = self.states.get(exact)
@@ -180,6 +187,7 @@ impl Damage {
         let mut start = vec![0; 1 << 20];
         let read = wal.read_at(&mut start, 0).unwrap();
         let used = start[..read].iter().rposition(|byte| *byte != 0).unwrap_or_default();
+
         match self {
             Self::OlderDatabase => {
                 let chosen = 2 + dice.below(earlier.len() - 2);
@@ -207,6 +215,7 @@ impl Damage {
 fn salvage_is_whole_or_says_what_is_missing(minor: &str) {
     let mut dice = Dice(seed() ^ u64::from(minor.as_bytes()[2]));
     let count = if std::env::var_os("ETCD_WARDEN_LONG").is_some() { 40 } else { 4 };
+
     // The WAL of a young member has every write, and so hides any damage of its database.
     for is_young in [false, true] {
         let flags = ["--snapshot-count=40", "--backend-batch-limit=3", "--backend-batch-interval=1h"];
@@ -214,6 +223,7 @@ fn salvage_is_whole_or_says_what_is_missing(minor: &str) {
         if !is_young {
             age(&mut cluster);
         }
+
         // Nothing shows a lost write of a compaction.
         let recording = Recording::take(&mut cluster, is_young && dice.one_in(2), &mut dice);
         let mut cases = vec![vec![Damage::OlderDatabase]];
@@ -223,6 +233,7 @@ fn salvage_is_whole_or_says_what_is_missing(minor: &str) {
             let second = dice.pick(&Damage::ALL).copied().filter(|it| *it != first && !dice.one_in(3));
             cases.push([Some(first), second].into_iter().flatten().collect());
         }
+
         for mut damages in cases {
             damages.sort_unstable();
             let member = copy_member(&cluster, 0);
@@ -230,11 +241,13 @@ fn salvage_is_whole_or_says_what_is_missing(minor: &str) {
             for damage in &damages {
                 damage.apply(&member, &mut earlier, &mut dice);
             }
+
             let (output, snapshot) = salvage(&cluster, "./etcd");
             let report = said(&output);
             let case = format!("{minor}, young: {is_young}, {damages:?}, {}:\n{report}", output.status);
             println!("{case}");
             serve(&mut cluster, &snapshot, &output);
+
             let found = Client::new(cluster.client(0)).read();
             if output.status.success() {
                 assert!(recording.is_whole(&found), "{case}");

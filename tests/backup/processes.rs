@@ -30,10 +30,12 @@ fn interrupted_recovery_leaves_no_child_and_no_file() {
     let backup = start_backup(&cluster, &store, &[]);
     fill(&cluster, 10);
     backup.stop();
+
     let place = cluster.directory().join("place");
     fs::create_dir(&place).unwrap();
     let (target, within) = (place.join("data"), format!("{}/.etcd-warden", place.display()));
     let left = || fs::read_dir(&place).unwrap().count();
+
     for signal in [Signal::INT, Signal::TERM, Signal::KILL] {
         let mut restore = command(&[&cluster.etcd, &cluster.tools]);
         let mut restore =
@@ -47,10 +49,12 @@ fn interrupted_recovery_leaves_no_child_and_no_file() {
             })
         });
         kill_process(Pid::from_child(&restore), signal).unwrap();
+
         assert!(!restore.wait().unwrap().success());
         until("etcd has ended", || replaying().is_empty());
         assert_eq!(left(), usize::from(signal == Signal::KILL), "{signal:?}");
     }
+
     succeed(&cluster, &["restore", &store, target.to_str().unwrap()]);
     assert_eq!(left(), 1, "the next recovery deletes what a killed one has left");
 }

@@ -67,6 +67,7 @@ impl Backup {
         command
             .args(["run", store, "--endpoint", &cluster.url(member), "--data-dir"])
             .arg(cluster.data(member));
+
         let period: &[&str] = if flags.contains(&"--period") { &[] } else { &["--period", "1s"] };
         command.args(period).args(flags).stderr(File::create(&log).unwrap());
         Self { process: command.spawn().unwrap(), log }
@@ -127,6 +128,7 @@ pub fn objects(store: &Path) -> Vec<(PathBuf, Object)> {
             }
         }
     }
+
     found
 }
 

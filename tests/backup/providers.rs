@@ -61,6 +61,7 @@ impl Server {
             command.env("ROOT_ACCESS_KEY", "me").env("ROOT_SECRET_KEY", "hidden-key");
             command
         });
+
         let files = [("region", "us-east-1\n"), ("accessKeyID", "me\n"), ("secretAccessKey", "hidden-key\n")];
         let credentials = server.credentials(&files);
         (server, credentials)
@@ -86,15 +87,18 @@ async fn whole_way(store: &str, flags: &[&str], megabytes: usize) {
         let put = json!({"key": STANDARD.encode(format!("large-{number}")), "value": STANDARD.encode(value)});
         cluster.ask(0, "/v3/kv/put", &put).unwrap();
     }
+
     let retention = ["--full-every", "3s", "--keep", "1", "--keep-log", "1s"];
     let backup = Backup::start(&cluster, 0, store, &[flags, &retention].concat());
     put_and_wait_for_list(&cluster, store, flags, "first").await;
     until("old backups have expired", || backup.log().matches("deletes expired backups").count() > 1);
     put_and_wait_for_list(&cluster, store, flags, "last").await;
+
     assert!(!backup.log().contains("expired backups stay"), "{}", backup.log());
     backup.stop();
     let listed = succeed(&cluster, &[&["list", store], flags].concat());
     assert!(listed.lines().count() < 14, "{listed}");
+
     let recovered = cluster.directory().join("recovered");
     succeed(&cluster, &[&["restore", store, recovered.to_str().unwrap()], flags].concat());
     cluster.replace_by(&recovered);
@@ -123,6 +127,7 @@ async fn azure_has_the_whole_way() {
         command.arg("--location").arg(directory.join("data"));
         command
     });
+
     create_azure_container(server.address);
     let credentials = server.credentials(&[("storageAccount", ACCOUNT), ("storageKey", KEY)]);
     let url = format!("http://{}/{ACCOUNT}", server.address);
@@ -143,6 +148,7 @@ fn create_azure_container(address: SocketAddr) {
          authorization: SharedKey {ACCOUNT}:{signature}\r\n\r\n",
         headers.replace('\n', "\r\n"),
     );
+
     stream.write_all(request.as_bytes()).unwrap();
     let mut answer = String::new();
     stream.read_to_string(&mut answer).unwrap();
@@ -158,8 +164,10 @@ async fn google_has_the_whole_way() {
         command.args(["-port", &address.port().to_string(), "-public-host", &address.to_string()]);
         command
     });
+
     post(server.address, "/storage/v1/b?project=x", &json!({"name": "backups"})).unwrap();
     let url = format!("http://{}", translate(server.address));
+
     // The server has no uploads in parts. The database can have three times the size of its values, since each write copies them.
     whole_way("gs://backups/etcd/main", &["--endpoint-url", &url], 1).await;
 }
@@ -184,6 +192,7 @@ fn translate_request(mut client: TcpStream, address: SocketAddr, server: SocketA
         if line.starts_with("PUT") { line.replace(" HTTP/", "?X-Goog-Algorithm=x HTTP/") } else { line };
     let headers = headers.replace(&address.to_string(), &server.to_string());
     let mut server = TcpStream::connect(server)?;
+
     // Each connection has one request, so that only its beginning is translated.
     write!(server, "{line}\r\nconnection: close\r\n{headers}")?;
     let (mut from, mut to) = (client.try_clone()?, server.try_clone()?);
@@ -192,6 +201,7 @@ fn translate_request(mut client: TcpStream, address: SocketAddr, server: SocketA
         let _ = io::copy(&mut from, &mut to);
         let _ = to.shutdown(Shutdown::Both);
     });
+
     let (line, headers) = read_head(&mut server)?;
     let tag = if headers.to_lowercase().contains("\netag:") { "" } else { "etag: \"0\"\r\n" };
     write!(client, "{line}\r\n{tag}{headers}")?;

@@ -14,6 +14,7 @@ pub fn read_head(stream: &mut TcpStream) -> io::Result<(String, String)> {
         stream.read_exact(&mut byte)?;
         head.extend(byte);
     }
+
     let head = String::from_utf8_lossy(&head);
     let (line, headers) = head.split_once("\r\n").unwrap_or_default();
     Ok((line.to_owned(), headers.to_owned()))
@@ -82,6 +83,7 @@ fn relay(mut client: TcpStream, to: Ipv4Addr, links: &Mutex<Links>) -> io::Resul
         }
         links.open.push((to, head, client.try_clone()?));
     }
+
     let copied = write!(server, "{line}\r\n{headers}")
         .and_then(|()| forward(&client, &server))
         .and_then(|()| io::copy(&mut server, &mut client));

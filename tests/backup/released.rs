@@ -49,6 +49,7 @@ fn stores_of_earlier_releases_are_recovered_and_continued() {
     let archives = fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/backup/stores")).unwrap();
     let archives: Vec<_> = archives.map(|entry| entry.unwrap().path()).collect();
     assert!(!archives.is_empty());
+
     for (archive, name) in archives.iter().flat_map(|archive| [(archive, "plain"), (archive, "encrypted")]) {
         let mut cluster = Cluster::start("3.5", 1);
         let directory = cluster.directory().to_owned();
@@ -97,6 +98,7 @@ fn timelines_of_b04934c_are_recovered_and_continued() {
             let chosen = [&store, "--cluster", id, "--timeline", timeline];
             let said = run(&cluster, &[&["verify"], &chosen[..], &["--scratch-dir", &path(".")]].concat());
             assert!(said.contains("had the cluster's hash"), "{said}");
+
             let data = path(&format!("recovered-{timeline}"));
             run(&cluster, &[&["restore"], &chosen[..], &[&data, "--keep-revisions"]].concat());
             cluster.replace_by(Path::new(&data));
@@ -129,6 +131,7 @@ fn snapshot_that_e4811943_imported_is_recovered() {
         let run = |arguments: &[&str]| succeed(&cluster, &[arguments, &flags].concat());
         let said = run(&["verify", &store, "--scratch-dir", &path(".")]);
         assert!(said.contains("Cluster 7c043be256543e24: restored the imported snapshot"), "{said}");
+
         run(&["restore", &store, &data, "--cluster=7c043be256543e24", "--keep-revisions"]);
         cluster.replace_by(Path::new(&data));
         assert_contains(&cluster, &directory.join("expected.json"));
@@ -143,12 +146,14 @@ fn json_keys_of_backup_commands_stay() {
     let lines = include_str!("../project/released.txt").lines();
     let lines: Vec<&str> = lines.filter_map(|line| line.strip_prefix("backup-json ")).collect();
     assert!(!lines.is_empty());
+
     for line in lines {
         let (paths, arguments): (Vec<_>, Vec<_>) = line.split(' ').partition(|word| word.starts_with('.'));
         let mut backup = command(&[&etcd("3.5"), &etcd("3.6")]);
         backup.current_dir(&directory).args(&arguments).args(["./plain", "--output=json"]);
         let output = backup.output().unwrap();
         let printed: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
+
         for path in paths {
             let pointer = path.replace('.', "/").replace('*', "0");
             assert!(printed.pointer(&pointer).is_some(), "{arguments:?} lacks {path}: {printed}");

@@ -63,6 +63,7 @@ fn snapshot_from_after_the_deletion_names_the_revision() {
         if has_survivor {
             put(&mut client, b"/stays", b"1");
         }
+
         fill(&mut client, 40);
         let (expected, revision) = (contents(&mut client), delete(&mut client, b"/k/", b"/k0"));
         save(&cluster, "late.db");
@@ -73,11 +74,13 @@ fn snapshot_from_after_the_deletion_names_the_revision() {
             format!("40 keys were deleted at revision {revision}"),
             format!("--from revision:{}", revision - 1),
         );
+
         for filter in ["", "--prefix /k/"] {
             let said = said(&undo(filter));
             assert!(said.contains(&what), "{said}");
             assert!(said.contains(&flag), "{said}");
         }
+
         assert_fails(
             &alone(directory, "backup get late.db /k/007"),
             &format!("add --revision {}", revision - 1),
@@ -98,6 +101,7 @@ fn deletion_before_the_snapshot_is_named_next_to_another_control_plane() {
         let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata});
         put(&mut client, format!("/{prefix}/secrets/shop/db").as_bytes(), secret.to_string().as_bytes());
     }
+
     let revision = delete(&mut client, b"/a/secrets/shop/db", b"");
     save(&cluster, "late.db");
     let line = format!("backup undo late.db -y --kind secret --endpoints {}", cluster.url(0));
@@ -112,12 +116,14 @@ fn salvage_without_the_last_writes_of_the_wal_fails() {
     let directory = &cluster.directory().to_owned();
     fill(&mut empty(&cluster), 3);
     cluster.kill(0);
+
     assert_fails(&alone(directory, "backup salvage ./data-0 new.db"), "lacks what only the WAL");
     assert!(get(directory, "new.db").len() < 3);
     assert_fails(
         &alone(directory, "backup salvage ./data-0 other.db"),
         "give their directory with --etcd-dir",
     );
+
     let line = format!("backup salvage ./data-0 whole.db --etcd-dir {}", cluster.tools.display());
     assert!(alone(directory, &line).status.success());
     assert_eq!(get(directory, "whole.db").len(), 3);
@@ -131,11 +137,13 @@ fn undo_into_a_full_database_says_how_to_make_room() {
     let expected = fill(&mut client, 5);
     save(&cluster, "file.db");
     delete(&mut client, b"/k/003", b"");
+
     let filler = json!({"key": "eA==", "value": "eHh4".repeat(20_000)});
     assert!((0..10_000).any(|_| client.ask("/v3/kv/put", &filler).is_err()));
     delete(&mut client, b"x", b"");
     let undo = || alone(directory, &format!("backup undo file.db -y --endpoints {}", cluster.url(0)));
     let advice = said(&undo());
+
     let commands = advice.split_once("run etcdctl ").unwrap().1.split_once(". If").unwrap().0;
     for line in commands
         .replace(" and", ",")
@@ -144,6 +152,7 @@ fn undo_into_a_full_database_says_how_to_make_room() {
     {
         etcdctl(&cluster, &line.split(' ').collect::<Vec<_>>());
     }
+
     assert!(undo().status.success());
     assert_eq!(contents(&mut client), expected);
 }
@@ -155,17 +164,21 @@ fn zeroed_middle_of_a_value_is_noticed_and_not_written() {
     let (mut client, directory) = (empty(&cluster), cluster.directory());
     put(&mut client, b"/stays", b"1");
     put(&mut client, b"/large", &[b'x'; 4 * PAGE]);
+
     let mut file = fs::read(save(&cluster, "file.db")).unwrap();
     file.truncate(file.len() - 32);
     file.chunks_mut(PAGE).filter(|page| page.iter().all(|byte| *byte == b'x')).for_each(|page| page.fill(0));
     fs::write(directory.join("db"), file).unwrap();
     delete(&mut client, b"/large", b"");
+
     for line in ["backup get ./db", "backup diff ./db file.db", "backup diff file.db ./db"] {
         let said = said(&alone(directory, line));
         assert!(said.contains("the value of /large in ./db has a block of zeros"), "{line}: {said}");
     }
+
     let undo = || alone(directory, &format!("backup undo ./db -y --endpoints {}", cluster.url(0)));
     assert_fails(&undo(), "has a block of zeros");
+
     // Now the cluster no longer shows the right value.
     etcdctl(&cluster, &["compact", &put(&mut client, b"/later", b"").to_string()]);
     assert_fails(&undo(), "Nothing was written");

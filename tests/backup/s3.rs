@@ -119,6 +119,7 @@ fn serve(mut client: TcpStream, server: SocketAddr, shared: &Mutex<Shared>) -> i
             body.len()
         );
     }
+
     match mode {
         Mode::Slow(time) => std::thread::sleep(time),
         Mode::Stalls if line.contains("partNumber=2") => {
@@ -126,10 +127,12 @@ fn serve(mut client: TcpStream, server: SocketAddr, shared: &Mutex<Shared>) -> i
         }
         _ => {}
     }
+
     let mut server = TcpStream::connect(server)?;
     // Each connection has one request, so that only its beginning is read.
     server.write_all(format!("{line}\r\nconnection: close\r\n{headers}").as_bytes())?;
     forward(&client, &server)?;
+
     let most = if let Mode::Cuts(most) = mode { most } else { u64::MAX };
     let copied = io::copy(&mut server.take(most), &mut client);
     client.shutdown(Shutdown::Both)?;

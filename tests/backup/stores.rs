@@ -33,6 +33,7 @@ async fn conflicts_locks_and_missing_conditions_lose_nothing() {
         put_and_wait(&cluster, &s3.directory(), "first").await;
         let last = put(&cluster);
         backup.stop();
+
         assert_eq!(recovered_revision(&cluster, URL, &s3.flags()), last, "{mode:?}");
         assert_eq!(count_fulls(&s3.directory()), 1, "{mode:?}");
     }
@@ -45,6 +46,7 @@ fn request_that_can_t_be_deleted_is_served_once() {
     let backup = start_backup(&cluster, URL, &s3.flags());
     succeed(&cluster, &[&["now", URL], &s3.flags()[..]].concat());
     backup.stop();
+
     // A new process doesn't know what the old one has done.
     let backup = start_backup(&cluster, URL, &s3.flags());
     let looks = s3.count(&["GET", "note"]);

@@ -134,6 +134,7 @@ fn time_in_which_the_store_was_down_is_recovered() {
     fs::rename(&store, &away).unwrap();
     put(&cluster);
     until("the failure is logged", || backup.log().contains("interrupted"));
+
     let (acknowledged, time) = (put(&cluster), later(4));
     put(&cluster);
     fs::rename(&away, &store).unwrap();
@@ -241,12 +242,14 @@ async fn running_backup_repairs_a_lost_part_with_a_snapshot() {
     let (store, text) = store_in(&cluster);
     let backup = start_backup(&cluster, &text, &[]);
     put_and_wait(&cluster, &store, "lost").await;
+
     let parts = objects(&store).into_iter().filter(|(_, object)| matches!(object, Object::Part(..)));
     let parts: Vec<_> = parts.collect();
     put_and_wait(&cluster, &store, "later").await;
     for (path, _) in parts {
         fs::remove_file(path).unwrap();
     }
+
     until("there is another snapshot", || count_fulls(&store) == 2);
     let last = put(&cluster);
     backup.stop();
@@ -310,6 +313,7 @@ fn hash_is_stored_after_its_entries() {
         entry.path().parent().unwrap().ends_with("hash")
             && entry.file_name().to_str().unwrap().contains(&format!("-{revision}-"))
     };
+
     until("the keys are hashed", || walkdir::WalkDir::new(&store).into_iter().flatten().any(is_hash));
     let has_entry = |(_, object): &(_, Object)| matches!(object, Object::Part(_, part) if part.last >= index);
     assert!(objects(&store).iter().any(has_entry));
@@ -330,6 +334,7 @@ fn force_one_member(cluster: &mut Cluster, text: &str) -> (Backup, Vec<PathBuf>,
         until("the write is in the store", || last_entry(&store) >= index);
         revision
     };
+
     let (mut own, mut other) = (Client::new(cluster.client(0)), Client::new(cluster.client(1)));
     put_and_upload(&mut own);
     put_and_upload(&mut own);
@@ -337,11 +342,13 @@ fn force_one_member(cluster: &mut Cluster, text: &str) -> (Backup, Vec<PathBuf>,
     cluster.cut_off(0, id);
     until("the others have a leader", || ![0, id].contains(&number(&other.status()["leader"])));
     (0..8).for_each(|_| drop(other.insist("/v3/kv/put", &json!({"key": "a2V5"}))));
+
     let revision = put_and_upload(&mut other);
     second.stop();
     cluster.force_new_cluster();
     cluster.reconnect();
     cluster.until_writable();
+
     let is_new = |found: &(PathBuf, Object)| matches!(found.1, Object::Part(..)) && !earlier.contains(found);
     let mut parts: Vec<PathBuf> = objects(&store).into_iter().filter(is_new).map(|(path, _)| path).collect();
     parts.sort();

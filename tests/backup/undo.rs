@@ -128,12 +128,14 @@ fn diff_equals_the_difference_of_the_clients_records() {
         let ((store, text), mut client) = (store_in(&cluster), empty(&cluster));
         let (_backup, mut pairs, mut records) =
             (start_backup(&cluster, &text, &[]), Pairs::new(), Vec::new());
+
         for step in 0..300 {
             records.push((act(&mut client, &mut dice, &mut pairs), pairs.clone()));
             if step == 200 {
                 succeed(&cluster, &["now", &text]);
             }
         }
+
         upload(&mut client, &store);
         assert_eq!(count_fulls(&store), 2);
         for (from, to) in [(0..100, 100..200), (0..200, 210..300), (210..250, 250..300)] {
@@ -152,6 +154,7 @@ fn diff_equals_the_difference_of_the_clients_records() {
                     ["before", "after"].map(|side| it[side].get("valueBase64").map(bytes)),
                 )
             });
+
             let found: BTreeMap<_, _> = found.filter(|(key, _)| key.starts_with(prefix.as_bytes())).collect();
             assert!(found == expected, "{minor}, {from} to {to}: {:?}", (found.keys(), expected.keys()));
             if from != to {
@@ -161,10 +164,12 @@ fn diff_equals_the_difference_of_the_clients_records() {
                 );
             }
         }
+
         let newest = items(&run(&cluster, &["get", &text, "--values", "--output=json"]));
         assert!(
             newest.iter().map(|it| (bytes(&it["keyBase64"]), bytes(&it["valueBase64"]))).eq(pairs.clone())
         );
+
         let table = String::from_utf8(run(&cluster, &["get", &text]).stdout).unwrap();
         assert_eq!(table.lines().count(), pairs.len() + 3, "{table}");
         assert!(!table.contains('\x1b'), "{table}");
@@ -210,10 +215,12 @@ fn undo_beside_a_writer_never_overwrites_it() {
             until("it writes", || watcher.insist("/v3/kv/range", &first)["count"] == "1");
             kill_process(Pid::from_child(&interrupted), Signal::INT).unwrap();
             interrupted.wait().unwrap();
+
             let output = run(cluster, undo);
             is_over.store(true, Ordering::SeqCst);
             assert_fails(&output, "can't be undone");
         });
+
         // It writes the keys that are next in the plan, which no plan can foresee.
         let deadline = std::time::Instant::now() + super::program::SOON;
         while !is_over.load(Ordering::SeqCst) && std::time::Instant::now() < deadline {
@@ -223,6 +230,7 @@ fn undo_beside_a_writer_never_overwrites_it() {
                 .filter(|(key, value)| now.get(*key) != Some(value))
                 .map(|(key, _)| key.clone())
                 .collect();
+
             if now.contains_key(&key(0))
                 && racing < KEYS / 4
                 && let Some(key) = dice.pick(&pending)

@@ -67,11 +67,13 @@ fn compacted_history_is_named_and_the_rest_is_used() {
     for key in ["early", "late", "stays"] {
         put(&mut client, key.as_bytes(), b"100");
     }
+
     save(&cluster, "file.db");
     put(&mut client, b"early", b"250");
     put(&mut client, b"late", b"250");
     etcdctl(&cluster, &["compact", "--physical", &delete(&mut client, b"early", b"").to_string()]);
     delete(&mut client, b"late", b"");
+
     for line in [
         "user add root:r",
         "user add l:l",
@@ -82,11 +84,13 @@ fn compacted_history_is_named_and_the_rest_is_used() {
     ] {
         etcdctl(&cluster, &line.split(' ').collect::<Vec<_>>());
     }
+
     assert_fails(
         &undo(&cluster, "file.db --user l:l --prefix l --unchecked --last-values"),
         "a user who may read all keys",
     );
     assert!(undo(&cluster, "file.db --user l:l --prefix l --unchecked --dry-run").status.success());
+
     etcdctl(&cluster, &["auth", "disable", "--user=root:r"]);
     let said = String::from_utf8(undo(&cluster, "file.db --last-values").stdout).unwrap();
     assert!(said.contains("may have been written since: 1 key."), "{said}");
@@ -106,15 +110,18 @@ fn cluster_with_the_same_id_and_another_history_is_refused() {
     save(&cluster, "file.db");
     cluster.rewind(&blank);
     cluster.until_writable();
+
     let assert_refused = |words: &str| {
         for source in [format!("{text} --from revision:{from}"), "file.db --prefix p".to_owned()] {
             assert_fails(&undo(&cluster, &source), words);
         }
     };
+
     assert_refused("and the cluster only");
     (0..30).for_each(|number| _ = put(&mut client, &[b's', number], b"staging"));
     assert_refused("only to the cluster that was backed up");
     assert_fails(&undo(&cluster, "file.db --unchecked"), "differ in begin");
+
     etcdctl(&cluster, &["compact", &delete(&mut client, b"\0", b"\0").to_string()]);
     assert_refused("nothing shows that this is the cluster");
     assert!(contents(&mut client).is_empty());
@@ -149,14 +156,17 @@ fn wrong_lease_is_undone_and_a_large_value_stops_no_other() {
     for (key, value) in [(&large[..], &vec![0; 19_750][..]), (b"b", b"same"), (b"c", b"small")] {
         put(&mut client, key, value);
     }
+
     save(&cluster, "file.db");
     let lease = client.ask("/v3/lease/grant", &json!({"TTL": 600})).unwrap()["ID"].take();
     client.ask("/v3/kv/put", &json!({"key": "Yg==", "ignore_value": true, "lease": lease})).unwrap();
     delete(&mut client, &large, b"");
     delete(&mut client, b"c", b"");
+
     let output = undo(&cluster, "file.db --changed --to now --output=json");
     assert_fails(&output, "1 key can't be undone");
     assert!(items(&output)[0]["reason"].as_str().unwrap().contains("--max-request-bytes"));
+
     client.ask("/v3/lease/revoke", &json!({"ID": lease})).unwrap();
     assert!(contents(&mut client).into_keys().eq([b"b", b"c"]));
 }
@@ -169,6 +179,7 @@ fn index_after_a_restore_is_that_of_the_running_cluster() {
     let backup = start_backup(&cluster, &text, &[]);
     (0..50).for_each(|_| _ = put(&mut client, b"key", b"former"));
     backup.stop();
+
     assert!(
         run(
             &cluster,
@@ -177,6 +188,7 @@ fn index_after_a_restore_is_that_of_the_running_cluster() {
         .status
         .success()
     );
+
     cluster.recover_in_place(&cluster.directory().join("new"));
     cluster.until_writable();
     let backup = Backup::start(&cluster, 0, &text, &[]);
@@ -186,6 +198,7 @@ fn index_after_a_restore_is_that_of_the_running_cluster() {
     (0..20).for_each(|_| _ = put(&mut client, b"key", b"present"));
     delete(&mut client, b"key", b"");
     backup.stop();
+
     assert_fails(&run(&cluster, &["get", &text, "--before=20"]), "Choose one");
     assert!(undo(&cluster, &format!("{text} --from before:20")).status.success());
     assert_eq!(contents(&mut client)[&b"key"[..]], b"present");

@@ -17,6 +17,7 @@ fn druids_examples_are_accepted_unchanged() {
     let examples = fs::read_dir(druid::data().join("examples")).expect("examples");
     let files: Vec<PathBuf> = examples.map(|entry| entry.expect("an entry").path()).collect();
     assert!(files.len() >= 4, "{files:?}");
+
     for file in files {
         let text = fs::read_to_string(&file).expect("an example");
         let mut object: Value = serde_saphyr::from_str(&text).expect("YAML");
@@ -100,6 +101,7 @@ fn differences_from_druids_definition_are_documented() {
     let version = |definition: &Value| definition["spec"]["versions"][0].clone();
     let (druid, here) = (version(&druid), version(&here));
     differ(&druid["schema"]["openAPIV3Schema"], &here["schema"]["openAPIV3Schema"], "", &mut differences);
+
     assert_eq!(druid["subresources"], here["subresources"]);
     let mut used = std::collections::BTreeSet::new();
     for (path, keyword) in &differences {
@@ -109,6 +111,7 @@ fn differences_from_druids_definition_are_documented() {
         let row = format!("\n| {} |", REASONS[reason].2);
         assert!(documentation.contains(&row), "docs/rules/crd.md has no row{row}");
     }
+
     for field in ADDED {
         let mut first_cells = documentation.lines().filter_map(|line| line.split('|').nth(1));
         assert!(
@@ -137,9 +140,11 @@ fn differ(druid: &Value, here: &Value, path: &str, differences: &mut Vec<(String
                         .map(|(name, _)| name.clone())
                         .collect()
                 };
+
                 let here_only = |name: &String| ADDED.contains(&format!("{path}.{name}").as_str());
                 let shared: Vec<String> = names(other).into_iter().filter(|name| !here_only(name)).collect();
                 assert_eq!(names(one), shared, "fields of {path:?}");
+
                 for name in names(one) {
                     let below = if path.is_empty() { name.clone() } else { format!("{path}.{name}") };
                     differ(&druid["properties"][&name], &here["properties"][&name], &below, differences);
@@ -164,6 +169,7 @@ fn same(key: &str, one: Option<&Value>, other: Option<&Value>) -> bool {
         words.sort();
         words
     };
+
     let kind = |value: Option<&Value>| value.and_then(Value::as_str).unwrap_or("atomic").to_owned();
     match key {
         "required" | "enum" => sorted(one) == sorted(other),

@@ -156,6 +156,7 @@ impl Store {
             || json!(format!("uid-{}", self.version)),
             |stored| stored["metadata"]["uid"].clone(),
         );
+
         object["metadata"]["resourceVersion"] = json!(self.version.to_string());
         object["metadata"]["uid"] = uid;
         if let Some((namespace, _)) =
@@ -163,6 +164,7 @@ impl Store {
         {
             object["metadata"]["namespace"] = json!(namespace);
         }
+
         self.objects.insert(path.to_owned(), object.clone());
         // This fails if no client watches.
         let _ = events.send((path.to_owned(), json!({"type": kind, "object": object})));
@@ -184,6 +186,7 @@ impl Place {
         if parts[0] == "namespaces" && parts.len() > 2 {
             parts.drain(..2);
         }
+
         let name = parts.get(1).map(|name| (*name).to_owned());
         let path = path.trim_end_matches("/status");
         Self { path: path.to_owned(), plural: parts[0].to_owned(), name }
@@ -210,11 +213,13 @@ async fn answer(State(api): State<Api>, request: Request) -> Response {
         (&Method::DELETE, _) => "delete",
         _ => "patch",
     };
+
     api.state().requests.push(format!("{verb} {}", place.path));
     let is_closed = api.state().closed.iter().any(|namespace| place.path.contains(namespace));
     if is_closed || api.state().forbidden.contains(&(verb.to_owned(), place.plural.clone())) {
         return failure(403, &format!("user \"test\" cannot {verb} {}", place.plural));
     }
+
     let body = to_bytes(body, BODY).await.unwrap();
     match verb {
         "get" => api.get(&place.path).map_or_else(|| failure(404, "not found"), |object| json_of(&object)),
@@ -233,6 +238,7 @@ fn remove(api: &Api, place: &Place, body: &[u8]) -> Response {
     if !uid.is_null() && *uid != object["metadata"]["uid"] {
         return failure(409, "another object");
     }
+
     api.state().writes.push(format!("delete {}", place.path));
     if object["metadata"]["finalizers"].as_array().is_some_and(|list| !list.is_empty()) {
         object["metadata"]["deletionTimestamp"] = json!("2026-11-29T20:00:00Z");
@@ -271,6 +277,7 @@ fn list(api: &Api, place: &Place, query: &str) -> Response {
         object.as_object_mut().unwrap().retain(|field, _| field != "kind" && field != "apiVersion");
         object
     };
+
     let items: Vec<Value> = state
         .objects
         .iter()
@@ -279,6 +286,7 @@ fn list(api: &Api, place: &Place, query: &str) -> Response {
         })
         .map(|(_, object)| bare(object))
         .collect();
+
     json_of(&json!({
         "kind": "List", "apiVersion": "v1", "metadata": {"resourceVersion": state.version.to_string()}, "items": items
     }))
@@ -291,6 +299,7 @@ fn watch(api: &Api, place: Place, query: &str) -> Response {
         .and_then(|version| version.parse().ok())
         .unwrap_or_default();
     let query = query.to_owned();
+
     // Changes between the list and the watch come first.
     let (receiver, missed) = {
         let state = api.state();
@@ -305,6 +314,7 @@ fn watch(api: &Api, place: Place, query: &str) -> Response {
             .collect();
         (api.0.events.subscribe(), missed)
     };
+
     let events = stream::unfold((missed.into_iter(), receiver), move |(mut missed, mut receiver)| {
         let (place, query) = (Place::of(&place.path), query.clone());
         async move {
@@ -333,6 +343,7 @@ fn write(api: &Api, verb: &str, place: &Place, body: &[u8]) -> Response {
     if let Some(data) = sent.get_mut("data").and_then(Value::as_object_mut) {
         data.remove("$patch");
     }
+
     let mut state = api.state();
     let name = sent["metadata"]["name"].as_str().unwrap_or_default();
     let path = if verb == "create" { format!("{}/{name}", place.path) } else { place.path.clone() };
@@ -354,6 +365,7 @@ fn write(api: &Api, verb: &str, place: &Place, body: &[u8]) -> Response {
         ("update", Some(_)) => sent.clone(),
         (_, Some(stored)) => applied(stored, &sent),
     };
+
     state.writes.push(format!("{verb} {path}: {sent}"));
     let object = state.store(&path, object, &api.0.events);
     let deleted = !object["metadata"]["deletionTimestamp"].is_null();
@@ -378,6 +390,7 @@ fn applied(mut stored: Value, sent: &Value) -> Value {
         json_patch::merge(&mut stored, sent);
         return stored;
     }
+
     assert_eq!(sent["metadata"]["uid"], stored["metadata"]["uid"], "made for another object");
     for hook in sent["webhooks"].as_array().unwrap() {
         let hooks = stored["webhooks"].as_array_mut().unwrap();

@@ -103,6 +103,7 @@ async fn invalid_store_does_not_end_the_process_in_a_pod() {
         for (key, value) in [("accessKeyID", "me"), ("secretAccessKey", "hidden"), ("endpoint", endpoint)] {
             std::fs::write(credentials.join(key), value).unwrap();
         }
+
         let mut run = command(directory.path());
         run.args(["backup", "run", url, "--data-dir=data", "--credentials=credentials", "--report"]);
         run.args([
@@ -112,6 +113,7 @@ async fn invalid_store_does_not_end_the_process_in_a_pod() {
             "--endpoint=http://127.0.0.1:1",
         ]);
         run.env("KUBECONFIG", kubeconfig(directory.path(), port.address()));
+
         let _running = Running(run.stderr(std::fs::File::create(&log).unwrap()).spawn().unwrap());
         until("it has tried again", async || {
             std::fs::read_to_string(&log).unwrap().matches(cause).count() > 1

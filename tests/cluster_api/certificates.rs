@@ -67,10 +67,12 @@ impl Replica {
         let leaves =
             Leaves::new(access.clone(), Arc::clone(&status), move |leaf| serve.lock().unwrap().push(leaf));
         let token = stop.clone();
+
         let mut tasks = vec![tokio::spawn(async move { leaves.run(token).await.unwrap() })];
         if leads {
             tasks.push(tokio::spawn(Keeper::new(access, Arc::clone(&status)).run(stop.clone())));
         }
+
         let tasks = tasks.into_iter().map(AbortOnDropHandle::new).collect();
         Self { status, served, stop, _tasks: tasks }
     }
@@ -131,10 +133,12 @@ fn trusts(bundle: &[u8], leaf: &Leaf) -> bool {
     for certificate in CertificateDer::pem_slice_iter(bundle).filter_map(Result::ok) {
         roots.add(certificate).unwrap();
     }
+
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
     let Ok(verifier) = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider).build() else {
         return false;
     };
+
     let leaf = CertificateDer::from_pem_slice(leaf.certificate.as_bytes()).unwrap();
     let name = ServerName::try_from("etcd-warden.warden.svc").unwrap();
     verifier.verify_server_cert(&leaf, &[], &name, &[], UnixTime::now()).is_ok()
@@ -168,9 +172,11 @@ async fn the_first_start_serves_as_soon_as_the_bundles_are_written() {
     install(&fixture.api);
     let replica = Replica::start(&fixture, settings(), true).await;
     replica.until_good().await;
+
     let leaf = replica.leaf().unwrap();
     assert_eq!(fixture.bundles().len(), 3);
     assert!(fixture.bundles().iter().all(|bundle| trusts(bundle, &leaf) && number_in(bundle) == 1));
+
     let service = &fixture.api.get(VALIDATING).unwrap()["webhooks"][1]["clientConfig"]["service"];
     assert_eq!(service["name"], "etcd-warden", "nothing else is touched");
     assert_eq!(fixture.api.writes("secrets"), 1);
@@ -182,6 +188,7 @@ async fn idle_keeper_writes_nothing() {
     install(&fixture.api);
     let replica = Replica::start(&fixture, settings(), true).await;
     replica.until_good().await;
+
     let writes = fixture.api.writes("");
     // Ten rounds of this keeper.
     tokio::time::sleep(settings().settle * 10 / 4).await;
@@ -218,12 +225,14 @@ async fn broken_or_foreign_secret_is_kept_with_a_remedy() {
         let before = fixture.api.get(SECRET);
         let replica = Replica::start(&fixture, settings(), true).await;
         until(message, async || replica.state().contains(message)).await;
+
         assert!(
             replica.state().contains("kubectl -n warden patch secret etcd-warden-ca"),
             "{}",
             replica.state()
         );
         assert_eq!(fixture.api.get(SECRET), before);
+
         fixture.api.delete(SECRET);
         until("it recovers when the Secret is gone", async || replica.status.state() == State::Good).await;
     }
@@ -235,6 +244,7 @@ async fn expired_ca_of_etcd_warden_is_replaced() {
     install(&fixture.api);
     let (pem, key) = authority(OURS, SystemTime::now() - 9 * HOUR, SystemTime::now() - HOUR);
     put_secret(&fixture.api, &[("ca.crt", &pem), ("ca.key", &key)]);
+
     let replica = Replica::start(&fixture, settings(), true).await;
     replica.until_good().await;
     assert_ne!(fixture.secret("ca.crt").unwrap(), pem.into_bytes());
@@ -247,11 +257,13 @@ async fn clock_before_ca_validity_is_reported() {
     install(&fixture.api);
     let (pem, key) = authority(OURS, SystemTime::now() + HOUR, SystemTime::now() + 99 * HOUR);
     put_secret(&fixture.api, &[("ca.crt", &pem), ("ca.key", &key)]);
+
     let replica = Replica::start(&fixture, settings(), true).await;
     until("it is said", async || {
         replica.state().contains("Degraded") && replica.state().contains("clock is behind")
     })
     .await;
+
     assert!(replica.leaf().is_some());
     assert_eq!(fixture.api.writes("secrets"), 0);
 }
@@ -263,6 +275,7 @@ async fn deleted_secret_keeps_served_leaf_trusted() {
     let replica =
         Replica::start(&fixture, Settings { leaf_life: Duration::from_secs(20), ..settings() }, true).await;
     replica.until_good().await;
+
     let first = fixture.secret("ca.crt").unwrap();
     fixture.api.delete(SECRET);
     let trusted = async || {
@@ -273,6 +286,7 @@ async fn deleted_secret_keeps_served_leaf_trusted() {
         );
         fixture.secret("ca.crt").is_some_and(|current| current != first)
     };
+
     until("another CA signs", trusted).await;
     let old = replica.leaf().unwrap();
     until("a leaf of the other CA is served", async || trusted().await && replica.leaf().unwrap() != old)
@@ -289,6 +303,7 @@ async fn leaf_is_kept_until_bundles_trust_the_new_ca() {
     leader.until_good().await;
     replica.until_good().await;
     leader.stop.cancel();
+
     let (pem, key) = authority(OURS, SystemTime::now() - HOUR, SystemTime::now() + 9 * HOUR);
     put_secret(&fixture.api, &[("ca.crt", &pem), ("ca.key", &key)]);
     until("it is said", async || replica.state().contains("the old leaf is kept")).await;
@@ -300,6 +315,7 @@ async fn leaf_is_kept_until_bundles_trust_the_new_ca() {
 async fn rotations_never_serve_an_untrusted_leaf() {
     let fixture = Fixture::start();
     install(&fixture.api);
+
     // Certificates expire by the system's clock, which a test can't stop. So each step has seconds to spare.
     let settle = Duration::from_secs(2);
     let settings = Settings {
@@ -308,6 +324,7 @@ async fn rotations_never_serve_an_untrusted_leaf() {
         settle,
         ..settings()
     };
+
     let replicas = [
         Replica::start(&fixture, settings.clone(), true).await,
         Replica::start(&fixture, settings, false).await,
@@ -315,6 +332,7 @@ async fn rotations_never_serve_an_untrusted_leaf() {
     until("both serve", async || replicas.iter().all(|replica| replica.leaf().is_some())).await;
     until("both are trusted", async || replicas.iter().all(|replica| replica.status.state() == State::Good))
         .await;
+
     let (mut announced, mut signing, mut rotations) =
         (None::<(Vec<u8>, Instant)>, fixture.secret("ca.crt").unwrap(), 0);
     let mut checked = Instant::now();
@@ -325,11 +343,13 @@ async fn rotations_never_serve_an_untrusted_leaf() {
             let leaf = replica.leaf().unwrap();
             assert!(fixture.bundles().iter().all(|bundle| trusts(bundle, &leaf)), "not trusted");
         }
+
         if let Some(next) = fixture.secret("next.crt")
             && announced.as_ref().is_none_or(|(known, _)| *known != next)
         {
             announced = Some((next, checked_before));
         }
+
         if let Some(current) = fixture.secret("ca.crt")
             && current != signing
         {
@@ -338,9 +358,11 @@ async fn rotations_never_serve_an_untrusted_leaf() {
             assert!(since.elapsed() >= settle, "after {:?}", since.elapsed());
             (signing, rotations) = (current, rotations + 1);
         }
+
         rotations == 3
     })
     .await;
+
     assert!(fixture.bundles().iter().all(|bundle| number_in(bundle) <= 3), "expired CAs are forgotten");
     for replica in &replicas {
         assert!(replica.served.lock().unwrap().len() > 3, "leaves are renewed");
@@ -356,6 +378,7 @@ async fn two_keepers_at_once_leave_one_ca() {
         [Replica::start(&fixture, settings(), true).await, Replica::start(&fixture, settings(), true).await];
     until("both are well", async || replicas.iter().all(|replica| replica.status.state() == State::Good))
         .await;
+
     assert_eq!(fixture.api.writes("create /api/v1/namespaces/warden/secrets"), 1);
     for replica in &replicas {
         let leaf = replica.leaf().unwrap();
@@ -380,11 +403,13 @@ async fn overwritten_bundle_is_restored_and_manager_named() {
     install(&fixture.api);
     let replica = Replica::start(&fixture, settings(), true).await;
     replica.until_good().await;
+
     let right = fixture.bundles();
     for _ in 0..3 {
         overwrite(&fixture.api);
         until("it is put right", async || fixture.bundles() == right).await;
     }
+
     until("an event names the manager", async || {
         let events = fixture.api.below("/apis/events.k8s.io/v1/namespaces/default/events/");
         events.iter().any(|event| {
@@ -395,6 +420,7 @@ async fn overwritten_bundle_is_restored_and_manager_named() {
     .await;
     overwrite(&fixture.api);
     until("the fight is said", async || replica.state().contains("again and again by field manager")).await;
+
     assert_ne!(fixture.bundles(), right, "the fourth repair waits");
     until("it is put right later", async || fixture.bundles() == right).await;
     until("an event says so, beside the earlier ones", async || {
@@ -411,10 +437,12 @@ async fn webhooks_of_another_installation_are_left_alone() {
     let mut object = fixture.api.get(VALIDATING).unwrap();
     object["webhooks"][1]["clientConfig"]["service"]["namespace"] = "elsewhere".into();
     fixture.api.put(VALIDATING, object.clone());
+
     let replica = Replica::start(&fixture, settings(), true).await;
     until("the other installation is named", async || replica.state().contains("elsewhere/etcd-warden"))
         .await;
     assert_eq!(fixture.api.get(VALIDATING).unwrap()["webhooks"], object["webhooks"]);
+
     install(&fixture.api);
     replica.until_good().await;
 }
@@ -431,6 +459,7 @@ async fn deleted_configuration_is_reported_and_later_filled() {
     })
     .await;
     install(&fixture.api);
+
     let leaf = replica.leaf().unwrap();
     until("both are filled", async || fixture.bundles().iter().all(|bundle| trusts(bundle, &leaf))).await;
     replica.until_good().await;
@@ -457,12 +486,14 @@ async fn missing_permission_is_named_and_the_rest_continues() {
         fixture.api.forbid(verb, plural);
         let replica = Replica::start(&fixture, settings(), true).await;
         until(object, async || replica.state().contains(object)).await;
+
         assert!(replica.state().contains("no permission: grant the verb"), "{}", replica.state());
         let mutating =
             || fixture.api.get(MUTATING).unwrap()["webhooks"][0]["clientConfig"]["caBundle"].clone();
         if verb == "patch" {
             until("the other is filled all the same", async || mutating().is_string()).await;
         }
+
         fixture.api.allow_all();
         until("it recovers", async || replica.status.state() == State::Good).await;
     }

@@ -63,6 +63,7 @@ fn serve(stream: impl Read + Write, seen: &Mutex<Vec<(String, bool)>>) -> io::Re
     while !request.ends_with("\r\n\r\n") && stream.read_line(&mut request)? > 0 {}
     let length = request.lines().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
     stream.by_ref().take(length.unwrap_or(0)).read_to_string(&mut request)?;
+
     let body = answer(&request);
     seen.lock().map_err(|_| io::ErrorKind::Other)?.push((request, body.is_some()));
     let (status, body) = body.map_or(("403 Forbidden", String::new()), |body| ("200 OK", body));
@@ -123,6 +124,7 @@ fn each_provider_s_identity_goes_with_the_settings_of_the_secret() {
                 .args(["backup", "list", store, "--endpoint-url", &cloud, "--credentials"])
                 .arg(secret.path())
                 .env("SSL_CERT_FILE", &ca);
+
             // Every service that a client may ask is here.
             list.envs([
                 ("AWS_ENDPOINT_URL_STS", &cloud),
@@ -131,6 +133,7 @@ fn each_provider_s_identity_goes_with_the_settings_of_the_secret() {
             ]);
             list.envs([("GCE_METADATA_HOST", &node), ("GCE_METADATA_IP", &node)])
                 .envs(variables.iter().copied());
+
             let (output, seen) = (list.output().unwrap(), std::mem::take(&mut *seen.lock().unwrap()));
             let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
             let is_served = seen.len() > 1 && seen.iter().all(|(_, is_granted)| *is_granted);

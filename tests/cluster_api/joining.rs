@@ -31,6 +31,7 @@ async fn no_member_joins_before_its_source_has_authentication() {
     })
     .await;
     until("its other objects exist", async || bed.etcd()["status"]["observedGeneration"] == 1).await;
+
     assert_eq!(bed.api.get(SET), None);
     bed.api.change(SOURCE, |source| source["status"]["authenticationRevision"] = "1".into());
     until("it gets pods", async || bed.api.get(SET).is_some()).await;

@@ -45,6 +45,7 @@ impl Site {
         let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
         let (directory, ca) = (tempfile::tempdir().unwrap(), Authority::new("site"));
         fs::write(directory.path().join("ca.crt"), &ca.pem).unwrap();
+
         let pair = ca.sign_hosts(&[BEHIND_PROXY.to_owned(), "127.0.0.1".to_owned()]);
         let tls = RustlsConfig::from_pem(pair.chain.into(), pair.key.into()).await.unwrap();
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -55,6 +56,7 @@ impl Site {
             assert!(form.contains("refresh_token=first"), "{form}");
             reply(json!({"access_token": "a", "id_token": fresh_token(), "refresh_token": "rotated"}))
         };
+
         let seen = Arc::clone(&logins);
         let api = move |headers: HeaderMap| async move {
             seen.lock().unwrap().push(headers["authorization"].to_str().unwrap().to_owned());
@@ -101,6 +103,7 @@ impl Site {
             "users": [{"name": "u", "user": user}],
             "contexts": [{"name": "c", "context": {"cluster": "c", "user": "u"}}],
         });
+
         fs::write(self.file("kubeconfig"), kubeconfig.to_string()).unwrap();
         let mut status = command(self.directory.path());
         status.args(["status", "main", "--kubeconfig", &self.file("kubeconfig")]);
@@ -129,6 +132,7 @@ async fn proxy_url_is_used_with_its_password() {
     let (proxy, heads) = site.proxy().await;
     let cluster = json!({"server": format!("https://{BEHIND_PROXY}:6443"), "proxy-url": format!("http://me:p@ss@{proxy}")});
     assert_eq!(site.log_in(&cluster, &json!({"token": "t"}), &[("NO_PROXY", "*")]), "t");
+
     let head = heads.lock().unwrap().remove(0);
     assert!(head.starts_with("CONNECT api.invalid:6443 "), "{head}");
     assert!(head.contains("Basic bWU6cEBzcw=="), "{head}");

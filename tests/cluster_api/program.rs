@@ -43,6 +43,7 @@ fn scale(api: &Api, from: i64, to: i64) -> String {
         |stored| stored["metadata"].clone(),
     );
     let scale = |replicas: i64| json!({"apiVersion": "autoscaling/v1", "kind": "Scale", "metadata": metadata, "spec": {"replicas": replicas}});
+
     json!({
         "apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview",
         "request": {
@@ -71,6 +72,7 @@ async fn missing_api_server_is_reported_and_found_later() {
             && ready.contains("[-] certificate-authority: can't get secrets \"etcd-warden-ca\"")
     })
     .await;
+
     assert_eq!(client::plain(process.probes, "/livez").await.status, 200);
     let api = port.listen();
     install(&api);
@@ -83,18 +85,22 @@ async fn new_installation_gets_a_trusted_server() {
     let kubeconfig = kubeconfig(directory.path(), port.address());
     let api = port.listen();
     install(&api);
+
     let mut process = start(directory.path(), &kubeconfig, &["--certificates", "self-managed"]);
     until("it is ready", async || ready(&process).await.ends_with("\nready\n")).await;
     let holder = || api.get(LEASE).unwrap()["spec"]["holderIdentity"].as_str().unwrap().to_owned();
     assert_ne!(holder(), "");
+
     let bundle = &api.get(VALIDATING).unwrap()["webhooks"][0]["clientConfig"]["caBundle"];
     assert_eq!(*bundle, api.get(MUTATING).unwrap()["webhooks"][0]["clientConfig"]["caBundle"]);
     assert_eq!(*bundle, api.get(SECRET).unwrap()["data"]["ca.crt"]);
+
     let ca = directory.path().join("bundle.crt");
     std::fs::write(&ca, decoded(bundle)).unwrap();
     let options = Options { name: "etcd-warden.warden.svc", ..Options::new(&ca) };
     let mut connection = options.connect(process.https).await.unwrap();
     assert!(connection.post("/validate", &super::support::accepted()).await.unwrap().allowed());
+
     process.signal(Signal::TERM);
     assert!(process.status().success());
     assert_eq!(holder(), "", "the lease is given back");
@@ -110,14 +116,17 @@ async fn scales_are_validated_with_the_stored_etcd() {
     let (directory, port) = (tempfile::tempdir().unwrap(), Reserved::new());
     let kubeconfig = kubeconfig(directory.path(), port.address());
     let api = port.listen();
+
     // The server must ignore malformed objects.
     api.put(&format!("{ETCDS}/odd"), json!({"metadata": {"name": "odd", "namespace": 3}, "spec": "none"}));
     api.put(&format!("{ETCDS}/main"), etcd(0));
     let process = start(directory.path(), &kubeconfig, &[]);
     until("it is ready", async || ready(&process).await.contains("[+] etcds: ok")).await;
+
     let rejected = validated(&process, &scale(&api, 0, 1)).await;
     assert_eq!(rejected["auditAnnotations"]["rules"], "advertise-peer-urls", "{rejected}");
     assert_eq!(validated(&process, &scale(&api, 0, 3)).await["allowed"], true);
+
     // The watch continues after a malformed event.
     api.put(&format!("{ETCDS}/odd"), json!({"metadata": {"name": {}}, "status": []}));
     let mut changed = etcd(0);
@@ -126,6 +135,7 @@ async fn scales_are_validated_with_the_stored_etcd() {
     until("the change is seen", async || validated(&process, &scale(&api, 0, 1)).await["allowed"] == true)
         .await;
     api.delete(&format!("{ETCDS}/main"));
+
     until("the deletion is seen", async || {
         let status = &validated(&process, &scale(&api, 0, 1)).await["status"];
         status["code"] == 503 && status["details"]["retryAfterSeconds"] == 1
@@ -139,11 +149,13 @@ async fn forbidden_list_of_etcds_is_named_in_readiness() {
     let kubeconfig = kubeconfig(directory.path(), port.address());
     let api = port.listen();
     api.forbid("list", "etcds");
+
     let process = start(directory.path(), &kubeconfig, &[]);
     until("it is said", async || {
         ready(&process).await.contains("[-] etcds: can't list etcds.druid.gardener.cloud: no permission")
     })
     .await;
+
     let status = &validated(&process, &scale(&api, 3, 5)).await["status"];
     assert_eq!(status["reason"], "ServiceUnavailable", "{status}");
     api.allow_all();
@@ -156,6 +168,7 @@ async fn server_stays_ready_without_its_controllers_lease() {
     let kubeconfig = kubeconfig(directory.path(), port.address());
     port.listen().forbid("create", "leases");
     let process = start(directory.path(), &kubeconfig, &["--controller", "--agent-image=etcd-warden:test"]);
+
     until("it is ready, and names the fault", async || {
         let ready = ready(&process).await;
         ready.contains("can't create leases") && ready.ends_with("\nready\n")

@@ -61,11 +61,13 @@ impl Bed {
                 json!({"app.kubernetes.io/managed-by": "etcd-warden", "app.kubernetes.io/part-of": "main"});
             let metadata =
                 json!({"name": format!("main-main-{ordinal}"), "namespace": "shop", "labels": labels});
+
             self.api.put(
                 &claim,
                 json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata}),
             );
         }
+
         let path = pod_path(ordinal);
         let mut pod = self.api.get(&path).unwrap_or_else(|| {
             json!({
@@ -83,6 +85,7 @@ impl Bed {
                 "spec": {"containers": []},
             })
         });
+
         let mut all = json!({"etcd": etcd["metadata"]["uid"], "started": "2026-11-29T20:00:01.5Z", "name": format!("main-{ordinal}")});
         json_patch::merge(&mut all, report);
         pod["metadata"]["annotations"]["etcd-warden.dev/member-report"] = all.to_string().into();
@@ -109,6 +112,7 @@ impl Bed {
             line.unwrap().parse::<u64>().unwrap()
         };
         let writes = self.api.writes("/shop/");
+
         for time in ["first", "second"] {
             let before = reconciliations().await;
             self.api.change(&pod_path(1), |pod| {
@@ -179,6 +183,7 @@ async fn a_cluster_is_formed_recorded_and_then_left_alone() {
     assert_eq!(bed.api.get(RECORD).unwrap()["data"]["cluster-id"], "abc");
     assert_eq!(bed.api.get(RECORD).unwrap()["immutable"], true);
     assert_eq!(bed.etcd()["metadata"]["finalizers"], json!(["etcd-warden.dev/leave"]));
+
     let status = &bed.etcd()["status"];
     assert_eq!((&status["bootstrapAttempt"], &status["members"].as_array().unwrap().len()), (&json!(1), &3));
     until("it is counted", async || {
@@ -186,11 +191,13 @@ async fn a_cluster_is_formed_recorded_and_then_left_alone() {
         text.contains("etcd_warden_etcds{phase=\"Running\"} 1\n")
     })
     .await;
+
     assert!(!bed.api.get(LEASE).unwrap()["spec"]["holderIdentity"].as_str().unwrap().is_empty());
     let reasons: Vec<Value> = bed.api.below("/events/").iter().map(|event| event["reason"].clone()).collect();
     for reason in ["BootstrapStarted", "ClusterRecorded", "MemberAdded"] {
         assert!(reasons.contains(&json!(reason)), "{reason}: {reasons:?}");
     }
+
     // Once the cluster has settled, the controller reconciles such a change without a write.
     until("it rests", async || bed.writes_of_reconciliation().await.is_empty()).await;
     for _ in 0..2 {
@@ -210,12 +217,14 @@ async fn an_event_with_another_text_is_another_event() {
         waits["waiting"] = json!({"why": "Unhealthy", "message": message, "since": "2026-11-29T20:00:02Z"});
         bed.report(0, false, &waits);
         (1..3).for_each(|ordinal| bed.report(ordinal, false, &voter(ordinal)));
+
         let total =
             || losses().iter().map(|event| event["series"]["count"].as_i64().unwrap_or(1)).sum::<i64>();
         until("the loss is told", async || total() == times).await;
         (0..3).for_each(|ordinal| bed.report(ordinal, true, &voter(ordinal)));
         until("there is quorum again", async || bed.etcd()["status"]["ready"] == true).await;
     };
+
     lose("one cause", 1).await;
     lose("another cause", 2).await;
     lose("one cause", 3).await;
@@ -231,6 +240,7 @@ async fn a_new_leader_writes_nothing() {
     until("it rests", async || bed.writes_of_reconciliation().await.is_empty()).await;
     bed.process.signal(Signal::TERM);
     assert!(bed.process.status().success());
+
     let writes = bed.api.writes("/shop/");
     bed.process = run(bed.directory.path(), &bed.directory.path().join("kubeconfig"), &[]);
     assert_eq!(bed.writes_of_reconciliation().await, Vec::<String>::new());
@@ -257,6 +267,7 @@ async fn foreign_object_of_the_same_name_is_kept_and_named() {
         api.put(ETCD, etcd(1));
     });
     until("it is said", async || bed.etcd()["status"]["lastErrors"][0]["code"] == "ERR_FOREIGN_OBJECT").await;
+
     assert_eq!(bed.api.get(PEER).unwrap()["spec"], json!({"theirs": true}));
     bed.api.delete(PEER);
     bed.api.change(ETCD, |etcd| etcd["metadata"]["labels"] = json!({"touched": "yes"}));
@@ -281,6 +292,7 @@ async fn unreadable_etcd_is_reported_once_and_runs_when_fixed() {
             && error["description"].as_str().unwrap().contains("spec can't be read")
     })
     .await;
+
     let events =
         || bed.api.below("/events/").iter().filter(|event| event["reason"] == "ERR_UNREADABLE").count();
     until("it is told", async || events() == 1).await;
@@ -289,9 +301,11 @@ async fn unreadable_etcd_is_reported_once_and_runs_when_fixed() {
         let line = text.lines().find_map(|line| line.strip_prefix("etcd_warden_reconcile_failures_total "));
         line.unwrap().parse::<u64>().unwrap()
     });
+
     let before = failures().await;
     until("it is looked at again", async || failures().await > before).await;
     assert_eq!((bed.api.writes("/shop/"), events()), (writes, 1), "nothing is written again");
+
     bed.api.change(ETCD, |etcd| etcd["spec"]["replicas"] = 1.into());
     until("it is made", async || bed.api.get(SET).is_some()).await;
     until("it is said no more", async || bed.etcd()["status"]["lastErrors"] == json!([])).await;
@@ -324,6 +338,7 @@ async fn forbidden_watch_is_named_in_readiness() {
         ready.contains("[!] controller: degraded: can't list pods: no permission: grant the verb \"list\"")
     })
     .await;
+
     assert_eq!(bed.api.get(SET), None, "what isn't known is not taken for missing");
     bed.api.allow_all();
     until("it works", async || bed.api.get(SET).is_some()).await;
@@ -336,8 +351,10 @@ async fn deleted_etcd_goes_after_its_objects() {
     until("its pods are ended", async || bed.api.get(SET).is_none()).await;
     (0..3).for_each(|ordinal| bed.api.delete(&pod_path(ordinal)));
     until("it is gone", async || bed.api.get(ETCD).is_none()).await;
+
     let left = bed.api.below("/namespaces/shop/").into_iter().filter(|object| object["reason"].is_null());
     let names: Vec<Value> = left.map(|object| object["metadata"]["name"].clone()).collect();
+
     // The claims stay, because they contain the data.
     assert_eq!(names, ["main-main-0", "main-main-1", "main-main-2"]);
 }
@@ -348,6 +365,7 @@ async fn one_process_may_answer_reviews_and_run_clusters() {
     let kubeconfig = kubeconfig(directory.path(), port.address());
     let api = port.listen();
     api.put(ETCD, etcd(3));
+
     let arguments = ["--kubeconfig", kubeconfig.to_str().unwrap(), "--audit=off", "--controller"];
     let arguments =
         [&arguments[..], &["--agent-image=etcd-warden:test", "--etcd-image=etcd:v3.6.4"]].concat();
@@ -362,11 +380,13 @@ async fn server_without_controller_flag_writes_nothing() {
     let kubeconfig = kubeconfig(directory.path(), port.address());
     let api = port.listen();
     api.put(ETCD, etcd(3));
+
     let process = spawn(directory.path(), &["--kubeconfig", kubeconfig.to_str().unwrap(), "--audit=off"]);
     until("it is ready", async || {
         client::plain(process.probes, "/readyz?verbose").await.body.contains("[+] etcds: ok")
     })
     .await;
+
     assert_eq!(api.writes(""), 0);
     assert!(!client::plain(process.probes, "/metrics").await.body.contains("etcd_warden_controller"));
 }
@@ -379,6 +399,7 @@ async fn controller_without_its_lease_is_unready_and_says_why() {
             format!("[-] controller-lease: can't {verb} leases.coordination.k8s.io \"etcd-warden-loop\"");
         let ready = async || client::plain(bed.process.probes, "/readyz?verbose").await;
         until(&why, async || ready().await.body.contains(&why)).await;
+
         assert_eq!(ready().await.status, 503);
         bed.api.allow_all();
         until("it is ready", async || ready().await.status == 200).await;

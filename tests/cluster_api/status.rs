@@ -40,6 +40,7 @@ async fn a_formed_cluster_is_shown_to_a_person_and_to_a_program() {
     until("it rests", async || bed.etcd()["status"]["phase"] == "Running").await;
     let shown = status(bed.directory.path(), &["main", "-n", "shop"]);
     assert_eq!((shown.code, shown.error.as_str()), (Some(0), ""));
+
     for line in [
         "Etcd shop/main: Running",
         "cluster  abc",
@@ -48,11 +49,13 @@ async fn a_formed_cluster_is_shown_to_a_person_and_to_a_program() {
     ] {
         assert!(shown.out.contains(line), "{line}: {}", shown.out);
     }
+
     assert!(!shown.out.contains('\u{1b}'), "no colours where it is no terminal");
     let shown = status(bed.directory.path(), &["main", "-n", "shop", "--output", "json"]);
     let json: Value = serde_json::from_str(&shown.out).unwrap();
     assert_eq!((&json["votes"]["needed"], &json["members"][0]["role"]), (&2.into(), &"leader".into()));
     assert_eq!(json["uid"], bed.etcd()["metadata"]["uid"]);
+
     bed.api.forbid("list", "events");
     let shown = status(bed.directory.path(), &["main", "-n", "shop"]);
     assert_eq!(shown.code, Some(0), "{}", shown.out);
@@ -65,18 +68,22 @@ async fn all_etcds_are_listed_with_the_troubled_ones_first() {
     until("it rests", async || bed.etcd()["status"]["phase"] == "Running").await;
     let unreadable = json!({"metadata": {"name": "main", "namespace": "zoo"}, "spec": {"replicas": "three"}});
     bed.api.put(&ETCD.replace("shop", "zoo"), unreadable);
+
     let shown = |arguments| status(bed.directory.path(), arguments).out;
     let table = shown(&["-A"]);
     let rows: Vec<String> =
         table.lines().map(|row| row.split_whitespace().take(3).collect::<Vec<_>>().join(" ")).collect();
     assert_eq!(rows, ["NAMESPACE NAME STATE", "zoo main Degraded", "shop main Healthy"], "{table}");
+
     let json: Value = serde_json::from_str(&shown(&["-n", "shop", "-o", "json"])).unwrap();
     assert_eq!((&json[0]["ready"], &json[1]), (&json!("3/3"), &Value::Null));
     assert_eq!(serde_saphyr::from_str::<Value>(&shown(&["-n", "shop", "-o", "yaml"])).unwrap(), json);
+
     let advised = command(bed.directory.path())
         .args(["recommendations", "-A", "--kubeconfig", "kubeconfig"])
         .output()
         .unwrap();
+
     assert_eq!(advised.status.code(), Some(1));
     assert!(String::from_utf8(advised.stdout).unwrap().contains("shop/main: name a store"));
     assert!(String::from_utf8(advised.stderr).unwrap().contains("zoo/main: "));
@@ -89,11 +96,13 @@ async fn etcd_outside_the_namespaces_is_not_called_healthy() {
     until("it rests", async || before.etcd()["status"]["phase"] == "Running").await;
     let bed = Bed::start_with(&["--namespaces=billing"], |api| api.put(ETCD, before.etcd()));
     until("the controller leads", async || bed.api.get(LEASE).is_some()).await;
+
     let shown = |arguments| status(bed.directory.path(), arguments).out;
     let table = shown(&["-A"]);
     assert!(table.contains(" Unknown "), "{table}");
     assert!(table.contains("doesn't list shop"), "{table}");
     assert!(shown(&["main", "-n", "shop"]).contains("NoController"));
+
     bed.api.change(ETCD, |new| new["status"] = json!({}));
     assert!(shown(&["main", "-n", "shop"]).contains("NoController"));
 }
@@ -104,12 +113,14 @@ async fn nothing_is_called_healthy_while_no_controller_runs() {
     until("it rests", async || bed.etcd()["status"]["phase"] == "Running").await;
     let shown = |arguments| status(bed.directory.path(), arguments).out;
     assert!(!shown(&["main", "-n", "shop"]).contains("NoController"));
+
     bed.api.forbid("update", "leases");
     bed.api.change(LEASE, |lease| lease["spec"]["renewTime"] = json!("2026-01-02T03:04:05.000000Z"));
     let (table, one) = (shown(&["-A"]), shown(&["main", "-n", "shop"]));
     assert!(table.contains(" Unknown "), "{table}");
     assert!(table.contains("kubectl get pods -n warden"), "{table}");
     assert!(one.contains("NoController since"), "{one}");
+
     bed.api.forbid("list", "leases");
     assert!(shown(&["-A"]).contains(" Healthy "));
 }
@@ -159,10 +170,12 @@ async fn status_errors_are_printed() {
     let shown = status(bed.directory.path(), &["other", "-n", "shop"]);
     assert_eq!((shown.code, shown.out.as_str()), (Some(1), ""));
     assert_eq!(shown.error, "error: there is no Etcd shop/other: kubectl get etcd -A lists all\n");
+
     bed.api.forbid("list", "pods");
     let shown = status(bed.directory.path(), &["main", "-n", "shop"]);
     assert_eq!(shown.code, Some(1), "{}", shown.error);
     assert!(shown.error.contains("can't list pods"), "{}", shown.error);
+
     let shown = status(bed.directory.path(), &["main", "--interval", "1ms"]);
     assert_eq!(shown.code, Some(2), "{}", shown.error);
     assert!(shown.error.contains("--interval"), "{}", shown.error);
@@ -176,12 +189,15 @@ async fn a_kubeconfig_of_the_environment_that_is_missing_is_named() {
         let done = done.unwrap();
         (done.status.code(), String::from_utf8(done.stderr).unwrap())
     };
+
     let missing = directory.path().join("missing");
     let (code, words) = run(&missing);
     assert_eq!(code, Some(1));
+
     for word in [missing.to_str().unwrap(), "which KUBECONFIG names", "No such file"] {
         assert!(words.contains(word), "{word}: {words}");
     }
+
     // An empty variable names no file.
     assert!(run(Path::new("")).1.contains("set KUBECONFIG"), "{words}");
 }
@@ -197,6 +213,7 @@ async fn a_watch_ends_with_its_reader_also_where_nothing_changes() {
         let mut watch = Watch(command.spawn().unwrap());
         let mut first = String::new();
         BufReader::new(watch.0.stdout.take().unwrap()).read_line(&mut first).unwrap();
+
         assert!(first.contains("main"), "{first}");
         until("it ends", async || watch.0.try_wait().unwrap().is_some()).await;
         assert!(watch.0.wait().unwrap().success(), "{output}");
@@ -213,6 +230,7 @@ async fn a_watch_shows_what_changes_until_the_etcd_is_gone() {
     command
         .args(["status", "main", "-n", "shop", "--watch", "--interval", "100ms", "--kubeconfig"])
         .arg(kubeconfig);
+
     let mut watch = Watch(command.stdout(std::fs::File::create(&out).unwrap()).spawn().unwrap());
     let shown = || std::fs::read_to_string(&out).unwrap();
     until("it is shown", async || shown().contains("Etcd shop/main: ")).await;
@@ -221,11 +239,13 @@ async fn a_watch_shows_what_changes_until_the_etcd_is_gone() {
     ends["waiting"] = serde_json::json!({"why": "EtcdCrashLooping", "message": "no space left", "since": "2026-11-29T20:00:02Z"});
     bed.report(1, false, &ends);
     until("the change is shown", async || shown().contains("no space left")).await;
+
     assert_eq!(shown().matches(cluster).count(), 1, "what hasn't changed isn't repeated: {}", shown());
     // Otherwise the controller would restore the object from its cache.
     bed.process.child.kill().unwrap();
     bed.api.delete(ETCD);
     until("it ends", async || watch.0.try_wait().unwrap().is_some()).await;
+
     assert!(watch.0.wait().unwrap().success(), "{}", shown());
     assert!(shown().contains("Etcd shop/main is gone"), "{}", shown());
 }

@@ -35,6 +35,7 @@ async fn secrets_are_polled_without_the_permission_to_watch() {
         bed.api.forbid(verb, "secrets");
         add_authentication(&bed).await;
         bed.writes_of_reconciliation().await;
+
         assert!(reads_of_secrets(&bed).await.contains(&format!("get {ROOT}")), "{verb}");
         let ready = client::plain(bed.process.probes, "/readyz?verbose").await.body;
         assert!(!ready.contains("degraded"), "{ready}");
@@ -50,12 +51,14 @@ async fn own_account_and_claim_cost_no_request_while_idle() {
         main["spec"]["serviceAccountName"] = "own".into();
         api.put(ETCD, main);
     });
+
     let bed = Bed::form(bed).await;
     let path = "/api/v1/namespaces/shop/persistentvolumeclaims/main-main-0";
     let mut claim = bed.api.get(path).unwrap();
     claim["metadata"]["labels"] = json!({});
     bed.api.delete(path);
     bed.api.put(path, claim);
+
     until("no request is sent", async || {
         bed.api.take_requests();
         bed.writes_of_reconciliation().await;
@@ -72,9 +75,11 @@ async fn missing_namespace_delays_no_other_and_is_picked_up() {
             api.put(&ETCD.replace("shop", namespace), etcd(1));
         }
     });
+
     until("shop is managed", async || bed.api.get(SET).is_some()).await;
     let ready = client::plain(bed.process.probes, "/readyz?verbose").await.body;
     assert_eq!(ready.matches("the namespace billing is missing").count(), 1, "{ready}");
+
     bed.api.allow_all();
     until("billing is managed", async || bed.api.get(&SET.replace("shop", "billing")).is_some()).await;
     for request in bed.api.take_requests() {

@@ -238,6 +238,7 @@ mod tests {
             ("rejoining", MembershipState::Rejoining { id, cluster }),
             ("left", MembershipState::Left { id, cluster }),
         ];
+
         let rolled_back =
             VolumeRecord { rolled_back: Some(id), ..record(MembershipState::Running { id, cluster }) };
         let records = memberships.into_iter().map(|(name, membership)| (name, record(membership)));
@@ -265,6 +266,7 @@ mod tests {
             (text("snapshot-request.json"), encode(&snapshot_request())),
             (text("backup-full.json"), serde_json::to_string(&full_snapshot()).unwrap()),
         ]);
+
         let records = records().into_iter();
         files.extend(records.map(|(name, record)| (format!("etcd-warden-{name}.json"), encode(&record))));
         files
@@ -337,8 +339,10 @@ mod tests {
                 if READ_ELSEWHERE.contains(&name.as_str()) {
                     continue;
                 }
+
                 let content = fs::read_to_string(&file).unwrap();
                 read(&name, content.trim_end()).unwrap_or_else(|fault| panic!("{}: {fault}", file.display()));
+
                 // Readers must ignore fields that a later release adds.
                 if name != "cluster.json" {
                     let more = content.replacen('{', r#"{"laterField":{"a":[1]},"#, 1);
@@ -348,6 +352,7 @@ mod tests {
                 count += 1;
             }
         }
+
         assert!(count >= written().len(), "{count}");
     }
 
@@ -362,11 +367,13 @@ mod tests {
                 files.any(|kept| kept.is_ok_and(|kept| kept.trim_end() == text))
             };
             let file = own.join(&name);
+
             if std::env::var_os("BLESS").is_some() && !is_kept() {
                 assert!(!file.exists(), "{} was released: give this release another version", file.display());
                 fs::create_dir_all(&own).unwrap();
                 fs::write(&file, format!("{text}\n")).unwrap();
             }
+
             assert!(
                 is_kept(),
                 "{name} is written otherwise than before: run BLESS=1 cargo test --test compat"

@@ -61,6 +61,7 @@ fn can_happen(rest: &[Operation], value: Value) -> bool {
     if rest.iter().all(|operation| operation.is_write && operation.end.is_none()) {
         return true;
     }
+
     let ends = rest.iter().filter_map(|operation| operation.end);
     let first_end = ends.min().unwrap_or(Duration::MAX);
     let may_be_next = |next: &&Operation| next.begin <= first_end && (next.is_write || next.value == value);
@@ -82,18 +83,22 @@ fn by_chance_both_ways_to_check_agree() {
             let (one, other) = (times.pop().unwrap(), times.pop().unwrap());
             (one.min(other), one.max(other))
         };
+
         let mut history = Vec::new();
         for value in 1..=3 {
             let (begin, end) = interval();
             history.push(write(value, begin, if random.u8(..4) == 0 { NEVER } else { end }));
         }
+
         for _ in 0..3 {
             let (begin, end) = interval();
             history.push(read(random.u32(..=3), begin, end));
         }
+
         let found = fault(&history);
         assert_eq!(found.is_none(), can_happen(&history, None), "{found:?}: {history:#?}");
         faults += u32::from(found.is_some());
     }
+
     assert!((2000..18_000).contains(&faults), "{faults} of 20,000 can't be: both kinds must occur");
 }

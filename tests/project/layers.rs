@@ -60,6 +60,7 @@ mod tests {
                     file.paths.extend(words.filter(|word| word.contains("::")).map(segments));
                 }
             }
+
             file
         }
 
@@ -76,6 +77,7 @@ mod tests {
                     self.uses.insert(alias.unwrap_or(&path[path.len() - 1]).to_owned(), path.clone());
                     self.paths.push(path);
                 }
+
                 if end == "}" {
                     groups.pop();
                 }
@@ -101,6 +103,7 @@ mod tests {
                     files.insert(module, File::read(&fs::read_to_string(file.path()).unwrap()));
                 }
             }
+
             files.insert(segments(RELEASED_PATHS), File::default());
             Self(files)
         }
@@ -152,11 +155,13 @@ mod tests {
             if let Some(heading) = line.strip_prefix("//! # ") {
                 part = heading;
             }
+
             let Some(row) = line.strip_prefix("//! |") else { continue };
             let cells: Vec<&str> = row.split('|').collect();
             let Some(module) = names(cells[0]).next() else { continue };
             rows.push(Row { part, module, named: names(cells[2]).collect() });
         }
+
         rows
     }
 
@@ -232,6 +237,7 @@ mod tests {
             [top, part, ..] if top == name => Some(order.iter().position(|name| name == part).expect(part)),
             _ => None,
         };
+
         let source = &*SOURCE;
         let mut upward = source.imports(true);
         upward.retain(|(from, to)| rank(from).zip(rank(to)).is_some_and(|(from, to)| from < to));
@@ -258,6 +264,7 @@ mod tests {
             }
             _ => None,
         };
+
         let source = &*SOURCE;
         assert!(source.0.keys().filter_map(|module| file_of_rules(module)).count() > 30);
         for (from, to) in source.imports(true) {
@@ -278,6 +285,7 @@ mod tests {
             let import = format!("{} imports {}", from.join("::"), to.join("::"));
             left.insert((from[..=shared].to_vec(), to[..=shared].to_vec()), import);
         }
+
         assert!(left.len() > 1000, "only {} imports were found", left.len());
         // An import is in no cycle if nothing leads to it, or nothing leads on from it.
         loop {
@@ -288,6 +296,7 @@ mod tests {
                 break;
             }
         }
+
         assert!(left.is_empty(), "{:#?}", left.values());
     }
 
@@ -299,6 +308,7 @@ mod tests {
             ("c", "// crate::a::f()\n#[cfg(test)]\nmod tests {\nuse crate::a::f;"),
             ("c::d", "use crate::{\n    a::{Renamed},\n    c::{self},\n};"),
         ];
+
         let source = Source(files.map(|(module, text)| (segments(module), File::read(text))).into());
         let imports = source.imports(true).into_iter().filter(|(from, to)| *from != to);
         let imports: Vec<String> = imports.map(|(from, to)| [from.concat(), to.concat()].join(" ")).collect();

@@ -11,6 +11,7 @@ fn pages() -> Vec<PathBuf> {
         .map(|page| root.join(page))
         .to_vec();
     pages.push(root.join("benches/README.md"));
+
     let mut folders = vec![root.join("docs")];
     while let Some(folder) = folders.pop() {
         for entry in fs::read_dir(folder).expect("a folder").map(|entry| entry.expect("an entry").path()) {
@@ -21,6 +22,7 @@ fn pages() -> Vec<PathBuf> {
             }
         }
     }
+
     pages
 }
 
@@ -58,6 +60,7 @@ fn every_link_has_a_target() {
             let target =
                 if file.is_empty() { page.clone() } else { page.parent().expect("a folder").join(file) };
             assert!(target.exists(), "{}: {link}: no such file", page.display());
+
             if !heading.is_empty() {
                 let known = anchors(&fs::read_to_string(&target).expect("a page"));
                 assert!(known.contains(heading), "{}: {link} is none of {known:?}", page.display());
@@ -65,5 +68,6 @@ fn every_link_has_a_target() {
             followed += 1;
         }
     }
+
     assert!(followed > 5, "{followed} links are found");
 }

@@ -75,6 +75,7 @@ mod tests {
                 "{route}"
             );
         }
+
         for route in released("probe").concat() {
             assert_eq!(server.probe(route).await.status, 200, "{route}");
         }

@@ -37,6 +37,7 @@ fn list_calls(workflow: &Value) -> Vec<String> {
             calls.extend(command.strip_prefix("tests/run ").map(str::to_owned));
         }
     }
+
     calls
 }
 
@@ -55,6 +56,7 @@ fn every_tier_runs_in_a_workflow() {
             }
         }
     }
+
     assert_eq!(run, tiers.iter().map(|tier| tier.name).collect());
 }
 
@@ -68,6 +70,7 @@ fn check_tests(program: &str, sources: &Path) -> usize {
         if file.extension().is_none_or(|extension| extension != "rs") {
             continue;
         }
+
         let text = fs::read_to_string(&file).unwrap();
         let find =
             |start: &'static str| text.lines().map(str::trim).filter(move |line| line.starts_with(start));
@@ -75,6 +78,7 @@ fn check_tests(program: &str, sources: &Path) -> usize {
             r#"{}: write #[ignore = "needs …: tests/run TIER"], with a tier of {program}"#,
             file.display()
         );
+
         for attribute in find("#[ignore") {
             let named =
                 tiers.iter().find(|tier| attribute.ends_with(&format!(": tests/run {}\"]", tier.name)));
@@ -84,10 +88,12 @@ fn check_tests(program: &str, sources: &Path) -> usize {
                 "{remedy}"
             );
         }
+
         let tests = find("#[test]").chain(find("#[tokio::test")).count();
         assert!(is_in_cargo_test || find("#[ignore").count() == tests, "{remedy}");
         count += tests;
     }
+
     count
 }
 

@@ -59,6 +59,7 @@ impl<'a> Options<'a> {
         for certificate in CertificateDer::pem_file_iter(self.ca).unwrap() {
             roots.add(certificate.unwrap()).unwrap();
         }
+
         let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
         let builder = ClientConfig::builder_with_provider(provider)
             .with_protocol_versions(self.versions)
@@ -112,6 +113,7 @@ where
         let client = connect_with(Arc::clone(&tls), "localhost", address).await.unwrap();
         running.push(tokio::spawn(work(number, client)));
     }
+
     for work in running {
         work.await.unwrap();
     }
@@ -177,6 +179,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
             }
             self.read_some(&mut read).await?;
         };
+
         let head = String::from_utf8(read[..end].to_vec()).unwrap();
         let status = head.split(' ').nth(1).unwrap().parse().unwrap();
         let mut answer = Answer { status, head, body: String::new() };
@@ -184,6 +187,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         while read.len() < end + length {
             self.read_some(&mut read).await?;
         }
+
         answer.body = String::from_utf8(read[end..end + length].to_vec()).unwrap();
         Ok(answer)
     }

@@ -13,6 +13,7 @@ pub fn etcd(minor: &str) -> PathBuf {
 /// Returns the directory of a part of a bed, in its pinned version. Panics if it isn't built.
 pub fn part(name: &str) -> PathBuf {
     static FOUND: Mutex<BTreeMap<String, PathBuf>> = Mutex::new(BTreeMap::new());
+
     let find = || {
         let bed = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/bed");
         let output = Command::new(bed).args(["part", name]).output().unwrap();

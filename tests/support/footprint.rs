@@ -55,6 +55,7 @@ pub fn check_footprint(objects: &[Value]) -> Vec<Interception> {
             let fails_closed = hook["failurePolicy"] != "Ignore";
             all.extend(read_rules(&hook["name"], &hook["rules"], &hook["objectSelector"], fails_closed));
         }
+
         let spec = &object["spec"];
         let matched = &spec["matchConstraints"];
         let fails_closed = spec["failurePolicy"] != "Ignore" && spec["paramKind"].is_object();

@@ -41,27 +41,33 @@ pub fn fault(history: &[Operation]) -> Option<String> {
             return Some(format!("{:?} was written twice", write.value));
         }
     }
+
     for read in history.iter().filter(|operation| !operation.is_write) {
         let Some(span) = spans.get_mut(&read.value) else {
             return Some(format!("{:?} was read, which no client has written", read.value));
         };
+
         let end = read.end.unwrap_or(Duration::MAX);
         if end < span.written {
             return Some(format!("{:?} was read at {end:?}, and written later", read.value));
         }
+
         span.is_read = true;
         span.first_end = span.first_end.min(end);
         span.last_begin = span.last_begin.max(read.begin);
     }
+
     // A write that may never have happened excludes nothing.
     let spans: Vec<Span> =
         spans.into_values().filter(|span| span.is_read || span.first_end < Duration::MAX).collect();
     let (mut held, moments): (Vec<Span>, Vec<Span>) =
         spans.into_iter().partition(|span| span.first_end < span.last_begin);
     held.sort_by_key(|span| span.first_end);
+
     if let Some([one, other]) = held.array_windows().find(|[one, other]| other.first_end < one.last_begin) {
         return Some(format!("{one} and {other}"));
     }
+
     let within =
         |moment: &Span, held: &Span| held.first_end < moment.last_begin && moment.first_end < held.last_begin;
     let find = |moment: &Span| {

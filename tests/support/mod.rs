@@ -82,6 +82,7 @@ pub fn start_in(directory: tempfile::TempDir, change: impl FnOnce(&mut Config)) 
     let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     let mut config = config(directory.path());
     change(&mut config);
+
     let server = Server::bind(config).unwrap();
     let (addresses, shutdown) = (server.addresses(), server.shutdown());
     let ca = directory.path().join("certs/ca.crt");

@@ -111,9 +111,11 @@ impl Volume {
         let new = self.directory.join(name(self.version));
         fs::create_dir(&new).unwrap();
         pair.write(&new, "tls");
+
         let link = self.directory.join("..data_tmp");
         std::os::unix::fs::symlink(name(self.version), &link).unwrap();
         fs::rename(&link, self.directory.join("..data")).unwrap();
+
         // The first time, there is no old directory.
         let _ = fs::remove_dir_all(self.directory.join(name(self.version - 1)));
     }

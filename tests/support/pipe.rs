@@ -18,5 +18,6 @@ pub fn full_pipe(directory: &Path) -> (File, File) {
         // Writing fails once the pipe has no room for this many bytes.
         while reader.write_all(&vec![b'x'; length]).is_ok() {}
     }
+
     (OpenOptions::new().write(true).open(&path).unwrap(), reader)
 }

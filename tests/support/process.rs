@@ -33,13 +33,16 @@ pub fn program() -> Command {
 /// Returns the command that runs any program in `directory`, without the user's variables and configuration files.
 pub fn isolated(program: impl AsRef<OsStr>, directory: &Path) -> Command {
     const KEPT: [&str; 4] = ["PATH", "TMPDIR", "LD_LIBRARY_PATH", "LLVM_PROFILE_FILE"];
+
     let mut command = Command::new(program);
     command.env_clear().envs(std::env::vars_os().filter(|(name, _)| KEPT.iter().any(|kept| name == kept)));
     command.env("HOME", concat!(env!("CARGO_TARGET_TMPDIR"), "/home")).env("GIT_CONFIG_NOSYSTEM", "1");
+
     // The program's clients must use no proxy for loopback and for the beds. A connection to this one would fail.
     for name in ["HTTPS_PROXY", "https_proxy", "HTTP_PROXY", "http_proxy", "ALL_PROXY"] {
         command.env(name, "http://127.0.0.1:1");
     }
+
     command.env("NO_PROXY", "10.200.0.0/16");
     command.current_dir(directory);
     command
@@ -90,6 +93,7 @@ fn started(mut command: Command, directory: &Path) -> Process {
     let mut child = command.spawn().unwrap();
     let (sender, receiver) = mpsc::channel();
     let log = BufReader::new(child.stderr.take().unwrap());
+
     // Reads the log to the end, so that a full pipe never blocks the child.
     std::thread::spawn(move || {
         for line in log.lines().map_while(Result::ok) {
@@ -121,6 +125,7 @@ pub fn spawn_with_log(directory: &Path, log: std::fs::File, arguments: &[&str]) 
         let _ = sender.send(address("https://").zip(address("http://")));
         std::io::copy(&mut banner, &mut std::io::sink())
     });
+
     let addresses = receiver.recv_timeout(SOON).expect("the server says something in time");
     let (https, probes) = addresses.expect("the server says where it listens");
     Process { child, https, probes, ca: directory.join("certs/ca.crt") }

@@ -131,6 +131,7 @@ pub(crate) fn assert_each_field_has_values(schema: &Value) {
         samples(|group| &group.values).iter().flatten().map(|sample| spec_with([sample])).collect();
     let mut missing = fields_of_schema(schema, "spec");
     assert!(missing.len() > 100, "{missing:?}");
+
     missing.retain(|field| {
         !specs.iter().any(|spec| has_field(spec, &field.split('.').skip(1).collect::<Vec<_>>()))
     });

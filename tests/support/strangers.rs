@@ -31,10 +31,12 @@ pub async fn stranger(number: usize, https: SocketAddr, tls: Arc<ClientConfig>, 
 
 async fn occupy(number: usize, https: SocketAddr, tls: Arc<ClientConfig>) -> io::Result<()> {
     const HEAD: &str = "POST /validate?timeout=30s HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\n";
+
     let mut socket = TcpStream::connect(https).await?;
     if number.is_multiple_of(5) {
         return until_closed(&mut socket).await;
     }
+
     let mut stream = TlsConnector::from(tls).connect("localhost".try_into().unwrap(), socket).await?;
     match number % 5 {
         1 => {}
@@ -126,6 +128,7 @@ pub async fn api_server(
             let Some(client) = &mut client else { return Err(io::ErrorKind::NotConnected.into()) };
             client.post("/validate", &review).await
         };
+
         match timeout(PATIENCE, asking).await {
             Ok(Ok(answer)) if answer.status == 200 => seen.latencies.push(began.elapsed()),
             _ => {
@@ -134,6 +137,7 @@ pub async fn api_server(
             }
         }
     }
+
     assert!(end.elapsed() < SOON, "it ends in time");
     seen
 }

@@ -52,6 +52,7 @@ mod tests {
             let mut fixtures: Vec<PathBuf> =
                 files.filter(|path| is_fixture(path) && !is_answer(path)).collect();
             fixtures.sort();
+
             let hook = line("HOOK");
             Self {
                 name: path.file_name().unwrap().to_string_lossy().into_owned(),
@@ -97,16 +98,20 @@ mod tests {
             assert!(folder.name.starts_with("malformed"), "{shown}: {}", answer.body);
             return;
         }
+
         assert_eq!(answer.allowed(), accepted, "{shown}: {}", answer.body);
         let review: Value = serde_json::from_str(&answer.body).unwrap();
+
         // Fixtures may contain numbers that exceed 64-bit floating point, in fields that no rule reads.
         if let Ok(sent) = serde_json::from_slice::<Value>(&fs::read(fixture).unwrap()) {
             assert_eq!(review["response"]["uid"], sent["request"]["uid"], "{shown}");
         }
+
         if RULES.iter().any(|rule| rule.id == folder.name) && !accepted {
             let rules = review["response"]["auditAnnotations"]["rules"].as_str().unwrap_or_default();
             assert!(rules.split(',').any(|rule| rule == folder.name), "{shown} is rejected by {rules:?}");
         }
+
         if WARNINGS.iter().any(|warning| warning.id == folder.name) && accepted {
             let warnings = review["response"]["warnings"].as_array().cloned().unwrap_or_default();
             let end = format!(" [{}]", folder.name);
@@ -123,6 +128,7 @@ mod tests {
         if std::env::var_os("BLESS").is_some() {
             return fs::write(&path, text).map_err(|error| format!("{}: {error}", path.display()));
         }
+
         match fs::read_to_string(&path) {
             Ok(expected) if expected == text => Ok(()),
             Ok(expected) => Err(format!("{}: expected\n{expected}\ngot\n{text}", fixture.display())),
@@ -136,6 +142,7 @@ mod tests {
         for folder in folders() {
             by_server.entry(folder.flags.clone()).or_default().push(folder);
         }
+
         let (mut posted, mut wrong) = (0, Vec::new());
         let directory = tempfile::tempdir().unwrap();
         for (flags, folders) in by_server {
@@ -151,6 +158,7 @@ mod tests {
                 }
             }
         }
+
         assert!(wrong.is_empty(), "{} of {posted} answers differ:\n{}", wrong.len(), wrong.join("\n"));
         println!("{posted} fixtures posted, {} rules, {} warnings", RULES.len(), WARNINGS.len());
     }
@@ -164,10 +172,12 @@ mod tests {
             assert!(folder.count("accepted-") >= 1, "no accepted fixture of {}", rule.id);
             assert!(folder.count("rejected-") >= 2, "fewer than two rejected fixtures of {}", rule.id);
         }
+
         for warning in WARNINGS {
             let folder = folder(warning.id).unwrap_or_else(|| panic!("no fixtures of {}", warning.id));
             assert!(folder.count("accepted-") >= 1, "no accepted fixture of {}", warning.id);
         }
+
         let known: BTreeSet<&str> = etcd_warden::rules::ids().chain(FOLDERS_OF_NO_RULE).collect();
         let unknown: Vec<&str> =
             folders.iter().map(|folder| folder.name.as_str()).filter(|name| !known.contains(name)).collect();
@@ -183,6 +193,7 @@ mod tests {
             let text = |field: &str| request[field].as_str().unwrap_or_default().to_owned();
             seen.insert((text("operation"), text("subResource")));
         }
+
         for (operation, subresource) in [
             ("CREATE", ""),
             ("UPDATE", ""),

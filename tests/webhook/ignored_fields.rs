@@ -68,12 +68,14 @@ fn causes(sent: &Value, ignored: &[(&str, String)]) -> Option<Vec<Value>> {
     let outcome =
         review(Stage::Validate, sent.to_string().as_bytes(), &Policy::new(&settings, Audited::All)).ok()?;
     let answer: Value = serde_json::from_slice(&outcome.body).unwrap();
+
     let mut causes =
         answer["response"]["status"]["details"]["causes"].as_array().cloned().unwrap_or_default();
     for (parent, name) in ignored {
         let path = format!("{}.{name}", parent[1..].replace('/', "."));
         causes.retain(|cause| !cause["field"].as_str().unwrap_or_default().starts_with(&path));
     }
+
     let rule = |cause: &Value| json!([cause["field"], cause["message"].as_str().unwrap().rsplit('[').next()]);
     Some(causes.iter().map(rule).collect())
 }

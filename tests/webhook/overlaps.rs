@@ -21,6 +21,7 @@ fn violations(review: &Value) -> Vec<String> {
     let answer = answer(Stage::Validate, review, &Settings::default());
     let causes = answer["response"]["status"]["details"]["causes"].as_array().cloned().unwrap_or_default();
     assert_eq!(answer["response"]["allowed"], json!(causes.is_empty()), "{answer}");
+
     let rule = |message: &str| message.rsplit_once('[').expect("a rule").1.trim_end_matches(']').to_owned();
     causes
         .iter()
@@ -131,6 +132,7 @@ fn one_mistake_is_one_violation_on_update() {
             (&format!("{B}/members/0/name"), json!("main-0")),
         ],
     );
+
     let held = with(
         etcd(),
         &[
@@ -138,6 +140,7 @@ fn one_mistake_is_one_violation_on_update() {
             ("/status", json!({"members": [{"name": "main-0"}]})),
         ],
     );
+
     for (what, old, change, expected) in [
         (
             "shrunk beyond an advertised member",
@@ -194,6 +197,7 @@ fn rejected_deletion_has_no_warnings() {
     let joined = with(complete(etcd()), &[("/status/bootstrapWithExistingCluster", snapshot)]);
     let leaving = with(joined.clone(), &[("/metadata/finalizers", json!(["etcd-warden.dev/leave"]))]);
     let settings = Settings { controller_user: Some("loop".to_owned()), ..Settings::default() };
+
     for object in [joined, leaving, joining()] {
         assert_eq!(warnings(&delete(&object), &settings).len(), 1);
         let object = with(object, &[("/metadata/annotations", guarded.clone())]);
@@ -239,6 +243,7 @@ fn invalid_value_may_only_move_within_its_list() {
             &[(&format!("{B}/members/0/peerUrls"), first), (&format!("{B}/members/1/peerUrls"), second)],
         )
     };
+
     let url = || json!(["http://10.0.0.9:2380"]);
     let port = with(etcd(), &[("/spec/etcd/serverPort", json!(2379))]);
     for (what, old, new, expected) in [
@@ -268,6 +273,7 @@ fn new_violation_is_rejected_among_thousands_of_old() {
     let old = with(etcd(), &[("/spec/labels", labels(0))]);
     let fixed = with(etcd(), &[("/spec/labels", labels(1))]);
     assert_eq!(violations(&update(&old, &fixed)), [""; 0]);
+
     let worse = with(fixed, &[("/spec/etcd/serverPort", json!(0))]);
     assert_eq!(violations(&update(&old, &worse)), ["ports@spec.etcd.serverPort"]);
 }
@@ -304,6 +310,7 @@ fn scale_with_an_invalid_spec_is_no_hibernation() {
         review["request"]["subResource"] = json!("scale");
         review
     };
+
     assert_eq!(violations(&scale_to(json!("x"))), ["type@spec"]);
     assert_eq!(violations(&scale_to(json!({}))), [""; 0]);
 }
@@ -318,9 +325,11 @@ fn untrusted_text_is_escaped_in_every_message() {
             (&format!("{B}/clientEndpoints"), json!(["http://h\u{202e}:2379", "http://h\u{200b}:2379"])),
         ],
     );
+
     let answer = answer(Stage::Validate, &create(&object), &Settings::default());
     let message = answer["response"]["status"]["message"].as_str().unwrap();
     assert!(message.contains(r#""p\u{1b}[31m\n\u{202e}""#), "{message}");
+
     let causes = answer["response"]["status"]["details"]["causes"].as_array().unwrap();
     for text in causes.iter().map(|cause| cause["message"].as_str().unwrap()).chain([message]) {
         assert!(!text.contains(['\u{1b}', '\n', '\u{202e}', '\u{200b}']), "{text:?}");
@@ -334,6 +343,7 @@ fn responses_stay_below_their_maximum_size() {
     let object = with(etcd(), &[("/spec/labels", quotes.into())]);
     let rejected = answer(Stage::Validate, &create(&object), &Settings::default());
     assert_eq!(rejected["response"]["allowed"], json!(false));
+
     let upper: Vec<String> = (0..1000).map(|i| format!("HTTP://{}{i}:1", "A".repeat(200))).collect();
     let many = with(joining(), &[(&format!("{B}/clientEndpoints"), json!(upper))]);
     answer(Stage::Mutate, &create(&many), &Settings::default());

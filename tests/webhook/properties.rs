@@ -74,9 +74,11 @@ fn place<'v>(value: &'v mut Value, path: &[usize]) -> &'v mut Value {
         Value::Array(list) => list.len(),
         _ => 0,
     };
+
     if children == 0 {
         return value;
     }
+
     let child = match value {
         Value::Object(map) => map.values_mut().nth(step % children),
         Value::Array(list) => list.get_mut(step % children),
@@ -117,6 +119,7 @@ fn spelled() -> impl Strategy<Value = String> {
         Just("[2001:DB8:0:0:0:0:0:7]"),
         Just("[::ffff:10.0.0.7]"),
     ];
+
     let around = prop_oneof![Just(("", "")), Just((" ", "")), Just(("", "\n")), Just(("\t", " "))];
     (scheme, host, 1..4_u16, any::<bool>(), around).prop_map(
         |(scheme, host, port, slash, (before, after))| {
@@ -242,6 +245,7 @@ fn druid_manifest() -> impl Strategy<Value = Value> {
         perhaps("/spec/backup/compression", &[json!({"enabled": false}), json!({"policy": "zlib"})]).boxed(),
         perhaps("/spec/backup/leaderElection", &[json!({"reelectionPeriod": "5s", "etcdConnectionTimeout": "5s"})]).boxed(),
     ];
+
     fields.prop_map(|fields| {
         let mut object = etcd();
         for (path, value) in fields.into_iter().flatten() {
@@ -419,10 +423,12 @@ fn causes_keep_their_order_over_100_runs() {
         "backup": {"port": 0, "store": {}, "compression": {"policy": "p"}, "deltaSnapshotPeriod": "d"},
         "sharedConfig": {"autoCompactionMode": "m"},
     });
+
     let review = create(&object).to_string();
     let bodies: Vec<Vec<u8>> =
         (0..100).map(|_| ask(Stage::Validate, review.as_bytes()).expect("a review").body).collect();
     assert!(bodies.iter().all(|body| *body == bodies[0]));
+
     let answer: Value = serde_json::from_slice(&bodies[0]).expect("JSON");
     assert_eq!(answer["response"]["status"]["details"]["causes"].as_array().expect("causes").len(), 22);
 }
@@ -433,9 +439,11 @@ fn ten_thousand_violations_are_answered_below_64_kib() {
         (0..10_000).map(|i| json!({"name": format!("UPPER-{i}\u{1b}\""), "peerUrls": ["x"]})).collect();
     let mut object = joining();
     object["spec"]["etcd"]["bootstrapWithExistingCluster"]["members"] = json!(members);
+
     let body = create(&object).to_string();
     let outcome = ask(Stage::Validate, body.as_bytes()).expect("a review");
     assert!(outcome.body.len() < 64 * 1024, "{} bytes", outcome.body.len());
+
     let answer: Value = serde_json::from_slice(&outcome.body).expect("JSON");
     let causes = answer["response"]["status"]["details"]["causes"].as_array().expect("causes");
     let last = causes.last().expect("a cause")["message"].as_str().expect("text");

@@ -20,6 +20,7 @@ fn files() -> TempDir {
         "conditions": [{"type": "BootstrappedWithExistingCluster", "status": "True"}],
         "bootstrapWithExistingCluster": {"joinedAt": "2026-01-01T00:00:00Z", "members": [{"name": "src-0"}, {"name": "src-1"}]},
     });
+
     let edit =
         json!({"etcd": {"bootstrapWithExistingCluster": {"clientEndpoints": ["http://10.0.0.9:2379"]}}});
     let other = yaml(etcd(), json!({"metadata": {"name": "other"}, "spec": {"replicas": -1}}));
@@ -35,6 +36,7 @@ fn files() -> TempDir {
     ] {
         fs::write(folder.path().join(name), text).unwrap();
     }
+
     folder
 }
 

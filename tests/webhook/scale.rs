@@ -174,9 +174,11 @@ mod tests {
         let status = response(&stored, 3, 5)["status"].clone();
         assert_eq!((&status["code"], &status["reason"]), (&json!(503), &json!("ServiceUnavailable")));
         assert_eq!(status["details"]["retryAfterSeconds"], 1);
+
         let message = status["message"].as_str().unwrap();
         assert!(message.contains("has not seen the Etcd yet"), "{message}");
         assert!(message.contains("try again"), "{message}");
+
         let body = scale(&json!(3), &json!(5));
         let (outcome, answer) = validated(Stage::Mutate, &stored, Enforcement::Deny, &body);
         assert_eq!((&answer["allowed"], outcome.facts.decision), (&json!(true), Decision::Allowed));
@@ -205,18 +207,21 @@ mod tests {
         let (outcome, answer) =
             validated(Stage::Validate, &stored, Enforcement::Warn, &scale(&json!(5), &json!(3)));
         assert_eq!(answer["allowed"], true);
+
         let warning = answer["warnings"][0].as_str().unwrap();
         assert!(warning.starts_with("would be rejected: spec.replicas: Forbidden: "), "{warning}");
         assert!(warning.ends_with(" [replicas-no-shrink]"), "{warning}");
         assert!(warning.chars().count() <= 256, "{warning}");
         assert_eq!(outcome.facts.decision, Decision::Warned);
         assert_eq!(outcome.facts.rules, ["replicas-no-shrink"]);
+
         let record = serde_json::to_value(outcome.record.expect("a record")).unwrap();
         assert_eq!(
             (&record["decision"], &record["enforcement"], &record["code"]),
             (&json!("warned"), &json!("warn"), &json!(422))
         );
         assert_eq!(record["violations"][0]["rule"], "replicas-no-shrink");
+
         let unknown = Known(Err("not yet"));
         let (outcome, answer) =
             validated(Stage::Validate, &unknown, Enforcement::Warn, &scale(&json!(3), &json!(5)));

@@ -77,6 +77,7 @@ fn lost_field(review: &Value) -> Option<&'static str> {
             .filter(|text| !text.is_empty())
             .collect()
     };
+
     let has_resource = !values(&["/resource/resource", "/requestResource/resource"]).is_empty();
     if !has_resource
         && values(&["/kind/kind", "/requestKind/kind", "/object/kind", "/oldObject/kind"]).contains(&"Scale")
@@ -99,6 +100,7 @@ fn verdict_stays_or_the_missing_field_is_named() {
     let mut random = fastrand::Rng::with_seed(seed);
     let mut kept = 0;
     let mut named = 0;
+
     let mut wrong = Vec::new();
     for (file, review) in fixtures() {
         let complete = answer(&review);
@@ -106,6 +108,7 @@ fn verdict_stays_or_the_missing_field_is_named() {
         if complete["status"]["code"] == 400 {
             continue;
         }
+
         for _ in 0..by_depth(3, 30, 300) {
             let share = random.f32();
             let is_droppable = |field: &&str| {
@@ -113,6 +116,7 @@ fn verdict_stays_or_the_missing_field_is_named() {
             };
             let mut removed: Vec<&str> = DERIVABLE.into_iter().filter(is_droppable).collect();
             removed.retain(|_| random.f32() < share);
+
             let short = without(&review, &removed);
             let response = answer(&short);
             if response["status"] == complete["status"] {
@@ -124,6 +128,7 @@ fn verdict_stays_or_the_missing_field_is_named() {
             }
         }
     }
+
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
     println!("{kept} verdicts stayed, {named} answers named the field");
     assert!(kept > 1000, "{kept} {named}");
@@ -216,6 +221,7 @@ fn fields_of_newer_releases_get_no_warning() {
     ] {
         assert_eq!(answer(&with_field(path))["warnings"], Value::Null, "{path}");
     }
+
     // Only a CRD that has this field lets it through.
     let mut review = with_field("object.spec.backup.quota");
     review["request"]["object"]["metadata"]["managedFields"] = json!([{"manager": "kubectl"}]);
@@ -229,6 +235,7 @@ fn violation_for_only_one_operator_names_it() {
         |response: Value| response["status"]["details"]["causes"].as_array().cloned().unwrap_or_default();
     let text = |cause: &Value| cause["message"].as_str().unwrap().to_owned();
     let place = |cause: &Value| format!("{} {:?}", cause["field"], text(cause).rsplit('[').next());
+
     let mut of_one = BTreeSet::new();
     for (_, review) in fixtures() {
         let druid = causes(answer(&review));
@@ -238,6 +245,7 @@ fn violation_for_only_one_operator_names_it() {
             of_one.extend(own.iter().filter(|cause| !shared.contains(&place(cause))).map(text));
         }
     }
+
     assert!(of_one.len() > 20, "{of_one:#?}");
     of_one.retain(|message| {
         !["etcd-druid", "etcd-warden ", "controller"].iter().any(|name| message.contains(name))
@@ -263,6 +271,7 @@ fn omitted_block_gets_the_verdict_of_an_empty_one() {
             compared += 1;
         }
     }
+
     assert!(compared > 100);
 }
 
@@ -272,6 +281,7 @@ fn review_without_a_user_is_not_the_controllers() {
     new["status"] = json!({"members": [{"name": "main-0"}]});
     let mut old = new.clone();
     old["metadata"]["finalizers"] = json!([etcd_warden::etcd::LEAVE_FINALIZER]);
+
     let with_controller = Settings { controller_user: Some(String::new()), ..Settings::default() };
     let response = respond(&without(&update(&old, &new), &["/userInfo"]), &with_controller);
     assert_eq!(response["auditAnnotations"]["rules"], "leave-finalizer-held");

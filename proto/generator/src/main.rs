@@ -16,10 +16,12 @@ fn main() -> Result<(), Box<dyn Error>> {
         .build_transport(false)
         .out_dir("src/pb")
         .compile_fds(protox::compile(DEFINITIONS, ["proto"])?)?;
+
     let hashed = Command::new("sha256sum").args(DEFINITIONS).args(GENERATED).output()?;
     if !hashed.status.success() {
         return Err(String::from_utf8_lossy(&hashed.stderr).into());
     }
+
     std::fs::write(CHECKSUMS, hashed.stdout)?;
     Ok(())
 }

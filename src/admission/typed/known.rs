@@ -48,6 +48,7 @@ impl Known {
         if schema.get("x-kubernetes-preserve-unknown-fields").is_some() {
             return Self::default();
         }
+
         let properties = schema.get("properties").and_then(Value::as_object).into_iter().flatten();
         Self {
             fields: properties.map(|(name, field)| (name.clone(), Self::of_schema(field))).collect(),
@@ -72,6 +73,7 @@ impl Known {
                 places.push(place);
             }
         }
+
         places
     }
 }

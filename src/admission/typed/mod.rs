@@ -20,23 +20,28 @@ pub(super) fn check(case: &Case<'_>, about: &About<'_>) -> Vec<Finding> {
         let problem = "request.namespace is missing, and some rules and levels depend on it";
         missing("request.namespace", problem, "write one, such as \"namespace\": \"default\"");
     }
+
     // For a new Etcd, a rule requires the name.
     if about.name.is_empty() && !matches!(case, Case::Create(_)) {
         let problem = "request.name is missing, and some rules depend on it";
         missing("request.name", problem, "write that of the Etcd, such as \"name\": \"main\"");
     }
+
     if is_from_api_server(about.body) {
         return found;
     }
+
     if changes_only_status(case) {
         let problem = "request.subResource is missing, so the change of the status is ignored";
         missing("request.subResource", problem, "write \"subResource\": \"status\" to validate it");
     }
+
     if undoes_unrecorded_join(case) {
         let problem = "oldObject lacks status.bootstrapWithExistingCluster, and only that record makes the condition final";
         let fix = r#"add it to both objects, as {"joinedAt": "2026-01-01T00:00:00Z", "members": […]}"#;
         missing("request.oldObject.status", problem, fix);
     }
+
     found.extend(typos::find(about.body));
     found.extend(check_stored_status(case));
     found
@@ -84,6 +89,7 @@ pub(crate) fn find_mistyped_status(old: &Etcd<'_>, name: &'static str) -> Option
         if first.is_some() {
             return;
         }
+
         let is_condition = matches!(path, Path::Field(_, "status"));
         let expected = if is_condition { r#""True" or "False", in quotes"# } else { wrong.expected };
         let problem = phrase!("{} is {}, and is ignored", plain(path), wrong.found);

@@ -47,6 +47,7 @@ impl Search {
                         self.examine(name, field, known, path);
                         continue;
                     };
+
                     self.parents.push(name);
                     self.visit(field, within, &Path::Field(path, name));
                     self.parents.pop();
@@ -61,12 +62,14 @@ impl Search {
         if self.unknown > UNKNOWN_MAX || name.len() > NAME_MAX {
             return;
         }
+
         let farthest = if name.len() > GENERIC_NAME_MAX { usize::MAX } else { 2 };
         let fix = advise_name(name, value, siblings)
             .or_else(|| advise_place(name, &self.parents, 1))
             .or_else(|| advise_longer_name(name, siblings))
             .or_else(|| advise_place(name, &self.parents, farthest));
         let Some(fix) = fix else { return };
+
         let field = if self.parents.is_empty() { name.to_owned() } else { format!("{parent}.{name}") };
         let problem = plain(format_args!("{field} is unknown, and is ignored"));
         self.found.push(warning(&field, problem).fix(plain(fix)).with_id(REVIEW_TYPO).at_key());
@@ -78,10 +81,12 @@ fn advise_name(name: &str, value: &Tree<'_>, siblings: &Known) -> Option<String>
     let similar =
         siblings.fields.keys().filter_map(|known| Some((count_typos(&typed, &known.to_lowercase())?, known)));
     let (wrong, meant) = similar.min()?;
+
     // peerUrls resembles peerUrlTls, but is rather in the wrong place.
     if wrong > 1 && !REVIEW.places_of(name).is_empty() {
         return None;
     }
+
     let lacks_list = siblings.fields.get(meant)?.is_list && !matches!(value, Tree::List(_));
     Some(format!("write \"{meant}\"{}", if lacks_list { ", with a list" } else { "" }))
 }
@@ -110,6 +115,7 @@ fn advise_longer_name(name: &str, siblings: &Known) -> Option<String> {
     if meant.is_empty() {
         return None;
     }
+
     Some(format!("write {}", meant.join(" or ")))
 }
 
@@ -122,10 +128,12 @@ fn advise_place(name: &str, parents: &[&str], levels_max: usize) -> Option<Strin
         let shared = place.iter().zip(parents).take_while(|(one, other)| one == other).count();
         (parents.len() + place.len()).saturating_sub(2 * shared + 1)
     };
+
     let fewest = places.iter().map(levels_to).min()?;
     if fewest > levels_max {
         return None;
     }
+
     places.retain(|place| levels_to(place) == fewest);
     let paths: Vec<String> = places.iter().take(2).map(|place| place.join(".")).collect();
     Some(format!("move it to {}", paths.join(" or ")))

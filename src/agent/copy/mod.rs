@@ -94,6 +94,7 @@ async fn follow(
 ) {
     // An etcd that was stopped has left its unfinished snapshot behind.
     let leftovers = volume.partial_snapshots();
+
     // A snapshot can fill the link, so the first sender is looked up before.
     let mut sender = Sender::find(&observer).await;
     let mut idle_at = Instant::now();
@@ -119,6 +120,7 @@ async fn follow(
                 Some(_) => {}
                 None => sender = Sender::find(&observer).await,
             }
+
             let Ok(file) = path.metadata() else { break };
             transfer.received = file.len();
             publish.send_replace(Some(transfer.clone()));
@@ -127,6 +129,7 @@ async fn follow(
             {
                 return alarm.cancel();
             }
+
             sleep(BETWEEN_READINGS).await;
         }
         transfer.ended = Some(Instant::now());
@@ -159,6 +162,7 @@ impl WriteCount {
         if now.at - earlier.at < WRITES_COUNTED {
             return false;
         }
+
         self.0 = None;
         has_ended(shortage, &earlier, &now)
     }

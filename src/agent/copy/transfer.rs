@@ -91,6 +91,7 @@ impl Transfer {
         if growth(now - last.at + remaining.min(HORIZON)) <= last.room()? {
             return None;
         }
+
         Some(Shortage {
             needed_bytes: growth(now - self.began + remaining),
             revisions_per_minute: last.revisions_per_minute(first),
@@ -105,15 +106,18 @@ impl Transfer {
             size(self.received),
             size(self.rate(now))
         )];
+
         if let Some(left) = self.remaining(now).and_then(|left| SignedDuration::try_from(left).ok()) {
             parts.push(format!("about {left:#} left"));
         }
+
         if self.earlier > 0 {
             parts.push(format!(
                 "this is snapshot {}, so the link may be too slow for the writes",
                 self.earlier + 1
             ));
         }
+
         if self.readings.back().and_then(Reading::room).is_none() {
             parts.push("the leader's quota can't be read, so watch its database's size yourself".to_owned());
         }

@@ -67,6 +67,7 @@ pub fn blocker_of_replacement(facts: &Facts, live: &Live, own: &Member) -> Optio
         let message = format!("its name or one of its URLs is also that of {}", other.title());
         return Some(Blocked::new(WaitReason::Collision, message));
     }
+
     let quorum_suffices = true;
     alarm(live).or_else(|| too_few(live, Some(own.id), SETTLED, quorum_suffices))
 }
@@ -112,11 +113,13 @@ fn too_few(
         number if quorum_suffices => quorum(number + 1),
         number => number,
     };
+
     let is_healthy = |voter: &Member| voter.healthy_for.is_some_and(|time| time >= healthy_for);
     let healthy = voters.iter().filter(|voter| is_healthy(voter)).count();
     if healthy >= needed {
         return None;
     }
+
     let unhealthy: Vec<&Member> = voters.iter().copied().filter(|voter| !is_healthy(voter)).collect();
     let message = format!(
         "{healthy} of {} voters are well, and an add needs {needed}: waits for {}",
@@ -182,6 +185,7 @@ mod tests {
                 for member in &mut members[..lost] {
                     (member.healthy_for, member.release) = (None, None);
                 }
+
                 let blocker = blocker_of_replacement(&facts(), &live(members.clone()), &members[0]);
                 assert_eq!(blocker.is_none(), may_leave, "{release}, {lost} of {voters}: {blocker:?}");
             }

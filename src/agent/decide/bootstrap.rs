@@ -12,6 +12,7 @@ pub(super) fn never_had_a_log(facts: &Facts) -> Option<Step> {
     if !matches!(facts.data, Data::Half | Data::None) {
         return None;
     }
+
     let record = facts.record()?;
     if record.pod != facts.pod() {
         if !record.membership.had_no_log() {
@@ -20,6 +21,7 @@ pub(super) fn never_had_a_log(facts: &Facts) -> Option<Step> {
         return Some(entry_of_another_pod(facts, record).unwrap_or(Step::Forget));
     }
     let MembershipState::Bootstrapping { token } = &record.membership else { return None };
+
     let view = facts.controller_view()?;
     if let Some(permit) = &view.permit
         && permit.token == *token
@@ -40,6 +42,7 @@ fn entry_of_another_pod(facts: &Facts, record: &Record) -> Option<Step> {
     if record.etcd != facts.config.owner.uid {
         return None;
     }
+
     let live = match &facts.cluster {
         Ok(live) if live.cluster == cluster => live,
         Ok(_) => return None,
@@ -74,12 +77,14 @@ fn may_bootstrap(facts: &Facts, permit: &BootstrapPermit) -> bool {
         facts.config.source.is_none() && facts.controller_view().is_some_and(|view| view.formed.is_none());
     let is_for_this_etcd =
         permit.token.strip_prefix(&facts.config.owner.uid).is_some_and(|rest| rest.starts_with('/'));
+
     let has_another_cluster = facts.sibling_data().any(|(_, _, cluster)| permit.cluster() != Some(cluster));
     if !never_formed || !is_for_this_etcd || has_another_cluster {
         return false;
     }
     let Some(live) = facts.live() else { return true };
     let Some(own) = entry::own(facts, live) else { return false };
+
     let is_founding_member = !own.learner && permit.member(&facts.name()) == Some(own.id);
     permit.cluster() == Some(live.cluster) && is_founding_member
 }
@@ -92,6 +97,7 @@ pub(super) fn awaits_permit(facts: &Facts) -> Option<Step> {
     if !is_new || facts.config.source.is_some() || view.formed.is_some() {
         return None;
     }
+
     let with_data: Vec<&str> = facts.sibling_data().map(|(sibling, ..)| sibling.pod.as_str()).collect();
     if !with_data.is_empty() {
         let message = format!(
@@ -101,10 +107,12 @@ pub(super) fn awaits_permit(facts: &Facts) -> Option<Step> {
         );
         return Some(wait(WaitReason::AwaitingBootstrap, message));
     }
+
     let is_own = |live: &Live| match &view.permit {
         Some(permit) => permit.cluster() == Some(live.cluster),
         None => live.members.iter().any(|other| entry::is_sibling(&facts.config, other)),
     };
+
     if let Some(live) = facts.live()
         && !is_own(live)
     {
@@ -116,6 +124,7 @@ pub(super) fn awaits_permit(facts: &Facts) -> Option<Step> {
         );
         return Some(wait(WaitReason::SourceMismatch, message));
     }
+
     let message = "waits for the controller to start the cluster, which it does once every pod has reported";
     Some(wait(WaitReason::AwaitingBootstrap, message))
 }

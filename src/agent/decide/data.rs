@@ -44,6 +44,7 @@ fn other_owner(facts: &Facts, member: MemberId) -> Option<String> {
         }
         return Some(record.pod.clone());
     }
+
     if let Some((_, live)) = own_cluster(facts)
         && let Some(listed) = live.member(member)
     {
@@ -53,6 +54,7 @@ fn other_owner(facts: &Facts, member: MemberId) -> Option<String> {
             return Some(listed.name.clone());
         }
     }
+
     let (sibling, ..) = facts.sibling_data().find(|(_, id, _)| *id == member)?;
     Some(sibling.pod.clone())
 }
@@ -62,6 +64,7 @@ pub(super) fn own_data(facts: &Facts) -> Option<Step> {
     if facts.controller_view().and_then(|view| view.formed).is_some_and(|formed| formed != cluster) {
         return None;
     }
+
     let is_own = match facts.live() {
         Some(live) => live.cluster == cluster && live.lists(member),
         None if facts.record().is_some() => is_own_by_record(facts, member, cluster),
@@ -88,6 +91,7 @@ pub(super) fn another_clusters_data(facts: &Facts) -> Option<Step> {
     let live = facts.live().map(|live| live.cluster);
     let sibling = facts.sibling_data().map(|(_, _, cluster)| cluster);
     let other = formed.into_iter().chain(live).chain(sibling).find(|other| *other != cluster)?;
+
     // A restored Etcd begins with one replica, so only the first pod can have restored data.
     let may_be_restored = facts.config.source.is_none() && facts.ordinal == 0;
     let restored =
@@ -105,6 +109,7 @@ pub(super) fn former_cluster(facts: &Facts) -> Option<Step> {
     let (member, cluster) = ids_in_log(facts)?;
     let unseen = facts.cluster.as_ref().err()?;
     let view = facts.controller_view()?;
+
     // The cluster may have no quorum without this very member, so one peer that lists it is proof enough.
     if facts.came_from_elsewhere()
         && facts.peers.iter().any(|peer| peer.cluster == cluster && peer.lists(member))
@@ -120,11 +125,13 @@ pub(super) fn former_cluster(facts: &Facts) -> Option<Step> {
         );
         return Some(wait(unseen.why, message));
     }
+
     let needed = quorum(usize::try_from(facts.config.replicas).unwrap_or(usize::MAX));
     let volumes = 1 + facts.sibling_data().filter(|(_, _, of)| *of == cluster).count();
     if volumes >= needed {
         return Some(Step::Start);
     }
+
     let unknown: Vec<&str> =
         view.siblings.iter().filter(|pod| pod.volume.is_none()).map(|pod| pod.pod.as_str()).collect();
     let next = if unknown.is_empty() {
@@ -134,6 +141,7 @@ pub(super) fn former_cluster(facts: &Facts) -> Option<Step> {
     } else {
         format!(", {} not heard of yet", unknown.join(", "))
     };
+
     let message = format!(
         "{} holds member {member} of a former cluster {cluster}; {volumes} of {needed} volumes that a quorum needs are \
          there{next}",
@@ -173,6 +181,7 @@ pub(super) fn unreadable(facts: &Facts) -> Option<Step> {
         (Data::Half, _) => "half a data directory, without a log".to_owned(),
         (Data::None | Data::Log { .. }, _) => return None,
     };
+
     let message = format!(
         "{} holds what can't be read ({fault}), and nothing was changed. While the other members have a quorum, delete the \
          PVC and the pod: the member joins again",

@@ -27,12 +27,14 @@ pub fn own<'a>(facts: &Facts, live: &'a Live) -> Option<&'a Member> {
     if let Some(recorded) = facts.recorded_id().and_then(|id| live.member(id)) {
         return Some(recorded);
     }
+
     let looks_own = |member: &&Member| is_of(&facts.config, facts.ordinal, member);
     // The name and URL must match as well: a pod that had another pod's volume for a while has reported that member's
     // id.
     if let Some(seen) = live.members.iter().filter(looks_own).find(|member| facts.seen(member.id).is_some()) {
         return Some(seen);
     }
+
     let candidate = live.members.iter().find(looks_own)?;
     let is_own = is_proved(facts, live, candidate) || is_abandoned(facts, candidate);
     is_own.then_some(candidate)
@@ -104,6 +106,7 @@ pub fn stray<'a>(facts: &Facts, live: &'a Live) -> Option<&'a Member> {
     if facts.ordinal >= config.replicas {
         return None;
     }
+
     live.members.iter().filter(|member| member.learner).find(|member| {
         let ordinal = ordinal_of(config, member).filter(|ordinal| *ordinal >= config.replicas);
         ordinal.is_some_and(|ordinal| is_of(config, ordinal, member))
@@ -166,29 +169,35 @@ mod tests {
         let owns = |facts: &Facts, name: &str| own(facts, &cluster(name)).is_some();
         assert!(!owns(&facts(), "main-0"));
         assert!(!owns(&facts(), ""));
+
         let with = |state| Facts { record: RecordState::Record(Box::new(record(state))), ..facts() };
         assert!(owns(&with(MembershipState::Running { id: MemberId(7), cluster: CLUSTER }), "main-0"));
         let asked = with(MembershipState::Asked { cluster: CLUSTER });
         assert!(owns(&asked, ""));
         assert!(!owns(&asked, "main-0"));
         assert!(!owns(&with(MembershipState::Asked { cluster: ClusterId(0xc2) }), ""));
+
         let mut seen = facts();
         seen.controller_view.as_mut().unwrap().starts_seen =
             vec![SeenStarts { member: MemberId(7), starts: 0, committed: 0 }];
         assert!(owns(&seen, "main-0"));
         assert!(owns(&seen, ""));
+
         // This pod had the volume of main-1 for a while.
         assert!(!owns(&seen, "main-1"));
+
         // The cluster was bootstrapped by the permit that this pod has.
         let permit = BootstrapPermit {
             token: "uid-1/1".to_owned(),
             initial_cluster: config(3, &[]).initial_cluster(),
             restore: None,
         };
+
         let id = permit.member("main-0").unwrap();
         let formed = Live { cluster: permit.cluster().unwrap(), ..live(vec![voter(id.0, "main-0", &[OWN])]) };
         let mut facts = facts();
         assert!(own(&facts, &formed).is_none());
+
         facts.controller_view.as_mut().unwrap().permit = Some(permit);
         assert!(own(&facts, &formed).is_some());
     }
@@ -200,9 +209,11 @@ mod tests {
         let view = facts.controller_view.as_mut().unwrap();
         view.formed = Some(CLUSTER);
         view.starts_seen = vec![SeenStarts { member: MemberId(6), starts: 1, committed: 0 }];
+
         let mut live = live(vec![voter(7, "", &[OWN])]);
         live.members[0].learner = true;
         assert!(own(&facts, &live).is_none());
+
         live.members[0].listed_for = facts.patience;
         assert!(own(&facts, &live).is_some());
     }
@@ -231,6 +242,7 @@ mod tests {
             member.learner = true;
             live(vec![member])
         };
+
         let url = |ordinal| format!("http://main-{ordinal}.main-peer.shop.svc:2380");
         for (name, url, is_stray) in [
             ("main-3", url(3), true),

@@ -54,6 +54,7 @@ fn record_state() -> impl Strategy<Value = RecordState> {
         5 => MembershipState::Asked { cluster },
         _ => MembershipState::Left { id, cluster },
     });
+
     let pod = select(vec!["main-0", "main-0", "main-1"]);
     let etcd = select(vec!["uid-1", "uid-1", "uid-2"]);
     let of_pod = (state, pod, etcd).prop_map(|(state, pod, etcd)| {
@@ -74,6 +75,7 @@ fn member() -> impl Strategy<Value = Member> {
         "http://source-1:2380",
         "http://source-2:2380",
     ]);
+
     (id(), names, urls, any::<bool>(), option::of(0_u64..10)).prop_map(|(id, name, url, learner, healthy)| {
         let mut member = voter(id.0, name, &[url]);
         (member.learner, member.healthy_for) = (learner, healthy.map(Duration::from_secs));
@@ -107,6 +109,7 @@ fn controller_view() -> impl Strategy<Value = ControllerView> {
         option::of(id()),
         option::of((id(), 0_u64..6, 0_u64..20)),
     );
+
     (context, vec(sibling, 0..3)).prop_map(|((formed, token, used, removal, starts_seen), siblings)| {
         ControllerView {
             formed,
@@ -135,6 +138,7 @@ fn facts() -> impl Strategy<Value = Facts> {
         cluster_version: None,
         members: vec![PeerMember { id: id.0, ..PeerMember::default() }],
     });
+
     // Whether the Etcd joins another cluster, and whether it is being deleted; how many members remain; and the member of this
     // pod that left earlier.
     let config = (any::<[bool; 2]>(), option::of(0_u32..3), option::of(id())).prop_map(
@@ -145,6 +149,7 @@ fn facts() -> impl Strategy<Value = Facts> {
             ..config(3, if joins { SOURCE } else { &[] })
         },
     );
+
     let context = (config, data(), record_state(), cluster, view, option::of(0_u64..20), vec(peer, 0..2));
     context.prop_map(|(config, data, record, cluster, view, last_entry, peers)| Facts {
         config,
@@ -170,19 +175,23 @@ fn assert_bootstrap_is_safe(facts: &Facts, permit: &BootstrapPermit) {
     assert!(ids_in_log(facts).is_none());
     assert!(!matches!(facts.data, Data::Unreadable(_)));
     assert_eq!(facts.config.source, None);
+
     let view = facts.controller_view.as_ref().unwrap();
     assert_eq!(view.formed, None);
     assert_eq!(view.permit.as_ref(), Some(permit));
+
     if let Some(record) = facts.own_record() {
         assert_eq!(record.membership, MembershipState::Bootstrapping { token: permit.token.clone() });
     } else {
         assert_eq!((&facts.data, &facts.record), (&Data::None, &RecordState::None));
         assert_ne!(view.used_permit.as_ref(), Some(&permit.token));
     }
+
     assert!(permit.token.starts_with("uid-1/"));
     let siblings = facts.sibling_data().map(|(_, _, cluster)| cluster);
     let seen: Vec<ClusterId> = siblings.chain(facts.live().map(|live| live.cluster)).collect();
     assert!(seen.iter().all(|cluster| Some(*cluster) == permit.cluster()), "{seen:?}");
+
     if let Some(live) = facts.live() {
         let own = live.members.iter().find(|member| Some(member.id) == permit.member("main-0"));
         assert!(own.is_some_and(|own| !own.learner), "{live:?}");
@@ -195,16 +204,19 @@ fn assert_removes_own_entry(facts: &Facts, id: MemberId) {
     let live = facts.live().unwrap();
     let own = entry::own(facts, live).unwrap();
     assert_eq!(own.id, id);
+
     let is_known = facts.recorded_id() == Some(id) || facts.seen(id).is_some();
     let is_recorded = facts.controller_view().and_then(|view| view.formed) == Some(live.cluster);
     let permit = facts.controller_view().and_then(|view| view.permit.as_ref());
     let is_permitted = permit.is_some_and(|permit| permit.member(&facts.name()) == Some(id));
     assert!(is_known || is_recorded || is_permitted || own.name.is_empty(), "a namesake's: {own:?}");
+
     let runs = own.healthy_for.is_some() && !own.never_started();
     assert!(facts.data != Data::None || !runs, "it runs elsewhere: {own:?}");
     if own.learner {
         return;
     }
+
     assert_eq!(facts.data, Data::None);
     assert!(live.alarms.is_empty());
     let voters = live.members.iter().filter(|member| !member.learner && member.id != id);
@@ -227,6 +239,7 @@ fn assert_removes_stray_entry(facts: &Facts, id: MemberId) {
         };
         record.pod != facts.pod() && record.etcd == facts.config.owner.uid && cluster == live.cluster
     });
+
     let is_own = member.learner && entry::own(facts, live).is_some_and(|own| own.id == id);
     let is_idle = member.never_started() || member.healthy_for.is_none();
     assert!(is_beyond || is_of_record && member.never_started() || is_own && is_idle, "{member:?}");
@@ -270,6 +283,7 @@ fn assert_forget_is_safe(facts: &Facts) {
             return;
         }
     }
+
     let record = facts.record().unwrap();
     if record.pod != facts.pod() {
         assert!(record.membership.had_no_log());

@@ -23,12 +23,14 @@ pub(super) fn ending(facts: &Facts) -> Option<Step> {
     if facts.config.wants(facts.ordinal) || !has_to_join(facts) {
         return None;
     }
+
     if let Some(live) = facts.live() {
         let has_own_entry = entry::own(facts, live).is_some_and(|own| !answers_elsewhere(own));
         if has_own_entry || entry::added(facts, live).is_some() {
             return None;
         }
     }
+
     let message = if facts.config.ending {
         "the Etcd is being deleted: no member joins any more".to_owned()
     } else {
@@ -41,6 +43,7 @@ pub(super) fn unreachable(facts: &Facts) -> Option<Step> {
     if !has_to_join(facts) {
         return None;
     }
+
     let unseen = facts.cluster.as_ref().err()?;
     let view = facts.controller_view()?;
     let empty = |sibling: &Sibling| sibling.volume == Some(Volume::Empty);
@@ -50,6 +53,7 @@ pub(super) fn unreachable(facts: &Facts) -> Option<Step> {
                        restore a backup; or delete the Etcd and create it again, to start empty";
         return Some(wait(WaitReason::DataLost, message));
     }
+
     let lost = match view.starts_seen.iter().max_by_key(|seen| seen.starts) {
         Some(lost) if facts.recorded_id().is_none() => lost,
         _ => return Some(wait(unseen.why, unseen.message.clone())),
@@ -60,6 +64,7 @@ pub(super) fn unreachable(facts: &Facts) -> Option<Step> {
     } else {
         "restore a backup".to_owned()
     };
+
     let message = format!(
         "{}; {} is empty, where member {} was: it joins again once the others have a quorum; if most volumes are lost, {remedy}",
         unseen.message,
@@ -75,6 +80,7 @@ pub(super) fn another_cluster_answers(facts: &Facts) -> Option<Step> {
     if live.cluster == formed {
         return None;
     }
+
     let message = format!(
         "cluster {} answers at the endpoints, and the recorded one is {formed}: look where they lead to",
         live.cluster
@@ -95,6 +101,7 @@ pub(super) fn runs_elsewhere(facts: &Facts) -> Option<Step> {
     if !answers_elsewhere(own) {
         return None;
     }
+
     let message = format!(
         "{} answers, and the volume of this pod is empty, so it runs elsewhere: in an Etcd of that name in another Kubernetes \
          cluster, mostly. If so, delete this one and create it under another name; nothing was changed",
@@ -121,6 +128,7 @@ pub(super) fn own_entry_learner(facts: &Facts) -> Option<Step> {
     if !own.learner {
         return None;
     }
+
     let is_known = facts.recorded_id() == Some(own.id) || facts.seen(own.id).is_some();
     // A namesake in another Kubernetes cluster may have added it, and may still start it. So it doesn't become this member's id.
     Some(if is_known { Step::RemoveOwn(own.id) } else { Step::RemoveStray(own.id) })
@@ -167,6 +175,7 @@ fn explain_collision(facts: &Facts, other: &Member) -> String {
              again, under another name or with memberNamePrefix"
         );
     }
+
     format!(
         "its peer URL {} is that of {title}: take it off that member (etcdctl member update {} --peer-urls=…), or give \
          this Etcd another name",

@@ -150,6 +150,7 @@ pub fn decide_by<'a>(
     let Err(fault) = &facts.controller_view else {
         return matched.unwrap_or_else(|| ("no_row", no_row()));
     };
+
     match matched {
         Some((_, Step::Start)) if facts.unanswered_for < START_WITHOUT_API_SERVER => {
             let message = format!(

@@ -10,6 +10,7 @@ pub(super) fn leave(facts: &Facts) -> Option<Step> {
     if let Some(MembershipState::Left { id, .. }) = facts.own_record().map(|record| &record.membership) {
         return Some(after_leaving(facts, *id));
     }
+
     let request = facts.controller_view()?.removal_request.as_ref()?;
     match ids_in_log(facts) {
         Some((member, _)) if member == request.member => follow_request_with_log(facts, member),
@@ -142,6 +143,7 @@ pub(super) fn removed_by_somebody(facts: &Facts) -> Option<Step> {
     if live.lists(member) {
         return None;
     }
+
     let message = format!(
         "member {member} was removed from cluster {}: delete {} and the pod to join again",
         live.cluster,

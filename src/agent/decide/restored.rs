@@ -55,6 +55,7 @@ impl Restored {
             let older = others.filter(|other| **other < self.volume);
             stamp.older_claims = older.map(|older| older.claim.clone()).collect();
         }
+
         step
     }
 
@@ -65,10 +66,12 @@ impl Restored {
             if fits {
                 return Step::Start;
             }
+
             let why = format!("{fact}, and the cluster has gone on without it");
             return replace_data(facts, live, member, &why)
                 .unwrap_or_else(|| wait(WaitReason::RolledBack, why));
         }
+
         let Owner { name, namespace, .. } = &facts.config.owner;
         let recover = format!("go on without it: etcd-warden recover {name} -n {namespace}");
         if self.volume.learner {
@@ -78,16 +81,19 @@ impl Restored {
             } else {
                 &recover
             };
+
             let message = format!(
                 "{fact} with a learner's data, and waits for a quorum of the voters. If they all run and have none, {remedy}"
             );
             return wait(WaitReason::RolledBack, message);
         }
+
         let newer = self.siblings.iter().filter(|(sibling, stamp)| self.may_be_newer(sibling, stamp));
         let newer: Vec<&str> = newer.map(|(sibling, _)| sibling.pod.as_str()).collect();
         if newer.len() < self.voters.share() {
             return Step::Start;
         }
+
         let remedy = if self.voters.others > 0 {
             "delete its PVC and its pod. If the cluster's other voters are lost, delete nothing: see docs/restore-snapshot.md#a-shared-cluster".to_owned()
         } else {
@@ -105,6 +111,7 @@ impl Restored {
         if let Some(other) = &stamp.restored {
             return !other.learner && *other > self.volume;
         }
+
         let is_empty = sibling.volume == Some(Volume::Empty);
         let is_damaged = matches!(sibling.volume, Some(Volume::Unreadable(_)))
             && sibling.why == Some(WaitReason::DataLost);

@@ -16,6 +16,7 @@ pub(super) fn rolled_back(facts: &Facts) -> Option<Step> {
         None if is_rollback_recorded(facts, member) => "that was found before".to_owned(),
         None => return None,
     };
+
     let age = format!("{} was put back to an older state: {proof}", claim(facts));
     let Some((_, live)) = own_cluster(facts) else {
         return Some(wait(WaitReason::RolledBack, format!("{age}; {}", rollback_remedy(facts))));
@@ -52,6 +53,7 @@ fn proof_of_rollback(facts: &Facts, member: MemberId) -> Option<String> {
     {
         return Some(format!("etcd was started {starts} times on it, and {} times in all", seen.starts));
     }
+
     let last = facts.last_entry.filter(|last| *last < seen.committed)?;
     Some(format!("its log ends at entry {last}, and this member had committed entry {}", seen.committed))
 }
@@ -73,6 +75,7 @@ fn rollback_remedy(facts: &Facts) -> String {
         Some(Volume::Empty) => true,
         Some(Volume::Unreadable(_)) | None => false,
     };
+
     let Owner { name, namespace, .. } = &facts.config.owner;
     if view.siblings.iter().all(is_older_or_empty) {
         return format!(
@@ -81,6 +84,7 @@ fn rollback_remedy(facts: &Facts) -> String {
              is lost then. If other Etcds share the cluster, do that only if all their volumes were restored too"
         );
     }
+
     format!(
         "it waits until the others have a quorum, and then joins again: with what it has forgotten, it must not vote. If \
          half of the volumes are older or lost: etcd-warden recover {name} -n {namespace}"

@@ -134,6 +134,7 @@ fn member_that_was_removed_as_planned_has_left() {
     waits(&facts, "removed_by_somebody", WaitReason::Removed, &["delete the PVC"]);
     facts.config.remaining = Some(0);
     decides(&facts, "removed_as_planned", &Step::Leave(OWN));
+
     // It was wanted again before the pod came back.
     facts.config.remaining = None;
     facts.config.departed = [("main-0".to_owned(), OWN)].into();
@@ -202,6 +203,7 @@ fn member_that_is_not_wanted_does_not_join() {
     decides(&facts, "add", &Step::Add);
     facts.config.remaining = Some(2);
     waits(&facts, "ending", WaitReason::Terminating, &["reduced to 2 members"]);
+
     // All others have left, and its pod still runs.
     (facts.config.replicas, facts.config.remaining) = (2, None);
     waits(&facts, "ending", WaitReason::Terminating, &["reduced to 2 members"]);
@@ -217,6 +219,7 @@ fn claim_of_member_that_left_joins_once_it_is_unlisted() {
     waits(&facts, "leave", WaitReason::Removed, &["PVC of pod main-0", "an earlier Etcd", "delete the PVC"]);
     facts.cluster = unseen();
     waits(&facts, "leave", WaitReason::Unreachable, &["rejected"]);
+
     // Without a source, there is no cluster to ask.
     facts.config.source = None;
     waits(&facts, "leave", WaitReason::Removed, &["an earlier Etcd", "delete the PVC"]);
@@ -247,6 +250,7 @@ fn rolled_back_volume_is_set_aside() {
     decides(&facts, "rolled_back", &Step::SetAside);
     controller_view(&mut facts).starts_seen = seen(3);
     decides(&facts, "own_data", &Step::Start);
+
     // A copy that was made since etcd's last start has the same number of starts, but a shorter log.
     controller_view(&mut facts).starts_seen = vec![SeenStarts { member: OWN, starts: 3, committed: 900 }];
     for (last, row, step) in [(899, "rolled_back", Step::SetAside), (900, "own_data", Step::Start)] {
@@ -262,6 +266,7 @@ fn missing_or_unreadable_record_starts_existing_data() {
         let mut facts = Facts { record, ..restarted() };
         controller_view(&mut facts).starts_seen = seen(4);
         decides(&facts, "own_data", &Step::Start);
+
         // No other member answers, but the API server knows this one.
         facts.cluster = unseen();
         controller_view(&mut facts).formed = Some(CLUSTER);
@@ -288,6 +293,7 @@ fn rolled_back_volume_without_quorum_waits() {
     controller_view(&mut facts).siblings = siblings([Some(data_of(1, CLUSTER)), None]);
     let words = ["PVC of pod main-0", "3 times", "4 times in all", "must not vote"];
     waits(&facts, "rolled_back", WaitReason::RolledBack, &words);
+
     let mut facts = Facts { cluster: Ok(live(vec![own_voter()])), ..restarted() };
     controller_view(&mut facts).starts_seen = seen(4);
     waits(&facts, "rolled_back", WaitReason::DataLost, &["only voter"]);
@@ -344,6 +350,7 @@ fn unstarted_entry_of_other_pod_is_removed() {
         decides(&facts, "never_had_a_log", &Step::Forget);
         facts.cluster.as_mut().unwrap().members.push(added.clone());
         decides(&facts, "never_had_a_log", &Step::RemoveStray(MemberId(7)));
+
         // The entry has a name now, so another process has started etcd for it.
         facts.cluster.as_mut().unwrap().members[3].name = "main-1".to_owned();
         decides(&facts, "never_had_a_log", &Step::Forget);
@@ -360,6 +367,7 @@ fn unstarted_entry_is_removed_after_patience() {
     let mut added = voter(7, "", &[OWN_URL]);
     (added.learner, added.listed_for) = (true, facts.patience / 2);
     facts.cluster.as_mut().unwrap().members.push(added);
+
     let words = ["a member that never started (7", "if it hasn't started after 300 s"];
     waits(&facts, "collision", WaitReason::Collision, &words);
     facts.config.ending = true;
@@ -408,9 +416,11 @@ fn recorded_rollback_waits_without_api_server() {
     controller_view(&mut facts).starts_seen = vec![SeenStarts { member: OWN, starts: 4, committed: 0 }];
     let note = note_of_rollback(&facts).unwrap();
     facts.record = RecordState::Record(Box::new(note));
+
     assert_eq!(note_of_rollback(&facts), None);
     (facts.controller_view, facts.unanswered_for) = (Err("away".to_owned()), Duration::from_hours(1));
     waits(&facts, "rolled_back", WaitReason::RolledBack, &["put back", "found before"]);
+
     // If a person creates the Etcd again, it continues with the existing data.
     (facts.config.owner.uid, facts.controller_view) = ("uid-2".to_owned(), Ok(ControllerView::default()));
     assert_eq!(decide(&facts).0, "former_cluster");
@@ -439,10 +449,12 @@ fn data_of_given_up_member_id_is_set_aside() {
 fn removal_without_answer_is_repeated() {
     let gives_up = saved(MembershipState::Rejoining { id: OWN, cluster: CLUSTER });
     let mut facts = Facts { record: gives_up, ..restarted() };
+
     // The member became a voter in the meantime.
     decides(&facts, "own_data", &Step::Start);
     facts.cluster.as_mut().unwrap().members[0].learner = true;
     decides(&facts, "removal_without_answer", &Step::RemoveOwn(OWN));
+
     // The member has started since, and the old removal took effect only then.
     let mut again = record(MembershipState::Running { id: OWN, cluster: CLUSTER });
     again.given_up = Some(OWN);
@@ -458,6 +470,7 @@ fn data_with_removed_member_id_is_set_aside() {
     let record = saved(MembershipState::Running { id: added, cluster: CLUSTER });
     let mut entry = voter(added.0, "", &[OWN_URL]);
     entry.learner = true;
+
     let mut facts = Facts { record, cluster: Ok(live(vec![others(1), others(2), entry])), ..restarted() };
     decides(&facts, "took_a_removed_id", &Step::SetAside);
     facts.data = Data::None;
@@ -519,6 +532,7 @@ fn bootstrap_without_log_is_repeated_while_permit_is_valid() {
     for data in [Data::Half, Data::None] {
         let mut facts = Facts { data, record: forming.clone(), ..facts() };
         decides(&facts, "never_had_a_log", &Step::Forget);
+
         // It doesn't matter what failed: the report that the permit is used, the start itself, or the next observation.
         (controller_view(&mut facts).permit, controller_view(&mut facts).used_permit) =
             (Some(permit(1)), Some(permit(1).token));
@@ -542,6 +556,7 @@ fn joined_member_without_quorum_starts_if_peer_lists_it() {
         record: RecordState::Record(Box::new(former)),
         ..facts()
     };
+
     let words = ["rejected", "holds member a0 of cluster c1 already", "at its peer URL"];
     waits(&facts, "former_cluster", WaitReason::Unreachable, &words);
     let peer = |cluster, id| Peer {
@@ -551,6 +566,7 @@ fn joined_member_without_quorum_starts_if_peer_lists_it() {
         cluster_version: None,
         members: vec![PeerMember { id, ..PeerMember::default() }],
     };
+
     facts.peers = vec![peer(CLUSTER, 0x51), peer(OTHER_CLUSTER, OWN.0)];
     waits(&facts, "former_cluster", WaitReason::Unreachable, &[]);
     facts.peers.push(peer(CLUSTER, OWN.0));
@@ -623,6 +639,7 @@ fn prepared_member_starts_without_second_add() {
     own.learner = true;
     let mut facts = Facts { record: prepared, cluster: Ok(live(vec![others(1), own])), ..joiner() };
     decides(&facts, "own_entry_prepared", &Step::StartExisting(OWN));
+
     // The volume was rolled back to the moment before the member's first start.
     controller_view(&mut facts).starts_seen = seen(1);
     decides(&facts, "own_entry_learner", &Step::RemoveOwn(OWN));
@@ -659,6 +676,7 @@ fn namesake_of_other_kubernetes_cluster_stays_listed() {
     waits(&facts, "collision", WaitReason::Collision, &words);
     facts.cluster.as_mut().unwrap().members[3].learner = true;
     waits(&facts, "collision", WaitReason::Collision, &words);
+
     // The entry is this member's own: the controller has observed it, or this member has asked to be added.
     controller_view(&mut facts).starts_seen = seen(0);
     decides(&facts, "own_entry_learner", &Step::RemoveOwn(OWN));
@@ -735,6 +753,7 @@ fn join_while_etcd_is_deleted_waits() {
     waits(&facts, "ending", WaitReason::Terminating, &["deleted"]);
     facts.cluster = unseen();
     waits(&facts, "ending", WaitReason::Terminating, &["deleted"]);
+
     // A member that was added already removes its entry.
     controller_view(&mut facts).starts_seen = seen(0);
     let mut learner = own_voter();
@@ -762,11 +781,14 @@ fn unreachable_cluster_with_lost_volume_is_reported() {
     controller_view(&mut facts).formed = Some(CLUSTER);
     waits(&facts, "unreachable", WaitReason::Unreachable, &["rejected"]);
     controller_view(&mut facts).starts_seen = seen(4);
+
     let words = ["rejected; the PVC of pod main-0 is empty, where member a0 was", "restore a backup"];
     waits(&facts, "unreachable", WaitReason::DataLost, &words);
     assert!(!format!("{:?}", decide(&facts)).contains("recover"), "no volume is known to have data");
+
     controller_view(&mut facts).siblings = siblings([Some(data_of(1, CLUSTER)), None]);
     waits(&facts, "unreachable", WaitReason::DataLost, &["etcd-warden recover main -n shop"]);
+
     // The member's own record shows that it gave up its entry to join again.
     facts.record = running();
     waits(&facts, "unreachable", WaitReason::Unreachable, &[]);
@@ -813,6 +835,7 @@ fn foreign_cluster_at_own_service_is_not_joined() {
             &["cluster c1", "main-client", "not joined"],
         );
     }
+
     controller_view(&mut facts).formed = Some(CLUSTER);
     decides(&facts, "add", &Step::Add);
 }

@@ -82,6 +82,7 @@ impl Content {
         for (path, content) in Paths::within(&directory).all().into_iter().zip(&self.0) {
             fs::write(path, content)?;
         }
+
         let before = fs::read_link(link);
         drop(fs::remove_file(&draft));
         std::os::unix::fs::symlink(&directory, &draft)?;
@@ -115,10 +116,12 @@ pub(super) fn adopt(
     if let Err(flaw) = new.check(new.authorities(), hosts, now) {
         return Ok(Checked::Rejected(flaw));
     }
+
     let trusted = trusted.unwrap_or_else(|| old.authorities());
     if new.check(trusted, hosts, now).is_err() {
         return Ok(Checked::OfAnotherCa);
     }
+
     new.write(link)?;
     Ok(Checked::Adopted)
 }
@@ -144,9 +147,11 @@ mod tests {
             {
                 fs::write(path, content).unwrap();
             }
+
             let checked = adopt(&mounted, &link, None, &["a".to_owned()], now).unwrap();
             (checked, fs::read_to_string(Paths::within(&link).certificate).unwrap() == certificate)
         };
+
         assert_eq!(offer(&ca, "a", now), (Checked::Adopted, true));
         assert_eq!(offer(&ca, "b", now), (Checked::Rejected(Flaw::OtherNames("a".to_owned())), false));
         assert_eq!(offer(&other, "a", now), (Checked::OfAnotherCa, false));

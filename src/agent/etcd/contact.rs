@@ -118,12 +118,14 @@ impl Contact {
         {
             return Ok(Some(hashed));
         }
+
         if let Ok(client) = &self.client {
             match client.endpoint.comparable_hash(revision).await {
                 Err(fault) if matches!(fault.kind, Kind::Authentication | Kind::Learner) => {}
                 answer => return answer.map(Some),
             }
         }
+
         match &self.peer {
             // The port may answer the next time.
             Err(fault) if fault.kind != Kind::Certificate => Err(fault.clone()),
@@ -144,9 +146,11 @@ where
     if urls.is_empty() {
         return Err(Fault::of_answer("the member list", "the member has no URL"));
     }
+
     if !urls.iter().all(|url| is_local_url(url)) {
         urls.retain(|url| !is_local_url(url));
     }
+
     let (answer, _) = select_ok(urls.into_iter().map(ask).map(Box::pin)).await?;
     Ok(answer)
 }

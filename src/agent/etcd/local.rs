@@ -114,6 +114,7 @@ impl Local {
             }
             Err(fault) => return Err(fault.to_string()),
         };
+
         if is_learner {
             return Err("a learner".to_owned());
         }
@@ -128,11 +129,13 @@ impl Local {
         if self.is_withdrawn.load(Ordering::Relaxed) {
             return Err("it sends its clients to the other members, to defragment or to leave".to_owned());
         }
+
         self.serves().await?;
         if !self.checks_writes {
             return Ok(());
         }
         let Some(Ok(endpoint)) = self.endpoint() else { return Ok(()) };
+
         match endpoint.write_nothing().await {
             // An agent without a user can't check writes.
             Err(fault) if fault.kind == Kind::Authentication => Ok(()),
@@ -161,6 +164,7 @@ impl Local {
         let gone = || Fault::odd("the own member", "etcd does not run");
         let url = self.running().ok_or_else(gone)?.peer_url;
         let Some(endpoint) = self.endpoint() else { return Err(gone()) };
+
         endpoint?.confirm_quorum().await?;
         let found = peer::ask(&self.mounted, &url).await?;
         let members = found.members.into_iter().map(|member| Member {
@@ -183,6 +187,7 @@ fn role(metrics: &str) -> Result<Role, &'static str> {
     if gauge("etcd_server_is_learner").ok_or(missing)? {
         return Ok(Role::Learner);
     }
+
     let is_leader = gauge("etcd_server_is_leader").ok_or(missing)?;
     Ok(if is_leader { Role::Leader } else { Role::Voter })
 }
@@ -199,6 +204,7 @@ mod tests {
                  etcd_server_is_leader {leads}\netcd_server_is_learner {learner}\n"
             )
         };
+
         assert_eq!(role(&metrics(0, 1)), Ok(Role::Leader));
         assert_eq!(role(&metrics(0, 0)), Ok(Role::Voter));
         assert_eq!(role(&metrics(1, 0)), Ok(Role::Learner));

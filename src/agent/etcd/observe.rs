@@ -200,14 +200,17 @@ impl Observer {
                 message: format!("it is a copy from {origin}"),
             });
         }
+
         let (known, list) = self.answers().await?;
         let mut probes = self.probe_all(&list).await;
         let endpoints: Vec<Endpoint> = known.iter().map(|known| known.endpoint.clone()).collect();
         let Some(endpoint) = endpoints.first() else { return Err(unseen(&[])) };
+
         for known in known {
             // The members that returned a list are reachable, even if their advertised client URLs aren't.
             insert_status(&mut probes, known.status);
         }
+
         let alarms = endpoint.alarms().await.map_err(|fault| unseen(&[fault]))?;
         self.remember(&probes, &list);
         let members = list.members.into_iter().map(|member| self.member(member, &probes)).collect();
@@ -215,6 +218,7 @@ impl Observer {
             Probe::Answers(status) => Some((id, *status)),
             Probe::PeerOnly(_) | Probe::Silent(_) => None,
         });
+
         Ok(Seen {
             live: Live { cluster: list.cluster, members, alarms: alarms.iter().map(named).collect() },
             endpoints,
@@ -231,6 +235,7 @@ impl Observer {
         if found.iter().any(is_known) {
             found.retain(is_known);
         }
+
         let clusters: BTreeMap<ClusterId, &str> =
             found.iter().map(|answer| (answer.list.cluster, answer.client.endpoint.url())).collect();
         if clusters.len() > 1 {
@@ -239,6 +244,7 @@ impl Observer {
                 format!("the endpoints lead to several clusters: {}: correct them", each.join(", "));
             return Err(Unseen { why: WaitReason::SourceMismatch, message });
         }
+
         let list =
             found.first().map(|answer| answer.list.clone()).ok_or_else(|| explain(faults, self.has_past))?;
         let clients = found.into_iter().map(|answer| answer.client).collect();
@@ -278,6 +284,7 @@ impl Observer {
         if seen.statuses.contains_key(&leader) || seen.endpoint_of(leader).await.is_some() {
             return self.ask_leader(seen, leader, async |endpoint| endpoint.promote(learner).await).await;
         }
+
         match seen.promote(learner).await {
             Err(fault) if fault.kind == Kind::Unknown => Err(Fault::of_answer(
                 &fault.to_string(),
@@ -304,6 +311,7 @@ impl Observer {
                 Err(fault) => rejected = fault,
             }
         }
+
         match seen.endpoint_of(leader).await {
             Some(endpoint) => ask(endpoint.clone()).await,
             None => Err(rejected),
@@ -318,6 +326,7 @@ impl Observer {
         {
             insert_status(&mut probes, status);
         }
+
         let voters =
             list.members.iter().filter(|member| !member.is_learner).map(|member| MemberId(member.id));
         voters.filter(|id| probes.get(id).is_none_or(|probe| probe.fault().is_some())).collect()
@@ -347,6 +356,7 @@ impl Observer {
         let listed = list.members.iter().map(|member| MemberId(member.id));
         let since = |id| (id, self.listed_since.get(&id).copied().unwrap_or(now));
         self.listed_since = listed.map(since).collect();
+
         let healthy = probes.iter().filter(|(_, probe)| probe.fault().is_none()).map(|(id, _)| *id);
         let since = |id| (id, self.healthy_since.get(&id).copied().unwrap_or(now));
         self.healthy_since = healthy.map(since).collect();
@@ -415,6 +425,7 @@ fn explain(mut faults: Vec<Fault>, has_past: bool) -> Unseen {
 /// Combines the faults of all endpoints: the reason is that of the most telling one, and the message has all of them.
 fn unseen(faults: &[Fault]) -> Unseen {
     const TELLING: [Kind; 2] = [Kind::Certificate, Kind::Authentication];
+
     let telling = TELLING.iter().find_map(|kind| faults.iter().find(|fault| fault.kind == *kind));
     let messages: Vec<String> = faults.iter().map(ToString::to_string).collect();
     Unseen {
@@ -452,6 +463,7 @@ mod tests {
         let url = format!("http://{}", original.local_addr().unwrap());
         let mut observer = Observer::new(vec![url], Mounted::below(std::path::Path::new("/nonexistent")));
         observer.set_copied_from(Some("shop"));
+
         assert_eq!(observer.observe().await.unwrap_err().why, WaitReason::ForeignData);
         assert_eq!(original.accept().unwrap_err().kind(), std::io::ErrorKind::WouldBlock);
     }
@@ -461,6 +473,7 @@ mod tests {
         let all = seen(&[(0x51, 0x52, 90), (0x52, 0x52, 80), (0x53, 0x52, 95)]);
         assert_eq!(all.reference().unwrap().raft_applied_index, 80);
         assert!(all.private().is_empty());
+
         let private = seen(&[(0x51, 0x52, 90), (0x53, 0x52, 95)]);
         assert_eq!(private.reference().unwrap().raft_applied_index, 95);
         assert_eq!(private.private().len(), 1);
@@ -505,6 +518,7 @@ mod tests {
                 (seen.ask_in_turn(answer).await.map_err(|fault| fault.kind), asked.get())
             }
         };
+
         let (unhealthy, unknown) = ("etcdserver: unhealthy cluster", "etcdserver: request timed out");
         assert_eq!(answered([unhealthy, "", ""]).await, (Ok(()), 2));
         assert_eq!(answered([unknown, "", ""]).await, (Err(Kind::Unknown), 1));
@@ -524,6 +538,7 @@ mod tests {
             format!("waits for {of_source}; {of_own}")
         );
         assert_eq!(message(vec![rejected(own)], false), format!("waits for {of_own}"));
+
         let distrusted = Fault::of_status(own, &tonic::Status::unavailable("invalid peer certificate"));
         assert_eq!(explain(vec![distrusted, rejected(source)], false).why, WaitReason::Certificate);
     }
@@ -537,6 +552,7 @@ mod tests {
             cluster_version: None,
             members: Vec::new(),
         };
+
         let private = Probe::PeerOnly(peer);
         assert_eq!((private.fault(), private.release()), (None, "3.5.33".parse().ok()));
         let leaderless = Probe::Answers(Box::default());

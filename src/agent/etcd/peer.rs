@@ -110,6 +110,7 @@ impl PeerPort {
         if !url.starts_with("https:") {
             return Ok(Self::new(url, None));
         }
+
         let tls = if mounted.modes.peers.is_automatic {
             Trusted::Any.client_config()
         } else {
@@ -122,6 +123,7 @@ impl PeerPort {
         let list = in_time(&self.url, ANSWER, self.get("/members", ANSWER_MAX)).await?;
         let cluster = cluster(list.headers())
             .ok_or_else(|| Fault::odd(&self.url, "a list of members without a cluster's id"))?;
+
         // Since 3.6, a member tells its versions only after a defragmentation has ended. It runs all the same.
         let versions = timeout(ANSWER, self.versions()).await.ok().transpose()?;
         Ok(Peer {
@@ -176,6 +178,7 @@ impl PeerPort {
             Transport::Plain(client) => client.request(request),
             Transport::Tls(client) => client.request(request),
         };
+
         let (head, body) = answer.await.map_err(|error| Fault::of_peer(url, &error))?.into_parts();
         let body = Limited::new(body, longest).collect().await;
         let body = body.map_err(|error| Fault::odd(url, &error.to_string()))?;
@@ -240,6 +243,7 @@ mod tests {
                 learner: false,
             }],
         };
+
         assert!(peer.lists(MemberId(0x91bc_3c39_8fb3_c146)));
         assert!(!peer.lists(MemberId(1)));
         assert_eq!(ask(&nothing_mounted(), &url).await, Ok(peer));
@@ -268,6 +272,7 @@ mod tests {
         let url = format!("http://{}", listener.local_addr().unwrap());
         let fault = ask(&nothing_mounted(), &url).await.unwrap_err();
         assert!(fault.to_string().contains("no answer within 3 s"), "{fault}");
+
         drop(listener);
         let fault = ask(&nothing_mounted(), &url).await.unwrap_err();
         assert_eq!((fault.kind, fault.why()), (Kind::Unreachable, WaitReason::Unreachable), "{fault}");

@@ -16,11 +16,13 @@ pub(in crate::agent) fn another_cluster(config: &Config, live: &Live) -> Option<
     let source = config.source.as_ref()?;
     let named = urls(source.members.values().flatten());
     let is_named = |member: &Member| !urls(&member.peer_urls).is_disjoint(&named);
+
     // If a member of this Etcd has joined the cluster, it is the right one.
     let is_it = live.members.iter().any(|member| is_named(member) || is_sibling(config, member));
     if is_it || named.is_empty() || live.members.is_empty() {
         return None;
     }
+
     let has: Vec<String> = live.members.iter().map(Member::title).collect();
     let spec: Vec<String> =
         source.members.iter().map(|(name, urls)| format!("{name} ({})", urls.join(" "))).collect();
@@ -40,6 +42,7 @@ pub(in crate::agent) fn explained(config: &Config, unseen: Unseen) -> Unseen {
     if has_answered {
         return unseen;
     }
+
     match peer_port(config) {
         Some(mistake) => Unseen { message: format!("{} ({mistake})", unseen.message), ..unseen },
         None => unseen,
@@ -54,6 +57,7 @@ fn peer_port(config: &Config) -> Option<String> {
     for (name, urls) in &source.members {
         peer_urls.extend(urls.iter().map(|url| (name, url)));
     }
+
     let otherwise = "and clients are answered at another port, mostly 2379";
     for endpoint in &source.client_endpoints {
         let client = MemberUrl::read(endpoint);
@@ -63,6 +67,7 @@ fn peer_port(config: &Config) -> Option<String> {
             ));
         }
     }
+
     for endpoint in &source.client_endpoints {
         let Some(port) = port_of(endpoint) else { continue };
         if let Some((name, url)) = peer_urls.iter().find(|(_, url)| port_of(url) == Some(port)) {
@@ -71,6 +76,7 @@ fn peer_port(config: &Config) -> Option<String> {
             ));
         }
     }
+
     None
 }
 
@@ -91,11 +97,13 @@ mod tests {
         let config = config(3, SOURCE);
         let blocked = another_cluster(&config, &live(vec![voter(8, "o1-0", &["http://o1-0:2380"])])).unwrap();
         assert_eq!(blocked.why, WaitReason::SourceMismatch);
+
         for words in
             ["another cluster, c1,", "o1-0 (8, http://o1-0:2380)", "c1-1 (", "correct clientEndpoints"]
         {
             assert!(blocked.message.contains(words), "{words:?} is not in {:?}", blocked.message);
         }
+
         // Two clusters may have members with the same name.
         let namesake = voter(8, "c1-0", &["http://c1-0.c1-peer.other.svc:2380"]);
         assert!(another_cluster(&config, &live(vec![namesake])).is_some());
@@ -106,6 +114,7 @@ mod tests {
         let config = config(3, SOURCE);
         let known = voter(7, "renamed", &["http://C1-1.c1-peer.old.svc:2380"]);
         assert_eq!(another_cluster(&config, &live(vec![others(1), known])), None);
+
         let own = voter(7, "main-1", &["http://main-1.main-peer.shop.svc:2380"]);
         assert_eq!(another_cluster(&config, &live(vec![others(1), own])), None);
         let none = crate::agent::testing::config(3, &[]);
@@ -123,6 +132,7 @@ mod tests {
         let own = explain("http://c1-1.c1-peer.old.svc:2380", WaitReason::Unreachable);
         assert!(own.contains("svc:2380 is the peer URL of c1-1"), "{own}");
         assert!(own.contains("2379"), "{own}");
+
         let service = explain("https://c1-peer.old.svc:2380", WaitReason::Certificate);
         assert!(service.contains("https://c1-peer.old.svc:2380 has the port of peer URLs"), "{service}");
         assert_eq!(explain("http://c1-client.old.svc:2379", WaitReason::Unreachable), "waits");

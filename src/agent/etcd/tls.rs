@@ -106,6 +106,7 @@ impl Mounted {
         let is_of_etcd = own_host.is_some()
             || host == format!("{name}-client")
             || host.ends_with(&format!(".{name}-peer.{namespace}.svc"));
+
         match Scheme::from_url(url) {
             Scheme::Http => self.clients.connect(url, Trust::Nobody, is_of_etcd),
             Scheme::Https if self.modes.clients.is_automatic => {
@@ -182,6 +183,7 @@ impl Mounted {
             let certificate = CertificateDer::from_pem_slice(&fs::read(&file).ok()?).ok()?;
             Some((validity(&certificate)?, file))
         });
+
         let is_late = |validity: &Validity| {
             let Validity { not_before, not_after } = validity;
             now.as_second() > not_after - (not_after - not_before) / 3
@@ -212,6 +214,7 @@ impl Mounted {
         if endpoints.peer_scheme == Scheme::Https || self.has_peer_tls() {
             used.push(TlsFiles::PEER);
         }
+
         used.into_iter()
     }
 }
@@ -230,6 +233,7 @@ mod tests {
         let mounted = Mounted::below(root.path());
         let server = root.path().join("var/etcd/ssl/server");
         assert_eq!(mounted.paths(&TlsFiles::CLIENT).client_certificate, server.join("tls.crt"));
+
         let client = root.path().join("var/etcd/ssl/client");
         fs::create_dir_all(&client).unwrap();
         fs::write(client.join("tls.crt"), "").unwrap();
@@ -242,11 +246,13 @@ mod tests {
         let mounted = Mounted::below(root.path());
         let mut config = crate::agent::testing::config(1, &[]);
         config.endpoints.peer_scheme = Scheme::Https;
+
         let path = mounted.paths(&TlsFiles::PEER).ca;
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         fs::write(&path, "old").unwrap();
         let authorities = mounted.authorities(&config);
         assert!(!authorities.have_changed());
+
         fs::write(&path, "old and new").unwrap();
         assert!(authorities.have_changed());
         fs::remove_file(&path).unwrap();
@@ -259,15 +265,18 @@ mod tests {
         let mounted = Mounted::below(root.path());
         let mut config = crate::agent::testing::config(1, &[]);
         config.endpoints.peer_scheme = Scheme::Https;
+
         let path = mounted.paths(&TlsFiles::PEER).certificate;
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         let mut params = rcgen::CertificateParams::new(["main-0".into()]).unwrap();
         (params.not_before, params.not_after) =
             (rcgen::date_time_ymd(2026, 1, 1), rcgen::date_time_ymd(2026, 1, 31));
+
         let certificate = params.self_signed(&rcgen::KeyPair::generate().unwrap()).unwrap();
         fs::write(&path, certificate.pem()).unwrap();
         let at = |day: &str| mounted.expiring(&config, format!("2026-01-{day}T12:00:00Z").parse().unwrap());
         assert_eq!(at("20"), None);
+
         let late = at("21").unwrap();
         assert!(late.file.ends_with("/peer/server/tls.crt"), "{late:?}");
         assert_eq!(late.at, "2026-01-31T00:00:00Z", "{late:?}");

@@ -26,6 +26,7 @@ impl FirstStart {
         if !matches!(facts.data, Data::Half | Data::None) || removal_requested {
             return Ok(false);
         }
+
         let live =
             facts.cluster.as_ref().map_err(|unseen| Blocked::new(unseen.why, unseen.message.clone()))?;
         Ok(self.tries < FIRST_STARTS_MAX && live.is_learner(self.id))
@@ -46,6 +47,7 @@ impl Agent {
         if let Some(blocked) = preflight::own_release(binary.release) {
             return Ok(blocked.into());
         }
+
         let recovered = if let Some(request) = &permit.restore {
             match self.recover(facts, &permit, request, shutdown).await? {
                 Recovery::Ready(recovered) => Some(recovered),
@@ -55,6 +57,7 @@ impl Agent {
             self.context.volume.end_recovery()?;
             None
         };
+
         let record = facts.next_record(MembershipState::Bootstrapping { token: permit.token.clone() });
         self.context.volume.record().write(&record)?;
         if let Err(blocked) = self.mark_permit_used(&permit).await {
@@ -65,6 +68,7 @@ impl Agent {
             self.context.volume.adopt(&recovered)?;
             return Ok(Next::Now);
         }
+
         let BootstrapPermit { token, initial_cluster, restore: _ } = permit;
         self.run_etcd(facts, record, &StartMode::New { token, initial_cluster }, shutdown).await
     }
@@ -81,6 +85,7 @@ impl Agent {
         if pod.last_report().and_then(|report| report.used_permit.as_ref()) == Some(&permit.token) {
             return Ok(());
         }
+
         Ok(self.reporter()?.take(&pod, &permit.token).await?)
     }
 
@@ -96,14 +101,17 @@ impl Agent {
         if let Some(blocked) = reach::lags_behind_add(&self.context.mounted, live, id).await {
             return Ok(blocked.into());
         }
+
         let begin =
             StartMode::Existing { initial_cluster: initial_cluster((id, &facts.name()), &live.members) };
         let record = facts.next_record(MembershipState::Running { id, cluster: live.cluster });
+
         // If the volume is lost a moment later, only the report shows whose entry in the member list this is.
         if let Err(blocked) = self.confirm_report().await {
             self.first_start = Some(first);
             return Ok(blocked.into());
         }
+
         self.first_start = Some(FirstStart { id, tries: tries + 1 });
         self.run_etcd(facts, record, &begin, shutdown).await
     }

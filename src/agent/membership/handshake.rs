@@ -40,6 +40,7 @@ impl Handshakes {
             if let Err(fault) = dial(mounted, &voter.peer_urls).await {
                 return Some(format!("it can't dial {}: {fault}", voter.name));
             }
+
             self.0.insert(id);
         }
         None

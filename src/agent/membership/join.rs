@@ -45,13 +45,16 @@ impl Agent {
         {
             return Ok(blocked.into());
         }
+
         let private = seen.private();
         if !private.is_empty() {
             tracing::info!(voters = private.join(", "), "not seen at their client URLs");
         }
+
         if let Some(next) = self.wait_for_pods_before(facts, &seen.live).await {
             return Ok(next);
         }
+
         // If the request gets no answer, the record shows that a new entry in the member list is this member's own.
         let file = self.context.volume.record();
         file.write(&facts.next_record(MembershipState::Asked { cluster: seen.live.cluster }))?;
@@ -80,10 +83,12 @@ impl Agent {
         if let Some(blocked) = preflight::mistake_in_spec(&facts.config, &seen.live, own) {
             return Ok(Some(blocked));
         }
+
         let mut candidate = Candidate::new(&facts.config, &seen.live, own, room);
         if candidate.begins_join {
             candidate.finds_v2_keys = V2Keys::find(&seen.endpoints).await == V2Keys::Present;
         }
+
         if let Some(mut blocked) = preflight::obstacles(&seen.live, &candidate).into_iter().next() {
             let lacks_room = blocked.why == WaitReason::Space && !room.suffices();
             if lacks_room && self.room_without_aside(seen)?.suffices() {
@@ -93,8 +98,10 @@ impl Agent {
                     blocked.message
                 );
             }
+
             return Ok(Some(blocked));
         }
+
         Ok(reach::blocker(&self.context.mounted, facts, &seen.live, own).await)
     }
 
@@ -107,6 +114,7 @@ impl Agent {
         {
             return Ok(blocked.into());
         }
+
         self.context.volume.set_aside()?;
         Ok(Next::Now)
     }
@@ -139,6 +147,7 @@ impl Agent {
         if before == 0 {
             return None;
         }
+
         sleep(TURN * before).await;
         match self.observer.observe().await {
             Ok(seen) if seen.live.members.len() == live.members.len() => None,
@@ -168,6 +177,7 @@ impl Agent {
         if !seen.live.is_learner(id) {
             return Ok(Removal::NotDone);
         }
+
         let file = self.context.volume.record();
         record.membership = MembershipState::Rejoining { id, cluster: seen.live.cluster };
         file.write(record)?;
@@ -226,6 +236,7 @@ pub(in crate::agent) async fn remove(seen: Option<Seen>, id: MemberId) -> Next {
         Ok(true) => return Next::Now,
         Err(fault) => return Blocked::new(fault.why(), fault.to_string()).into(),
     }
+
     match seen.remove(id).await {
         Ok(()) => {
             tracing::info!(member = %id, "removed");
@@ -249,6 +260,7 @@ mod tests {
             facts.ordinal = ordinal;
             assert_eq!(pods_before(&facts, &alone), ordinal);
         }
+
         let one = live(vec![others(1), voter(7, "main-0", &["http://main-0.main-peer.shop.svc:2380"])]);
         assert_eq!(pods_before(&facts, &one), 1);
     }

@@ -16,6 +16,7 @@ pub async fn out(seen: &Seen, id: MemberId) -> Result<(), Blocked> {
     if !seen.live.lists(id) {
         return Ok(());
     }
+
     match seen.remove(id).await {
         Err(fault) if fault.kind != Kind::NotFound => Err(blocked_by(&fault)),
         // The change counts once a new member list shows it, at the next observation.
@@ -32,10 +33,12 @@ pub fn evicted<'a>(live: &'a Live, request: &EvictionRequest) -> Result<Option<&
     let Some(member) = live.member(request.member) else {
         return Ok(None);
     };
+
     let is_at_its_place = !entry::places(&member.peer_urls).is_disjoint(&entry::places(&request.peer_urls));
     if (member.name == request.name || needs_alias(&member.name)) && is_at_its_place {
         return Ok(Some(member));
     }
+
     Err(format!(
         "{} isn't removed, since it should be {} at {}: if it can go, remove it: etcdctl member remove {}",
         member.title(),
@@ -59,10 +62,12 @@ pub fn blocker_of_leave(live: &Live, id: MemberId) -> Option<Blocked> {
         let message = "is to leave, and is the only voter: the cluster would end with it";
         return Some(Blocked::new(WaitReason::Unhealthy, message));
     }
+
     let needed = quorum(rest.len());
     if healthy >= needed {
         return None;
     }
+
     let down: Vec<&Member> = rest.iter().copied().filter(|voter| voter.healthy_for.is_none()).collect();
     let message = format!(
         "is to leave; {healthy} of the {} other voters are well, and {needed} must be: waits for {}",
@@ -126,9 +131,11 @@ mod tests {
                 &[&format!("http://main-{ordinal}.main-peer.shop.svc:2380")],
             )
         };
+
         let members = vec![others(1), own(1, 2), own(2, 1), own(3, 0)];
         let mut config = config(3, &[]);
         assert_eq!(transferee(&live(members.clone()), MemberId(3), &config), Some(MemberId(1)));
+
         config.remaining = Some(2);
         assert_eq!(transferee(&live(members.clone()), MemberId(3), &config), Some(MemberId(2)));
         config.remaining = Some(1);
@@ -146,6 +153,7 @@ mod tests {
         let evicted = |request: &EvictionRequest| evicted(&live, request).map(|found| found.is_some());
         assert_eq!(evicted(&request(0x51, "source-1", "http://SOURCE-1:2380")), Ok(true));
         assert_eq!(evicted(&request(0x5f, "source-1", "http://source-1:2380")), Ok(false));
+
         for (name, url) in [("source-2", "http://source-1:2380"), ("source-1", "http://elsewhere:2380")] {
             assert!(evicted(&request(0x51, name, url)).unwrap_err().contains("etcdctl member remove 51"));
         }

@@ -36,6 +36,7 @@ fn last_known_scheme(facts: &Facts) -> Option<Scheme> {
     if !matches!(facts.data, Data::Log { .. }) {
         return None;
     }
+
     let last_config = facts.own_record()?.config.as_ref()?;
     Some(last_config.endpoints.peer_scheme)
 }
@@ -77,6 +78,7 @@ impl Agent {
             endpoint.update(own, entry.peer_urls.iter().map(|url| wanted.applied_to(url)).collect()).await?;
             tracing::info!(scheme = wanted.name(), "registered the peer URL with another scheme");
         }
+
         Ok(())
     }
 
@@ -126,11 +128,13 @@ impl Agent {
                 config.owner.namespace
             ));
         }
+
         let needs_tls =
             voters.flat_map(|voter| &voter.peer_urls).any(|url| !self.can_listen(Scheme::from_url(url)));
         if !needs_tls {
             return None;
         }
+
         Some(
             "its data lists peers with https: give the spec the TLS settings that the cluster had".to_owned(),
         )
@@ -161,9 +165,11 @@ mod tests {
         };
         (facts.record, facts.cluster) = (RecordState::Record(Box::new(before)), Ok(live(Vec::new())));
         facts.config.set_peer_scheme(Scheme::Https);
+
         assert_eq!(last_known_scheme(&facts), None);
         facts.data = Data::Log { member: id, cluster: CLUSTER };
         assert_eq!(last_known_scheme(&facts), Some(Scheme::Http));
+
         facts.cluster =
             Ok(live(vec![voter(7, "main-0", &["http://a:1", "https://main-0.main-peer.shop.svc:2380"])]));
         assert_eq!(last_known_scheme(&facts), Some(Scheme::Https));

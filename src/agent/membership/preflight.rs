@@ -76,17 +76,20 @@ fn misfits(live: &Live, candidate: &Candidate) -> Vec<Blocked> {
     if candidate.begins_join {
         all.extend(live.voters().filter_map(unusable_source_member));
     }
+
     if all.is_empty() {
         match candidate.release {
             Some(own) => all.extend(versions(live, own)),
             None => all.extend(losing_members(live)),
         }
     }
+
     if candidate.finds_v2_keys {
         let message = "the source has keys of the v2 API, which new members don't serve: move their clients to v3 (Patroni: the \
                        section etcd3), delete the keys that ETCDCTL_API=2 etcdctl ls shows, and join with etcd 3.5";
         all.push(Blocked::new(WaitReason::SourceMismatch, message));
     }
+
     all.extend(space(candidate));
     all
 }
@@ -97,6 +100,7 @@ fn unusable_source_member(voter: &Member) -> Option<Blocked> {
             format!("the source has {}: start it, or run etcdctl member remove {}", voter.title(), voter.id);
         return Some(Blocked::new(WaitReason::SourceMismatch, message));
     }
+
     // Earlier minors have no learners.
     let release = voter.release.filter(|release| release.minor < Minor::new(3, 4))?;
     Some(Blocked::new(
@@ -124,6 +128,7 @@ fn too_new(config: &Config, live: &Live, own: Release) -> Option<Blocked> {
     if config.source.is_none() || own.fits(oldest) || own <= oldest {
         return None;
     }
+
     let Blocked { why, message } = mismatch_with_oldest(own, oldest);
     let message = format!(
         "{message} in an Etcd that is created again, since no image goes back to an earlier minor; or update the source \
@@ -152,6 +157,7 @@ fn losing_members(live: &Live) -> Option<Blocked> {
             losing.push(format!("{} runs etcd {release}", member.title()));
         }
     }
+
     if losing.is_empty() {
         return None;
     }
@@ -178,6 +184,7 @@ pub fn blocker_of_start(own: Release, before: Option<Release>, cluster: Option<R
     {
         return Some(blocked);
     }
+
     let before = before?;
     if own.fits(before) {
         return None;
@@ -264,10 +271,12 @@ fn space(candidate: &Candidate) -> Option<Blocked> {
         );
         return Some(Blocked::new(WaitReason::Space, message));
     }
+
     let needed = room_to_join(database);
     if free >= needed {
         return None;
     }
+
     let message = format!(
         "the volume has {free} free bytes, and a join needs {needed}: enlarge it with spec.storageCapacity"
     );
@@ -322,6 +331,7 @@ mod tests {
             rejected(&config, &two, "3.6.16", ROOM, &["source-2", "add it"]),
             WaitReason::SourceMismatch
         );
+
         let moved = voter(2, "source-2", &["http://elsewhere:2380"]);
         let two = SOURCE.iter().copied().chain([("source-2", "http://SOURCE-2:2380")]).collect::<Vec<_>>();
         let (two, moved) = (named(3, &two), live(vec![others(1), moved]));
@@ -329,9 +339,11 @@ mod tests {
             rejected(&two, &moved, "3.6.16", ROOM, &["SOURCE-2", "elsewhere"]),
             WaitReason::SourceMismatch
         );
+
         let other = live(vec![voter(1, "source-1", &["http://elsewhere:2380"])]);
         let words = ["another cluster, c1", "SOURCE-1", "elsewhere", "correct clientEndpoints"];
         assert_eq!(rejected(&config, &other, "3.7.1", ROOM, &words), WaitReason::SourceMismatch);
+
         let renamed = live(vec![voter(1, "source-one", &["http://source-1:2380"])]);
         let words = ["source-one (1", "by the name source-1", "created again"];
         assert_eq!(rejected(&config, &renamed, "3.6.16", ROOM, &words), WaitReason::SourceMismatch);
@@ -344,6 +356,7 @@ mod tests {
         let live = live(vec![others(2), old]);
         let words = ["oldest member 3.4.45", "an image of 3.4 or 3.5 in an Etcd", "the source to 3.5 first"];
         assert_eq!(rejected(&config(3, SOURCE), &live, "3.6.16", ROOM, &words), WaitReason::Version);
+
         // An Etcd that has bootstrapped its own cluster isn't told to be created again.
         let own = blocker(&config(3, &[]), &live, "3.6.16".parse().unwrap(), ROOM).unwrap();
         assert!(own.message.ends_with("use an image of 3.4 or 3.5"), "{}", own.message);
@@ -398,6 +411,7 @@ mod tests {
         let (config, live) = (config(3, SOURCE), live(vec![others(1)]));
         let large = Room { database: 9 << 30, free: 1 << 40 };
         assert_eq!(rejected(&config, &live, "3.6.16", large, &["quota"]), WaitReason::Space);
+
         let full = Room { database: 1 << 30, free: 1 << 30 };
         assert_eq!(rejected(&config, &live, "3.6.16", full, &["enlarge"]), WaitReason::Space);
         let without_wal = Room { database: 1 << 20, free: 100 << 20 };

@@ -53,10 +53,12 @@ impl PromotionCheck {
             self.since = None;
             return Some(blocked);
         }
+
         let since = *self.since.get_or_insert(now);
         if now.duration_since(since) >= HELD {
             return None;
         }
+
         let message = "has caught up, and is looked at once more before its promotion";
         Some(Blocked::new(WaitReason::CatchingUp, message))
     }
@@ -104,11 +106,13 @@ fn same_leader(view: &View<'_>) -> Option<Blocked> {
             "no voter answers at its client URLs, and only there it says how far the cluster is",
         ));
     };
+
     let has_same_leader = view.learner.leader != 0 && view.learner.leader == leader.leader;
     let has_same_term = view.learner.raft_term == leader.raft_term;
     if !has_same_leader || !has_same_term {
         return Some(Blocked::new(WaitReason::CatchingUp, "it does not know the cluster's leader yet"));
     }
+
     let errors = view.learner.errors.join(", ");
     if errors.is_empty() {
         return None;
@@ -122,6 +126,7 @@ fn caught_up(view: &View<'_>) -> Option<Blocked> {
     if behind <= BEHIND_MAX {
         return None;
     }
+
     let message =
         format!("it is {behind} entries behind the leader, and at most {BEHIND_MAX} are let through");
     Some(Blocked::new(WaitReason::CatchingUp, message))
@@ -137,6 +142,7 @@ fn enough_voters(view: &View<'_>) -> Option<Blocked> {
     if healthy + joiner >= needed {
         return None;
     }
+
     let rest: Vec<&Member> = voters.iter().copied().filter(|voter| voter.healthy_for.is_none()).collect();
     let message = format!(
         "{healthy} of {} voters are well, and its promotion needs {needed}: waits for {}",
@@ -155,6 +161,7 @@ pub fn not_reached(unreached: &[String], rejected: Option<&str>) -> Option<Block
     if unreached.is_empty() {
         return None;
     }
+
     let missing = format!("no connection to its peer URL comes from {}", unreached.join(", "));
     if let Some(rejected) = rejected {
         return Some(Blocked::new(
@@ -162,6 +169,7 @@ pub fn not_reached(unreached: &[String], rejected: Option<&str>) -> Option<Block
             format!("{missing}; one was rejected: {rejected}"),
         ));
     }
+
     let message = format!("{missing}: check the network from there, and that this pod's name resolves there");
     Some(Blocked::new(WaitReason::Unreachable, message))
 }
@@ -213,6 +221,7 @@ mod tests {
             unreached: Vec::new(),
             rejected: None,
         };
+
         let (mut promotion, start) = (PromotionCheck::default(), Instant::now());
         assert_eq!(promotion.blocker(&view, start).unwrap().why, WaitReason::CatchingUp);
         assert!(promotion.blocker(&view, start + HELD / 2).is_some());
@@ -230,6 +239,7 @@ mod tests {
             unreached: Vec::new(),
             rejected: None,
         };
+
         let (mut promotion, start) = (PromotionCheck::default(), Instant::now());
         assert!(promotion.blocker(&view(&learner), start).is_some());
         assert!(promotion.blocker(&view(&behind), start + HELD).is_some());
@@ -245,14 +255,17 @@ mod tests {
             rejected(&three, |view| view.unreached.push("source-1".to_owned())),
             Some(WaitReason::Unreachable)
         );
+
         let by_certificate = |view: &mut View<'_>| {
             (view.unreached, view.rejected) = (vec!["source-1".to_owned()], Some("x509".to_owned()));
         };
         assert_eq!(rejected(&three, by_certificate), Some(WaitReason::Certificate));
+
         // For example the connection of a port scanner.
         assert_eq!(rejected(&three, |view| view.rejected = Some("EOF".to_owned())), None);
         let mut unstarted = cluster(3);
         unstarted.members[3].name.clear();
+
         assert_eq!(rejected(&unstarted, |_| ()), Some(WaitReason::CatchingUp));
         let mut down = cluster(3);
         down.members[0].healthy_for = None;

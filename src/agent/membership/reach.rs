@@ -24,6 +24,7 @@ pub async fn blocker(mounted: &Mounted, facts: &Facts, live: &Live, own: Release
     if let Some(blocked) = own_certificate(mounted, facts) {
         return Some(blocked);
     }
+
     let voters: Vec<&Member> = live.voters().collect();
     let asked =
         voters.iter().map(|voter| join_all(voter.peer_urls.iter().map(|url| peer::ask(mounted, url))));
@@ -33,6 +34,7 @@ pub async fn blocker(mounted: &Mounted, facts: &Facts, live: &Live, own: Release
             return Some(blocked);
         }
     }
+
     let peers = answers.iter().flatten().flatten();
     fits_cluster(cluster_version(peers, live.cluster)?, own)
 }
@@ -89,12 +91,14 @@ fn own_certificate(mounted: &Mounted, facts: &Facts) -> Option<Blocked> {
     if facts.config.endpoints.peer_scheme == Scheme::Http || mounted.modes.peers.is_automatic {
         return None;
     }
+
     let hosts: Vec<String> =
         facts.config.peer_urls(facts.ordinal).iter().map(|url| MemberUrl::read(url).host()).collect();
     let fault = match mounted.read(&TlsFiles::PEER) {
         Ok(files) => format!("other members would reject it: {}", files.rejected_as_server(&hosts)?),
         Err(error) => error.to_string(),
     };
+
     let message = format!(
         "the peer certificate of {} can't be used: {fault} (it must be for servers and clients, for {}, and signed by an \
          authority in peerUrlTls.tlsCASecretRef); nothing was added",
@@ -121,11 +125,13 @@ fn validate(voter: &Member, cluster: ClusterId, answers: &[Result<Peer, Fault>])
     if answered.count() > 0 {
         return None;
     }
+
     let faults: Vec<&Fault> = answers.iter().filter_map(|answer| answer.as_ref().err()).collect();
     let telling = faults.iter().find(|fault| fault.kind == Kind::Certificate).or_else(|| faults.first())?;
     if telling.kind != Kind::Certificate && voter.healthy_for.is_none() {
         return None;
     }
+
     let messages: Vec<String> = faults.iter().map(ToString::to_string).collect();
     let remedy = match telling.kind {
         Kind::Certificate => {
@@ -134,6 +140,7 @@ fn validate(voter: &Member, cluster: ClusterId, answers: &[Result<Peer, Fault>])
         }
         _ => " (does the name resolve in this pod, and do the network's rules let it through?)",
     };
+
     let message =
         format!("can't dial {} as a peer: {}{remedy}; nothing was added", voter.title(), messages.join("; "));
     Some(Blocked::new(telling.why(), message))
@@ -186,6 +193,7 @@ mod tests {
             WaitReason::Unreachable,
             &["source-1 (51", ":2380: Connection refused", "rules"],
         );
+
         let mut down = others(1);
         down.healthy_for = None;
         assert_eq!(validate(&down, CLUSTER, &[refused()]), None);
@@ -215,6 +223,7 @@ mod tests {
         let peers = [peer(CLUSTER), other];
         assert_eq!(cluster_version(peers.iter(), CLUSTER), "3.5.0".parse().ok());
         assert_eq!(cluster_version([].iter(), CLUSTER), None);
+
         let undecided = Peer { cluster_version: "3.0.0".parse().ok(), ..peer(CLUSTER) };
         assert_eq!(cluster_version([undecided].iter(), CLUSTER), None);
     }

@@ -49,6 +49,7 @@ impl Agent {
         if recovered.exists() {
             return Ok(Recovery::Ready(recovered));
         }
+
         let scratch = self.context.volume.scratch()?;
         let member = restored_member(facts, permit);
         let (progress, now) = watch::channel(None);
@@ -59,6 +60,7 @@ impl Agent {
                 () = sleep(REPORT_INTERVAL) => {}
                 () = shutdown.cancelled() => return Ok(Recovery::NotYet(Next::End)),
             }
+
             let step = match *now.borrow() {
                 Some(progress) => progress.to_string(),
                 None => "reads the store".to_owned(),
@@ -66,6 +68,7 @@ impl Agent {
             let message = format!("recovers {} from {}: {step}", request.moment, request.store);
             self.report_wait(Some(&Blocked::new(WaitReason::Restoring, message))).await;
         };
+
         match done {
             // It has this name only when it is complete. Much may have changed meanwhile, so the agent observes and decides
             // again before it uses the permit.
@@ -117,6 +120,7 @@ pub(in crate::agent) async fn recover_backup(
     let store = Store::open(location, &credentials.transpose()?.unwrap_or_default())?;
     let only_of_druid = false;
     let prepared = Prepared::read(&store, request.moment.parse()?, only_of_druid).await?;
+
     let outcome = prepared.recover(&store, tools, scratch, progress).await?;
     if outcome.lacks_v2 {
         tracing::warn!("{V2_WARNING}");
@@ -124,6 +128,7 @@ pub(in crate::agent) async fn recover_backup(
     for damage in &outcome.skipped {
         tracing::warn!(%damage, "an older snapshot was used instead");
     }
+
     let cluster = prepared.history().map(|history| history.id.to_string());
     let time = outcome.time.from;
     let Recovered { index, revision, .. } = outcome.recovered;

@@ -70,6 +70,7 @@ impl Binary {
             Ok(Err(error)) => return Err(NoBinary::Mute { path, said: error.to_string() }),
             Err(_) => return Err(NoBinary::Mute { path, said: "no answer".to_owned() }),
         };
+
         match Release::of_binary(&output) {
             Some(release) => Ok(Self { path, release }),
             None => Err(NoBinary::Mute { path, said: crate::text::tail(&output) }),
@@ -117,6 +118,7 @@ impl Child {
             // A terminal's interrupt must only reach the agent, which then stops etcd.
             .process_group(0)
             .spawn()?;
+
         let lines = Arc::new(Mutex::new(Lines::default()));
         let closed = CancellationToken::new();
         let readers = [
@@ -187,6 +189,7 @@ impl Child {
                            events, and raise spec.etcd.resources.limits.memory";
             return Ended { why: WaitReason::EtcdCrashLooping, message: message.to_owned() };
         }
+
         let how = match status {
             Ok(status) => status.to_string(),
             Err(error) => error.to_string(),
@@ -195,6 +198,7 @@ impl Child {
         if let Some((why, message)) = lines.crash().or_else(|| lines.reason()) {
             return Ended { why, message: format!("etcd ended ({how}): {message}") };
         }
+
         let last = lines.last().unwrap_or_else(|| "nothing".to_owned());
         Ended {
             why: WaitReason::EtcdCrashLooping,
@@ -208,6 +212,7 @@ impl Child {
         if let Some(pid) = pid {
             kill_process(pid, Signal::TERM)?;
         }
+
         match timeout(grace, self.process.wait()).await {
             Ok(ended) => ended.map(drop),
             Err(_) => self.process.kill().await,
@@ -238,6 +243,7 @@ fn forward_output(
             // An output that can't be written must neither end nor block a member.
             telemetry::write(&filter.apply(bytes));
         }
+
         closed.cancel();
     })
 }
@@ -265,6 +271,7 @@ impl LevelFilter<'_> {
                 self.position =
                     if self.has_hidden_level(part) { Position::InHiddenLine } else { Position::InShownLine };
             }
+
             if self.position == Position::InShownLine {
                 output.extend_from_slice(part);
             }
@@ -272,6 +279,7 @@ impl LevelFilter<'_> {
                 self.position = Position::LineStart;
             }
         }
+
         output
     }
 
@@ -304,10 +312,12 @@ mod tests {
         let (directory, _) = script(VERSION_LINE);
         let binary = Binary::find(directory.path().as_os_str()).await.unwrap();
         assert_eq!(binary.release.to_string(), "3.6.16");
+
         let (mute, _) = script("echo nothing");
         let error = Binary::find(mute.path().as_os_str()).await.unwrap_err().to_string();
         assert!(error.contains("nothing"), "{error}");
         assert!(error.contains("image"), "{error}");
+
         let error = Binary::find("/nowhere".as_ref()).await.unwrap_err().to_string();
         assert!(error.contains("etcd-wrapper"), "{error}");
         assert!(error.contains("--etcd-image"), "{error}");

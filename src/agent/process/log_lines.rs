@@ -112,6 +112,7 @@ impl Lines {
         if line.contains("i/o timeout") && line.contains("remote-peer-id") {
             self.peer_timeout = Some(Instant::now());
         }
+
         self.whole.push_back(line);
         if self.whole.len() > KEPT {
             self.whole.pop_front();
@@ -150,6 +151,7 @@ impl Lines {
         if let Some((_, why, remedy)) = MEANINGS.iter().find(|(needle, ..)| line.contains(needle)) {
             return Some((*why, format!("{} ({remedy})", short(line))));
         }
+
         match self.reason() {
             Some((why, before)) => Some((why, format!("{}, after {before}", short(line)))),
             None => Some((WaitReason::EtcdCrashLooping, short(line))),
@@ -200,6 +202,7 @@ mod tests {
             r#"{"level":"fatal","msg":"discovery failed","error":"cannot fetch cluster info from peer urls: could not"}"#,
             "\n"
         ));
+
         let (why, message) = lines.reason().unwrap();
         assert_eq!(why, WaitReason::Certificate);
         assert!(message.starts_with("failed to get cluster response: x509"), "{message}");
@@ -223,6 +226,7 @@ mod tests {
         for piece in ["panic: to", "commit(8) is out of range\n", "goroutine 1\n"] {
             lines.feed(piece.as_bytes());
         }
+
         assert_eq!(lines.reason().unwrap().0, WaitReason::DataLost);
         assert_eq!(lines.last().unwrap(), "goroutine 1");
         lines.feed("x".repeat(LINE_MAX * 2).as_bytes());

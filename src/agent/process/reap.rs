@@ -67,6 +67,7 @@ mod tests {
             assert!(Instant::now() < deadline, "it never ended");
             std::thread::yield_now();
         }
+
         assert!(!reap(&BTreeSet::new()).is_empty());
         assert!(is_zombie_of(id, std::process::id()));
         reap(&BTreeSet::from([id]));

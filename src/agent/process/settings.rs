@@ -86,17 +86,20 @@ impl Settings<'_> {
         set("auto-compaction-mode", json!(etcd.auto_compaction_mode));
         set("auto-compaction-retention", json!(etcd.auto_compaction_retention));
         set("backend-bbolt-freelist-type", json!(etcd.freelist_type));
+
         let (state, initial_cluster) = match self.begin {
             // etcd requires its own name in the value, even if it has a log and ignores the value.
             StartMode::Again => ("existing", self.config.initial_cluster()),
             StartMode::New { initial_cluster, .. } => ("new", initial_cluster.clone()),
             StartMode::Existing { initial_cluster } => ("existing", initial_cluster.clone()),
         };
+
         set("initial-cluster", json!(initial_cluster));
         set("initial-cluster-state", json!(state));
         if let StartMode::New { token, .. } = self.begin {
             set("initial-cluster-token", json!(token));
         }
+
         let (client, peer) = self.tls;
         if endpoints.client_scheme == Scheme::Https {
             set("client-transport-security", transport(client, Map::new()));
@@ -118,26 +121,31 @@ impl Settings<'_> {
         let modes = mounted.modes;
         let automatic = json!({"auto-tls": true});
         let (_, peer_paths) = self.tls;
+
         if let Some(address) = closed_to {
             let Endpoints { client_scheme, client_port, .. } = self.config.endpoints;
             let url = format!("{}://{address}:{client_port}", client_scheme.name());
             file.insert("listen-client-urls".to_owned(), url.into());
         }
+
         if modes.clients.is_plain {
             for key in ["listen-client-urls", "advertise-client-urls"] {
                 let url = file.get(key).and_then(Value::as_str).unwrap_or_default();
                 file.insert(key.to_owned(), format!("{url},{}", Scheme::Http.applied_to(url)).into());
             }
         }
+
         if modes.clients.is_automatic {
             file.insert("client-transport-security".to_owned(), automatic.clone());
         }
+
         // A member that listens without TLS needs it, too, for the peers that have switched.
         if mounted.has_peer_tls() {
             let peers =
                 if modes.peers.is_automatic { automatic } else { transport(peer_paths, self.peer_extras()?) };
             file.insert("peer-transport-security".to_owned(), peers);
         }
+
         // A member on its way back to plain needs a quorum for that, which peers that reject each other's addresses don't have.
         if modes.peers.is_plain
             && !modes.peers.is_automatic
@@ -151,6 +159,7 @@ impl Settings<'_> {
                 file.insert("PeerTLSInfo".to_owned(), json!({"SkipClientSANVerify": true}));
             }
         }
+
         if let Some(key) = mounted.token_key() {
             let seconds = modes.token_seconds.unwrap_or(TOKEN_SECONDS);
             let token = format!("jwt,sign-method=HS256,priv-key={},ttl={seconds}s", key.display());
@@ -221,6 +230,7 @@ pub fn initial_cluster(own: (MemberId, &str), members: &[Member]) -> String {
         };
         entries.extend(member.peer_urls.iter().map(|url| format!("{title}={url}")));
     }
+
     entries.join(",")
 }
 
@@ -281,6 +291,7 @@ mod tests {
             (&peer["client-cert-auth"], &peer["skip-client-san-verification"]),
             (&json!(true), &json!(true))
         );
+
         let error = file(&config, (5, 33), &StartMode::Again).unwrap_err().to_string();
         assert!(error.contains("3.5.33"), "{error}");
         assert!(error.contains("3.6"), "{error}");

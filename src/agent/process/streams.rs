@@ -35,6 +35,7 @@ impl Streams {
         let kind = field(INBOUND)?.to_owned();
         let member = field("remote-peer-id")?.parse().ok()?;
         let kinds = self.open.entry(member).or_default();
+
         match message.split(' ').next()? {
             "established" => {
                 kinds.insert(kind);
@@ -45,6 +46,7 @@ impl Streams {
                 kinds.remove(&kind);
             }
         }
+
         Some(())
     }
 

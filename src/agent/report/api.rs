@@ -151,6 +151,7 @@ impl ApiServer {
         let (_, map) = self.config_map().await?;
         let data = map.data.unwrap_or_default();
         let Some(template) = data.get(CLAIM_TEMPLATE_KEY) else { return Ok(None) };
+
         let name = format!("{template}-{}", self.identity.pod);
         match self.target("get", "persistentvolumeclaims", &name).call(self.claims.get_metadata(&name)).await
         {
@@ -200,6 +201,7 @@ impl ApiServer {
         if metadata.uid.as_ref() != Some(&self.identity.uid) {
             return Err(ApiFault::AnotherPod(name.clone()));
         }
+
         let unusable = |fault| content("pod", name, fault);
         Ok(OwnPod {
             permit: annotation(&metadata, BOOTSTRAP_PERMIT).map_err(unusable)?,
@@ -226,6 +228,7 @@ impl ApiServer {
         let used_permit = own.report.as_ref().and_then(|report| report.used_permit.clone());
         let siblings =
             self.siblings(config, ordinal).await?.into_iter().map(|(sibling, _)| sibling).collect();
+
         // The controller may not have seen this pod's own report yet.
         let starts_seen = own.starts().into_iter().chain(starts.of(&config.pod(ordinal))).collect();
         Ok(ControllerView {
@@ -258,10 +261,12 @@ impl ApiServer {
             Err(error) if error.is_not_found() => ObjectMeta::default(),
             Err(error) => return Err(error.into()),
         };
+
         let report: Option<Report> = annotation(&metadata, MEMBER_REPORT).unwrap_or_default();
         let Some(report) = report.filter(|report| report.etcd == etcd) else {
             return Ok((Sibling { pod: pod.to_owned(), volume: None, why: None }, Stamp::default()));
         };
+
         let why = report.waiting.map(|waiting| waiting.why);
         let text = metadata.annotations.as_ref().and_then(|annotations| annotations.get(MEMBER_REPORT));
         let stamp = text.map(|text| Stamp::read(text)).unwrap_or_default();
@@ -278,6 +283,7 @@ impl ApiServer {
             }
             None => json!({ "uid": self.identity.uid, "annotations": { MEMBER_REPORT: annotation } }),
         };
+
         let patch = Patch::Merge(json!({ "metadata": metadata }));
         let params = PatchParams::default();
         let request = self.pods.patch_metadata(name, &params, &patch);

@@ -46,6 +46,7 @@ impl Sample {
             let bound = number(bound).unwrap_or(Duration::from_mins(1));
             Some(Bucket { bound, count: number(count)?.as_secs() })
         };
+
         Some(Self {
             time,
             cpu: value("process_cpu_seconds_total ")?,
@@ -73,6 +74,7 @@ impl Meter {
         let pairs = self.0.iter().zip(self.0.iter().skip(1));
         let rates = pairs.filter_map(|(before, after)| after.millicores_since(before));
         let Some(cpu) = rates.max() else { return };
+
         usage.cpu_millicores = u64::try_from(cpu).unwrap_or(u64::MAX).max(1);
         usage.memory_bytes = self.0.iter().map(|sample| sample.memory + AGENT).max().unwrap_or_default();
         usage.slow_fsync_milliseconds = self.fsync().filter(|time| *time >= SLOW).unwrap_or_default();
@@ -86,10 +88,12 @@ impl Meter {
         for (before, after) in first.fsyncs.iter().zip(&last.fsyncs) {
             buckets.push(Bucket { bound: after.bound, count: after.count.saturating_sub(before.count) });
         }
+
         let all = buckets.last()?.count;
         if all < ENOUGH {
             return None;
         }
+
         let percentile = buckets.iter().find(|bucket| bucket.count * 100 >= all * 99)?;
         u64::try_from(percentile.bound.as_millis()).ok()
     }
@@ -112,6 +116,7 @@ mod tests {
             meter.note(&metrics, start + Duration::from_secs(seconds), &mut usage);
             (usage.cpu_millicores, usage.memory_bytes >> 20, usage.slow_fsync_milliseconds)
         };
+
         assert_eq!(note(0, "7.5", "1.048576e+08", [9, 500]), (0, 0, 0));
         assert_eq!(note(20, "17.5", "2.097152e+08", [999, 501]), (500, 216, 0));
         assert_eq!(note(3000, "20", "1.048576e+08", [1999, 600]), (500, 216, 64));

@@ -135,6 +135,7 @@ impl Reporter {
         for member in self.report.members.iter().filter(|member| member.unhealthy) {
             self.stamp.unhealthy_since.insert(member.id, before.remove(&member.id).unwrap_or_else(now));
         }
+
         // A voter may be back with other data. No report may show it as healthy and as compared.
         if self.report.members.iter().any(|member| before.contains_key(&member.id)) {
             self.stamp.comparison.take_if(|comparison| comparison.occasion.is_some());
@@ -201,6 +202,7 @@ impl Reporter {
         if !has_same_parts || is_news(written, &self.report, at.elapsed()) {
             return self.write_at_once().await;
         }
+
         if self.renewed.elapsed() >= RENEWED.unsigned_abs() {
             // With newer numbers, the controller would write, too.
             self.send(written, &self.written_usage, Precondition::None).await?;
@@ -269,16 +271,19 @@ fn without_deferred_changes(written: &Report, report: &Report, since: Duration) 
     {
         new.message.clone_from(&old.message);
     }
+
     if let Some(new) = &mut due.progress
         && let Some(old) = written.progress
         && since < MOVED
     {
         *new = old;
     }
+
     let new = due.committed.unwrap_or_default();
     let old = written.committed.unwrap_or_default();
     let lacks_voter = report.members.iter().any(|member| member.unhealthy);
     let time = if lacks_voter { COMMITTED_WITH_FEWER } else { COMMITTED };
+
     let more = if lacks_voter { 1 } else { COMMITTED_MORE };
     if since < time || new < old.saturating_add(more) {
         due.committed = written.committed;
@@ -308,6 +313,7 @@ pub fn describe_volume(report: &mut Report, pod: &str, data: &Data, noted: &Reco
     // If the volume belonged to another pod before, that pod's record says nothing about this member.
     let own = noted.readable().filter(|record| record.pod == pod).map(|record| &record.membership);
     report.left = matches!(own, Some(MembershipState::Left { .. }));
+
     if let Data::Log { member, cluster } = *data {
         // The log of another pod's member isn't this member's.
         let is_of_another_pod = noted.readable().is_some() && own.is_none();
@@ -375,6 +381,7 @@ mod tests {
             let progress = Progress { revision, leader_revision: 9, bytes: 0, leader_bytes: 0 };
             Report { progress: Some(progress), ..report(WaitReason::CatchingUp, "") }
         };
+
         assert!(!is_news(&at(1), &at(2), MOVED / 2));
         assert!(is_news(&at(1), &at(2), MOVED));
         assert!(is_news(&report(WaitReason::CatchingUp, ""), &at(1), Duration::ZERO));
@@ -397,6 +404,7 @@ mod tests {
             members: members.clone(),
             ..report(WaitReason::CatchingUp, "")
         };
+
         assert!(is_news(&at(5), &at(6), COMMITTED_WITH_FEWER));
         assert!(!is_news(&at(5), &at(6), COMMITTED_WITH_FEWER / 2));
         assert!(!is_news(&at(5), &at(5), COMMITTED));
@@ -409,6 +417,7 @@ mod tests {
         assert_eq!(volume_of(&Data::None, &RecordState::None, false), member::Volume::Empty);
         assert!(matches!(volume_of(&Data::None, &noted, false), member::Volume::Unreadable(_)));
         assert!(matches!(volume_of(&Data::Half, &RecordState::None, false), member::Volume::Unreadable(_)));
+
         let data = member::Volume::Data { member, cluster, starts: 3 };
         assert_eq!(volume_of(&Data::Log { member, cluster }, &noted, false), data);
     }
@@ -422,6 +431,7 @@ mod tests {
             describe_volume(&mut described, pod, &Data::None, &noted, false);
             assert_eq!((described.id, described.cluster), ids, "{pod}");
         }
+
         // The log of another pod's member shows the cluster, but not who this member is.
         for (pod, expected) in [("main-0", Some(id)), ("main-1", None)] {
             describe_volume(&mut described, pod, &Data::Log { member: id, cluster }, &noted, false);
@@ -437,6 +447,7 @@ mod tests {
             volume_of(&Data::None, &noted(MembershipState::Prepared { id, cluster }), false),
             member::Volume::Empty
         );
+
         for data in [Data::None, Data::Half] {
             assert_eq!(
                 volume_of(&data, &noted(MembershipState::Running { id, cluster }), true),
@@ -448,6 +459,7 @@ mod tests {
                 assert_eq!(volume_of(&data, &noted(state), false), member::Volume::Empty);
             }
         }
+
         let broken = Data::Unreadable("half a record".to_owned());
         let running = noted(MembershipState::Running { id, cluster });
         assert!(matches!(volume_of(&broken, &running, true), member::Volume::Unreadable(_)));

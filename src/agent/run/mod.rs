@@ -92,6 +92,7 @@ impl Agent {
         if before.as_ref().is_none_or(|(before, _)| before != blocked) {
             tracing::info!(why = ?blocked.why, "{}", blocked.message);
         }
+
         let since = match before {
             Some((before, since)) if before.why == blocked.why => since,
             _ => Instant::now(),
@@ -110,35 +111,42 @@ impl Agent {
         let facts = &observation.facts;
         let recorded = facts.controller_view().and_then(|view| view.formed);
         let pod = if recorded.is_some() { self.context.api.own_pod().await.ok() } else { None };
+
         // A member that was asked to remove itself does so also if its etcd has failed since.
         let request = pod.as_ref().and_then(OwnPod::eviction_request);
         if !self.is_closed() && request.is_some_and(|request| request.name == facts.name()) {
             self.evict_on_request(facts, pod.as_ref()).await;
         }
+
         if let Some(next) = self.follow_succession(facts, pod.as_ref()).await? {
             return Ok(next);
         }
         if let Some(next) = self.start_once_more(&observation, shutdown).await? {
             return Ok(next);
         }
+
         let database = self.context.volume.database();
         if let Some(record) = note_of_removal(facts, |id| has_removed(&database, id.0).unwrap_or(false)) {
             self.context.volume.record().write(&record)?;
             return Ok(Next::Now);
         }
+
         if let Some(record) = note_of_rollback(&observation.facts) {
             self.context.volume.record().write(&record)?;
         }
+
         let (row, step) = decide(&observation.facts);
         let decided = match self.check_restored(facts, &step).await {
             Ok(None) => Decision { row, step },
             Ok(Some(step)) => Decision { row: "restored", step },
             Err(blocked) => return Ok(blocked.into()),
         };
+
         // `log_wait` logs what the agent waits for.
         if self.last_decision.as_ref() != Some(&decided) && !matches!(decided.step, Step::Wait(_)) {
             tracing::info!(row = decided.row, step = ?decided.step, "decided");
         }
+
         self.last_decision = Some(decided.clone());
         self.act(decided.step, observation, shutdown).await
     }
@@ -155,6 +163,7 @@ impl Agent {
                 Ok(former) => former,
                 Err(fault) => return Ok(Some(Blocked::from(fault).into())),
             };
+
             let is_prepared = self.context.volume.prepared(recorded).data().exists();
             if let Some(next) = next_move(facts, &former, is_prepared) {
                 tracing::info!(?next, cluster = %recorded, "a new cluster has succeeded the former one");
@@ -163,11 +172,13 @@ impl Agent {
                 return Ok(Some(Next::Now));
             }
         }
+
         let etcd_runs = false;
         let stays_down = self.work_on_volume(facts, pod, etcd_runs).await;
         if !stays_down {
             return Ok(None);
         }
+
         let message = "etcd is stopped, since a new cluster begins with its data";
         Ok(Some(Next::Pause(Blocked::new(WaitReason::Restoring, message), 2 * SOONEST)))
     }
@@ -238,10 +249,12 @@ impl Agent {
             };
             return Ok(blocked.into());
         };
+
         let cluster = seen.live.cluster;
         if let Err(blocked) = leave::out(&seen, id).await {
             return Ok(blocked.into());
         }
+
         let record = facts.next_record(MembershipState::Left { id, cluster });
         self.context.volume.record().write(&record)?;
         Ok(Next::Now)

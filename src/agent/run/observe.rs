@@ -24,6 +24,7 @@ impl Agent {
         if let RecordState::Record(record) = &stored {
             self.observer.belongs_to(record.membership.cluster());
         }
+
         let origin = stored.copied_from(self.context.api.namespace());
         let is_copy = origin.is_some();
         self.observer.set_copied_from(origin);
@@ -35,10 +36,12 @@ impl Agent {
             (Err(fault), Some(config)) => (config, Err(fault.to_string())),
             (Err(fault), None) => return Err(fault.into()),
         };
+
         let ordinal = self.own_ordinal(&config)?;
         let read_view = async {
             self.read_controller_view(&config, &starts?, ordinal).await.map_err(|fault| fault.to_string())
         };
+
         let (controller_view, view_time) = timed(read_view).await;
         if controller_view.is_ok() {
             self.unanswered_since = None;
@@ -46,6 +49,7 @@ impl Agent {
             // A request whose packets are dropped has waited already when it fails.
             self.unanswered_since = Instant::now().checked_sub(config_time + view_time);
         }
+
         let formed = controller_view.as_ref().ok().and_then(|controller_view| controller_view.formed);
         // If the volume is empty, the first observation doesn't know yet which endpoints still lead to its cluster.
         let seen = if self.observer.belongs_to(formed) && seen.is_err() {
@@ -53,12 +57,14 @@ impl Agent {
         } else {
             seen
         };
+
         let denied = self.context.volume.denied();
         let disk_fails = denied.as_ref().is_some_and(Denied::is_fault_of_disk);
         let denied = match denied {
             Some(denied) => Some(denied.to_string()),
             None => self.context.volume.record().check_format().err().map(|why| why.to_string()),
         };
+
         let data = match &denied {
             Some(why) => Data::Unreadable(why.clone()),
             None => self.context.volume.observe(),
@@ -67,12 +73,14 @@ impl Agent {
             Ok(seen) => Ok(seen.live.clone()),
             Err(unseen) => Err(explained(&config, unseen.clone())),
         };
+
         let has_log = matches!(data, Data::Log { .. });
         if !has_log {
             self.log_end = None;
         } else if self.log_end.is_none() {
             self.log_end = self.context.volume.log_end();
         }
+
         let mut facts = Facts {
             config,
             ordinal,
@@ -85,18 +93,22 @@ impl Agent {
             unanswered_for: self.unanswered_since.map_or(Duration::ZERO, |since| since.elapsed()),
             patience: self.context.patience,
         };
+
         self.choose_peer_scheme(&mut facts);
         if self.context.mounted.modes.clients.is_plain {
             facts.config.endpoints.client_scheme = Scheme::Https;
         }
+
         if has_log && facts.came_from_elsewhere() && facts.cluster.is_err() && !is_copy {
             let urls = reach::configured(&facts.config, ordinal);
             facts.peers = reach::peers(&self.context.mounted, &urls).await;
         }
+
         self.prepare_report(&facts);
         self.report_stored_replicas(&facts);
         self.report_volume_health(disk_fails, seen.as_ref().ok());
         self.check_certificates(&facts.config, ordinal, None);
+
         if let Some(denied) = denied {
             return Err(Blocked::new(WaitReason::Configuration, denied));
         }
@@ -113,6 +125,7 @@ impl Agent {
         if self.lock.is_some() {
             return None;
         }
+
         match self.context.volume.lock() {
             Err(TryLockError::WouldBlock) => {
                 let message = "another process is at work on the volume, mostly that of a pod which was deleted by force: \
@@ -122,6 +135,7 @@ impl Agent {
             Err(TryLockError::Error(error)) => tracing::debug!(%error, "the volume can't be locked"),
             Ok(lock) => self.lock = Some(lock),
         }
+
         None
     }
 
@@ -138,6 +152,7 @@ impl Agent {
             let message = format!("pod {} is none of {}'s", self.context.pod, config.owner.name);
             return Err(Blocked::new(WaitReason::Configuration, message));
         };
+
         Ok(ordinal)
     }
 
@@ -168,6 +183,7 @@ impl Agent {
             // If the probes' server is gone, the process exits anyway.
             let _ = sender.send(facts.config.endpoints.readiness_port);
         }
+
         let uid = facts.config.owner.uid.clone();
         let name = facts.name();
         let api = self.context.api.clone();
@@ -175,18 +191,22 @@ impl Agent {
         reporter.volume(&self.context.pod, &facts.data, &facts.record, self.first_start.is_some());
         reporter.role(None);
         reporter.members(facts.live().map_or(&[], |live| &live.members));
+
         let origin = facts.record.copied_from(&facts.config.owner.namespace);
         reporter.stamp().copied_from = origin.map(str::to_owned);
         let report = reporter.report();
+
         // A copy has the id of the original's member.
         if origin.is_some() {
             report.id = None;
         }
+
         report.etcd.clone_from(&facts.config.owner.uid);
         report.committed = self.log_end.map(|end| end.committed);
         report.alarms.clear();
         report.holds_v2 = None;
         report.etcd_version = self.context.binary.as_ref().ok().map(|binary| binary.release.to_string());
+
         if let Some(token) = facts.controller_view().and_then(|view| view.used_permit.clone()) {
             report.used_permit = Some(token);
         }

@@ -25,10 +25,12 @@ impl Agent {
             self.report_wait(Some(&Blocked::new(WaitReason::Unhealthy, message))).await;
             return Ok(Outcome::Again(BUSY_INTERVAL));
         }
+
         // If the API server doesn't answer, there is no request to carry out.
         let (pod, status) = tokio::join!(self.context.api.own_pod(), self.context.local.status());
         let pod = pod.ok();
         let etcd_runs = true;
+
         let must_stop = self.work_on_volume(facts, pod.as_ref(), etcd_runs).await;
         if must_stop {
             return Ok(Outcome::Stop);
@@ -36,11 +38,13 @@ impl Agent {
         if pod.is_some() && self.is_succeeded(run).await {
             return Ok(Outcome::Stop);
         }
+
         // This must follow the request: an etcd that answers has written its log.
         self.record_ids(&mut run.record)?;
         if self.report_certificates(facts, &run.authorities) {
             return Ok(Outcome::Stop);
         }
+
         let has_leader = match &status {
             Some(Ok(status)) => status.leader != 0,
             Some(Err(fault)) if fault.kind == Kind::Authentication => {
@@ -48,6 +52,7 @@ impl Agent {
             }
             _ => false,
         };
+
         if has_leader {
             run.is_without_quorum = false;
             if let Some(reporter) = &mut self.reporter {
@@ -56,6 +61,7 @@ impl Agent {
         } else if let Some(outcome) = self.check_own_list(facts, run).await? {
             return Ok(outcome);
         }
+
         let status = match status {
             Some(Ok(status)) => status,
             Some(Err(fault)) if fault.kind == Kind::Authentication => {
@@ -70,12 +76,14 @@ impl Agent {
             Some(Err(fault)) => return self.supervise_starting(facts, run, &fault.to_string()).await,
             None => return Ok(Outcome::Again(BUSY_INTERVAL)),
         };
+
         let committed = run.applied.note(status.raft_applied_index, Instant::now());
         if let Some(reporter) = &mut self.reporter {
             let report = reporter.report();
             report.committed = committed;
             report.quota_used = quota_used(status.db_size.unsigned_abs(), facts.config.etcd.quota_bytes);
         }
+
         if run.task.is_none()
             && !status.is_learner
             && let Some(pod) = &pod
@@ -90,6 +98,7 @@ impl Agent {
         if status.is_learner {
             return self.supervise_learner(facts, run, &status).await;
         }
+
         run.end_copy();
         self.supervise_voter(facts, run, &status, pod.as_ref()).await
     }
@@ -103,25 +112,30 @@ impl Agent {
         {
             return self.restart_with_peer_scheme(&mut run.record, self.wanted_peer_scheme).map(Some);
         }
+
         // Otherwise the list has fitted when etcd started, and a question would only delay the requests that recover the cluster.
         let is_unproved =
             facts.live().is_none() && !run.has_fitting_list && run.started.elapsed() > REACHED_WITHIN;
         if !is_switching && !is_unproved {
             return Ok(None);
         }
+
         let url = facts.config.peer_urls(facts.ordinal).swap_remove(0);
         let Ok(own) = peer::ask(&self.context.mounted, &url).await else { return Ok(None) };
         if let Some(scheme) = self.missed_scheme(facts, &own.members) {
             return self.restart_with_peer_scheme(&mut run.record, scheme).map(Some);
         }
+
         let config = match self.context.api.config().await {
             Ok((config, _)) => config,
             Err(_) => facts.config.clone(),
         };
+
         let Some(why) = self.missing_in_spec(&config, &own.members) else {
             run.has_fitting_list = true;
             return Ok(None);
         };
+
         self.report_wait(Some(&Blocked::new(WaitReason::Unhealthy, format!("{NO_QUORUM}: {why}")))).await;
         Ok(Some(Outcome::Again(BUSY_INTERVAL)))
     }
@@ -132,6 +146,7 @@ impl Agent {
             return false;
         }
         let Some(cluster) = run.record.membership.cluster() else { return false };
+
         let former = self.context.api.former_clusters().await;
         let config = self.context.api.config().await;
         run.is_unconfirmed = former.is_err() || config.is_err();
@@ -150,10 +165,12 @@ impl Agent {
             record.membership = MembershipState::Running { id: member, cluster };
             self.context.volume.record().write(record)?;
         }
+
         // Once there was a log, a missing log means lost data.
         if matches!(data, Data::Log { .. }) {
             self.first_start = None;
         }
+
         if let Some(reporter) = &mut self.reporter {
             let noted = RecordState::Record(Box::new(record.clone()));
             reporter.volume(&self.context.pod, &data, &noted, self.first_start.is_some());
@@ -184,9 +201,11 @@ impl Agent {
                     WaitReason::Authentication,
                     "it can't be promoted while the cluster demands a user: name root's password in spec.etcd.authSecretRef",
                 );
+
                 if let Some(reporter) = &mut self.reporter {
                     reporter.role(Some(Role::Learner));
                 }
+
                 self.report_wait(Some(&blocked)).await;
                 Outcome::Again(BUSY_INTERVAL)
             }

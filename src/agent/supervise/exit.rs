@@ -26,8 +26,10 @@ impl Agent {
             self.backoff.succeeded();
             self.early_exits = 0;
         }
+
         let wait = self.backoff.failed();
         self.early_exits += 1;
+
         // Advise replacing the data only if etcd itself reports it as damaged. A joiner copies it again by itself.
         let is_damaged =
             why == WaitReason::DataLost && self.early_exits >= EARLY_EXITS_MAX && run.join.is_none();
@@ -53,6 +55,7 @@ impl Agent {
             }
             self.drain(&status).await;
         }
+
         tracing::info!(member = %facts.name(), "stops etcd");
         run.child.stop(GRACE).await?;
         self.report_end().await;
@@ -65,6 +68,7 @@ impl Agent {
         let Some(reporter) = &mut self.reporter else { return };
         reporter.report().committed = Some(end.committed);
         reporter.role(None);
+
         match timeout(LAST_REPORT, reporter.write_at_once()).await {
             Ok(Ok(())) => {}
             Ok(Err(fault)) => tracing::warn!(%fault, "can't report how far the log goes"),

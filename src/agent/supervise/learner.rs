@@ -41,6 +41,7 @@ impl Agent {
             reporter.role(Some(Role::Learner));
             reporter.progress(status, cluster.as_ref().ok().and_then(Seen::reference));
         }
+
         let blocked = match &cluster {
             Ok(seen) => self.promote(facts, run, status, seen).await,
             Err(unseen) => Some(Blocked::new(unseen.why, unseen.message.clone())),
@@ -53,6 +54,7 @@ impl Agent {
         } else {
             stage(blocked.as_ref(), self.context.volume.received(), status.raft_applied_index)
         };
+
         if let Some(id) = failed_join(run, stage)
             && let Ok(seen) = &cluster
             && let Some(blocked) = &blocked
@@ -60,6 +62,7 @@ impl Agent {
         {
             return Ok(Outcome::Failed(explain_failed_join(blocked, id)));
         }
+
         self.report_join(run, blocked.as_ref()).await;
         Ok(Outcome::Again(pace(run.started.elapsed(), BUSY_INTERVAL)))
     }
@@ -85,15 +88,18 @@ impl Agent {
             unreached: run.child.unreached(voters),
             rejected: run.child.rejected(),
         };
+
         let mut blocked = run.promotion.blocker(&view, Instant::now());
         // After the join, a learner is a repair or a further member, and waits for no comparison.
         if facts.config.source.is_some() {
             let comparison = self.compare_with_source(facts, run, own, seen).await;
             blocked = blocked.or_else(|| blocker_of_data(comparison.as_ref(), run.comparer.percent()));
         }
+
         if blocked.is_some() {
             return blocked;
         }
+
         run.promoted = Some(Instant::now());
         run.end_copy();
         match self.observer.promote(seen, own).await {
@@ -185,6 +191,7 @@ impl Agent {
             let proved = self.find_proved(facts, seen).await.unwrap_or_default();
             run.comparer.begin(Subject { proved, ..self.subject(seen, members) });
         }
+
         if let Some(reporter) = &mut self.reporter
             && comparison.as_ref().is_some_and(|comparison| comparison.verdict != Verdict::Undecided)
         {
@@ -207,6 +214,7 @@ impl Agent {
                 "applies the writes since its snapshot. If that lasts, the link is too slow for them";
             blocked = Blocked::new(WaitReason::CatchingUp, message);
         }
+
         // After a long copy, etcd answers only once it has applied all writes since then.
         let applied = position(&self.context.volume.database()).map_or(0, |position| position.index);
         let received = self.context.volume.received();
@@ -217,9 +225,11 @@ impl Agent {
         {
             return Ok(Outcome::Failed(explain_failed_join(&blocked, id)));
         }
+
         if let Some(reporter) = &mut self.reporter {
             reporter.role(None);
         }
+
         self.report_join(run, Some(&blocked)).await;
         Ok(Outcome::Again(pace(run.started.elapsed(), BUSY_INTERVAL)))
     }
@@ -245,10 +255,12 @@ fn explain_no_answer(facts: &Facts, run: &Run, fault: &str) -> Blocked {
             format!("etcd can't resolve its peer {host}: if that pod runs, look at the cluster's DNS");
         return Blocked::new(WaitReason::Unreachable, message);
     }
+
     let late = run.join.is_some() && run.started.elapsed() > REACHED_WITHIN;
     let voters = facts.live().into_iter().flat_map(Live::voters);
     let unreached = if late { run.child.unreached(voters) } else { Vec::new() };
     let message = format!("etcd has been started, and does not answer yet: {fault}");
+
     match not_reached(&unreached, run.child.rejected().as_deref()) {
         Some(blocked) => Blocked::new(blocked.why, format!("{message}; {}", blocked.message)),
         None => Blocked::new(WaitReason::CatchingUp, message + run.child.network_hint()),

@@ -123,6 +123,7 @@ impl Agent {
                 (request, done) = Running::end(&mut run.task) => finished = Some((request, done)),
                 () = self.wait_for_next_check(wait) => {}
             }
+
             let closed = run.child.output_closed();
             let exit = async {
                 closed.await;
@@ -134,6 +135,7 @@ impl Agent {
                 }
                 self.supervise_once(facts, &mut run).await
             };
+
             // A check that waits for an answer must delay neither the shutdown nor the next start.
             let outcome = tokio::select! {
                 outcome = check => outcome,
@@ -141,6 +143,7 @@ impl Agent {
                 () = exit => continue,
                 () = quota_alarm.cancelled() => continue,
             };
+
             // If only the record can't be written, etcd keeps running.
             let outcome = outcome.unwrap_or_else(|error| {
                 tracing::warn!(%error, "the volume's record can't be written");
@@ -167,9 +170,11 @@ impl Agent {
     /// Waits before the next check. For a settled voter, returns early if it stops serving.
     async fn wait_for_next_check(&self, wait: Duration) {
         const BETWEEN_CHECKS: Duration = Duration::from_secs(2);
+
         if wait < SETTLED_INTERVAL {
             return sleep(wait).await;
         }
+
         let until = Instant::now() + wait;
         while Instant::now() < until {
             sleep(BETWEEN_CHECKS).await;

@@ -37,6 +37,7 @@ impl Agent {
         if pod.and_then(OwnPod::removal_request).is_none_or(|request| request.member != own) {
             return Ok(Departure::Stays);
         }
+
         let seen = match self.observer.observe().await {
             Ok(seen) => seen,
             Err(unseen) => {
@@ -45,9 +46,11 @@ impl Agent {
                 return Ok(Departure::Stays);
             }
         };
+
         if status.leader == own.0 {
             self.hand_over(own, &facts.config).await;
         }
+
         match leave::out(&seen, own).await {
             Ok(()) => {
                 record.membership = MembershipState::Left { id: own, cluster: seen.live.cluster };
@@ -73,6 +76,7 @@ impl Agent {
                 Some(Eviction { member: request.member, waiting })
             }
         };
+
         let waits = eviction.as_ref().is_some_and(|eviction| eviction.waiting.is_some());
         if let Some(reporter) = &mut self.reporter {
             reporter.report().eviction = eviction;
@@ -90,6 +94,7 @@ impl Agent {
         {
             tracing::warn!(%fault, leader = member.title(), "is removed while it leads: writes wait for an election");
         }
+
         leave::out(&seen, member.id).await.map_err(|blocked| format!("{} {}", member.name, blocked.message))
     }
 

@@ -28,6 +28,7 @@ impl Applied {
             self.written = Some(before);
             self.seen = None;
         }
+
         self.seen.get_or_insert((index, now));
         self.written
     }
@@ -49,6 +50,7 @@ impl Agent {
         usage.in_use_bytes = status.db_size_in_use.unsigned_abs();
         let needed = room_to_join(usage.database_bytes);
         usage.lacks_room = self.context.volume.free().is_ok_and(|free| free < needed);
+
         if status.leader != 0
             && meter.is_due(Instant::now())
             && let Ok(metrics) = self.context.local.metrics().await
@@ -62,6 +64,7 @@ impl Agent {
 pub(super) fn quota_used(database: u64, quota: u64) -> Option<u8> {
     const FROM: u64 = 80;
     const STEP: u64 = 5;
+
     let percent = database.saturating_mul(100).checked_div(quota)?.min(100);
     if percent < FROM {
         return None;

@@ -31,6 +31,7 @@ impl Agent {
         if let Some(pod) = pod {
             self.compare_on_request(&mut run.comparer, pod).await;
         }
+
         if run.task.is_none()
             && let Some(request) = pod.and_then(OwnPod::action_request)
         {
@@ -39,12 +40,14 @@ impl Agent {
                 return Ok(Outcome::Again(BUSY_INTERVAL));
             }
         }
+
         let outcome = self.check_voter(facts, run, status).await?;
         let is_busy = evicts
             || run.comparer.is_running()
             || self.withdrawal.is_some()
             || run.task.is_some()
             || self.volume_task.is_running();
+
         let is_still_open = self.awaits_authentication() && run.started.elapsed() < ENABLED_WITHIN;
         if is_still_open && matches!(outcome, Outcome::Again(_)) {
             return Ok(Outcome::Again(BUSY_INTERVAL / 4));
@@ -67,6 +70,7 @@ impl Agent {
         if let Some(reporter) = &mut self.reporter {
             reporter.stamp().term = (role == Role::Leader).then_some(status.raft_term);
         }
+
         // The first check waits for an election. Later ones would only delay the requests that recover the cluster.
         if status.leader == 0 && run.is_without_quorum {
             let blocked = Blocked::new(
@@ -76,6 +80,7 @@ impl Agent {
             self.report_wait(Some(&blocked)).await;
             return Ok(Outcome::Again(BUSY_INTERVAL / 2));
         }
+
         let endpoint = match self.context.local.endpoint() {
             Some(Ok(endpoint)) => endpoint,
             Some(Err(fault)) => return Ok(self.report_voter(role, Err(fault)).await),
@@ -87,18 +92,21 @@ impl Agent {
             Err(fault) if fault.kind == Kind::Authentication => self.context.local.list_without_user().await,
             Err(fault) => Err(fault),
         };
+
         run.is_without_quorum = list.is_err();
         let list = match list {
             Ok(list) => list,
             Err(fault) => return Ok(self.report_voter(role, Err(fault)).await),
         };
         self.check_authentication(&endpoint, &mut run.logins).await;
+
         if let Err(fault) = self.register_peer_scheme(facts, own, &endpoint, &list).await {
             let message =
                 format!("its peer URL can't get the scheme {}: {fault}", self.wanted_peer_scheme.name());
             self.report_wait(Some(&Blocked::new(fault.why(), message))).await;
             return Ok(Outcome::Again(BUSY_INTERVAL));
         }
+
         let needs_restart = facts.config.endpoints.peer_scheme != self.wanted_peer_scheme;
         if needs_restart {
             if role == Role::Leader {
@@ -106,11 +114,13 @@ impl Agent {
             }
             return self.restart_with_peer_scheme(&mut run.record, self.wanted_peer_scheme);
         }
+
         if let Ok(alarms) = endpoint.alarms().await
             && let Some(reporter) = &mut self.reporter
         {
             reporter.report().alarms = alarms;
         }
+
         let mut awaits_handshake = false;
         if self.wanted_peer_scheme == Scheme::Https
             && let Some(reporter) = &mut self.reporter
@@ -120,6 +130,7 @@ impl Agent {
             awaits_handshake =
                 reporter.security().handshake.is_some() && run.started.elapsed() < RESOLVED_WITHIN;
         }
+
         let outcome = self.report_voter(role, Ok(list)).await;
         Ok(if awaits_handshake { Outcome::Again(BUSY_INTERVAL) } else { outcome })
     }

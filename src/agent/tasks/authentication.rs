@@ -40,6 +40,7 @@ async fn apply(own: &Endpoint, api: &ApiServer, wanted: &Users, leftovers: Unwan
     let mut steps =
         if leftovers == Unwanted::Remove { present.removals(api.etcd(), wanted) } else { Vec::new() };
     steps.extend(present.additions(api.etcd(), wanted));
+
     let mut result = "the users have the passwords in their Secrets";
     for step in steps {
         match step {
@@ -57,10 +58,12 @@ async fn apply(own: &Endpoint, api: &ApiServer, wanted: &Users, leftovers: Unwan
             Step::DeleteRole(role) => own.delete_role(&role).await?,
         }
     }
+
     if !own.has_authentication().await? {
         own.set_authentication(true).await?;
         result = "has enabled authentication";
     }
+
     let mut names = wanted.declared.iter().map(|user| &user.name);
     if let Some(name) = names.find(|name| present.is_foreign(name)) {
         let message = format!(
@@ -69,6 +72,7 @@ async fn apply(own: &Endpoint, api: &ApiServer, wanted: &Users, leftovers: Unwan
         );
         return Err(message.into());
     }
+
     Ok(result.to_owned())
 }
 

@@ -15,14 +15,17 @@ pub(super) async fn compact(own: Endpoint, revision: Option<NonZeroU64>) -> Done
     own.read().await?;
     let status = own.status().await?;
     let current = status.header.map_or(0, |header| header.revision);
+
     let revision = revision.map_or(current, |revision| i64::try_from(revision.get()).unwrap_or(i64::MAX));
     if revision > current {
         return Err(format!("the cluster is only at revision {current}: nothing was changed").into());
     }
+
     let compacted = own.compact(revision, TIMEOUT).await;
     // The other members count the freed pages as used until their next write, so in an idle cluster they wouldn't defragment.
     // A lease writes now and when it expires, and changes no key. A full database rejects it, and is always defragmented.
     let _ = own.grant_lease(LEASE_SECONDS).await;
+
     match compacted {
         Ok(()) => Ok(format!(
             "the history before revision {revision} is dropped; defragment to give the space back"

@@ -44,6 +44,7 @@ impl Agent {
         if !is_worthwhile(status.db_size, status.db_size_in_use, is_full) {
             return Ok(done(format!("its database stays as it is: {used} of {total} are in use")));
         }
+
         let free = self.context.volume.free()?;
         if free < status.db_size_in_use.unsigned_abs() {
             let free = size(free);
@@ -51,14 +52,17 @@ impl Agent {
                 format!("can't defragment {total}: that needs {used} next to it, and the volume has {free}");
             return Err(why.into());
         }
+
         // The request may be old, and evictions don't wait for ever.
         if !is_full && !can_pause(&self.observe_cluster().await?.live, own) {
             return Err("wasn't defragmented: the cluster has no quorum without it now".into());
         }
+
         if status.leader == own.0 {
             // The leader renews leases, and couldn't do that meanwhile.
             self.hand_over(own, &facts.config).await;
         }
+
         let endpoint = self.own_etcd()?;
         let work = async move {
             endpoint.defragment(Duration::from_secs(seconds)).await?;
@@ -78,6 +82,7 @@ impl Agent {
         if full.is_empty() || !have_room(&self.observe_cluster().await?, quota) {
             return Ok(done);
         }
+
         for member in full {
             endpoint.disarm_no_space(member).await?;
         }
@@ -127,6 +132,7 @@ mod tests {
             });
             can_pause(&live(members.collect()), others(0).id)
         };
+
         for roles in ["v", "vv", "vvv", "-vv", "vvvv-"] {
             assert!(pauses(roles), "{roles}");
         }
@@ -138,6 +144,7 @@ mod tests {
     #[test]
     fn defragmentation_needs_something_to_gain() {
         const MIB: i64 = 1 << 20;
+
         for (size, used, is) in [
             (8000 * MIB, 7950 * MIB, false),
             (8000 * MIB, 7900 * MIB, true),
@@ -148,6 +155,7 @@ mod tests {
         ] {
             assert_eq!(is_worthwhile(size, used, false), is, "{used} of {size}");
         }
+
         assert!(is_worthwhile(MIB, MIB, true));
     }
 }

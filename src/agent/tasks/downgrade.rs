@@ -35,6 +35,7 @@ impl Agent {
                 peers.push(Peer { title: member.title(), url: url.clone() });
             }
         }
+
         Ok(enable(self.own_etcd()?, self.context.mounted.clone(), peers, minor).boxed())
     }
 }
@@ -56,6 +57,7 @@ async fn enable(own: Endpoint, mounted: Mounted, peers: Vec<Peer>, minor: Minor)
             }
             Some(_) => since = Instant::now(),
         }
+
         sleep(POLL_INTERVAL).await;
     }
 }

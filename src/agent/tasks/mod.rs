@@ -36,6 +36,7 @@ impl Agent {
         if self.reporter.as_mut()?.report().result_of(&request.occasion).is_some() {
             return None;
         }
+
         let own = MemberId(status.header.as_ref().map_or(0, |header| header.member_id));
         let work = match request.task {
             Action::Task(Task::Defragment { seconds }) => self.defragment(facts, own, status, seconds).await,
@@ -77,6 +78,7 @@ impl Agent {
             }
             (_, done) => done,
         };
+
         let failed = done.is_err();
         let message = done.unwrap_or_else(|fault| fault.to_string());
         tracing::info!(occasion = request.occasion, failed, "{message}");
@@ -84,6 +86,7 @@ impl Agent {
             let kind = request.task.kind().to_owned();
             let message = shortened(&message, RESULT_MAX);
             let tasks = &mut reporter.report().tasks;
+
             // The controller of an earlier release finds its results here alone, and knows two kinds.
             tasks.retain(|done| {
                 done.kind != kind && [Task::Lead.kind(), "defragment"].contains(&done.kind.as_str())
@@ -106,6 +109,7 @@ impl Agent {
         if leader == own {
             return Ok("leads already".to_owned());
         }
+
         let moved = self.observer.move_leader(&seen, leader, own).await;
         moved.map_err(|fault| format!("{leader} keeps leading: {fault}"))?;
         Ok("leads now".to_owned())

@@ -55,6 +55,7 @@ impl<'a> Account<'a> {
         for prefix in &user.read_write {
             prefixes.insert(prefix.as_str(), PermissionType::Readwrite);
         }
+
         let listed: Vec<_> = prefixes.iter().map(|(prefix, kind)| (prefix, kind.as_str_name())).collect();
         let hash = sha256(json!(listed).to_string().as_bytes());
         let role = format!("{ROLE_PREFIX}{}:{etcd}:{hash:.12}", user.name);
@@ -125,6 +126,7 @@ impl Present {
                 steps.push(Step::DeleteUser(user));
             }
         }
+
         for role in &self.roles {
             if is_dropped(role, etcd, wanted) {
                 steps.push(Step::DeleteRole(role.clone()));
@@ -141,6 +143,7 @@ impl Present {
             Step::Grant { user: ROOT, role: ROOT.to_owned() },
         ];
         steps.extend(self.plan_account(etcd, &Account::application(&wanted.application)));
+
         for user in &wanted.declared {
             if !self.is_foreign(&user.name) {
                 steps.extend(self.plan_account(etcd, &Account::declared(etcd, user)));
@@ -163,6 +166,7 @@ impl Present {
         if was_interrupted(Stage::Granting) || !self.has_user(account.name) {
             return Some(Stage::Granting);
         }
+
         None
     }
 
@@ -175,21 +179,25 @@ impl Present {
         if let Some(marker) = &marker {
             steps.push(Step::AddRole(marker.clone()));
         }
+
         if stage == Some(Stage::Filling) {
             steps.push(Step::AddRole(role.clone()));
             for (&prefix, &kind) in &account.prefixes {
                 steps.push(Step::Permit { role: role.clone(), prefix, kind });
             }
         }
+
         steps.push(Step::PutUser(account.name, account.password));
         if stage.is_some() {
             steps.push(Step::Grant { user: account.name, role: role.clone() });
         }
+
         for other in self.roles_for(account.name) {
             if other != role && Some(other) != marker.as_ref() {
                 steps.push(Step::DeleteRole(other.clone()));
             }
         }
+
         if let Some(marker) = marker {
             steps.push(Step::DeleteRole(marker));
         }
@@ -222,16 +230,19 @@ mod tests {
                 read: Vec::new(),
                 read_write: prefixes.split(' ').map(str::to_owned).collect(),
             });
+
             let wanted = Users {
                 revision: String::new(),
                 root: password(),
                 application: password(),
                 declared: declared.collect(),
             };
+
             let present = Present {
                 users: self.users.keys().cloned().collect(),
                 roles: self.roles.keys().cloned().collect(),
             };
+
             for step in present
                 .removals(etcd, &wanted)
                 .into_iter()
@@ -249,6 +260,7 @@ mod tests {
                     Step::DeleteRole(role) => self.delete_role(&role),
                 }
             }
+
             self
         }
 
@@ -273,6 +285,7 @@ mod tests {
             all.dedup();
             all
         };
+
         let clean = specs.map(|spec| Store::default().synced("main", spec, ALL));
         assert_eq!([clean[2].access("a"), clean[2].access(APPLICATION)], [vec!["/a", "/c"], vec![""]]);
         for store in interrupted(&Store::default()).iter().flat_map(interrupted) {

@@ -39,6 +39,7 @@ impl Agent {
                 self.volume_task.request = request.cloned();
             }
         }
+
         let Some(request) = self.volume_task.request.clone() else { return false };
         // The facts are from before etcd started, when the volume may have had no data.
         let is_own =
@@ -48,11 +49,13 @@ impl Agent {
             .reporter
             .as_mut()
             .is_none_or(|reporter| reporter.report().result_of(&request.occasion).is_some());
+
         let awaits_stop = stops_etcd && etcd_runs;
         if !is_done && !awaits_stop && !self.volume_task.is_running() {
             let work = self.volume_work(facts, &request.task);
             self.volume_task.running = Some(Running::begin(request, work));
         }
+
         if self.volume_task.is_running()
             && let Ok((request, done)) = timeout(SHORT, Running::end(&mut self.volume_task.running)).await
         {
@@ -66,9 +69,11 @@ impl Agent {
         if let Some(running) = self.volume_task.running.take() {
             running.abort().await;
         }
+
         let Some(Action::Prepare(_)) = self.volume_task.request.take().map(|request| request.task) else {
             return;
         };
+
         if let Err(error) = self.context.volume.end_recovery() {
             tracing::warn!(%error, "the prepared data can't be deleted");
         }
@@ -128,11 +133,13 @@ async fn prepare(volume: &Volume, facts: &Facts, new: &Preparation) -> Done {
     let misdirected = "the request is for another member";
     let id = permit.member(&facts.name()).ok_or(misdirected)?;
     let cluster = permit.cluster().ok_or(misdirected)?;
+
     let prepared = volume.prepared(cluster);
     // The controller may count on them already.
     if prepared.data().exists() {
         return Ok(format!("has prepared cluster {cluster}"));
     }
+
     let scratch = volume.scratch()?;
     let tools = Tools::find(&std::env::var_os("PATH").unwrap_or_default()).await?;
     let (outcome, origin) = match (&permit.restore, new.from) {
@@ -143,11 +150,13 @@ async fn prepare(volume: &Volume, facts: &Facts, new: &Preparation) -> Done {
         ),
         (None, None) => return Err("the request names no data".into()),
     };
+
     let draft = Volume::new(&scratch.join("member"));
     outcome.restore(&tools, &draft.data(), &restored_member(facts, permit)).await?;
     if draft.observe() != (Data::Log { member: id, cluster }) {
         return Err(format!("etcdutl has created another member than {id} of cluster {cluster}").into());
     }
+
     let record = facts.next_record(MembershipState::Running { id, cluster });
     draft.record().write(&Record {
         starts: 0,

@@ -28,6 +28,7 @@ impl fmt::Display for Denied {
         if *cause != io::ErrorKind::PermissionDenied {
             return write!(formatter, "{path} can't be written: {message}");
         }
+
         let user = geteuid().as_raw();
         write!(formatter, "user {user} may not read and write {path}{}", owner(&self.path))?;
         write!(
@@ -55,8 +56,10 @@ fn check_directory(directory: &Path, root: &Path) -> Option<Denied> {
     if let Some(denied) = check_path(directory, wanted | Access::EXEC_OK) {
         return Some(denied);
     }
+
     let entries = fs::read_dir(directory).into_iter().flatten().flatten();
     let files = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_file()));
+
     // Next to etcd's data there are files of others, such as those of the file system itself.
     let mut ours = files.filter(|entry| directory != root || is_ours(&entry.file_name()));
     ours.find_map(|entry| check_path(&entry.path(), wanted))
@@ -99,6 +102,7 @@ mod tests {
         let message = denied.to_string();
         assert!(message.contains("/nonexistent/new.etcd"), "{message}");
         assert!(message.contains("spec.runAsRoot"), "{message}");
+
         let read_only = Denied {
             cause: io::ErrorKind::ReadOnlyFilesystem,
             message: "Read-only file system".to_owned(),

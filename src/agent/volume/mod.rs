@@ -207,10 +207,12 @@ mod tests {
         let root = tempfile::tempdir().unwrap();
         let volume = Volume::new(root.path());
         assert_eq!(volume.observe(), Data::None);
+
         fs::create_dir_all(volume.data()).unwrap();
         assert_eq!(volume.observe(), Data::None);
         fs::create_dir_all(volume.data().join("member/snap")).unwrap();
         assert_eq!(volume.observe(), Data::Half);
+
         fs::create_dir_all(volume.data().join("member/wal")).unwrap();
         assert!(matches!(volume.observe(), Data::Unreadable(_)));
     }
@@ -225,6 +227,7 @@ mod tests {
             volume.set_aside().unwrap();
             assert_eq!(volume.observe(), Data::None);
         }
+
         let kept = fs::read_to_string(root.path().join("new.etcd.aside/member/life")).unwrap();
         assert_eq!((kept.as_str(), fs::read_dir(root.path()).unwrap().count()), ("second", 1));
         assert!(volume.free().unwrap() > 0);
@@ -236,6 +239,7 @@ mod tests {
         let volume = Volume::new(root.path());
         let held = volume.lock().unwrap();
         assert!(matches!(volume.lock(), Err(TryLockError::WouldBlock)));
+
         drop(held);
         volume.lock().unwrap();
         assert_eq!(fs::read_dir(root.path()).unwrap().count(), 0, "an empty volume stays one");
@@ -246,10 +250,12 @@ mod tests {
         let root = tempfile::tempdir().unwrap();
         let volume = Volume::new(root.path());
         assert_eq!(volume.received(), 0);
+
         let snapshots = volume.data().join("member/snap");
         fs::create_dir_all(&snapshots).unwrap();
         fs::write(snapshots.join("tmp123"), "half").unwrap();
         fs::write(snapshots.join("db"), "db").unwrap();
+
         assert_eq!(volume.received(), 6);
         assert_eq!(volume.newest_snapshot(), None);
         let named = ["0000000000000002-0000000000000021.snap", "0000000000000002-0000000000000011.snap"]

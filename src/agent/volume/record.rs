@@ -102,9 +102,11 @@ mod tests {
         let volume = tempfile::tempdir().unwrap();
         let file = RecordFile::in_volume(volume.path());
         assert_eq!(file.read(), RecordState::None);
+
         let written = record(MembershipState::Running { id: MemberId(7), cluster: ClusterId(9) });
         file.write(&written).unwrap();
         assert_eq!(file.read(), RecordState::Record(Box::new(written)));
+
         file.forget().unwrap();
         file.forget().unwrap();
         assert_eq!(file.read(), RecordState::None);
@@ -117,6 +119,7 @@ mod tests {
             PodName { namespace: namespace.to_owned(), name: name.to_owned() }.has_written(volume.path())
         };
         assert!(!is_written_by("shop", "main-0"));
+
         let written =
             facts().next_record(MembershipState::Running { id: MemberId(7), cluster: ClusterId(9) });
         RecordFile::in_volume(volume.path()).write(&written).unwrap();
@@ -135,9 +138,11 @@ mod tests {
                 Some(content) => fs::write(&path, content).unwrap(),
                 None => fs::create_dir_all(path.join("lost+found")).unwrap(),
             }
+
             let file = RecordFile::in_volume(volume.path());
             let RecordState::Unreadable(fault) = file.read() else { panic!("{content:?}") };
             assert!(fault.contains("etcd-warden.json"), "{fault}");
+
             file.write(&written).unwrap();
             assert_eq!(file.read(), RecordState::Record(Box::new(written.clone())), "{content:?}");
         }

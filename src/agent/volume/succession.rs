@@ -76,6 +76,7 @@ impl Volume {
                         former.root.with_extension(Timestamp::now().as_second().to_string()),
                     )?;
                 }
+
                 fs::create_dir_all(&former.root)?;
                 if self.observe() != Data::None {
                     rename(&self.data(), &former.data())?;
@@ -104,6 +105,7 @@ impl Volume {
                 discardable.push(path);
             }
         }
+
         Ok(discardable)
     }
 }
@@ -143,14 +145,17 @@ mod tests {
             let volume = Volume::new(root.path());
             fill(&volume, "old");
             fill(&volume.prepared(new), "new");
+
             if is_interrupted {
                 fs::create_dir(volume.former(old).root()).unwrap();
                 fs::rename(volume.data(), volume.former(old).data()).unwrap();
             }
+
             volume.carry_out(Move::Retire(old)).unwrap();
             if is_interrupted {
                 fs::rename(volume.prepared(new).record().path(), volume.record().path()).unwrap();
             }
+
             volume.carry_out(Move::Adopt(new)).unwrap();
             assert_eq!(
                 (whose(&volume), whose(&volume.former(old))),
@@ -169,6 +174,7 @@ mod tests {
             fill(&volume, text);
             volume.carry_out(Move::Retire(old)).unwrap();
         }
+
         let mut kept: Vec<String> =
             volume.discardable(old).unwrap().iter().flat_map(|path| whose(&Volume::new(path))).collect();
         kept.sort();

@@ -35,6 +35,7 @@ pub fn holds_v2(data: &Path) -> Result<bool, WalError> {
             {
                 last_snapshot = snapshot.index.max(last_snapshot);
             }
+
             if record.r#type == ENTRY
                 && let Ok(entry) = Entry::decode(data)
                 && is_v2(&entry)
@@ -43,6 +44,7 @@ pub fn holds_v2(data: &Path) -> Result<bool, WalError> {
             }
         }
     }
+
     Ok(last_request > last_snapshot)
 }
 
@@ -79,12 +81,14 @@ impl Watched {
         if etcd.minor.next() != Minor::WITHOUT_V2 {
             return;
         }
+
         let now = Instant::now();
         let data = volume.data();
         let snapshot = volume.newest_snapshot();
         if !self.is_due(now, snapshot.as_deref()) {
             return;
         }
+
         let read = tokio::task::spawn_blocking(move || holds_v2(&data)).await;
         match read {
             Ok(Ok(holds)) => self.last = Some(Seen { at: now, snapshot, holds }),
@@ -136,6 +140,7 @@ mod tests {
             bytes.extend([0; 64]);
             std::fs::write(log.join(format!("{sequence:016x}-{:016x}.wal", sequence * 9)), bytes).unwrap();
         }
+
         holds_v2(directory.path()).unwrap()
     }
 

@@ -57,6 +57,7 @@ impl Collected {
                 if mem::take(&mut self.is_long_line_understood) { Ok(()) } else { Err(Why::TooLong(bytes)) }
             }
         };
+
         if let Err(why) = searched {
             self.found.push_back(Err((number, why)));
         }
@@ -90,6 +91,7 @@ impl Collected {
         if wrapping.layers >= LAYERS_MAX {
             return self.report_if_record(text, why);
         }
+
         let inner = wrapping.behind(text);
         let (text, wrapping) = wrapping.strip_cri(text).unwrap_or((text, wrapping));
         if let Some(json) = parse_rest(text) {
@@ -103,6 +105,7 @@ impl Collected {
         {
             return Ok(());
         }
+
         if self.scan(text, inner) || text.trim_ascii().is_empty() {
             Ok(())
         } else {
@@ -119,10 +122,12 @@ impl Collected {
                 is_understood |= self.search(&value, wrapping);
                 rest = after;
             }
+
             if rest.len() < text.len() {
                 is_understood |= self.report_if_record(rest, Why::Torn).is_ok();
             }
         }
+
         is_understood
     }
 
@@ -153,16 +158,19 @@ impl Collected {
             // A collector that extracts some fields may keep the line next to them.
             fault = Some(why);
         }
+
         let target = object.get("target").and_then(Value::as_str).unwrap_or_default();
         if target.starts_with(env!("CARGO_CRATE_NAME")) && object.contains_key("level") {
             self.has_server_log = true;
             return true;
         }
+
         let key_of_line = key_of_line(object);
         let mut is_understood = false;
         for (key, value) in object.iter().filter(|(key, _)| !has_users_text(key)) {
             is_understood |= self.search(value, Wrapping { is_line: key_of_line == Some(key), ..wrapping });
         }
+
         match fault {
             Some(why) if !is_understood => {
                 self.report(self.number, why);
@@ -178,12 +186,14 @@ impl Collected {
         if text.starts_with(BEGINNING) {
             self.abandon(wrapping.is_stderr);
         }
+
         let (first, mut whole) = match self.begun.remove(&wrapping.is_stderr) {
             Some(begun) => begun,
             None if may_continue && is_beginning(text) => (self.number, Vec::new()),
             None => return false,
         };
         whole.extend(text);
+
         match self.read(whole.trim_ascii_end()) {
             Ok(()) => {}
             Err(Why::Torn | Why::NotJson) if may_continue && whole.len() < LINE_MAX => {

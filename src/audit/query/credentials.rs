@@ -14,12 +14,14 @@ pub(super) fn without_credentials(line: &[u8]) -> Option<Vec<u8>> {
         credentials.remove_from_manifest(&mut tree);
         *manifest = tree.to_value();
     }
+
     for before in items(&mut record, "before") {
         let path = before.get("path").and_then(|path| path.as_str()?.parse::<jsonptr::PointerBuf>().ok());
         if let Some((path, value)) = path.zip(before.get_mut("value")) {
             credentials.remove_from_stored(&path, value);
         }
     }
+
     let words = SecretWords::from_credentials(&credentials);
     let mut clean = |field: &str, message: Option<&mut Value>| {
         if let Some(Value::String(message)) = message {
@@ -28,12 +30,14 @@ pub(super) fn without_credentials(line: &[u8]) -> Option<Vec<u8>> {
             is_changed |= former != *message;
         }
     };
+
     for violation in items(&mut record, "violations") {
         let field = violation.get("field").and_then(Value::as_str).unwrap_or_default().to_owned();
         for part in ["message", "problem", "fix"] {
             clean(&field, violation.get_mut(part));
         }
     }
+
     for warning in items(&mut record, "warnings") {
         clean("", Some(warning));
     }

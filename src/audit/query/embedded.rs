@@ -18,6 +18,7 @@ pub(super) fn parse_rest(text: &[u8]) -> Option<Value> {
     {
         return Some(value);
     }
+
     serde_json::from_slice(text.get(memchr2(b'{', b'"', text)?..)?).ok().map(Value::Object)
 }
 
@@ -34,6 +35,7 @@ pub(super) fn next_value(text: &[u8]) -> Option<(Value, &[u8])> {
             return (!is_in_fragment).then_some((value, after));
         }
     }
+
     None
 }
 

@@ -109,6 +109,7 @@ impl<'de> Deserialize<'de> for Time {
                 "its time {shown} isn't RFC 3339, up to {last:.0}"
             ))
         };
+
         let at: Timestamp = text.parse().map_err(no_time)?;
         let is_utc = text.ends_with('Z') && text.contains('T');
         Ok(Self { text: if is_utc { text } else { at.to_string() }, at })
@@ -216,6 +217,7 @@ pub(in crate::audit) mod tests {
         let written =
             Record { manifest: Manifest::from_serializable(&map), before: Some(before), ..record() };
         let evidence: Evidence = serde_json::from_str(&serde_json::to_string(&written).unwrap()).unwrap();
+
         assert_eq!(written.manifest.unwrap().value(), map);
         assert_eq!((evidence.manifest, evidence.before), (Some(map), written.before));
     }
@@ -235,6 +237,7 @@ pub(in crate::audit) mod tests {
         assert_eq!(entry.violations[0].rule, written.violations[0].rule);
         assert_eq!(entry.violations_left_out, written.violations_left_out);
         assert_eq!((entry.warnings, entry.duration_micros), (written.warnings, written.duration_micros));
+
         let manifest = written.manifest.map(|manifest| manifest.value());
         assert_eq!((evidence.manifest, evidence.before), (manifest, written.before));
     }

@@ -75,6 +75,7 @@ impl Pattern {
         let Some(mut rest) = pieces.next().and_then(|first| text.strip_prefix(first)) else { return false };
         let mut pieces: Vec<&str> = pieces.collect();
         let Some(last) = pieces.pop() else { return rest.is_empty() };
+
         for piece in pieces {
             let Some((_, after)) = rest.split_once(piece) else { return false };
             rest = after;
@@ -134,11 +135,13 @@ mod tests {
             (|f| (f.namespaces, f.rules) = (vec!["shop".into()], vec!["labels".into()]), false),
             (|f| (f.namespaces, f.rules) = (vec!["shop".into()], vec!["ports".into()]), true),
         ];
+
         for (number, (change, takes)) in cases.into_iter().enumerate() {
             let mut filter = Filter::default();
             change(&mut filter);
             assert_eq!(filter.takes(&entry), takes, "{number}");
         }
+
         for (since, until, takes) in [
             (at("2026-11-29T16:00:00Z"), None, true),
             (at("2026-11-29T16:00:01Z"), None, false),

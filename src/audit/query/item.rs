@@ -69,17 +69,21 @@ impl Recorded {
             Line::TooLong(bytes) => return Err(Why::TooLong(bytes)),
             Line::Whole(line) => line,
         };
+
         if line.starts_with(MARK) {
             line.drain(..MARK.len());
         }
+
         if line.iter().all(u8::is_ascii_whitespace) {
             return Ok(None);
         }
+
         let why = match entry(&line) {
             Ok(entry) => return Ok(entry.map(|entry| Self { entry, line, prefix: String::new() })),
             Err(why) => why,
         };
         let Some((prefix, rest)) = split_prefix(&line) else { return Err(why) };
+
         match entry(rest) {
             Ok(entry) => {
                 let prefix = shortened(String::from_utf8_lossy(prefix).trim(), SHOWN_MAX);
@@ -124,6 +128,7 @@ impl Recorded {
         struct WithLevels {
             levels: RecordedLevels,
         }
+
         // Few records have them, so a search spares the others a second parse.
         let found = memchr::memmem::find(&self.line, br#""levels""#);
         let read = found.and_then(|_| serde_json::from_slice::<WithLevels>(&self.line).ok());
@@ -223,11 +228,13 @@ pub(in crate::audit) mod tests {
         assert_eq!(why_of("I1129 16:00:00 starting"), "not JSON");
         assert_eq!(why_of("\u{fffd}"), "not JSON");
         assert_eq!(why_of(r#"{"level":"INFO"}"#), "not a record: missing field `time`, at byte 16");
+
         let odd = whole.replace("rejected", "\\u001b[31m");
         assert!(why_of(&odd).contains("unknown variant `\\u{1b}[31m`"), "{}", why_of(&odd));
         let later = why_of(&whole.replace("2026-", "+10000-"));
         assert!(later.starts_with("not a record: its time \"+10000-"), "{later}");
         assert!(later.contains("isn't RFC 3339, up to 9999-12-30T22:00:00Z"), "{later}");
+
         for (text, expected) in [
             (
                 "1",
@@ -237,6 +244,7 @@ pub(in crate::audit) mod tests {
         ] {
             assert!(why_of(text).starts_with(expected), "{}", why_of(text));
         }
+
         let odd = whole.replace("\"user\":{", "\"user\":1,\"x\":{");
         assert!(why_of(&odd).contains("expected an object with name and groups"), "{}", why_of(&odd));
         let long = Recorded::read(Line::TooLong(9)).unwrap_err();
@@ -265,6 +273,7 @@ pub(in crate::audit) mod tests {
         assert_eq!((behind.line(), behind.prefix()), (&*whole, "[pod/a/b] 2026-11-29T16:00:00Z"));
         assert_eq!(read(b"  ").unwrap().unwrap().prefix(), "");
         assert_eq!(read(b"spec=").unwrap_err(), Why::NotJson);
+
         let long = read(&[b"x".repeat(1000), b" ".to_vec()].concat()).unwrap().unwrap();
         assert_eq!(long.prefix().chars().count(), SHOWN_MAX);
     }

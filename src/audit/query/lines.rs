@@ -64,18 +64,22 @@ impl<R: BufRead> Lines<R> {
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
                 result => result?,
             };
+
             if available.is_empty() {
                 return Ok(Step::End);
             }
+
             let newline = memchr::memchr(b'\n', available);
             let piece = available.get(..newline.unwrap_or(available.len())).unwrap_or_default();
             let used = piece.len();
             self.begun.extend_from_slice(piece);
             self.length += used as u64;
+
             if self.length > LINE_MAX as u64 && used > 0 {
                 self.input.consume(used);
                 return Ok(Step::Chunk(mem::take(&mut self.begun)));
             }
+
             self.input.consume(used + usize::from(newline.is_some()));
             if newline.is_some() {
                 self.taken += self.length + 1;
@@ -142,6 +146,7 @@ mod tests {
         while let Some(line) = lines.next_whole().unwrap() {
             found.push(line);
         }
+
         found.extend(lines.rest());
         found
     }

@@ -121,11 +121,13 @@ impl Reading {
         if self.lines.read() != (0, 0) {
             return Ok(self);
         }
+
         let begins =
             self.lines.ahead().map_err(|cause| LogError::unreadable(Path::new(&self.name), cause))?;
         if let Some((_, program)) = COMPRESSED.iter().find(|(magic, _)| begins.starts_with(magic)) {
             return Err(LogError::Compressed { file: self.name, program });
         }
+
         let input = if matches!(begins, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) {
             Input::Utf16(Box::new(DecodeReaderBytes::new(self.lines.into_input())))
         } else if reflow::is_needed(begins) {
@@ -168,11 +170,13 @@ impl Log {
             file: path.display().to_string(),
             is_stream: true,
         };
+
         if path.as_os_str() == STDIN {
             log.stdin = Id::behind(&io::stdin());
             log.current = Some(Reading::new(STDIN.to_owned(), Input::Stdin(io::stdin()), None));
             return Ok(log);
         }
+
         match fs::metadata(path) {
             Ok(found) if found.is_dir() => return Err(LogError::Folder(path.to_owned())),
             // A pipe has no rotated files.
@@ -189,9 +193,11 @@ impl Log {
                 log.is_stream = false;
             }
         }
+
         if log.current.is_none() && log.waiting.is_empty() {
             return Err(LogError::Missing(path.to_owned()));
         }
+
         log.known = log.waiting.iter().map(|opened| opened.id).collect();
         Ok(log)
     }
@@ -240,6 +246,7 @@ impl Log {
                 self.current = Some(Reading::from_opened(opened));
                 continue;
             };
+
             let lines = &mut self.current.insert(current.prepare()?).lines;
             match lines.next_step().map_err(|cause| LogError::unreadable(&self.path, cause))? {
                 Step::Line(line) => self.collected.add(lines.number(), line),
@@ -324,6 +331,7 @@ fn changed_length(file: &File, lines: &mut Lines<BufReader<Input>>) -> io::Resul
         lines.go_on_from(start);
         return Ok(Some(if length > start { End::More } else { End::ForNow }));
     }
+
     Ok((length > read).then_some(End::More))
 }
 
@@ -334,12 +342,14 @@ fn newer(path: &Path, current: Id, known: &mut Vec<Id>) -> io::Result<Vec<Opened
     if Id::at(path).map_or(true, |now| now == current) {
         return Ok(Vec::new());
     }
+
     let mut files = series::open(path)?;
     let present: Vec<Id> = files.iter().map(|opened| opened.id).collect();
     match present.iter().position(|id| *id == current) {
         Some(at) => drop(files.drain(..=at)),
         None => files.retain(|opened| !known.contains(&opened.id)),
     }
+
     *known = present;
     Ok(files)
 }
@@ -373,6 +383,7 @@ mod tests {
                 }
             });
         }
+
         found
     }
 
@@ -392,6 +403,7 @@ mod tests {
         append(&old(&path, 2), &line("1"));
         append(&old(&path, 1), &format!("{}\nhello\n{}", line("2"), line("3").trim_end()));
         append(&path, &format!("{}{{\"time\":", line("4")));
+
         let mut log = Log::open(&path).unwrap();
         let torn = "audit.log:2 torn: it ends in the middle of a record";
         assert_eq!(read(&mut log), ["1", "2", "audit.log.1:3 not JSON", "3", "4", torn]);
@@ -404,6 +416,7 @@ mod tests {
         let error = Log::open(&path).unwrap_err().to_string();
         assert!(error.starts_with("there is no audit log "), "{error}");
         assert!(error.contains("audit.log: name"), "{error}");
+
         let error = Log::open(&directory.path().join("no-folder/audit.log")).unwrap_err().to_string();
         assert!(error.starts_with("there is no audit log "), "{error}");
         let error = Log::open(directory.path()).unwrap_err().to_string();
@@ -416,24 +429,30 @@ mod tests {
         append(&path, &line("1"));
         let mut log = Log::open(&path).unwrap().follow();
         assert_eq!(read(&mut log), ["1"]);
+
         let second = line("2");
         append(&path, &second[..20]);
         assert!(read(&mut log).is_empty());
         assert!(!log.is_over());
+
         append(&path, &second[20..]);
         assert_eq!(read(&mut log), ["2"]);
+
         // Two rotations between two reads, with a line in each file.
         append(&path, &line("3"));
         fs::rename(&path, old(&path, 1)).unwrap();
         assert_eq!(read(&mut log), ["3"]);
+
         append(&path, &line("4"));
         fs::rename(old(&path, 1), old(&path, 2)).unwrap();
         fs::rename(&path, old(&path, 1)).unwrap();
         append(&path, &line("5"));
+
         assert_eq!(read(&mut log), ["4", "5"]);
         // The file that was being read no longer exists.
         fs::remove_file(&path).unwrap();
         append(&path, &line("6"));
+
         assert_eq!(read(&mut log), ["6"]);
         assert!(read(&mut log).is_empty());
     }
@@ -444,13 +463,16 @@ mod tests {
         append(&path, &format!("{}{{\"half", line("1")));
         let mut log = Log::open(&path).unwrap().follow();
         assert_eq!(read(&mut log), ["1"]);
+
         let file = OpenOptions::new().write(true).open(&path).unwrap();
         file.set_len(line("1").len() as u64).unwrap();
         assert!(read(&mut log).is_empty());
+
         append(&path, &line("2"));
         assert_eq!(read(&mut log), ["2"]);
         file.set_len(0).unwrap();
         assert!(read(&mut log).is_empty());
+
         append(&path, &format!("{}x\n", line("3")));
         assert_eq!(read(&mut log), ["3", "audit.log:2 not JSON"]);
     }

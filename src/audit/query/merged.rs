@@ -25,9 +25,11 @@ impl Merged {
         if let [(log, _)] = self.logs.as_mut_slice() {
             return next(log, skip);
         }
+
         for (log, ahead) in self.logs.iter_mut().filter(|(_, ahead)| ahead.is_none()) {
             *ahead = next(log, skip)?;
         }
+
         let first = self.logs.iter_mut().filter(|(_, ahead)| ahead.is_some());
         let first = first.min_by_key(|(_, ahead)| ahead.as_ref().map(|recorded| recorded.entry.time.at));
         Ok(first.and_then(|(_, ahead)| ahead.take()))
@@ -84,15 +86,18 @@ mod tests {
                 let record = recorded(|record| record.time = format!("2026-11-29T16:00:{second:02}Z"));
                 text += &(String::from_utf8(record.line().to_vec()).unwrap() + "\n");
             }
+
             let path = directory.path().join(name);
             fs::write(&path, text).unwrap();
             Log::open(&path).unwrap()
         };
+
         let mut merged = Merged::new(vec![log("a", &[1, 4, 5]), log("b", &[2, 3, 6]), log("c", &[])]);
         let (mut times, mut skipped) = (Vec::new(), 0);
         while let Some(recorded) = merged.next_record(&mut |_| skipped += 1).unwrap() {
             times.push(recorded.entry.time.text[17..19].to_owned());
         }
+
         assert_eq!((times, skipped), (["01", "02", "03", "04", "05", "06"].map(String::from).to_vec(), 3));
         assert!(merged.is_over());
     }

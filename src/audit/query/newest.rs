@@ -29,6 +29,7 @@ impl Newest {
         self.bytes += recorded.line().len();
         self.kept.insert((recorded.entry.time.at, self.came), recorded);
         self.came += 1;
+
         while self.kept.len() > self.most || self.bytes > self.bytes_max {
             let Some((_, oldest)) = self.kept.pop_first() else { return };
             self.bytes -= oldest.line().len();

@@ -85,6 +85,7 @@ impl Pairs {
         if recorded.entry.decision == Decision::Allowed {
             return Some(recorded);
         }
+
         let key = self.key(&recorded);
         if recorded.entry.decision == Decision::Found {
             if !self.decided.take(key, (SKEW, APART)) {
@@ -94,6 +95,7 @@ impl Pairs {
             }
             return None;
         }
+
         if !self.found.take(key, (APART, SKEW)) {
             self.decided.add(key, None);
             self.decided.shrink_to(BYTES_MAX);

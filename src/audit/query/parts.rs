@@ -34,11 +34,13 @@ impl Parts {
             if !self.is_open() && !matches!(byte, b'{' | b'[' | b'"') {
                 continue;
             }
+
             self.follow(byte);
             if self.is_dropped {
                 self.is_dropped = self.is_open();
                 continue;
             }
+
             self.begun.push(byte);
             if !self.is_open() {
                 take(Part::Whole(mem::take(&mut self.begun)));
@@ -89,12 +91,14 @@ mod tests {
             whole(r#"{"c":4}"#),
             Part::Cut(br#"{"d"#.into()),
         ];
+
         for size in 1..document.len() {
             let mut parts = Parts::default();
             let mut found = Vec::new();
             for chunk in document.chunks(size) {
                 parts.add(chunk, 12, &mut |part| found.push(part));
             }
+
             found.push(parts.end());
             assert_eq!(found, expected, "{size}");
         }

@@ -79,6 +79,7 @@ fn open_once(path: &Path) -> io::Result<Vec<Opened>> {
             files.push(old);
         }
     }
+
     files.reverse();
     Ok(files)
 }
@@ -114,11 +115,13 @@ pub(super) fn passed_over(path: &Path) -> io::Result<Vec<PathBuf>> {
         let end = name.strip_prefix(log.as_ref()).and_then(|end| end.strip_prefix(['.', '-']));
         end.is_some_and(|end| end.starts_with(|c: char| c.is_ascii_digit())) && !belongs(&log, name)
     };
+
     let mut names = Vec::new();
     for entry in fs::read_dir(folder)? {
         let name = entry?.file_name();
         names.extend(is_another(&name.to_string_lossy()).then(|| path.with_file_name(&name)));
     }
+
     names.sort_unstable();
     Ok(names)
 }
@@ -182,11 +185,13 @@ mod tests {
         {
             fs::write(directory.path().join(name), name).unwrap();
         }
+
         assert_eq!(names(&directory.path().join("a.log")), ["a.log.10", "a.log.2", "a.log.1", "a.log"]);
         assert_eq!(names(&directory.path().join("a.log.2")), ["a.log.2"]);
         fs::remove_file(directory.path().join("a.log")).unwrap();
         assert_eq!(names(&directory.path().join("a.log")), ["a.log.10", "a.log.2", "a.log.1"]);
         assert!(names(&directory.path().join("c.log")).is_empty());
+
         fs::write(directory.path().join("a.log-20261129"), "").unwrap();
         fs::write(directory.path().join("a.log.html"), "").unwrap();
         let others = ["a.log-20261129", "a.log.01", "a.log.2.gz"].map(|name| directory.path().join(name));
@@ -196,6 +201,7 @@ mod tests {
     #[test]
     fn open_during_rotation_misses_no_file() {
         const KEPT: u64 = 20;
+
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("a.log");
         let rotate = |round: u64| {
@@ -206,11 +212,13 @@ mod tests {
                     path.with_added_extension((number + 1).to_string()),
                 );
             }
+
             if round > 0 {
                 fs::rename(&path, path.with_added_extension("1")).unwrap();
             }
             fs::write(&path, round.to_string()).unwrap();
         };
+
         (0..=KEPT).for_each(rotate);
         std::thread::scope(|scope| {
             let rotating =

@@ -70,6 +70,7 @@ impl Summary {
         for rule in rules_or_code(entry) {
             self.rules.add(&rule);
         }
+
         self.namespaces.add(&entry.object.namespace);
         self.users.add(&entry.user.name);
         self.objects.add(&entry.object());
@@ -168,6 +169,7 @@ mod tests {
         (overload.code, overload.dry_run) = (Some(504), true);
         let mut found = entry("2026-11-29T15:00:00Z", "shop", "bob", &["type"]);
         found.decision = Decision::Found;
+
         for entry in [
             entry("2026-11-29T16:10:00Z", "shop", "alice", &["ports", "type"]),
             entry("2026-11-29T16:05:00.5Z", "bank", "alice", &["type"]),
@@ -176,11 +178,13 @@ mod tests {
         ] {
             summary.add(&entry);
         }
+
         let table = |rows: &[(&str, u64)]| {
             let items: Vec<_> =
                 rows.iter().map(|(name, records)| json!({"name": name, "records": records})).collect();
             json!({"items": items, "others": 0})
         };
+
         assert_eq!(
             serde_json::to_value(summary.told(7)).unwrap(),
             json!({

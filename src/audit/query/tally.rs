@@ -36,6 +36,7 @@ impl Tally {
             *count += 1;
             return;
         }
+
         if self.counts.len() >= 2 * KEPT {
             self.fold();
         }
@@ -92,6 +93,7 @@ mod tests {
                 tally.add("frequent");
             }
         }
+
         let rows = tally.rows();
         assert!(rows.len() <= 2 * KEPT);
         assert_eq!(rows[0], row("frequent", 10_000));

@@ -65,6 +65,7 @@ impl Timeline {
         else {
             return (self.seconds(), Vec::new());
         };
+
         let fits = |unit: &i64| {
             let spans = (start(*last, *unit) - start(*first, *unit)) / *unit + 1;
             *unit >= self.seconds() && usize::try_from(spans).is_ok_and(|spans| spans <= most)
@@ -72,6 +73,7 @@ impl Timeline {
         let unit = units().find(fits).unwrap_or(LONGEST);
         let spans = coarser(&self.spans, unit);
         let mut at = start(*first, unit);
+
         let mut all = Vec::new();
         while at <= *last {
             all.extend(span(at, spans.get(&at).copied().unwrap_or_default()));
@@ -137,6 +139,7 @@ mod tests {
         let hours = [("2026-11-29T16:00:00Z", 2), ("2026-11-29T17:00:00Z", 0), ("2026-11-29T18:00:00Z", 1)]
             .map(|(start, count)| (start.to_owned(), count));
         assert_eq!((timeline.at_most(3).0, shown(&timeline.at_most(3).1)), (3600, hours.to_vec()));
+
         let coarser = [("2026-11-29T15:00:00Z", 2), ("2026-11-29T18:00:00Z", 1)]
             .map(|(start, count)| (start.to_owned(), count));
         assert_eq!((timeline.at_most(2).0, shown(&timeline.at_most(2).1)), (3 * 3600, coarser.to_vec()));
@@ -150,6 +153,7 @@ mod tests {
         let timeline = timeline(times.chain([Timestamp::MIN, Timestamp::MAX]));
         assert!(timeline.spans().len() <= SPANS_MAX);
         assert_eq!(timeline.seconds(), 6 * 3600);
+
         let total: u64 = timeline.spans().iter().map(|span| span.count).sum();
         assert_eq!(total, 50_002);
         for most in [2, 3, 24, 72] {
@@ -158,6 +162,7 @@ mod tests {
             assert!(spans.len() * 2 >= most, "{most}: {} of {seconds}", spans.len());
             assert_eq!(spans.iter().map(|span| span.count).sum::<u64>(), 50_002);
         }
+
         assert_eq!(timeline.at_most(1).1.len(), 2, "before and after 1970");
     }
 

@@ -87,14 +87,17 @@ mod tests {
                 record.uid = format!("{uid:03}");
             })
         };
+
         let mut window = Window::new(room * size(&record_at(0, 0)));
         let mut came = Vec::new();
         let label =
             |recorded: Recorded| format!("{}/{}", &recorded.entry.time.text[14..16], recorded.entry.uid);
+
         for (uid, minute) in minutes.iter().enumerate() {
             window.add(record_at(*minute, uid));
             came.extend(std::iter::from_fn(|| window.overflow()).map(label));
         }
+
         assert!(window.held.len() <= room);
         came.extend(std::iter::from_fn(|| window.oldest()).map(label));
         (came, window.late())

@@ -74,6 +74,7 @@ impl Wrapping {
         {
             record.insert("time".to_owned(), format!("{time:.3}").into());
         }
+
         record.values_mut().for_each(restore_integers);
         Value::Object(record).to_string()
     }
@@ -88,6 +89,7 @@ pub(super) fn key_of_line(object: &Map<String, Value>) -> Option<&'static str> {
 pub(super) fn resembles_record(text: &[u8]) -> bool {
     /// `decision` in Base64, at each of its three offsets.
     const ENCODED: [&str; 3] = ["ZGVjaXNpb2", "RlY2lzaW9u", "kZWNpc2lvb"];
+
     let has = |word: &str| memmem::find(text, word.as_bytes()).is_some();
     let has_any = |words: &[&str]| words.iter().any(|word| has(word));
     let has_keys = has("decision") && has("stage");
@@ -106,6 +108,7 @@ pub(super) fn decode(text: &[u8]) -> Option<Vec<u8>> {
     if text.starts_with(b"eyJ") {
         return BASE64_STANDARD.decode(text.trim_ascii_end()).ok();
     }
+
     let field = text.get(memmem::find(text, br#"{"""#)?..)?;
     // In JSON, this is an empty key.
     if field.get(3) == Some(&b':') {
@@ -121,11 +124,13 @@ fn parse_time(value: &Value) -> Option<Timestamp> {
         Value::Number(number) => number.to_string(),
         _ => return None,
     };
+
     // From 2001 to 2286, the seconds have ten digits.
     let (whole, fraction) = text.split_once('.').unwrap_or((&text, ""));
     if !matches!(whole.len(), 10 | 13 | 16 | 19) || !whole.bytes().all(|byte| byte.is_ascii_digit()) {
         return text.parse().ok();
     }
+
     let nanoseconds = format!("{:0<19.19}", [whole, fraction].concat());
     Timestamp::from_nanosecond(nanoseconds.parse().ok()?).ok()
 }

@@ -27,14 +27,17 @@ pub(super) fn chart(html: &mut Html, times: &Timeline) {
     if spans.len() < 2 {
         return;
     }
+
     let top = round_up(spans.iter().map(|span| span.count).max().unwrap_or(1));
     html.markup("<figure><svg height=\"").number(TOP + HEIGHT + BELOW);
     html.markup("\" role=\"img\" aria-labelledby=\"chart-title\"><title id=\"chart-title\">Records in each ");
     html.text(&span_name(seconds)).markup("</title>");
     scale(html, top);
+
     for (index, span) in spans.iter().enumerate() {
         column(html, &spans, index, *span, top);
     }
+
     time_axis(html, &spans, seconds);
     html.markup("</svg><figcaption>Records in each ")
         .text(&span_name(seconds))
@@ -55,6 +58,7 @@ fn scale(html: &mut Html, top: u64) {
 fn column(html: &mut Html, spans: &[Span], index: usize, span: Span, top: u64) {
     let width = (80.0 / as_float(spans.len() as u64)).min(COLUMN_WIDTH_MAX);
     let height = HEIGHT * as_float(span.count) / as_float(top);
+
     // Keep a single record among thousands visible.
     let height = if span.count > 0 { height.max(1.5) } else { 0.0 };
     html.markup("<rect class=\"column\" x=\"").number(hundredths(middle(spans, index) - width / 2.0));
@@ -72,6 +76,7 @@ fn time_axis(html: &mut Html, spans: &[Span], seconds: i64) {
     if are_days && seconds < DAY {
         labels.retain(is_midnight);
     }
+
     // From the right, so that the newest label is never left out.
     for (number, (index, text)) in labels.iter().rev().step_by(labels.len().div_ceil(TIMES_MAX)).enumerate() {
         let x = hundredths(middle(spans, *index));
@@ -80,6 +85,7 @@ fn time_axis(html: &mut Html, spans: &[Span], seconds: i64) {
         html.markup("<rect class=\"tick\" width=\"1\" height=\"5\" x=\"").number(x);
         html.markup("%\" y=\"").number(TOP + HEIGHT).markup("\"/>");
         label(html, x, TOP + HEIGHT + 20.0, day);
+
         if !are_days {
             label(html, x, TOP + HEIGHT + 36.0, time.get(..5).unwrap_or(time));
         }

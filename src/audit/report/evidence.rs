@@ -30,6 +30,7 @@ pub(super) fn before(html: &mut Html, before: &[Before]) {
     if before.is_empty() {
         return;
     }
+
     html.markup("<h3>Stored before</h3>");
     html.list("before", before, |html, Before { path, value }| {
         html.markup("<code class=\"field\">").short_text(path.as_str()).markup("</code> ");
@@ -48,6 +49,7 @@ pub(super) fn manifest(html: &mut Html, entry: &Entry, manifest: &Value) {
     let shown = beginning(&text, MANIFEST_MAX);
     let wrong = if text.len() == bytes { wrong_lines(&text, shown, entry) } else { BTreeSet::new() };
     html.markup("<h3>Manifest</h3><pre>");
+
     for (number, line) in shown.lines().enumerate() {
         if wrong.contains(&number) {
             let text = line.trim_start();
@@ -57,6 +59,7 @@ pub(super) fn manifest(html: &mut Html, entry: &Entry, manifest: &Value) {
             html.text(line).markup("\n");
         }
     }
+
     html.markup("</pre>");
     let more = bytes - shown.len();
     if more > 0 {

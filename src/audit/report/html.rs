@@ -67,6 +67,7 @@ impl Html {
         if items.is_empty() {
             return;
         }
+
         let end = self.0.len() + LIST_MAX;
         self.markup("<ul class=\"").markup(class).markup("\">");
         for (written, item) in items.iter().enumerate() {
@@ -75,9 +76,11 @@ impl Html {
                 self.markup(" more, which <code>etcd-warden audit show</code> prints</li>");
                 break;
             }
+
             write(self.markup("<li>"), item);
             self.markup("</li>");
         }
+
         self.markup("</ul>");
     }
 
@@ -97,6 +100,7 @@ pub(super) fn thousands(number: u64) -> String {
         }
         text.push(digit);
     }
+
     text
 }
 

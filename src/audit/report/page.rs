@@ -43,18 +43,22 @@ pub fn page(report: &Report<'_>, out: &mut dyn Write) -> io::Result<()> {
     head(&mut html);
     opening(&mut html, report);
     insight(&mut html, report);
+
     if report.summary.records > 0 {
         let groups = group_repeats(report.newest);
         let options = Options { about_rule: report.about_rule, is_found_rejected: false };
         list_heading(&mut html, report, groups.newest_first().len());
         out.write_all(html.markup("<div class=\"records\">\n").take().as_bytes())?;
+
         for (_, group) in groups.newest_first() {
             out.write_all(Rendered::new(group.newest, &options).to_html(group.times).as_bytes())?;
         }
+
         html.markup("</div>\n");
         left_out(&mut html, report);
         statistics(&mut html, report);
     }
+
     html.markup("</main><script type=\"module\">").markup(SCRIPT).markup("</script></body></html>\n");
     out.write_all(html.take().as_bytes())
 }
@@ -91,6 +95,7 @@ fn insight(html: &mut Html, Report { summary, about_rule, .. }: &Report<'_>) {
     if row.count < 2 {
         return;
     }
+
     html.markup("<p class=\"insight\"><b>").count(row.count).markup(" of ").count(summary.records);
     html.markup(" requests break the same rule:</b> ");
     sentence(html, about);
@@ -114,12 +119,14 @@ fn opening(html: &mut Html, Report { made, version, selection, summary, skipped,
     } else {
         html.markup("<b>No record fits</b>");
     }
+
     if summary.dry_runs > 0 {
         html.markup(", ").count(summary.dry_runs).markup(" of them dry runs");
     }
     if summary.records > 0 {
         html.markup(". <a href=\"#statistics\">Statistics by rule, namespace, user and object</a>");
     }
+
     html.markup("</p><p class=\"note\">Selected: ").text(selection).markup(". Times are UTC. ");
     if *skipped > 0 {
         html.counted(
@@ -128,6 +135,7 @@ fn opening(html: &mut Html, Report { made, version, selection, summary, skipped,
             " lines of the log were no records and are not in here. ",
         );
     }
+
     html.markup("Made ").text(made).markup(" by etcd-warden ").text(version).markup(".</p></header>\n");
 }
 
@@ -136,6 +144,7 @@ fn statistics(html: &mut Html, Report { summary, about_rule, .. }: &Report<'_>) 
     chart(html, &summary.times);
     let nothing = |_: &str| None;
     html.markup("<div class=\"tables\">\n");
+
     for one in [
         Table { title: "By rule", tally: &summary.rules, filters: Some("rule"), about: about_rule },
         Table {
@@ -149,6 +158,7 @@ fn statistics(html: &mut Html, Report { summary, about_rule, .. }: &Report<'_>) 
     ] {
         table(html, &one);
     }
+
     html.markup("</div>\n");
 }
 
@@ -160,6 +170,7 @@ fn list_heading(html: &mut Html, Report { newest, summary, .. }: &Report<'_>, en
         html.markup(if shown == 1 { " is" } else { " are" });
         html.markup(" on this page; the rest is counted in the statistics.</p>\n");
     }
+
     if (entries as u64) < shown {
         html.markup("<p class=\"note\">Requests with the same manifest share one entry.</p>\n");
     }
@@ -192,6 +203,7 @@ mod tests {
             summary.add(&recorded.entry);
             newest.add(recorded);
         }
+
         let report = Report {
             made: "2026-11-29T16:00:00Z",
             version: "0",
@@ -202,6 +214,7 @@ mod tests {
             command: "etcd-warden audit list '<log>'",
             about_rule: &|_| None,
         };
+
         let mut out = Vec::new();
         page(&report, &mut out).unwrap();
         String::from_utf8(out).unwrap()
@@ -236,6 +249,7 @@ mod tests {
                 record.object.hash = hash.to_owned();
             }));
         }
+
         let groups = group_repeats(&newest);
         let shown: Vec<_> =
             groups.newest_first().map(|(_, it)| (it.newest.entry.uid.as_str(), it.times)).collect();
@@ -268,6 +282,7 @@ mod tests {
         ] {
             assert!(!page.contains(forbidden), "{forbidden} is in the page");
         }
+
         let inline =
             [" style=", " onclick", " onload"].iter().filter(|markup| page.contains(**markup)).count();
         assert_eq!(inline, 0);
@@ -281,6 +296,7 @@ mod tests {
             assert!(page.contains(&format!("<{element}{attributes}>{text}</{element}>")));
             assert!(!text.contains("</"), "{element}");
         }
+
         assert!(page.contains("default-src 'none'"));
         assert!(!page.contains("unsafe-"));
     }

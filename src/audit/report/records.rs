@@ -33,19 +33,23 @@ impl Rendered {
         html.markup("<details class=\"record\" data-namespace=\"").short_text(&entry.object.namespace);
         html.markup("\" data-rules=\"").text(&rule_ids(entry).join(" ")).markup("\"><summary>");
         html.markup("<b>").short_text(&entry.object()).markup("</b> ");
+
         let explained = recorded.explain_violations();
         brief(&mut html, entry, &explained);
         html.markup("<span class=\"request\">");
         request(&mut html, entry, options);
+
         let head = html.take();
         html.markup("</span></summary>");
         violations(&mut html, entry, explained, options.about_rule);
         warnings(&mut html, entry);
         html.markup("<div class=\"evidence\">");
+
         if let Some(value) = &evidence.manifest {
             manifest(html.markup("<div>"), entry, value);
             html.markup("</div>");
         }
+
         html.markup("<div>");
         before(&mut html, evidence.before.as_deref().unwrap_or_default());
         facts(&mut html, entry, &recorded.describe_levels());
@@ -69,6 +73,7 @@ fn request(html: &mut Html, entry: &Entry, options: &Options<'_>) {
     let time = entry.time.to_the_second();
     html.markup("<time datetime=\"").text(&time).markup("\">");
     html.text(&time.trim_end_matches('Z').replace('T', " ")).markup("</time> <span>");
+
     // Most entries are rejections, so only the others get a badge.
     if is_by_crd || entry.decision == Decision::Rejected {
         html.markup(Decision::Rejected.word());
@@ -80,10 +85,12 @@ fn request(html: &mut Html, entry: &Entry, options: &Options<'_>) {
             .markup(decision)
             .markup("</span>");
     }
+
     html.markup(" ").short_text(&entry.operation()).markup("</span> ");
     // The open entry has the whole name.
     let user = entry.user.name.strip_prefix("system:serviceaccount:").unwrap_or(&entry.user.name);
     html.markup("<span>by ").short_text(if user.is_empty() { UNKNOWN_USER } else { user });
+
     if entry.dry_run {
         html.markup(", dry run");
     }
@@ -98,6 +105,7 @@ fn facts(html: &mut Html, entry: &Entry, levels: &str) {
     let code = entry.code.map(|code| code.to_string()).unwrap_or_default();
     let dry_run = if entry.dry_run { "yes: nothing would have been stored" } else { "" };
     html.markup("<h3>Request</h3><dl>");
+
     for (name, value) in [
         ("Time", entry.time.text.as_str()),
         ("Review", &entry.uid),
@@ -113,6 +121,7 @@ fn facts(html: &mut Html, entry: &Entry, levels: &str) {
             html.markup("<dt>").markup(name).markup("</dt><dd>").short_text(value).markup("</dd>");
         }
     }
+
     html.markup("</dl>");
 }
 
@@ -143,11 +152,13 @@ mod tests {
             ] {
                 HOSTILE.clone_into(text);
             }
+
             record.object.uid = Some(HOSTILE.into());
             record.subresource = Some(HOSTILE.into());
             record.user.groups = vec![HOSTILE.into()];
             record.message = Some(HOSTILE.into());
             record.warnings = vec![HOSTILE.into()];
+
             let text = || HOSTILE.to_owned();
             record.violations = vec![Finding { rule: "<i>\"", field: text(), cause: "<i>", message: text() }];
             record.manifest =
@@ -155,6 +166,7 @@ mod tests {
             let path = jsonptr::PointerBuf::from_tokens([HOSTILE]);
             record.before = Some(vec![Before { path, value: Some(json!(HOSTILE)) }]);
         });
+
         for forbidden in ["<script", "<i>", "<b><b>", "\u{202e}", "\u{2028}", "alert(\"1\")"] {
             assert!(!html.contains(forbidden), "{forbidden:?} is in {html:.3000}");
         }
@@ -184,11 +196,13 @@ mod tests {
                 "spec.d: is odd [even-replicas]".into(),
             ];
         });
+
         let (closed, open) = html.split_once("<summary>").unwrap().1.split_once("</summary>").unwrap();
         for part in [closed, open] {
             assert_eq!((part.matches("ports").count(), part.matches("labels").count()), (1, 1), "{part}");
             assert!(part.contains("<b>Fix:</b> write 1<"), "{part}");
         }
+
         assert!(closed.contains("and 2 more"), "{html}");
         assert!(open.contains("<b>Fix:</b> write another<"), "{html}");
         assert!(open.contains("[even-replicas]"), "{open}");
@@ -210,12 +224,14 @@ mod tests {
             for text in [&mut record.uid, &mut record.object.namespace, &mut record.user.name] {
                 long.clone_into(text);
             }
+
             record.violations = vec![finding("ports", &long, &long); 50];
             record.warnings = vec!["w".into(); 50_000];
             let before = Before { path: jsonptr::PointerBuf::from_tokens([&long]), value: None };
             record.before = Some(vec![before; 50]);
             record.manifest = Manifest::from_serializable(&json!({"a": vec![&long; 60]}));
         });
+
         assert!(html.len() < 300_000, "{} bytes", html.len());
         assert_eq!(html.matches("more, which <code>etcd-warden audit show").count(), 3);
     }
@@ -229,6 +245,7 @@ mod tests {
                 Before { path: path("/spec/extra"), value: None },
             ]);
         });
+
         assert!(html.contains("/spec/replicas</code> <code>3</code>"), "{html}");
         assert!(html.contains("/spec/extra</code> nothing"), "{html}");
     }
@@ -254,6 +271,7 @@ mod tests {
         let short = written(|record| record.manifest = Manifest::from_serializable(&json!({"a": 1})));
         assert!(short.contains("<pre>a: 1\n</pre>"), "{short}");
         assert!(!short.contains("bytes more"), "{short}");
+
         let lines: Vec<u32> = (0..10_000).collect();
         let long = written(|record| record.manifest = Manifest::from_serializable(&json!({"a": lines})));
         assert!(long.contains(" bytes more: <code>etcd-warden audit show 705ab4f5"), "{}", long.len());

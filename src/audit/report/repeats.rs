@@ -50,6 +50,7 @@ impl<T> Groups<T> {
         let (request, number) = (self.hash_request(recorded), self.added);
         let mut rank = (recorded.entry.time.at, number);
         let mut group = Group { first: number, last: number, times: 1, newest: kept, request };
+
         let known = self.ranks.get(&request).and_then(|rank| self.by_rank.remove_entry(rank));
         if let Some((known_rank, known)) = known {
             (group.first, group.times) = (known.first, known.times + 1);
@@ -57,6 +58,7 @@ impl<T> Groups<T> {
                 (rank, group.newest) = (known_rank, known.newest);
             }
         }
+
         self.ranks.insert(request, rank);
         self.by_rank.insert(rank, group);
         if self.by_rank.len() > self.most
@@ -94,6 +96,7 @@ fn manifest_as_sent(recorded: &Recorded) -> Option<Value> {
     if let Some(metadata) = manifest.get_mut("metadata").and_then(Value::as_object_mut) {
         metadata.retain(|name, _| !FILLED_IN.contains(&name.as_str()));
     }
+
     if recorded.entry.subresource.as_deref() != Some("status")
         && let Some(fields) = manifest.as_object_mut()
     {
@@ -124,6 +127,7 @@ mod tests {
             });
             groups.add(&recorded, *minute);
         }
+
         assert_eq!(groups.ranks.len(), groups.by_rank.len());
         groups.newest_first().map(|(_, group)| (group.newest, group.times)).collect()
     }

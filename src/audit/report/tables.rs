@@ -24,6 +24,7 @@ pub(super) fn table(html: &mut Html, Table { title, tally, filters, about }: &Ta
     let rows = tally.rows();
     let Some(most) = rows.first().map(|row| row.count) else { return };
     html.markup("<section class=\"table\"><h3>").markup(title).markup("</h3><table><tbody>\n");
+
     // A single further name takes no more space than the row that would sum it up.
     let shown = if tally.folded() == 0 && rows.len() == ROWS_MAX + 1 { ROWS_MAX + 1 } else { ROWS_MAX };
     for row in rows.iter().take(shown) {
@@ -34,9 +35,11 @@ pub(super) fn table(html: &mut Html, Table { title, tally, filters, about }: &Ta
             sentence(html, about);
             html.markup("</small>");
         }
+
         html.markup("</th>");
         amount(html, row.count, most);
     }
+
     let more = rows.get(shown..).unwrap_or_default();
     let others = more.iter().map(|row| row.count).sum::<u64>() + tally.folded();
     if others > 0 {
@@ -45,6 +48,7 @@ pub(super) fn table(html: &mut Html, Table { title, tally, filters, about }: &Ta
         html.markup(at_least).counted(more.len() as u64, " other", " others").markup("</th>");
         amount(html, others, most.max(others));
     }
+
     html.markup("</tbody></table></section>\n");
 }
 
@@ -96,6 +100,7 @@ mod tests {
         for name in ["ports", "ports", "<b>", ""] {
             tally.add(name);
         }
+
         let table = table_of(&tally);
         assert!(
             table.contains("data-value=\"ports\">ports</span><small><code>ports</code> differ.</small>"),

@@ -31,11 +31,13 @@ pub(super) fn rule_ids(entry: &Entry) -> Vec<String> {
 pub(super) fn brief(html: &mut Html, entry: &Entry, explained: &[Explained<'_>]) {
     html.markup("<span class=\"rules\">");
     let mut ids = rule_ids(entry);
+
     // The rule of the violation next to them comes first.
     ids.sort_by_key(|id| explained.first().is_none_or(|first| first.found.rule != *id));
     for id in ids {
         html.markup("<code class=\"rule\">").text(&id).markup("</code> ");
     }
+
     html.markup("</span><span class=\"brief\">");
     if let Some(first) = explained.first() {
         let what = shortened(&with_short_value(&first.sentence.what), PROBLEM_MAX);
@@ -47,6 +49,7 @@ pub(super) fn brief(html: &mut Html, entry: &Entry, explained: &[Explained<'_>])
     } else if let Some(message) = &entry.message {
         html.markup("<span class=\"problem\">").text(&shortened(message, PROBLEM_MAX)).markup("</span>");
     }
+
     html.markup("</span> ");
 }
 
@@ -66,10 +69,12 @@ pub(super) fn violations(
             sentence(html, about_rule(&found.rule).unwrap_or_default());
             html.markup("</span></p>");
         }
+
         html.markup("<p>");
         violation(html, &found.field, parts);
         html.markup("</p>");
     });
+
     if entry.violations_left_out > 0 {
         html.markup("<p class=\"note\">and ").count(entry.violations_left_out as u64);
         html.markup(" more, which the record leaves out</p>");
@@ -85,6 +90,7 @@ pub(super) fn warnings(html: &mut Html, entry: &Entry) {
         let text = prefixes.find_map(|prefix| warning.strip_prefix(prefix)).unwrap_or(warning);
         marks.iter().any(|(field, rule)| text.starts_with(field) && text.ends_with(rule))
     };
+
     let warnings: Vec<_> = entry.warnings.iter().filter(|warning| !is_repeat(warning)).collect();
     html.list("warnings", &warnings, |html, warning| {
         html.short_text(warning);

@@ -32,6 +32,7 @@ pub(crate) fn compare(earlier: &State, later: &Keys, revision: i64) -> Result<bo
     if revision < earlier.revision {
         return Err(format!("the backup has revision {}, and the cluster only {revision}", earlier.revision));
     }
+
     let (mut proofs, mut differing) = (0, Vec::new());
     for (key, now) in later.iter().filter(|(_, now)| now.create_revision <= earlier.revision) {
         let is_untouched = now.mod_revision <= earlier.revision;
@@ -41,12 +42,14 @@ pub(crate) fn compare(earlier: &State, later: &Keys, revision: i64) -> Result<bo
         } else {
             now.create_revision..=earlier.revision
         };
+
         if agrees(earlier, key, now) {
             proofs += usize::from(is_untouched);
         } else if !earlier.loss.touches(written) {
             differing.push(key);
         }
     }
+
     // Wrong bytes hit a few keys, while another cluster differs in most.
     let tolerated = if earlier.loss.affects_any_value() { 1 + proofs / 10 } else { 0 };
     match differing.first() {
@@ -88,6 +91,7 @@ impl Running {
         if backed_up == running {
             return Ok(());
         }
+
         Err(Discontinuity::Other(format!(
             "that moment is of cluster {backed_up}, and {url} belongs to {running}"
         )))
@@ -111,9 +115,11 @@ impl Running {
                 Err(error) => return Err(error),
             }
         }
+
         if is_proven {
             return Ok(());
         }
+
         let at_moment = from.keys.iter().map(|(key, version)| {
             (key, version, if from.may_be_outdated(version) { version.mod_revision } else { from.revision })
         });
@@ -125,6 +131,7 @@ impl Running {
                 found => _ = found?,
             }
         }
+
         Err(Discontinuity::Unproven)
     }
 
@@ -151,8 +158,10 @@ impl Running {
                 );
                 return Err(Discontinuity::Other(why));
             }
+
             is_proven |= check(&versions(&page.pairs))?;
         }
+
         let others = || moment.keys.keys().filter(|key| !key.starts_with(prefix));
         for key in others().step_by(others().count().div_ceil(SAMPLE).max(1)) {
             match self.endpoint.get(key).await {

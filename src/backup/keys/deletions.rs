@@ -33,11 +33,13 @@ impl Deletions {
             }
             Ok(())
         })?;
+
         let (mut keys, mut deleted) = (Keys::new(), Vec::new());
         for (key, (deletion, last)) in found {
             deleted.extend(deletion.filter(|it| *it > has.compacted).map(|revision| (key.clone(), revision)));
             keys.extend(last.map(|last| (key, last)));
         }
+
         Layout::apply(&mut [&mut keys], filter.is_about_objects());
         let filter = filter.clone().resolve(&[&keys]);
         let mut counts: BTreeMap<i64, usize> = BTreeMap::new();
@@ -46,6 +48,7 @@ impl Deletions {
                 *counts.entry(revision).or_default() += 1;
             }
         }
+
         Ok(Self::from_counts(&counts))
     }
 

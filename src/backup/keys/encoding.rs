@@ -29,6 +29,7 @@ pub(super) fn take_field<'a>(rest: &mut &'a [u8]) -> Option<(u32, &'a [u8])> {
     if rest.is_empty() {
         return None;
     }
+
     let (number, kind) = decode_key(rest).ok()?;
     let length = match kind {
         WireType::Varint => rest.iter().position(|byte| *byte < 0x80)? + 1,
@@ -130,6 +131,7 @@ impl<'a> Node<'a> {
                 Replacement::Encoded(bytes) => members.insert((*name).to_owned(), bytes.to_vec()),
             };
         }
+
         let member = |(name, value): (String, Vec<u8>)| {
             [serde_json::Value::from(name).to_string().into(), value].join(&b':')
         };
@@ -146,6 +148,7 @@ impl<'a> Node<'a> {
                 message.extend_from_slice(before.get(..before.len() - rest.len()).unwrap_or_default());
             }
         }
+
         for ((number, _), replacement) in replacements {
             let (kind, varint, bytes) = match *replacement {
                 Replacement::Nothing => continue,
@@ -156,6 +159,7 @@ impl<'a> Node<'a> {
             encode_varint(varint, &mut message);
             message.extend_from_slice(bytes);
         }
+
         message
     }
 }

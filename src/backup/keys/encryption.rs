@@ -16,12 +16,14 @@ impl Encryption {
     pub(super) fn read(value: &[u8]) -> Option<Self> {
         /// No name is longer in practice.
         const HEADER_BYTES_MAX: usize = 512;
+
         let sealed = value.strip_prefix(b"k8s:enc:")?;
         let text =
             sealed.get(..HEADER_BYTES_MAX).unwrap_or(sealed).utf8_chunks().next().map_or("", |it| it.valid());
         let header = text.rsplit_once(':').map_or(text, |(header, _)| header);
         let mut ends = header.match_indices(':').map(|(at, _)| at).chain([header.len()]).skip(2);
         let first = ends.next().unwrap_or(header.len());
+
         // k3s ends a name with an RFC 3339 time, which has two colons, or three with an offset.
         let start = first.saturating_sub("2026-03-01T10".len());
         let is_time = |end: &usize| header.get(start..*end).is_some_and(|it| it.parse::<Timestamp>().is_ok());

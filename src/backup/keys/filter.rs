@@ -62,6 +62,7 @@ impl Filter {
         fn first(key: &[u8]) -> Option<&[u8]> {
             key.split(|byte| *byte == b'/').nth(1)
         }
+
         let is_inside = |plane: &ControlPlane| self.prefix.starts_with(plane.prefix.as_bytes());
         let is_near = |(key, version): (&Vec<u8>, &Version)| {
             version.object.as_ref().filter(|it| !it.may_be_copy(key)).is_some_and(|it| {
@@ -91,9 +92,11 @@ impl Filter {
             .map(|word| word.to_ascii_lowercase())
             .filter(|word| !is_built_in(word))
             .collect();
+
         if words.is_empty() {
             return self;
         }
+
         for object in states.iter().flat_map(|keys| keys.values()).filter_map(|it| it.object.as_deref()) {
             let Details::Definition { names, .. } = &object.details else { continue };
             let is_meant =
@@ -102,6 +105,7 @@ impl Filter {
                 self.kinds.push(object.name.clone());
             }
         }
+
         self
     }
 

@@ -35,21 +35,25 @@ fn read(content: &[u8]) -> Result<(Keys, bool), Box<dyn std::error::Error>> {
             "a salvage checks all that it visits"
         );
     }
+
     let file = SnapshotFile::open(&path, scratch.path())?;
     let reader = Reader {
         values: &Values::create(&path.with_extension("values"))?,
         reads: &|_| true,
         keeps: &|_, _| false,
     };
+
     Tally::read(&file, b"")?.0.groups(Grouping {
         by_kind: true,
         by_namespace: true,
         by_plane: true,
         depth: 1,
     });
+
     let mut keys = reader.state(&file, None)?.keys;
     let is_intact = loss.as_ref().is_some_and(|loss| loss.has_all_changes() && !loss.is_unlocated);
     assert!(is_intact || !file.doubts.is_empty(), "only a salvage notices {loss:?}");
+
     Layout::apply(&mut [&mut keys], true);
     let mut trail = Trail::begin(&State::default());
     trail.read_on(reader, &file, None)?;
@@ -65,6 +69,7 @@ fn read(content: &[u8]) -> Result<(Keys, bool), Box<dyn std::error::Error>> {
 fn damage(content: &mut Vec<u8>, random: &mut Rng) {
     let pages = content.len() / PAGE;
     let anywhere = random.usize(..content.len());
+
     // Headers and tables decide where the reader goes.
     let in_table = (anywhere / PAGE * PAGE + random.usize(..96)).min(content.len() - 1);
     match random.u8(..20) {
@@ -84,6 +89,7 @@ fn damaged_snapshot_is_an_error_and_no_panic() {
     flate2::read::GzDecoder::new(SNAPSHOT).read_to_end(&mut whole).unwrap();
     let (expected, _) = read(&whole).unwrap();
     assert_eq!(expected.values().filter_map(|version| version.uid()).count(), 10);
+
     let cases = crate::long::by_depth(60, 500, 50_000);
     let mut rejected = 0;
     for seed in 0..cases {
@@ -94,6 +100,7 @@ fn damaged_snapshot_is_an_error_and_no_panic() {
             // The checksum would hide all other checks.
             _ => whole[..whole.len() / PAGE * PAGE].to_vec(),
         };
+
         (0..random.u8(1..6)).for_each(|_| damage(&mut content, &mut random));
         match read(&content) {
             Ok((keys, is_verified)) => {
@@ -102,5 +109,6 @@ fn damaged_snapshot_is_an_error_and_no_panic() {
             Err(_) => rejected += 1,
         }
     }
+
     assert!((cases / 10..cases * 9 / 10).contains(&rejected), "{rejected} cases were rejected");
 }

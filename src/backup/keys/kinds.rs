@@ -14,6 +14,7 @@ impl Object {
             self.resource.rsplit('/').take(1).filter(|name| *name != "specs").chain(further.copied());
         let is_named = self.kind.eq_ignore_ascii_case(name)
             || names.any(|known| known == name || is_plural(known, name));
+
         match self.custom() {
             Some((own, _)) => {
                 own == word

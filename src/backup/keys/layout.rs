@@ -42,6 +42,7 @@ impl Layout {
         let mut layout = Self::default();
         let mut groups: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
         let mut delegated: BTreeSet<(&str, &str)> = BTreeSet::new();
+
         // One key of each directory.
         let mut opaque: BTreeMap<&str, &str> = BTreeMap::new();
         for (key, object) in objects {
@@ -64,6 +65,7 @@ impl Layout {
                 _ => {}
             }
         }
+
         layout.aggregated = groups.keys().map(|prefix| ((*prefix).to_owned(), None)).collect();
         layout.learn_from_keys(opaque.into_values());
         layout.find_clusters(&groups, &delegated);
@@ -104,6 +106,7 @@ impl Layout {
             };
             self.aggregated.insert((*prefix).to_owned(), cluster.map(str::to_owned));
         }
+
         // OpenShift's prefixes are fixed, and it can encrypt all that the second one has.
         for cluster in &self.kubernetes {
             let second =
@@ -151,6 +154,7 @@ impl Layout {
         } else if object.plane.is_none() {
             self.place_irregular(key, object);
         }
+
         object.plane = object.plane.take().and_then(|plane| match self.aggregated.get(&plane.prefix) {
             _ if plane.workspace.is_some() => self.kcp.contains(&plane.prefix).then_some(plane),
             Some(cluster) => Some(ControlPlane::new(cluster.as_ref()?, None)),
@@ -162,6 +166,7 @@ impl Layout {
         let Some(Reading { prefix, workspace, resource, built_in, namespace }) = self.read(key) else {
             return;
         };
+
         let plural = resource.rsplit('/').next().unwrap_or_default();
         built_in.map_or(plural, |it| it.kind).clone_into(&mut object.kind);
         built_in.map_or("", |it| it.group).clone_into(&mut object.group);
@@ -178,6 +183,7 @@ impl Layout {
         else {
             return;
         };
+
         if reading.namespace == object.namespace {
             let plural = reading.resource.rsplit('/').next().unwrap_or_default();
             object.resource = name_resource(&object.group, plural, true);

@@ -45,6 +45,7 @@ impl Running {
             for pair in &page.pairs {
                 keys.insert(pair.key.clone(), reader.version(pair.into())?);
             }
+
             match page.pairs.last().filter(|_| page.more) {
                 Some(last) => next = [&last.key[..], &[0]].concat(),
                 None => return Ok(State { keys, revision: page.header.revision, ..State::default() }),
@@ -74,14 +75,17 @@ impl Running {
                 if canceled {
                     return Err(KeysError::NoWatch(tail(&cancel_reason)));
                 }
+
                 for Event { is_deletion, pair, previous } in changes {
                     if pair.mod_revision > until {
                         return Ok(());
                     }
+
                     trail.forget_if_outdated(&pair.key, pair.mod_revision);
                     if let Some(previous) = previous.filter(|it| !trail.end.keys.contains_key(&it.key)) {
                         trail.put(pair.key.clone(), reader.version((&previous).into())?);
                     }
+
                     trail.end.revision = pair.mod_revision;
                     if is_deletion {
                         trail.delete(pair.key);
@@ -91,6 +95,7 @@ impl Running {
                 }
             }
         }
+
         Ok(())
     }
 }

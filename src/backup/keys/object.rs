@@ -58,13 +58,16 @@ impl Object {
     pub(crate) fn read(key: &[u8], value: &[u8]) -> Option<Self> {
         /// The tag with which CBOR describes itself.
         const CBOR: &[u8] = &[0xd9, 0xd9, 0xf7];
+
         let key = str::from_utf8(key).ok()?;
         let opaque = |encryption| {
             Some(Self { name: key.rsplit('/').next()?.to_owned(), encryption, ..Self::default() })
         };
+
         if let Some(encryption) = Encryption::read(value) {
             return opaque(Some(encryption));
         }
+
         let types = match value.strip_prefix(PROTOBUF) {
             Some(envelope) => Node::protobuf(envelope).get((1, "typeMeta")),
             None if value.starts_with(b"{") => Node::json(value),
@@ -72,12 +75,14 @@ impl Object {
         };
         let whole = unwrap(value);
         let metadata = whole.get(METADATA);
+
         let (kind, name, uid) =
             (types.text((2, "kind")), metadata.text((1, "name")), metadata.text((5, "uid")));
         if kind.is_empty() || uid.is_empty() {
             // The API server's own records, such as its allocated addresses, have no metadata.
             return if whole.is_json { None } else { opaque(None) };
         }
+
         let api = types.text((1, "apiVersion"));
         let (group, version) = api.split_once('/').unwrap_or(("", &api));
         let namespace = metadata.text((3, "namespace"));
@@ -85,6 +90,7 @@ impl Object {
             directory(key, &namespace, &name).and_then(|it| locate(it, group, &kind)).unzip();
         let resource = resource.or_else(|| Some(BuiltIn::of_kind(group, &kind)?.resource.to_owned()));
         let resource = resource.unwrap_or_default();
+
         Some(Self {
             plane,
             kind,
@@ -148,6 +154,7 @@ fn read_owners(resource: &str, whole: Node<'_>, metadata: Node<'_>) -> Vec<Owner
         uid: owner.text((4, "uid")),
         is_controller: owner.number((6, "controller")) == 1,
     });
+
     let mut owners: Vec<Owner> = references.collect();
     if resource == "secrets" && whole.text((3, "type")) == "kubernetes.io/service-account-token" {
         let [name, uid] = ["kubernetes.io/service-account.name", "kubernetes.io/service-account.uid"]
@@ -156,5 +163,6 @@ fn read_owners(resource: &str, whole: Node<'_>, metadata: Node<'_>) -> Vec<Owner
             owners.push(Owner { kind: "ServiceAccount".to_owned(), name, uid, is_controller: false });
         }
     }
+
     owners
 }

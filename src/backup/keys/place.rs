@@ -100,9 +100,11 @@ pub(super) fn locate(directory: &str, group: &str, kind: &str) -> Option<(Contro
         (None, Some(prefix)) => Some((prefix, name_resource(group, last, true))),
         (None, None) => is_resource_of(last, kind).then(|| (parent, name_resource(group, last, false))),
     };
+
     if let Some((prefix, resource)) = plain {
         return Some((ControlPlane::new(prefix, None), resource));
     }
+
     let custom = parent.rsplit_once('/').filter(|(_, segment)| is_identity(segment));
     let (rest, plural) = custom.map_or(parent, |(rest, _)| rest).rsplit_once('/')?;
     let resource = match built_in {
@@ -150,6 +152,7 @@ impl<'k> Reading<'k> {
             (false, [resource, rest @ ..]) => (None, (*resource).to_owned(), rest),
             _ => return None,
         };
+
         let namespace = match rest {
             [_] => "",
             [namespace, _] => namespace,
@@ -157,6 +160,7 @@ impl<'k> Reading<'k> {
         };
         let built_in = BuiltIn::of_resource(&resource);
         let has_its_scope = built_in.is_none_or(|it| it.is_namespaced != namespace.is_empty());
+
         // In kcp, a built-in resource follows its own group.
         let has_its_group = !is_kcp || built_in.is_none_or(|it| segments.first() == Some(&in_kcp(it.group)));
         (has_its_scope && has_its_group).then_some(Self { prefix, workspace, resource, built_in, namespace })

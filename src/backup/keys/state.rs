@@ -216,6 +216,7 @@ impl Reader<'_> {
                 if revision.is_some_and(|wanted| change.revision > wanted) {
                     return Ok(());
                 }
+
                 match found.get_mut(pair.key) {
                     None => {
                         let version = (!change.is_deletion).then(|| self.version(pair)).transpose()?;
@@ -228,12 +229,15 @@ impl Reader<'_> {
                     }
                     Some(_) => {}
                 }
+
                 Ok(())
             })?;
+
         let wanted = revision.unwrap_or(has.last);
         if !(has.compacted.max(1)..=has.last).contains(&wanted) {
             return Err(KeysError::Revision { wanted, has });
         }
+
         let keys = found.into_iter().filter_map(|(key, version)| Some((key, version?))).collect();
         Ok(State { keys, revision: wanted, loss: database.loss() })
     }
@@ -247,6 +251,7 @@ impl Reader<'_> {
     ) -> Result<(T, Revisions), KeysError> {
         /// Only a compaction that etcd is still doing writes meanwhile.
         const ATTEMPTS: usize = 100;
+
         let start = self.values.length.load(Relaxed);
         for _ in 0..ATTEMPTS {
             self.values.length.store(start, Relaxed);
@@ -259,11 +264,13 @@ impl Reader<'_> {
                 }
                 Ok(())
             });
+
             if let Some(revisions) = visited? {
                 return added.map(|()| (found, revisions));
             }
             std::thread::sleep(std::time::Duration::from_secs(1));
         }
+
         Err(KeysError::Busy)
     }
 }

@@ -56,11 +56,13 @@ impl Trail {
                 Ok(())
             })
         };
+
         let (mut changes, mut has) = read(self.end.revision)?;
         if has.compacted > self.end.revision {
             self.skip_to(has.compacted);
             (changes, has) = read(0)?;
         }
+
         for (key, revision, version) in changes.into_iter().rev() {
             match version {
                 Some(version) => self.put(key, version),
@@ -72,6 +74,7 @@ impl Trail {
                 }
             }
         }
+
         self.end.revision = until.unwrap_or(has.last);
         Ok(())
     }
@@ -100,6 +103,7 @@ impl Trail {
                 Some(Box::new((before, version.mod_revision)))
             };
         }
+
         self.end.keys.insert(key, version);
     }
 
@@ -117,6 +121,7 @@ impl Trail {
             last.as_ref().zip(self.originals.get(&key)).is_some_and(|(last, (uid, created))| {
                 last.create_revision != *created && (uid.is_none() || uid.as_deref() != last.uid())
             });
+
         match last.filter(|last| !last.restorable().is_ending()) {
             _ if is_successor => _ = self.replaced.insert(key),
             Some(last) => _ = self.deleted.insert(key, last),

@@ -56,23 +56,27 @@ impl Undo<'_> {
         let mut pending: HashSet<&[u8]> = plan.writes().map(|step| step.change.key).collect();
         let count = pending.len() as u64;
         let mut written: HashMap<&[u8], Written> = HashMap::new();
+
         // For each adopter, when its controller knows all that it is to adopt.
         let mut adoptable: HashMap<Vec<u8>, Instant> = HashMap::new();
         for step in plan.steps.iter_mut().filter(|step| step.verdict == Verdict::Write) {
             progress(count - pending.len() as u64, count);
             let key = step.change.key;
+
             // Owners may form a cycle. Whatever the order, a PV is never written before its PVC.
             let needs = || {
                 step.needs
                     .iter()
                     .filter(|need| matches!(need.role, Role::Claim(_)) || !pending.contains(&*need.key))
             };
+
             let owners = needs().filter(|need| matches!(need.role, Role::Owner(_)));
             if let Some(time) =
                 owners.filter_map(|need| written.get(&*need.key)?.known_at).chain(adoptable.remove(key)).max()
             {
                 sleep_until(time).await;
             }
+
             let conditions: Option<Vec<_>> = needs().map(|need| self.guard(need, &written)).collect();
             let result = match conditions {
                 Some(conditions) => self.write_step(step, &conditions.concat()).await,
@@ -80,6 +84,7 @@ impl Undo<'_> {
             };
             pending.remove(key);
             adoptable.extend(step.adopter().map(|adopter| (adopter.to_vec(), Instant::now() + NOTICED)));
+
             step.verdict = match result {
                 Ok(Some(revision)) => {
                     let needs_time =
@@ -94,6 +99,7 @@ impl Undo<'_> {
                 Err(error) => return Err(error),
             };
         }
+
         self.check_objects(plan, &written).await
     }
 
@@ -109,6 +115,7 @@ impl Undo<'_> {
         if !objects.is_empty() {
             sleep(NOTICED).await;
         }
+
         for (written, step) in objects {
             let now = self
                 .running
@@ -121,6 +128,7 @@ impl Undo<'_> {
                     step.overtaken("was written, and Kubernetes has deleted it again: select its owner or its ServiceAccount too");
             }
         }
+
         Ok(())
     }
 
@@ -132,10 +140,12 @@ impl Undo<'_> {
             Some(written) => return Some(vec![Condition::created_at(key, written.create_revision)]),
             None => {}
         }
+
         let live = self.live.get(key)?;
         // The deletion of these begins with a write. Owners have many others, to their status.
         let is_quiet = matches!(role, Role::Claim(_))
             || live.object.as_ref().is_some_and(|it| it.resource == NAMESPACES);
+
         Some(vec![if is_quiet {
             Condition::modified_at(key, live.mod_revision)
         } else {
@@ -151,6 +161,7 @@ impl Undo<'_> {
             Ok(endpoint.write_if([conditions, &[own]].concat(), self.request(step, present)?).await?)
         };
         let Some(planned) = self.live.get(key) else { return write(None).await };
+
         for _ in 0..ATTEMPTS {
             let is_as_planned = |pair: &KeyValue| Version::from_pair(pair.into()).is_still(planned);
             let Some(present) = endpoint.get(key).await?.filter(is_as_planned) else { break };
@@ -159,6 +170,7 @@ impl Undo<'_> {
                 return Ok(Some(revision));
             }
         }
+
         Ok(None)
     }
 

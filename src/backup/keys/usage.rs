@@ -81,6 +81,7 @@ impl Tally {
             if !change.is_deletion && (is_selected || shows_prefix(pair.key)) {
                 tally.sample(pair);
             }
+
             Ok(())
         });
         tally.place();
@@ -152,6 +153,7 @@ impl Tally {
             };
             *groups.entry(group).or_default() += *usage;
         }
+
         let mut groups: Vec<_> = groups.into_iter().collect();
         groups
             .sort_unstable_by_key(|(group, usage)| (Reverse(usage.live_bytes + usage.history_bytes), *group));

@@ -39,12 +39,14 @@ pub(crate) fn plan(catalog: &Catalog, moment: Moment, of_druid: bool) -> Result<
     let mut histories = catalog.select(cluster);
     histories
         .retain(|history| !history.is_imported() || cluster.is_some() || catalog.not_imported().is_empty());
+
     let Some(newest) = histories.last().filter(|_| !of_druid) else {
         return match cluster {
             Some(cluster) => Err(no_backup(catalog, format!(" of cluster {cluster}"))),
             None => plan_druid(catalog, target),
         };
     };
+
     let chosen = match target {
         Target::Latest if let (None, Some(other)) = (cluster, catalog.overshadowed_by(newest)) => {
             let until = other.end().unwrap_or_default();
@@ -53,6 +55,7 @@ pub(crate) fn plan(catalog: &Catalog, moment: Moment, of_druid: bool) -> Result<
         Target::Latest if cluster.is_none() => find_successor(&histories, newest),
         _ => choose_timeline(&histories, newest, target),
     };
+
     let own = chosen.and_then(|history| Ok(Plan::Wal { history, fulls: choose_fulls(history, target)? }));
     // A prefix has both kinds after a move from etcd-druid, or back to it.
     let foreign = newest_foreign(catalog).filter(|_| cluster.is_none());
@@ -120,6 +123,7 @@ fn choose_timeline<'c>(
             (those(&has), format!("revision {wanted}"))
         }
     };
+
     match (found.as_slice(), target) {
         ([history], _) => Ok(history),
         ([], Target::Time(time)) => {
@@ -163,6 +167,7 @@ pub(crate) fn choose_fulls(history: &History, target: Target) -> Result<Vec<Full
         let found: Vec<Full> = fulls.iter().rev().copied().filter(leads).collect();
         Some(found).filter(|found| !found.is_empty())
     };
+
     match target {
         Target::Latest => {
             let last = find_end(history)?;
@@ -202,6 +207,7 @@ fn find_end(history: &History) -> Result<u64, Refusal> {
     if history.indices().is_some_and(|(_, highest)| highest > last) {
         return Err(Refusal::Gap { missing: last + 1, until });
     }
+
     match history.unusable.iter().find(|full| full.taken > until && full.at_most < last) {
         Some(full) if history.is_behind(full) => {
             Err(Refusal::Behind { snapshot: full.snapshot_name(), until, before: last + 1 })
@@ -220,11 +226,13 @@ fn plan_druid(catalog: &Catalog, target: Target) -> Result<Plan<'_>, Refusal> {
         Target::Revision(revision) => format!(" from before revision {revision}"),
         Target::Before(_) => return Err(Refusal::NoRequests),
     };
+
     let chain = druid::chain(&names, target).ok_or_else(|| no_backup(catalog, which))?;
     if chain.changes.iter().chain([&chain.full]).any(|snapshot| snapshot.name.contains(".lzw")) {
         let which = " that can be read: it is compressed with lzw. Restore it with etcdbrctl".to_owned();
         return Err(no_backup(catalog, which));
     }
+
     let which = match druid::find_shortfall(&names, &chain, target) {
         None => return Ok(Plan::Druid(chain)),
         Some(Shortfall::Gap { after }) => format!(

@@ -68,6 +68,7 @@ fn older_snapshot_is_the_fallback_if_the_wal_connects_it() {
     assert_eq!(planned(&names, Target::Latest, None), Ok((Some(FIRST), vec![40, 10])));
     assert_eq!(planned(&names, Target::Time(at(150)), None), Ok((Some(FIRST), vec![10])));
     assert_eq!(planned(&names, Target::Time(at(10)), None), Ok((Some(FIRST), vec![2])));
+
     refuses(&names, Target::Time(at(50)), "What can be: 1970-01-01T00:00:10Z to 1970-01-01T00:00:10Z, ");
     refuses(&names, Target::Before(7), "What can be: --before 3, 11 to 51");
     refuses(&names, Target::Revision(1), "starts with revision 2");
@@ -107,6 +108,7 @@ fn number_in_several_timelines_must_be_chosen() {
         recovered(4, 500),
         part(RECOVERED, 5, 30, 600),
     ];
+
     let chosen = |target, cluster| planned(&names, target, cluster).map(|(id, _)| id.unwrap());
     assert_eq!(chosen(Target::Latest, None), Ok(RECOVERED));
     assert_eq!(chosen(Target::Latest, Some(FIRST.cluster)), Ok(REWOUND));
@@ -114,9 +116,11 @@ fn number_in_several_timelines_must_be_chosen() {
     assert_eq!(chosen(Target::Before(70), None), Ok(FIRST));
     assert_eq!(chosen(Target::Before(20), Some(FIRST.selector())), Ok(FIRST));
     assert_eq!(chosen(Target::Before(20), Some(RECOVERED.cluster)), Ok(RECOVERED));
+
     let refusal = chosen(Target::Before(20), Some(FIRST.cluster)).unwrap_err();
     assert!(refusal.contains(&FIRST.flags()), "{refusal}");
     assert!(refusal.contains(&REWOUND.flags()), "{refusal}");
+
     refuses(&names, Target::Before(20), &RECOVERED.flags());
     refuses(&names, Target::Revision(20), "several timelines");
 }
@@ -135,6 +139,7 @@ fn replaced_timeline_is_never_the_newest_state() {
     let replaced = vec![Label::Replaced(at(302)).name(FIRST.directory())];
     let mut names = vec![full(FIRST, 10, 100), part(FIRST, 11, 90, 301), replaced, full(REWOUND, 5, 300)];
     assert_eq!(planned(&names, Target::Latest, None), Ok((Some(REWOUND), vec![5])));
+
     // Only its snapshot is left.
     names[3] = full(REWOUND, 5, 400)[1..2].to_vec();
     refuses(&names, Target::Latest, "its successor is missing");
@@ -159,6 +164,7 @@ fn newer_backups_of_etcd_druid_win() {
     assert_eq!(planned(&names, Target::Latest, None), Ok((None, vec![60])));
     assert_eq!(planned(&names, Target::Time(at(310)), None), Ok((None, vec![60])));
     assert_eq!(planned(&names, Target::Time(at(150)), None), Ok((Some(FIRST), vec![10])));
+
     names.push(recovered(4, 500));
     assert_eq!(planned(&names, Target::Latest, None), Ok((Some(RECOVERED), vec![4])));
     refuses(&[vec!["v2/Full-00000000-00000060-300.lzw".to_owned()]], Target::Latest, "lzw");

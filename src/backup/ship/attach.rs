@@ -112,19 +112,23 @@ impl Session {
                         stop.run_until_cancelled(sleep(period.min(OTHER_UPLOADS))).await;
                         continue;
                     }
+
                     // Another snapshot would end in the same way, and load the member again and again.
                     if self.started_over.is_some_and(|at| at.elapsed() < BETWEEN_FULLS) {
                         return Err(FollowError::Gap { next: start.last.last + 1, found }.into());
                     }
+
                     tracing::warn!("the WAL in the store can't be continued, so a full snapshot is due");
                     if needs_timeline { next } else { current }
                 }
             };
+
             let place = Place { timeline, ..start.place };
             let full = link.take_full(place, stop).await?;
             if matches!(decided, Some(Step::StartOver { .. })) {
                 self.started_over = Some(Instant::now());
             }
+
             (self.timeline, self.store_failed) = (Some(timeline), false);
             return Ok(Some(Start { place, is_working: true, ..start.after(&full) }));
         }
@@ -140,16 +144,19 @@ impl Session {
             link.note_end(former).await?;
             self.timeline = None;
         }
+
         let catalog = Catalog::read(link.store()).await?;
         // After the listing, so that a member with a quorum has applied everything in it.
         let look = link.observer.fresh().await;
         if link.check_member(&look)? != header {
             return Err(FollowError::Replaced(look.applied()).into());
         }
+
         let timeline = catalog.current(cluster);
         let history = catalog.find(timeline.directory());
         link.report(&catalog, timeline.directory());
         link.check_rival(&catalog, cluster)?;
+
         let is_working = link.backup.state.borrow().is_working;
         let (place, last) =
             (Place { timeline, era: look.era }, Part { first: 1, last: 0, until: Timestamp::UNIX_EPOCH });
@@ -158,9 +165,11 @@ impl Session {
         else {
             return Ok((None, start, look));
         };
+
         if history.id != timeline {
             link.label(timeline, Label::TimelineOf(cluster)).await?;
         }
+
         let step = self.prove(link, history, (stored, &look), &mut start).await?;
         Ok((Some(step), start, look))
     }
@@ -179,6 +188,7 @@ impl Session {
             Some(full) => if_readable(read_description(link.store(), directory, full).await)?,
             None => None,
         };
+
         let is_whole = described.is_some() && choose_fulls(history, Target::Latest).is_ok();
         let taken = newest.filter(|_| is_whole).map(|full| full.taken);
         if link.backup.period.is_none() {
@@ -187,6 +197,7 @@ impl Session {
             let is_rewound = confirmed.is_some_and(|index| index < stored || is_behind);
             return Ok(if is_rewound { Step::NewTimeline } else { Step::ContinueSnapshot });
         }
+
         let mut parts = history.timeline.parts.clone();
         parts.sort_by_key(|part| (part.last, part.until));
         let continues = |index| self.gap_after != Some((start.place.timeline, index));
@@ -195,6 +206,7 @@ impl Session {
             Some(_) => link.read_tail(directory, &parts).await?,
             None => None,
         };
+
         let by_wal = match &tail {
             Some(tail) => (link.compare(&tail.entries, look.applied()).await?, tail.has_request),
             None => (Proof::Unknown, false),
@@ -204,6 +216,7 @@ impl Session {
             Some(entry) => (link.compare(&[entry], look.applied()).await?, is_last),
             None => (Proof::Unknown, is_last),
         };
+
         let step = decide(Facts { stored, by_wal, by_snapshot, confirmed });
         match (step, last.zip(tail), newest) {
             (Step::ContinueWal, Some((last, tail)), _) => {
@@ -218,6 +231,7 @@ impl Session {
             (Step::ContinueSnapshot, _, Some(full)) => *start = start.clone().after(full),
             _ => start.last.last = stored,
         }
+
         start.taken = taken;
         Ok(step)
     }
@@ -249,24 +263,28 @@ impl Link {
                 });
             }
         }
+
         Ok(Header { cluster: answer.cluster_id, member: answer.member_id, etcd, ..Header::default() })
     }
 
     fn check_rival(&self, catalog: &Catalog, cluster: ClusterId) -> Result<(), ShipError> {
         let own = catalog.select(Some(cluster));
         let is_other = |history: &&History| own.iter().all(|own| own.id != history.id);
+
         // A cluster that has lost its nodes notes no end in the store.
         let is_former = |history: &History| self.has_succeeded(history.id.cluster);
         let others =
             catalog.histories.iter().filter(is_other).filter(|history| {
                 history.replaced().is_none() && !history.is_imported() && !is_former(history)
             });
+
         let others: Vec<Timeline> = others.map(|history| history.timeline.clone()).collect();
         let empty = Timeline::empty(cluster);
         let Some(rival) = own.first().map_or(&empty, |own| &own.timeline).rival(&others, Timestamp::now())
         else {
             return Ok(());
         };
+
         let rival = catalog.find(rival.cluster).map_or(rival.cluster, |history| history.id.cluster);
         Err(ShipError::Shared { store: self.store().location().to_string(), cluster, rival })
     }

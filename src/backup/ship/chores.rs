@@ -120,6 +120,7 @@ impl Chores {
             tracing::info!("the credentials for the store have changed");
             return Turn::Reconnect;
         }
+
         let done = async {
             let turn =
                 if are_notes_due { self.read_notes(look.leads(), is_working).await? } else { Turn::Keep };
@@ -127,10 +128,12 @@ impl Chores {
             if !self.check_store(is_working, stored).await? {
                 return Ok(Turn::Detach);
             }
+
             self.begin_full_if_due(is_working).await?;
             self.hash_if_due(look, is_working, stored).await?;
             Ok::<_, ShipError>(turn)
         };
+
         done.await.unwrap_or_else(|error| {
             tracing::error!(%error, "the store has failed, and is tried again soon");
             self.store_fault = Some(error.to_string());
@@ -171,6 +174,7 @@ impl Chores {
                 return;
             }
         };
+
         let begun = self.begun.take();
         self.requests.full_is_stored(&self.link, begun, &full);
         (self.taken, self.snapshot_fault, self.wanted_wal) = (Some(full.taken), None, Some(full.taken));
@@ -188,6 +192,7 @@ impl Chores {
         if !self.full.is_empty() {
             return Ok(());
         }
+
         let is_recent = |time: Duration| self.begun.is_some_and(|begun| begun.elapsed() < time);
         let is_requested = self.requests.wants_full(self.begun.filter(|_| is_recent(AGAIN)));
         if !is_requested {
@@ -195,11 +200,13 @@ impl Chores {
             if !self.is_due(is_working) || is_recent(BETWEEN_FULLS) || self.store_fault.is_some() {
                 return Ok(());
             }
+
             self.list().await?;
             if !self.is_due(is_working) {
                 return Ok(());
             }
         }
+
         let (link, place, stop) = (self.link.clone(), self.place, self.stop.clone());
         self.begun = Some(Instant::now());
         self.full.spawn(async move { link.take_full(place, &stop).await });
@@ -210,6 +217,7 @@ impl Chores {
         // Another member waits a little longer.
         let later = if is_working { SignedDuration::ZERO } else { STAND_IN };
         let Some(taken) = self.taken else { return true };
+
         let is_wanted = |(wanted, seen): &(Vec<Timestamp>, Instant)| {
             wanted.iter().any(|at| *at >= taken) && seen.elapsed() >= later.unsigned_abs()
         };
@@ -223,12 +231,14 @@ impl Chores {
         let catalog = Catalog::read(self.link.store()).await?;
         let objects: usize = catalog.histories.iter().map(|history| history.sizes.len()).sum();
         self.listed_next += LISTINGS.1.saturating_mul(objects.try_into().unwrap_or(u32::MAX));
+
         let history = catalog.find(self.place.timeline.directory());
         self.link.report(&catalog, self.place.timeline.directory());
         let fulls = history.map(|history| choose_fulls(history, Target::Latest));
         if let Some(Err(refusal)) = &fulls {
             tracing::warn!(%refusal, "the store has lost an object, so a full snapshot is due");
         }
+
         let newest = fulls.and_then(|fulls| fulls.ok()?.first().copied());
         // A snapshot that can't be read with this key counts as little as a lost one.
         let is_known = self.taken.is_some() || newest.is_some_and(|full| full.taken > self.attached);
@@ -236,6 +246,7 @@ impl Chores {
         if taken > self.taken {
             self.snapshot_fault = None;
         }
+
         self.taken = taken;
         Ok(history.and_then(History::indices).map_or(0, |(_, last)| last))
     }
@@ -257,13 +268,16 @@ impl Chores {
             Some(Err(fault)) => tracing::info!(%fault, "the member has given no hash"),
             _ => {}
         }
+
         if let Some(check) = self.hash.waiting.take_if(|check| check.index <= stored) {
             self.link.label(self.place.timeline, Label::Hash(check)).await?;
         }
+
         let ((begun, hashed), revision) = (self.hash.last, look.header().revision);
         let is_due =
             self.link.backup.hash_every.is_some_and(|every| begun.elapsed() >= every) && revision != hashed;
         let has_wal = self.link.backup.period.is_some();
+
         let is_idle = self.hash.task.is_empty() && self.hash.waiting.is_none() && self.full.is_empty();
         if is_due && is_working && has_wal && is_idle {
             let endpoint = self.link.backup.endpoint.clone();
@@ -281,6 +295,7 @@ impl Chores {
         let mut listing = Listing::default();
         store.visit(&Note::directory(directory), None, |name, size| listing.add(name, size)).await?;
         self.store_fault = None;
+
         let catalog = listing.finish(String::new());
         let history = catalog.find(directory);
         let notes = history.map_or(&[][..], |history| &history.timeline.notes);
@@ -288,16 +303,19 @@ impl Chores {
             Note::FullWanted(at) if Some(*at) > self.served && Some(*at) >= self.taken => Some(*at),
             _ => None,
         });
+
         let wanted: Vec<Timestamp> = wanted.collect();
         if self.wanted.as_ref().is_none_or(|(known, _)| *known != wanted) {
             self.wanted = Some((wanted, Instant::now())).filter(|(wanted, _)| !wanted.is_empty());
         }
+
         let verified = history.and_then(|history| history.timeline.verified());
         self.link.backup.state.send_if_modified(|state| {
             let is_newer = verified > state.verified;
             state.verified = state.verified.max(verified);
             is_newer
         });
+
         let is_replaced = |label: &Label| matches!(label, Label::Replaced(at) if *at > self.attached && *at < Timestamp::now());
         if history.is_some_and(|history| history.labels.iter().any(is_replaced)) {
             return Ok(Turn::Detach);
@@ -313,10 +331,12 @@ impl Chores {
             let note = Note::Leads(now_in_seconds());
             self.link.store().create(&note.name(self.place.timeline.directory()), Bytes::new()).await?;
         }
+
         let asked = notes.iter().filter_map(|note| match note {
             Note::Leads(at) if *at > self.handed_over => Some(*at),
             _ => None,
         });
+
         match asked.max() {
             Some(asked) if !leads && !is_working => {
                 self.handed_over = asked;

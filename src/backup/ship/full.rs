@@ -18,6 +18,7 @@ impl Link {
         if timeline.number > 1 {
             self.label(timeline, Label::TimelineOf(timeline.cluster)).await?;
         }
+
         let taken = snapshot::upload(&self.backup.endpoint, store, stop).await?;
         let entry = self.last_request(taken.full.at_least).await;
         let is_same = taken.cluster == timeline.cluster
@@ -26,8 +27,10 @@ impl Link {
         if !is_same || self.observer.fresh().await.era != era {
             return Err(FollowError::Replaced(taken.full.at_least).into());
         }
+
         let full = taken.describe(store, timeline.directory(), entry).await?;
         tracing::info!(revision = full.revision, name = full.snapshot_name(), "took a full snapshot");
+
         // What fails now is done after the next one.
         if let Some(Err(error)) = stop.run_until_cancelled(self.expire(place, &full)).await {
             tracing::warn!(%error, "expired backups stay");
@@ -48,6 +51,7 @@ impl Link {
                 store.create(&Label::Replaced(at).name(other.directory()), bytes::Bytes::new()).await?;
             }
         }
+
         let retention = self.backup.retention;
         let expired =
             retention.map(|retention| retention.expired_names(&catalog, directory, Timestamp::now()));
@@ -57,6 +61,7 @@ impl Link {
             store.delete(expired).await?;
             self.report(&Catalog::read(store).await?, directory);
         }
+
         Ok(())
     }
 }

@@ -221,6 +221,7 @@ impl Session {
                 }
                 Err(_) => "the program has a fault: its container log has the panic".to_owned(),
             };
+
             tracing::error!(error = fault, "the backup is interrupted, and goes on soon");
             state.send_modify(|state| state.fault = Some(fault));
             if began.elapsed() > Duration::from_mins(1) {
@@ -240,6 +241,7 @@ impl Session {
                 break;
             }
         }
+
         Ok(())
     }
 }
@@ -278,6 +280,7 @@ impl Link {
         if let (None, Some(notice)) = (self.notice.send_replace(notice.clone()), &notice) {
             tracing::warn!("{notice}");
         }
+
         let newest = history.and_then(|history| history.periods().pop());
         self.backup.state.send_modify(|state| {
             state.fault = notice.or_else(|| state.fault.take());

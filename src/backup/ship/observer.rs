@@ -82,6 +82,7 @@ impl Marks {
         if self.waiting.back().is_some_and(|last| last.time >= mark.time) {
             return;
         }
+
         // Of the marks of one index, only the first and the last say something.
         if self.waiting.iter().rev().take(2).filter(|earlier| earlier.index == mark.index).count() == 2 {
             self.waiting.pop_back();
@@ -138,6 +139,7 @@ impl Handle {
             let status = endpoint.status().await;
             let time = Timestamp::now().as_millisecond();
             self.record(Look { began, status, quorum, era: 0 }, time);
+
             // Waits for the next second, or for a call of `fresh`.
             let _ = timeout_at(began + EVERY, self.wanted.notified()).await;
         }

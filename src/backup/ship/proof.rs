@@ -80,6 +80,7 @@ impl Link {
         let (Some(bookmark), wal) = (self.bookmark.borrow().clone(), self.backup.wal.clone()) else {
             return Ok(true);
         };
+
         let is_same = spawn_blocking(move || bookmark.is_in(&wal)).await?.map_err(FollowError::from)?;
         if !is_same {
             self.observer.start_over();
@@ -93,15 +94,18 @@ impl Link {
         if self.backup.period.is_none() {
             return Ok(false);
         }
+
         let catalog = Catalog::read(self.store()).await?;
         let mut parts = catalog.find(directory).map(|found| found.timeline.parts.clone()).unwrap_or_default();
         drop(catalog);
         parts.sort_by_key(|part| (part.last, part.until));
+
         let Some(last) = parts.last() else { return Ok(false) };
         let look = self.observer.fresh().await;
         if look.confirmed().is_ok_and(|index| index < last.last) {
             return Ok(true);
         }
+
         let tail = self.read_tail(directory, &parts).await?.unwrap_or_default();
         Ok(self.compare(&tail.entries, look.applied()).await? == Proof::Differs)
     }
@@ -118,9 +122,11 @@ impl Link {
             let Some(content) = if_readable(read_part(self.store(), directory, part).await)? else {
                 return Ok(None);
             };
+
             if Some(part) == parts.last() {
                 (tail.mark, tail.member) = (content.marks().next_back(), content.header.member);
             }
+
             for record in content.records.iter().rev() {
                 let Some(Content::Entry(entry)) = &record.content else { continue };
                 if tail.entries.first().is_none_or(|later| entry.index + 1 == later.index) {
@@ -131,6 +137,7 @@ impl Link {
                 }
             }
         }
+
         Ok(Some(tail))
     }
 
@@ -143,6 +150,7 @@ impl Link {
             Err(error @ FollowError::Wal(_)) => return Err(error.into()),
             Err(_) => return Ok(Proof::Unknown),
         };
+
         Ok(
             if found.iter().zip(expected).any(|(found, expected)| Fingerprint::from_entry(found) != *expected)
             {
@@ -177,5 +185,6 @@ fn read_entries(wal: &Path, (first, last): (u64, u64)) -> Result<Vec<Entry>, Fol
         }
         found.extend(entries.into_iter().filter(|entry| entry.index <= last));
     }
+
     Ok(found)
 }

@@ -31,16 +31,19 @@ impl Requests {
         if self.0.as_ref().is_some_and(|requested| Some(&requested.request) == request.as_ref()) {
             return;
         }
+
         self.0 = None;
         let done = link.backup.state.borrow().requested.as_ref().map(|done| done.occasion.clone());
         let Some(request) = request.filter(|request| done.as_ref() != Some(&request.occasion)) else {
             return;
         };
+
         let time = Timestamp::now();
         match link.observer.fresh().await.confirmed() {
             Ok(index) => self.0 = Some(Requested { request, since: (Instant::now(), time, index) }),
             Err(fault) => tracing::info!(%fault, "the requested snapshot waits for a quorum"),
         }
+
         if self.wants_wal() && link.backup.period.is_none() {
             let hint =
                 "only full snapshots are taken: set spec.backup.deltaSnapshotPeriod, or request a full one";
@@ -79,6 +82,7 @@ impl Requests {
         let Some(Requested { request: SnapshotRequest { occasion, full }, .. }) = self.0.take() else {
             return;
         };
+
         let failed = result.is_err();
         let message = escaped(&shortened(&result.unwrap_or_else(|fault| fault), FAULT_MAX));
         tracing::info!(occasion, full, failed, "{message}");

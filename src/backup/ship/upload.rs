@@ -108,6 +108,7 @@ impl<'s> Upload<'s> {
         {
             end = failed;
         }
+
         self.chores.abort().await;
         match end {
             // A cluster that takes the place of this one needn't wait until it is silent for long.
@@ -131,12 +132,14 @@ impl<'s> Upload<'s> {
                 self.read_the_rest().await?;
                 return Err(End::Stop);
             }
+
             // etcd 3.4 can apply an entry just before it writes it. A second later, it has.
             let applied = look.applied();
             look = self.link.observer.latest().await;
             self.check(&look)?;
             self.read_until(applied, stop).await?;
             look.status.as_ref().map_err(Clone::clone)?;
+
             let is_forced = self.session.store_failed || self.chores.wants_wal();
             self.upload(if is_forced { When::Now } else { When::IfDue }).await?;
             let stored = self.pending.first().saturating_sub(1);
@@ -146,6 +149,7 @@ impl<'s> Upload<'s> {
                 Turn::Detach => return Err(End::Detach),
                 Turn::Reconnect => return Err(End::Stop),
             }
+
             if !self.session.store_failed {
                 let quorum =
                     look.quorum.as_ref().err().map(|fault| format!("the member has no quorum: {fault}"));
@@ -178,10 +182,12 @@ impl<'s> Upload<'s> {
             applied = look.applied().max(applied);
             sleep(LOOK).await;
             self.read_until(applied, &late).await?;
+
             if is_last && self.follower.next() > applied {
                 break;
             }
         }
+
         if self.follower.next() <= applied {
             return Err(FollowError::Gap { next: self.follower.next(), found: applied }.into());
         }
@@ -203,6 +209,7 @@ impl<'s> Upload<'s> {
             } else if self.read.elapsed() > MISSING {
                 return Err(self.gap(&FollowError::Gap { next: self.follower.next(), found: applied }));
             }
+
             if !has_entries || is_complete || stop.is_cancelled() {
                 return Ok(());
             }
@@ -218,10 +225,12 @@ impl<'s> Upload<'s> {
         let reading = spawn_blocking(move || (follower.entries(applied, PART), follower));
         let (entries, follower) = reading.await?;
         self.follower = follower;
+
         // The follower itself notices another WAL only from its second read on.
         if !self.link.confirm_wal().await? {
             return Err(End::Detach);
         }
+
         match entries {
             Ok(entries) => {
                 self.link.bookmark.send_replace(self.follower.bookmark());
@@ -243,6 +252,7 @@ impl<'s> Upload<'s> {
             self.session.has_seen_v2 = true;
             tracing::warn!("{V2_WARNING}");
         }
+
         let mut entries = entries.into_iter().peekable();
         let (has_entries, now) = (entries.peek().is_some(), Instant::now());
         for mark in self.link.observer.marks_after(self.place.era, self.marked, self.follower.next()) {
@@ -250,6 +260,7 @@ impl<'s> Upload<'s> {
             self.pending.add(before.collect(), Some(mark), now);
             self.marked = mark.time;
         }
+
         self.pending.add(entries.collect(), None, now);
         Ok(has_entries)
     }
@@ -267,15 +278,18 @@ impl<'s> Upload<'s> {
             When::Now => pending.records().next().is_some(),
             When::IfDue => pending.due(period, false, Instant::now()).is_some(),
         };
+
         while is_due(&self.pending) {
             let ahead = self.skip_what_is_stored().await?;
             if is_due(&self.pending) {
                 self.upload_before(ahead).await?;
             }
+
             if ahead >= self.pending.next() {
                 break;
             }
         }
+
         Ok(())
     }
 
@@ -285,9 +299,11 @@ impl<'s> Upload<'s> {
         let (store, timeline) = (self.link.store(), self.place.timeline);
         let (earlier, later): (Vec<Mark>, Vec<Mark>) =
             marks_of(self.pending.records_before(ahead)).partition(|mark| mark.time <= self.mark.time);
+
         // A snapshot's time is rounded up, so a mark before it can have more entries.
         let index = earlier.iter().map(|mark| mark.index).fold(self.mark.index, u64::max);
         let marks: Vec<Mark> = std::iter::once(Mark { index, ..self.mark }).chain(later).collect();
+
         // Before the part, so that the listing never offers that time.
         let mut known_from = None;
         for gap in find_unmarked(&marks) {
@@ -295,12 +311,14 @@ impl<'s> Upload<'s> {
             self.link.label(timeline, Label::Unmarked(gap)).await?;
             known_from = Some(next_second(gap.until));
         }
+
         let (part, bytes) = part::write(
             &self.header,
             self.pending.first(),
             self.last.0.until,
             self.pending.records_before(ahead),
         )?;
+
         store.create(&part.name(timeline.directory()), bytes).await?;
         self.pending.uploaded(&part, Instant::now());
         self.mark = marks.last().copied().unwrap_or(self.mark);
@@ -318,6 +336,7 @@ impl<'s> Upload<'s> {
             Object::Part(_, part) => Some(part),
             _ => None,
         });
+
         let mut parts: Vec<Part> = parts.collect();
         parts.sort_unstable();
         for part in parts {
@@ -325,6 +344,7 @@ impl<'s> Upload<'s> {
             if part.first > last.last + 1 {
                 return Ok(part.first);
             }
+
             if (part.last, part.until) > (last.last, last.until) {
                 self.pending.found(&part, Instant::now());
                 self.foreign.retain(|earlier| earlier.first <= earlier.last);
@@ -333,6 +353,7 @@ impl<'s> Upload<'s> {
                 self.reached(part, None);
             }
         }
+
         Ok(u64::MAX)
     }
 
@@ -344,6 +365,7 @@ impl<'s> Upload<'s> {
         if self.link.compare(&tail.entries, self.follower.next().saturating_sub(1)).await? != Proof::Same {
             return Err(End::Detach);
         }
+
         self.mark = tail.mark.unwrap_or(Mark { time: last.until.as_millisecond(), ..self.mark });
         self.foreign.clear();
         Ok(())
@@ -355,6 +377,7 @@ impl<'s> Upload<'s> {
         self.session.store_failed = false;
         self.chores.wal_is_stored(part.until);
         self.link.observer.forget_until(part.until);
+
         self.link.backup.state.send_modify(|state| {
             state.until = state.until.max(Some(part.until));
             state.from = state.from.max(from.map(|from| from.min(part.until)));

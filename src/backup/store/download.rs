@@ -45,10 +45,12 @@ impl Download {
                 Ok(None) => generic("the download ended early"),
                 Err(error) => error,
             };
+
             failures += 1;
             if failures > RESUMES {
                 return Err(self.store.failed(format!("read {}", self.name))(error));
             }
+
             tracing::info!(%error, name = self.name, from = self.read, "resumes the download");
             let range = Some(GetRange::Offset(self.read));
             let options = GetOptions { range, if_match: self.e_tag.clone(), ..GetOptions::default() };
@@ -57,6 +59,7 @@ impl Download {
                 Err(error) => stream::iter([Err(error)]).boxed(),
             };
         }
+
         Ok(None)
     }
 }

@@ -70,6 +70,7 @@ impl FromStr for Location {
         let Some((scheme, rest)) = text.split_once("://") else {
             return if text.is_empty() { Err(NoLocation) } else { Ok(Self::directory(text)) };
         };
+
         let provider = match scheme {
             "s3" => Provider::S3,
             "azure" | "az" | "abs" => Provider::Azure,
@@ -77,12 +78,15 @@ impl FromStr for Location {
             "file" if rest.len() > 1 && rest.starts_with('/') => return Ok(Self::directory(rest)),
             _ => return Err(NoLocation),
         };
+
         let (container, prefix) = rest.split_once('/').unwrap_or((rest, ""));
         let is_plain = |text: &str| !text.contains(['?', '#', '@', ' ']);
+
         // In a host, a backslash would end the name.
         if container.is_empty() || container.contains('\\') || !is_plain(container) || !is_plain(prefix) {
             return Err(NoLocation);
         }
+
         let (container, prefix) = (container.to_owned(), prefix.trim_matches('/').to_owned());
         Ok(Self { provider, container, prefix, endpoint: None })
     }
@@ -107,6 +111,7 @@ impl fmt::Display for Location {
             Provider::Google => "gs://",
             Provider::Directory => "",
         };
+
         write!(formatter, "{scheme}{}", self.container)?;
         if !self.prefix.is_empty() {
             write!(formatter, "/{}", self.prefix)?;
@@ -149,11 +154,13 @@ impl Credentials {
             let Some(name) = path.file_name().and_then(|name| name.to_str()).map(str::to_owned) else {
                 continue;
             };
+
             // Kubernetes mounts a Secret with links, whose targets are in hidden directories.
             if !name.starts_with('.') && path.is_file() {
                 files.push((name, fs::read_to_string(&path).map_err(|error| unreadable(&path, &error))?));
             }
         }
+
         let credentials = Self::of_files(&directory.display().to_string(), files)?;
         Ok(Self { directory: Some(directory.to_owned()), ..credentials })
     }
@@ -183,6 +190,7 @@ impl Credentials {
                 found.insert(name, text.trim_end_matches(['\r', '\n']).to_owned());
             }
         }
+
         let encryption_keys = found.remove(ENCRYPTION_KEY).map(|keys| keys.parse()).transpose();
         let encryption_keys = encryption_keys.map_err(|error: NoKey| {
             StoreError::Credentials(format!("{ENCRYPTION_KEY} of {origin}: {error}"))
@@ -192,6 +200,7 @@ impl Credentials {
                 "{origin} has no credentials: does the Secret exist?"
             )));
         }
+
         Ok(Self { files: found, directory: None, encryption_keys })
     }
 
@@ -423,6 +432,7 @@ impl Store {
         };
         let prefix = format!("{}/", self.path(""));
         let prefix = prefix.trim_start_matches('/');
+
         loop {
             match within(SILENCE, found.try_next()).await {
                 Ok(Some(object)) => {
@@ -481,6 +491,7 @@ mod tests {
         fs::write(&file, "me").unwrap();
         let mounted = Mounted::new(directory.path());
         assert!(!mounted.has_changed());
+
         fs::write(&file, "you").unwrap();
         assert!(mounted.has_changed());
         fs::remove_dir_all(directory.path()).unwrap();
@@ -495,6 +506,7 @@ mod tests {
             prefix: prefix.to_owned(),
             endpoint: None,
         };
+
         for (text, expected, shown) in [
             ("s3://b/etcd/main/", location(Provider::S3, "b", "etcd/main"), "s3://b/etcd/main"),
             ("gs://b", location(Provider::Google, "b", ""), "gs://b"),
@@ -505,6 +517,7 @@ mod tests {
             let parsed: Location = text.parse().unwrap();
             assert_eq!((&parsed, parsed.to_string().as_str()), (&expected, shown));
         }
+
         for text in
             ["", "s3://", "s3:///x", "https://b/x", "swift://b", "file://", "s3://b?x=y", "s3://user@b/x"]
         {
@@ -520,12 +533,14 @@ mod tests {
         write("credentials.json", r#"{"secretAccessKey": "hidden", "s3ForcePathStyle": true}"#);
         write(SERVICE_ACCOUNT, "{}");
         fs::create_dir(directory.path().join("..data")).unwrap();
+
         let credentials = Credentials::read(directory.path()).unwrap();
         assert_eq!(credentials.get("accessKeyID"), Some("me"));
         assert_eq!(credentials.get("secretAccessKey"), Some("hidden"));
         assert!(credentials.is("s3ForcePathStyle"));
         assert_eq!(credentials.get(SERVICE_ACCOUNT), Some("{}"));
         assert!(!format!("{credentials:?}").contains("hidden"));
+
         write("credentials.json", "{");
         let error = Credentials::read(directory.path()).unwrap_err().to_string();
         assert!(error.contains("credentials.json"), "{error}");
@@ -537,10 +552,12 @@ mod tests {
             files: [("accessKeyID".to_owned(), "me".to_owned())].into(),
             ..Credentials::default()
         };
+
         for (url, key) in [("s3://b", "secretAccessKey"), ("azure://c", "storageAccount")] {
             let error = Store::open(url.parse().unwrap(), &credentials).unwrap_err().to_string();
             assert!(error.contains(key), "{error}");
         }
+
         let error = Store::open("/does/not/exist".parse().unwrap(), &Credentials::default()).unwrap_err();
         assert!(error.to_string().contains("/does/not/exist"), "{error}");
     }
@@ -552,15 +569,18 @@ mod tests {
         location.prefix = "etcd/main".to_owned();
         let store = Store::open(location.clone(), &Credentials::default()).unwrap();
         assert_eq!(store.list().await.unwrap(), []);
+
         let name = "warden/7/log/0000000000000001-0000000000000009-1766224020500.gz";
         store.create(name, Bytes::from_static(b"first")).await.unwrap();
         store.create(name, Bytes::from_static(b"other")).await.unwrap();
         assert_eq!(store.read(name).await.unwrap(), "first");
+
         store.create("v2/Full-00000000-00000001-1", Bytes::new()).await.unwrap();
         // The objects of a cluster whose prefix begins in the same way.
         let other = Location { prefix: "etcd/main-2".to_owned(), ..location };
         let other = Store::open(other, &Credentials::default()).unwrap();
         other.create(name, Bytes::new()).await.unwrap();
+
         let listed = store.list().await.unwrap();
         assert_eq!(listed, [Listed { object: Object::parse(name).unwrap(), size: 5 }]);
         for (after, found) in
@@ -568,6 +588,7 @@ mod tests {
         {
             assert_eq!(store.list_after("warden/7/log", after).await.unwrap().len(), found, "{after}");
         }
+
         store.delete(vec![name.to_owned(), name.to_owned()]).await.unwrap();
         assert_eq!(store.list().await.unwrap(), []);
         assert_eq!(other.list().await.unwrap().len(), 1);
@@ -580,13 +601,16 @@ mod tests {
             .unwrap();
         let mut upload = store.upload("v2/a").unwrap();
         upload.write(&vec![1; CHUNK + 9]).await.unwrap();
+
         assert!(store.read("v2/a").await.is_err());
         upload.abort().await;
         assert!(store.read("v2/a").await.is_err());
+
         let mut upload = store.upload("v2/a").unwrap();
         for _ in 0..5 {
             upload.write(&vec![1; CHUNK / 2 + 9]).await.unwrap();
         }
+
         upload.finish().await.unwrap();
         let (size, pieces) = store.stream("v2/a").await.unwrap();
         let pieces: Vec<Bytes> = pieces.try_collect().await.unwrap();

@@ -45,6 +45,7 @@ impl Credentials {
             endpoint.is_some()
                 || [own, "trustedCaCert", "insecureSkipVerify"].iter().any(|key| self.get(key).is_some())
         };
+
         match location.provider {
             Provider::S3 => self.has_only(S3_SETTINGS) && redirects("endpoint"),
             Provider::Azure => self.has_only(AZURE_SETTINGS) && redirects("domain"),
@@ -103,12 +104,14 @@ fn client(credentials: &Credentials, endpoint: Option<&str>) -> Result<ClientOpt
     endpoint.map(check_endpoint).transpose()?;
     let mut options =
         ClientOptions::new().with_allow_http(endpoint.is_some_and(is_plain)).with_timeout_disabled();
+
     // The client doesn't work without any certificate, also where it needs none.
     if rustls_native_certs::load_native_certs().certs.is_empty() {
         let known = webpki_root_certs::TLS_SERVER_ROOT_CERTS.iter();
         let known = known.filter_map(|certificate| Certificate::from_der(certificate).ok());
         options = known.fold(options.with_no_system_certificates(true), ClientOptions::with_root_certificate);
     }
+
     if credentials.is("insecureSkipVerify") {
         options = options.with_allow_invalid_certificates(true);
     }
@@ -154,21 +157,25 @@ pub(super) fn s3(
             .with_access_key_id(checked_header_part("accessKeyID", credentials.required("accessKeyID")?)?)
             .with_secret_access_key(credentials.required("secretAccessKey")?)
     };
+
     if let Some(region) = credentials.get("region") {
         // Amazon's hosts contain the region, also the one that takes a role's token. Other stores name regions freely.
         let is_in_host = endpoint.is_none() || has_identity || credentials.get("roleARN").is_some();
         let checked = if is_in_host { checked_host_part } else { checked_header_part };
         builder = builder.with_region(checked("region", region)?);
     }
+
     let mut endpoint = endpoint.map(str::to_owned);
     if is_virtual_hosted(credentials, bucket, endpoint.as_deref()) {
         builder = builder.with_virtual_hosted_style_request(true);
         endpoint = endpoint
             .map(|endpoint| endpoint.trim_end_matches('/').replacen("://", &format!("://{bucket}."), 1));
     }
+
     if let Some(endpoint) = &endpoint {
         builder = builder.with_endpoint(endpoint).with_config(AmazonS3ConfigKey::S3Endpoint, endpoint);
     }
+
     // A bucket with an object lock demands checksums. Some stores that aren't Amazon's reject them.
     let checksums = credentials.get("requestChecksumCalculation").map(str::to_owned);
     let checksums = checksums.or_else(|| variable("AWS_REQUEST_CHECKSUM_CALCULATION"));
@@ -181,6 +188,7 @@ pub(super) fn s3(
     if let Some(connector) = Connector::from_credentials(credentials)? {
         builder = builder.with_http_connector(connector);
     }
+
     Ok(builder.with_client_options(options))
 }
 
@@ -192,6 +200,7 @@ pub(super) fn azure(
     let has_identity = credentials.has_only(AZURE_SETTINGS);
     let builder = if has_identity { MicrosoftAzureBuilder::from_env() } else { MicrosoftAzureBuilder::new() };
     let (mut builder, mut account) = (builder.with_client_options(options), None);
+
     if let Some(connector) = Connector::from_credentials(credentials)? {
         builder = builder.with_http_connector(connector);
     }
@@ -199,13 +208,16 @@ pub(super) fn azure(
     if let Some(host) = builder.get_config_value(&AzureConfigKey::AuthorityHost) {
         builder = builder.with_authority_host(host.trim_end_matches('/'));
     }
+
     if !has_identity || ["storageAccount", "domain"].iter().any(|key| credentials.get(key).is_some()) {
         let name = checked_host_part("storageAccount", credentials.required("storageAccount")?)?;
         (builder, account) = (builder.with_account(name), Some(name));
     }
+
     if !has_identity {
         builder = builder.with_access_key(credentials.required("storageKey")?);
     }
+
     let of_domain = || Some(format!("https://{}.{}", account?, credentials.get("domain")?));
     Ok(match endpoint.map(str::to_owned).or_else(of_domain) {
         Some(endpoint) => check_endpoint(&endpoint).map(|()| builder.with_endpoint(endpoint))?,
@@ -231,15 +243,18 @@ pub(super) fn google(
         Some(key) => GoogleCloudStorageBuilder::new().with_service_account_key(key),
         None => GoogleCloudStorageBuilder::from_env(),
     };
+
     if let Some(endpoint) = endpoint {
         let without_path = Url::parse(endpoint).map(|url| url.origin().ascii_serialization());
         builder = builder.with_base_url(without_path.as_deref().unwrap_or(endpoint));
+
         // Only servers for tests have no TLS, and they know no users.
         if is_plain(endpoint) {
             let anonymous = StaticCredentialProvider::new(GcpCredential { bearer: String::new() });
             builder = builder.with_credentials(Arc::new(anonymous));
         }
     }
+
     Ok(builder.with_client_options(options))
 }
 

@@ -32,6 +32,7 @@ impl Connector {
     fn trusting(pem: &str) -> Result<Self, Box<dyn std::error::Error>> {
         let own: Vec<_> = CertificateDer::pem_slice_iter(pem.as_bytes()).collect::<Result<_, _>>()?;
         let mut roots = RootCertStore::empty();
+
         // The server that issues tokens has a public certificate.
         roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
         if roots.is_empty() {
@@ -40,6 +41,7 @@ impl Connector {
         for certificate in &own {
             roots.add(certificate.clone())?;
         }
+
         Ok(Self(Trusted::new(roots, own)?.client_config()?))
     }
 }
@@ -48,6 +50,7 @@ impl HttpConnector for Connector {
     fn connect(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
         let allows_http =
             options.get_config_value(&ClientConfigKey::AllowHttp).is_some_and(|value| value == "true");
+
         // Unit tests can't clear the proxy variables of their user.
         let builder =
             if cfg!(test) { reqwest::Client::builder().no_proxy() } else { reqwest::Client::builder() };
@@ -58,6 +61,7 @@ impl HttpConnector for Connector {
             .https_only(!allows_http)
             .http1_only()
             .build();
+
         client
             .map(HttpClient::new)
             .map_err(|error| object_store::Error::Generic { store: "HTTP", source: error.into() })
@@ -110,6 +114,7 @@ mod tests {
                 lines.get_mut().shutdown().await.unwrap();
             }
         });
+
         let files = [
             ("accessKeyID", "me"),
             ("secretAccessKey", "made-up"),
@@ -117,6 +122,7 @@ mod tests {
             ("storageKey", "bWFkZS11cA=="),
             ("trustedCaCert", trusted),
         ];
+
         let credentials =
             Credentials::of_files("the Secret", files.map(|(key, value)| (key.to_owned(), value.to_owned())));
         let location = Location { endpoint: Some(endpoint), ..url.parse().unwrap() };
@@ -132,6 +138,7 @@ mod tests {
         for url in ["s3://b", "azure://c"] {
             assert_eq!(list(url, (&ca, &key), &ca.pem()).await, None, "{url}");
         }
+
         let (leaf, leaf_key) =
             (CertificateParams::new(["127.0.0.1".to_owned()]).unwrap(), KeyPair::generate().unwrap());
         let signed = leaf.signed_by(&leaf_key, &Issuer::new(params, key)).unwrap();
@@ -147,6 +154,7 @@ mod tests {
             list("s3://b", (&own, &own_key), &trusted),
             list("s3://b", (&other, &other_key), &trusted)
         );
+
         for error in [errors.0, errors.1].map(Option::unwrap) {
             assert!(error.contains("invalid peer certificate"), "{error}");
         }

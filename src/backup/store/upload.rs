@@ -122,6 +122,7 @@ impl Upload {
             let waited = within(time_to_send(CHUNK * AT_ONCE), large.wait_for_capacity(AT_ONCE)).await;
             return waited.map_err(self.store.failed(format!("write {}", self.name)));
         }
+
         self.small.extend_from_slice(bytes);
         if self.small.len() >= CHUNK {
             self.store.must_exist()?;
@@ -131,6 +132,7 @@ impl Upload {
             let large = self.large.insert(WriteMultipart::new_with_chunk_size(upload, CHUNK));
             large.put(self.small.split().freeze());
         }
+
         Ok(())
     }
 
@@ -146,10 +148,12 @@ impl Upload {
             self.abort().await;
             return Ok(false);
         }
+
         if let Some(sealer) = self.sealer.take() {
             let end = sealer.finish().map_err(self.store.cipher(&self.name))?;
             self.send(&end).await?;
         }
+
         match self.large {
             Some(large) => {
                 let finished = within(time_to_send(CHUNK * (AT_ONCE + 1)), large.finish()).await;

@@ -66,6 +66,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     filter.decisions = args.selection.decisions(&[]);
     let mut reader = args.logs.open(filter, args.follow)?;
     reader.selector.add_crd_rejections(&args.selection.decisions(&[]));
+
     let follows_pairs = args.follow && reader.selector.adds_crd_rejections();
     let mut printer = Printer::new(args.output);
     match args.limit {
@@ -74,9 +75,11 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
         None if args.follow => print_all(&mut printer, || reader.next_record())?,
         None => print_all(&mut printer, || reader.next_by_time())?,
     }
+
     if follows_pairs {
         reader = follow_rejections(reader, &mut printer)?;
     }
+
     while args.follow && !reader.merged.is_over() {
         thread::sleep(POLL);
         if reader_is_gone() {
@@ -84,6 +87,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
         }
         print_all(&mut printer, || reader.next_record())?;
     }
+
     reader.finish();
     reader.check_is_log()?;
     reader.warn_of_nothing();
@@ -232,6 +236,7 @@ fn long(entry: &Entry) -> Row {
         entry.user.name.clone(),
         format!("{} µs", entry.duration_micros),
     ];
+
     let words = entry.violations.iter().map(|violation| format!("{} ({})", violation.rule, violation.field));
     let message = entry.message.iter().cloned();
     Row { cells, words: words.chain(message).collect() }

@@ -39,6 +39,7 @@ impl Logs {
         if follow && self.logs.len() > 1 {
             return Err(usage("--follow takes one log: give each its own command"));
         }
+
         let logs = self.logs.iter().map(|path| Log::open(path)).collect::<Result<Vec<_>, _>>()?;
         let mut others: Vec<PathBuf> = logs.iter().flat_map(Log::passed_over).collect();
         let logs = each_once(logs).into_iter().map(|log| if follow { log.follow() } else { log });
@@ -48,12 +49,14 @@ impl Logs {
                 "standard output is a log that is read: the answer would be in the log; write it to another file",
             ));
         }
+
         others.retain(|path| !merged.reads(path));
         others.sort_unstable();
         others.dedup();
         if !others.is_empty() {
             warn(&passed_over_text(&others));
         }
+
         Ok(Reader {
             merged,
             selector: Selector::new(filter),
@@ -116,9 +119,11 @@ impl Reader {
             if let Some(rejection) = self.selector.next_crd_rejection(false) {
                 return Ok(Some(rejection));
             }
+
             let next =
                 self.merged.next_record(&mut |line| report_skipped(&line, &mut self.counts.skipped))?;
             let Some(recorded) = next else { return Ok(self.selector.next_crd_rejection(true)) };
+
             self.counts.read += 1;
             if !recorded.prefix().is_empty() {
                 self.counts.prefixed += 1;
@@ -126,6 +131,7 @@ impl Reader {
                     recorded.prefix().clone_into(&mut self.counts.prefix);
                 }
             }
+
             if let Some(recorded) = self.selector.select(recorded) {
                 return Ok(Some(recorded));
             }
@@ -157,6 +163,7 @@ impl Reader {
         if self.window.late() > 0 {
             warn(&not_by_time(self.window.late()));
         }
+
         self.counts.skipped
     }
 
@@ -177,6 +184,7 @@ impl Reader {
         if records > 0 || unreadable == 0 {
             return Ok(());
         }
+
         Err(Failure::Unreadable(format!(
             "nothing was found, but {} can't be read: export the lines as the server wrote them, or remove the skipped ones",
             counted(unreadable, "record")
@@ -267,6 +275,7 @@ mod tests {
         {
             assert!(no_record_fits(read).contains(part), "{}", no_record_fits(read));
         }
+
         assert!(not_by_time(1).starts_with("1 record came"));
         assert!(not_by_time(2).starts_with("2 records came"));
     }

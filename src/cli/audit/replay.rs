@@ -68,6 +68,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     settings.rules = args.rules.settings(None);
     let mut for_controller = settings.clone();
     for_controller.rules.controller_user.get_or_insert_default();
+
     let mut same_for_controller = Counts::default();
     let mut filter = args.selection.filter()?;
     filter.decisions = args.selection.decisions(&VALIDATED);
@@ -75,6 +76,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     let mut counts = Counts::default();
     let mut printer = Printer::new(args.output);
     written(printer.begin())?;
+
     while let Some(recorded) = reader.next_by_time()? {
         let now = decide_again(&recorded.entry, recorded.evidence(), &settings);
         if let Some(difference) = counts.add(&recorded, now) {
@@ -85,6 +87,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
             }
         }
     }
+
     reader.finish();
     written(printer.end(&counts))?;
     if same_for_controller.same > 0 {
@@ -93,6 +96,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
             "with --with-controller, {records} would be as before: give the server's flags"
         ));
     }
+
     reader.check_has_records()?;
     reader.warn_of_nothing();
     if counts.now_accepted + counts.now_rejected > 0 { Err(Failure::Reported(1)) } else { Ok(()) }
@@ -108,9 +112,11 @@ fn describe(counts: &Counts) -> String {
         counts.now_rejected,
         counts.other_rules
     );
+
     for (missing, count) in &counts.missing {
         let _ = writeln!(text, "not validated: {count} {}", missing.words(*count));
     }
+
     if let Some(count) = counts.not_validated.get(VALUE_REMOVED) {
         let _ = writeln!(
             text,

@@ -53,12 +53,14 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
         let html = args.html.display();
         return Err(Failure::Usage(format!("--html {html} is {why}: give another file")));
     }
+
     let mut newest = Newest::new(args.limit, BYTES_MAX);
     let decisions = args.selection.decisions(&FINAL);
     let summary = summarize(&mut reader, &args.selection, |recorded| newest.add(recorded))?;
     reader.check_is_log()?;
     reader.check_empty_result(summary.records)?;
     reader.warn_of_nothing();
+
     let command =
         format!("etcd-warden audit list {} {}", args.selection.flags(&decisions), args.logs.in_shell());
     let report = Report {
@@ -71,9 +73,11 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
         command: &command,
         about_rule: &|id| RULES.iter().find(|rule| rule.id == id).map(|rule| rule.summary),
     };
+
     if args.html.as_os_str() == "-" {
         return written(write_to(io::stdout().lock(), &report));
     }
+
     write(&args.html, &report).map_err(|error| {
         let html = args.html.display();
         Failure::Failed(format!(
@@ -102,6 +106,7 @@ fn write(html: &Path, report: &Report<'_>) -> io::Result<()> {
     if fs::metadata(html).is_ok_and(|found| !found.is_file()) {
         return write_to(OpenOptions::new().write(true).open(html)?, report);
     }
+
     let html = fs::canonicalize(html).unwrap_or_else(|_| html.to_owned());
     let temporary = html.with_added_extension(process::id().to_string());
     let file = OpenOptions::new().write(true).create(true).truncate(true).mode(MODE).open(&temporary);
@@ -110,6 +115,7 @@ fn write(html: &Path, report: &Report<'_>) -> io::Result<()> {
         // If the file was never created, there is nothing to remove.
         let _ = fs::remove_file(&temporary);
     }
+
     written
 }
 
@@ -126,6 +132,7 @@ fn print_result(args: &Args, summary: &Summary, newest: &Newest) -> Result<(), F
         (all, whole) if all == whole => "all".to_owned(),
         (_, whole) => format!("the newest {whole}"),
     };
+
     let records = counted(summary.records, "record");
     print_as_is(
         format!("{}: the report counts {records}, and shows {shown} in full\n", args.html.display())

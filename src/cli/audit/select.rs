@@ -100,6 +100,7 @@ impl Selection {
         for remark in self.rule.iter().filter_map(|rule| no_rule(rule)) {
             warn(&format!("--rule: {remark}"));
         }
+
         let patterns = |texts: &[String]| texts.iter().map(|text| Pattern::from(text.as_str())).collect();
         let rules: Vec<_> = self.rule.iter().map(|rule| Pattern::from(without_brackets(rule))).collect();
         Ok(Filter {
@@ -125,6 +126,7 @@ impl Selection {
                 words.push(format!("{flag} {}", values.join(" or ")));
             }
         }
+
         words.join("; ")
     }
 
@@ -135,6 +137,7 @@ impl Selection {
         for (flag, moment) in [("since", self.since), ("until", self.until)] {
             flags += &moment.map(|moment| format!(" --{flag} {moment}")).unwrap_or_default();
         }
+
         for (flag, values) in self.texts() {
             for value in values {
                 let _ = write!(flags, " --{flag} {}", in_shell(value));
@@ -199,6 +202,7 @@ fn no_rule(rule: &str) -> Option<String> {
     if OWN.iter().any(|own| own.id == id) {
         return Some(format!("{id} is said by lint alone, of files: no record has it"));
     }
+
     // A log may contain rules of another release, but most unknown ids are mistyped.
     let unknown = if rule.contains('*') { None } else { find(rule).err() };
     unknown.map(|unknown| format!("{unknown}; only records of another release can have it"))
@@ -216,6 +220,7 @@ mod tests {
             namespace: vec!["shop".into()],
             ..Selection::default()
         };
+
         let decisions = selection.decisions(&[Decision::Rejected, Decision::Warned]);
         assert_eq!(
             selection.words(&decisions),

@@ -62,6 +62,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
             "the uid is missing: write audit show UID {log}. audit list {log} shows the uids"
         )));
     }
+
     let filter = Filter { uids: vec![args.uid.clone()], ..Filter::default() };
     let mut reader = args.logs.open(filter, false)?;
     let mut found = Newest::new(SHOWN_MAX, usize::MAX);
@@ -69,6 +70,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     let mut exact = Newest::new(SHOWN_MAX, usize::MAX);
     let mut by_crd = std::collections::BTreeSet::new();
     reader.selector.add_crd_rejections(&[Decision::Rejected]);
+
     while let Some(recorded) = reader.next_record()? {
         if recorded.entry.is_crd_rejection() {
             by_crd.insert(recorded.entry.time.at);
@@ -78,19 +80,23 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
             exact.add(recorded);
             continue;
         }
+
         if !uids.contains(&recorded.entry.uid) && uids.len() <= SHOWN_MAX {
             uids.push(recorded.entry.uid.clone());
         }
         found.add(recorded);
     }
+
     reader.finish();
     reader.check_is_log()?;
+
     // The uid 1 is also the beginning of 10.
     if exact.kept().next().is_some() {
         found = exact;
     } else {
         check_unique(&args.uid, &uids)?;
     }
+
     let style = args.color.into();
     let mut out = io::stdout().lock();
     for recorded in found.kept() {
@@ -104,6 +110,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
         };
         written(out.write_all(text.as_bytes()))?;
     }
+
     written(out.flush())?;
     if found.left_out() > 0 {
         let records = counted(found.left_out(), "older record");
@@ -136,18 +143,21 @@ fn text(recorded: &Recorded, is_by_crd: bool, style: Style) -> Result<String, Fa
     let mut text = facts(entry, is_by_crd, recorded.describe_levels());
     text += &block("Warnings", entry.warnings.iter().map(|warning| escaped(warning)));
     text += &block("Stored before", before.iter().flatten().map(stored));
+
     match manifest {
         Some(manifest) => {
             text = text + "Manifest:\n" + &underlined(&yaml(&manifest)?, recorded, style) + "\n";
         }
         None => text += &block("Violations", entry.violations.iter().map(sentence)),
     }
+
     if let Some(bytes) = manifest_bytes {
         let _ = writeln!(
             text,
             "The manifest has {bytes} bytes, too many for the record, which only has its hash"
         );
     }
+
     if entry.violations_left_out > 0 {
         let violations = counted(entry.violations_left_out, "violation");
         let _ = writeln!(text, "and {violations} more, which the record leaves out");
@@ -163,6 +173,7 @@ fn underlined(yaml: &str, recorded: &Recorded, style: Style) -> String {
     let Some(root) = file.documents.first().map(|document| document.root(source.text())) else {
         return block("Violations", recorded.entry.violations.iter().map(sentence)) + yaml;
     };
+
     let locate = |Explained { found, sentence, is_at_key }| {
         let place = root.at_field(&found.field);
         let place = if is_at_key { place.at_key() } else { place };

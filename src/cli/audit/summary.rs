@@ -58,6 +58,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     reader.check_is_log()?;
     reader.check_empty_result(summary.records)?;
     reader.warn_of_nothing();
+
     let text = match args.output {
         Output::Text => text(&summary, args.top, terminal_width()),
         Output::Json => pretty_json(&object)?,
@@ -86,6 +87,7 @@ pub(super) fn summarize(
         } else if !summary.add(&recorded.entry) {
             continue;
         }
+
         summary.count_levels(&recorded);
         keep(recorded);
     }
@@ -104,6 +106,7 @@ fn text(summary: &Summary, top: usize, terminal: Option<usize>) -> String {
         let name_max = if terminal.is_some() { NAME_MAX } else { usize::MAX };
         text += &lines(title, &ranked(tally, top, name_max), terminal);
     }
+
     text + &over_time(&summary.times, terminal)
 }
 
@@ -114,13 +117,16 @@ fn opening(summary: &Summary) -> String {
         }
         _ => "no records".to_owned(),
     };
+
     if summary.dry_runs > 0 {
         let _ = write!(text, ", {} of them dry runs", summary.dry_runs);
     }
+
     text.push('\n');
     let decisions = summary.decisions.iter();
     let all: Vec<String> =
         decisions.map(|(decision, count)| format!("{count} {}", decision.word())).collect();
+
     let has_only_uncounted = summary.records == 0 && !all.is_empty();
     if all.len() > 1 || has_only_uncounted {
         let _ = writeln!(text, "in the log: {} (--decision says which are counted)", all.join(", "));
@@ -137,6 +143,7 @@ fn ranked(tally: &Tally, top: usize, name_max: usize) -> Vec<(String, u64)> {
     let mut lines: Vec<(String, u64)> =
         rows.iter().take(top).map(|row| (named(&row.name, name_max), row.count)).collect();
     let more = rows.get(top..).unwrap_or_default();
+
     let others = more.iter().map(|row| row.count).sum::<u64>() + tally.folded();
     if others > 0 {
         let at_least = if tally.folded() > 0 { "more than " } else { "" };
@@ -163,6 +170,7 @@ fn lines(title: &str, rows: &[(String, u64)], terminal: Option<usize>) -> String
     if rows.is_empty() {
         return String::new();
     }
+
     let name_width = rows.iter().map(|(name, _)| name.chars().count()).max().unwrap_or_default();
     let most = rows.iter().map(|(_, count)| *count).max().unwrap_or_default();
     let count_width = most.to_string().len();
@@ -171,6 +179,7 @@ fn lines(title: &str, rows: &[(String, u64)], terminal: Option<usize>) -> String
         Some(columns) => columns.saturating_sub(before_bar).min(BAR_MAX),
         None => BAR_MAX,
     };
+
     let mut text = format!("\n{title}\n");
     for (name, count) in rows {
         let line = format!("  {name:name_width$}  {count:>count_width$}  {}", bar(*count, most, longest));
@@ -226,9 +235,11 @@ mod tests {
         for name in ["a", "a", "b", "c", ""] {
             tally.add(name);
         }
+
         let lines =
             [("a", 2), ("(none)", 1), ("(2 others)", 2)].map(|(name, count)| (name.to_owned(), count));
         assert_eq!(ranked(&tally, 2, 9), lines);
+
         tally.add(&"x".repeat(60));
         assert_eq!(ranked(&tally, 9, 9)[4].0, "xxxx…xxxx");
     }
@@ -239,11 +250,13 @@ mod tests {
         for time in ["2026-11-29T16:10:00Z", "2026-11-29T18:00:00Z"] {
             times.add(time.parse().unwrap());
         }
+
         let bar = "█".repeat(30);
         let expected = format!(
             "\nBy hour\n  2026-11-29T16:00Z  1  {bar}\n  2026-11-29T17:00Z  0\n  2026-11-29T18:00Z  1  {bar}\n"
         );
         assert_eq!(over_time(&times, None), expected);
+
         times.add("2027-11-29T18:00:00Z".parse().unwrap());
         assert!(over_time(&times, None).starts_with("\nBy 28 days\n"), "{}", over_time(&times, None));
         assert_eq!(over_time(&Timeline::default(), None), "");

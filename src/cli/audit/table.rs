@@ -95,11 +95,13 @@ impl<W: Write> Table<W> {
         let Some(waiting) = self.waiting.take_if(|waiting| !waiting.is_empty()) else {
             return self.out.flush();
         };
+
         for row in &waiting {
             for (width, cell) in self.widths.iter_mut().zip(&row.cells) {
                 *width = (*width).max(cell.chars().count());
             }
         }
+
         self.narrow();
         let headings: Vec<String> = self.columns.iter().map(|column| column.heading.to_owned()).collect();
         self.print_cells(&headings)?;
@@ -155,6 +157,7 @@ fn fitting(words: &[String], room: usize) -> String {
         let word = escaped(word);
         let separator = if at == 0 { "" } else { ", " };
         let more = words.len() - at;
+
         // Room for " +N", unless this is the last word.
         let rest = if more > 1 { 2 + more.to_string().len() } else { 0 };
         let length = text.chars().count() + separator.len() + word.chars().count() + rest;
@@ -163,6 +166,7 @@ fn fitting(words: &[String], room: usize) -> String {
         }
         text = text + separator + &word;
     }
+
     text
 }
 
@@ -185,6 +189,7 @@ mod tests {
         for row in rows {
             table.row(row.clone()).unwrap();
         }
+
         table.settle().unwrap();
         String::from_utf8(out).unwrap()
     }
@@ -218,6 +223,7 @@ mod tests {
     fn a_whole_column_is_never_cut() {
         const COLUMNS: &[Column] =
             &[Column::new("TIME", 0).whole(), Column::new("USER", 100), Column::new("RULES", 0)];
+
         let mut out = Vec::new();
         let mut table = Table::new(&mut out, COLUMNS, Some(10));
         table.row(row(&"t".repeat(24), &"u".repeat(20), &["ports"])).unwrap();
@@ -249,6 +255,7 @@ mod tests {
             for row in rows {
                 table.row(row).unwrap();
             }
+
             table.settle().unwrap();
             table.below("end\n").unwrap();
             drop(table);
@@ -268,6 +275,7 @@ mod tests {
         ] {
             assert_eq!(fitting(&words, room), expected, "{room}");
         }
+
         assert_eq!(fitting(&[], 9), "");
     }
 

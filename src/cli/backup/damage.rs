@@ -105,6 +105,7 @@ pub(super) fn announce(file: &SnapshotFile, loss: &Loss) {
             "{name} begins with text, such as a message of kubectl: the snapshot after it is read"
         ));
     }
+
     if let Some(cut) = &file.cut {
         let cost = if file.loss().is_empty() {
             ". That has cost no key, but no checksum shows other damage"
@@ -113,6 +114,7 @@ pub(super) fn announce(file: &SnapshotFile, loss: &Loss) {
         };
         warn(&format!("{name} {cut}{cost}"));
     }
+
     for line in describe(loss) {
         warn(&format!("{name}: {line}"));
     }
@@ -221,6 +223,7 @@ fn describe_suspects(loss: &Loss) -> Vec<String> {
     if loss.keeps_suspects || loss.suspects.is_empty() {
         return values.map(|value| format!("the value of {value} looks overwritten, and is kept")).collect();
     }
+
     vec![format!(
         "these values look overwritten, and are left out: {}. If they may be right, add --keep-suspect",
         list(values)
@@ -238,6 +241,7 @@ pub(super) fn describe(loss: &Loss) -> Vec<String> {
             describe_gaps(&loss.gaps)
         )
     });
+
     let leftovers = loss.may_have_leftovers().then(|| {
         "the search can have found what a compaction had removed, so a key that was written at those revisions may be back \
          even if it was deleted later. backup get --salvage marks each key that is in doubt"
@@ -249,6 +253,7 @@ pub(super) fn describe(loss: &Loss) -> Vec<String> {
         ("authRoles", "roles"),
         ("auth", "settings of authentication"),
     ];
+
     let parts: Vec<_> = parts
         .iter()
         .filter(|(bucket, _)| loss.lacks_end() || loss.buckets.contains(bucket))
@@ -263,6 +268,7 @@ pub(super) fn describe(loss: &Loss) -> Vec<String> {
         0 => pages,
         found => format!("{pages}. A search of the file has saved {}", counted(found, "change")),
     });
+
     [roots, pages, gaps, leftovers, parts, unlocated]
         .into_iter()
         .flatten()

@@ -40,6 +40,7 @@ pub(super) async fn import(args: Args) -> Result<(), Failure> {
             "the second argument is a file or a data directory: give the snapshot file first, and then the store or the Etcd",
         ));
     }
+
     let scratch = Scratch::create_in(args.scratch_dir.as_deref()).map_err(failed)?;
     let file = open_file(&args.file, &scratch, SalvageArgs::default(), &args.wal)?;
     let store = args.store.open().await?;
@@ -47,6 +48,7 @@ pub(super) async fn import(args: Args) -> Result<(), Failure> {
         backup::import::import(&file, &store, &|done, all| show_bytes("uploading the snapshot", done, all))
             .await;
     end_progress();
+
     let id = id.map_err(|error| match error {
         ImportError::File(error) => unusable(&file.original, &error),
         other => failed(other),
@@ -64,6 +66,7 @@ pub(super) async fn import(args: Args) -> Result<(), Failure> {
             [vec![location.to_string(), "DIRECTORY".to_owned()], args.store.access.flags()].concat(),
         ),
     };
+
     let text = format!(
         "{} has the snapshot of revision {}, as cluster {id}. To restore it:\n  etcd-warden {command} {} --cluster {id}\n\
          Or create an Etcd with this store, and with the annotation\n  etcd-warden.dev/restore: latest of {id}\n",

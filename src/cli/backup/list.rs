@@ -47,6 +47,7 @@ pub(super) async fn list(args: Args) -> Result<(), Failure> {
             }
             other => Err(other),
         });
+
         let newest = match planned.map_err(failed)? {
             Plan::Wal { history, fulls } => fulls.iter().map(|full| history.reach(full).1).max(),
             Plan::Druid(chain) => Some(chain.newest().taken),
@@ -63,6 +64,7 @@ fn describe_all(catalog: &Catalog) -> Findings {
     let mut text = histories.iter().map(|history| describe(history)).collect::<Vec<_>>().concat();
     let mut json = serde_json::Map::new();
     json.insert("timelines".to_owned(), histories.iter().map(|history| to_json(history)).collect());
+
     // A snapshot whose upload was cut off before its description looks like one of etcd-druid's.
     let is_newest =
         |foreign: druid::Snapshot| histories.last().and_then(|own| own.end()) < Some(foreign.taken);
@@ -76,6 +78,7 @@ fn describe_all(catalog: &Catalog) -> Findings {
             json!({"until": newest.taken.to_string(), "revision": newest.revision}),
         );
     }
+
     Findings { text, json, newest: None }
 }
 
@@ -101,19 +104,23 @@ fn describe(history: &History) -> String {
     if let Some(replaced) = history.replaced() {
         let _ = writeln!(text, "Replaced by a later cluster or timeline: {}\n", shown(replaced));
     }
+
     let periods = history.periods();
     text.push_str(if periods.is_empty() {
         "Nothing can be recovered.\n"
     } else {
         "Every second can be recovered:\n"
     });
+
     for period in &periods {
         let _ = writeln!(text, "  {} to {}", shown(period.from), shown(period.until));
     }
+
     if let Some(verified) = history.timeline.verified().filter(|_| !periods.is_empty()) {
         let _ = writeln!(text, "\nProved to be recoverable: {}", shown(verified));
         text.push_str("  Damage since then shows only in `backup verify`.\n");
     }
+
     let wal = size(history.sizes.values().sum());
     let _ = write!(text, "\nFull snapshots, and {wal} of log:\n  TAKEN                REVISION\n");
     for full in &history.timeline.fulls {
@@ -122,6 +129,7 @@ fn describe(history: &History) -> String {
     for loss in describe_losses(history) {
         let _ = writeln!(text, "  Warning: {loss}.");
     }
+
     text.push('\n');
     text
 }
@@ -131,6 +139,7 @@ fn to_json(history: &History) -> Value {
     let snapshots = history.timeline.fulls.iter().map(|full| {
         json!({"taken": full.taken.to_string(), "revision": full.revision, "name": full.snapshot_name()})
     });
+
     json!({
         "cluster": history.id.cluster,
         "timeline": history.id.number,
@@ -160,6 +169,7 @@ mod tests {
             .iter()
             .flat_map(|full| [full.name(id), full.snapshot_name()])
             .collect();
+
         names.push(full(40, 3000).name(id));
         names.push(Part { first: 2, last: 50, until: at(3600) }.name(id));
         names.push(Note::Verified { until: at(3600), at: at(4000) }.name(id));

@@ -59,29 +59,35 @@ pub(super) async fn log(args: Args) -> Result<(), Failure> {
         args.cluster.cluster.map_or_else(|| " with a WAL".to_owned(), |id| format!(" of cluster {id}"));
     let none = || failed(Refusal::NoBackup { store: store.location().to_string(), which });
     let end = histories.last().and_then(|newest| newest.end()).ok_or_else(none)?;
+
     let mut sections = Vec::new();
     for history in &histories {
         let parts = parts_of(history, window);
         let found = find_requests(&store, history, &parts, window, args.key.as_bytes(), warn_of_unreadable)
             .await
             .map_err(failed)?;
+
         for (before, after) in
             parts.iter().zip(parts.iter().skip(1)).filter(|(before, after)| after.first > before.last + 1)
         {
             warn(&format!("entries {} to {} are missing in the store", before.last + 1, after.first - 1));
         }
+
         if !found.is_empty() && !found.values().any(|applied| applied.request.concerns(args.key.as_bytes())) {
             warn("no request of that time names such a key. These leases may have had any keys");
         }
+
         if !found.is_empty() {
             let id = if histories.len() > 1 { history.id.to_string() } else { shown_timeline(history.id) };
             sections.push(describe(&id, found));
         }
     }
+
     let ends = format!(
         "the backup ends at {} UTC, and backup run may not have uploaded later requests yet",
         shown(end)
     );
+
     if sections.is_empty() {
         let (from, until) = (shown(window.from), shown(window.until));
         let key = if args.key.is_empty() {
@@ -89,6 +95,7 @@ pub(super) async fn log(args: Args) -> Result<(), Failure> {
         } else {
             format!(" for keys that begin with {}", quoted(&printable(args.key.as_bytes())))
         };
+
         let start = histories
             .iter()
             .filter_map(|history| history.timeline.fulls.first())
@@ -99,10 +106,12 @@ pub(super) async fn log(args: Args) -> Result<(), Failure> {
             None if end < window.until => format!(": {ends}"),
             None => String::new(),
         };
+
         return Err(Failure::Failed(format!(
             "the log has no request{key} from {from} to {until} (UTC){why}"
         )));
     }
+
     if end < around {
         warn(&ends);
     }
@@ -125,5 +134,6 @@ fn describe(id: &str, found: BTreeMap<u64, Applied>) -> String {
         }
         let _ = writeln!(text, "{index:<9}  {}  {}", shown(until), request.text);
     }
+
     text
 }

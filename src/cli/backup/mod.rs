@@ -218,6 +218,7 @@ impl StoreArgs {
             }
             other => other,
         };
+
         let named = self.cluster.connect(name).await.map_err(with_hint)?;
         let etcd = named.etcd().await.map_err(|error| with_hint(error.into()))?;
         Ok((named, etcd))
@@ -230,11 +231,13 @@ impl StoreArgs {
                 file.display()
             )));
         }
+
         let name = match &self.store {
             StoreName::At(location) => return self.access.open(location).map_err(failed),
             StoreName::Of(name) => name,
         };
         let (named, etcd) = self.find_etcd(name).await?;
+
         named.store(&etcd).await?.ok_or_else(|| {
             let message =
                 format!("{name} is backed up to a directory of its nodes, which this machine can't see: run the command on a node, with that directory as the store");
@@ -266,6 +269,7 @@ impl StoreAccess {
             let keys = std::fs::read_to_string(path).map_err(|error| failed(&error))?;
             credentials.encryption_keys = Some(keys.parse().map_err(|error: NoKey| failed(&error))?);
         }
+
         Store::open(location, &credentials)
     }
 }

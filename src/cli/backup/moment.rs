@@ -138,12 +138,14 @@ mod tests {
             assert_eq!(whole.parse(), Ok(meant));
             assert_eq!(parse::<MomentArgs>(&["--at", &whole]).moment().unwrap(), meant);
             assert_eq!(parse::<MomentArgs>(&["--at", text, "--cluster=1f"]).moment().unwrap(), meant);
+
             for flag in ["--from", "--at"] {
                 let both: IntervalArgs = parse(&[flag, text, "--to", &whole]);
                 assert_eq!([both.earlier(), both.later()], [Some(target); 2]);
                 assert_eq!(both.cluster().unwrap(), meant.cluster);
             }
         }
+
         assert_eq!(parse::<IntervalArgs>(&["--before=81"]).earlier(), Some(Target::Before(81)));
     }
 

@@ -56,6 +56,7 @@ impl MonitorArgs {
         if self.max_age.is_none_or(|most| age.is_negative() || age.unsigned_abs() <= most) {
             return Ok(());
         }
+
         Err(Failure::Failed(format!(
             "the newest backup is of {} UTC, {} s ago, which exceeds --max-age: check that backup run is running",
             shown(newest),
@@ -101,6 +102,7 @@ fn encode_metrics(command: &str, newest: Option<Timestamp>, is_ok: bool) -> Resu
         gauge.set(value);
         registry.register(name, help, gauge);
     }
+
     let mut text = String::new();
     prometheus_client::encoding::text::encode(&mut text, &registry).map_err(failed)?;
     Ok(text)

@@ -32,15 +32,18 @@ pub(super) async fn now(args: Args) -> Result<(), Failure> {
     let history = catalog.select(args.cluster.id()).pop().ok_or_else(no_backup)?;
     let request = SnapshotRequest::send(&store, history).await.map_err(failed)?;
     print_as_is(b"Waits for the full snapshot, which begins within a minute.\n")?;
+
     if let Some(ended) = history.timeline.ended() {
         warn(&format!(
             "a backup run stopped at {} UTC, and none has uploaded since: is one running?",
             shown(ended)
         ));
     }
+
     let Some(new) = request.wait().await.map_err(failed)? else {
         return Err(Failure::Failed(no_answer(history)));
     };
+
     let text = format!("Took a full snapshot of {} UTC, revision {}.\n", shown(new.taken), new.revision);
     print_as_is(text.as_bytes())
 }

@@ -26,6 +26,7 @@ pub(in crate::cli) fn intercept(arguments: &[OsString]) -> Option<Result<(), Fai
         confine();
         return None;
     }
+
     Some(run_until_done(async { supervise(arguments.get(1..).unwrap_or_default()).await.map_err(failed) }))
 }
 

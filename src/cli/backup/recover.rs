@@ -120,16 +120,19 @@ pub(super) async fn restore(args: RestoreArgs) -> Result<(), Failure> {
             "{name} exists: give the store first, and then a new or an empty directory; nothing is overwritten"
         )));
     }
+
     // On the target's file system, so that the result appears by one rename.
     let place = if exists { directory } else { parent(directory) };
     let Some(Made { outcome, description, tools, scratch }) = args.source.recover(place).await? else {
         return Ok(());
     };
+
     let (name, urls) = (args.name, args.initial_advertise_peer_urls);
     let token = format!("restored-{:016x}", fastrand::u64(..));
     let cluster = urls.split(',').map(|url| format!("{name}={url}")).collect::<Vec<_>>().join(",");
     let mut member = Member::restored(&name, cluster, urls, token);
     member.revision_bump = member.revision_bump.filter(|_| !args.keep_revisions);
+
     let made = scratch.path.join("data");
     let revision = outcome.restore(&tools, &made, &member).await.map_err(failed)?;
     let moved = if exists {
@@ -137,6 +140,7 @@ pub(super) async fn restore(args: RestoreArgs) -> Result<(), Failure> {
     } else {
         fs::rename(made, directory)
     };
+
     moved.and_then(|()| fs::File::open(place)?.sync_all()).map_err(|error| unwritten(directory, &error))?;
     let mut text = format!(
         "{}The data directory {} is ready, and starts at revision {revision}. Start etcd with it:\n  etcd --name {} \
@@ -147,6 +151,7 @@ pub(super) async fn restore(args: RestoreArgs) -> Result<(), Failure> {
         directory.display(),
         member.peer_urls,
     );
+
     if member.peer_urls == LOCAL_PEER_URL {
         text.push_str("No other member can join it at that URL. If one is to, restore with --initial-advertise-peer-urls.\n");
     }
@@ -161,6 +166,7 @@ pub(super) async fn export(args: ExportArgs) -> Result<(), Failure> {
     else {
         return Ok(());
     };
+
     let ((_, bump), database) = (outcome.bump().map_err(failed)?, &outcome.recovered.database);
     append_checksum(database).map_err(|error| unwritten(file, &error))?;
     must_be_new(file)?;
@@ -238,9 +244,11 @@ pub(in crate::cli) fn describe_plan(prepared: &Prepared) -> String {
             let bytes = size(parts.iter().filter_map(|part| history.sizes.get(part)).sum());
             let bound = if last.is_some() { "" } else { "at most " };
             let _ = writeln!(text, "  WAL       {bound}{} of its parts, {bytes}", parts.len());
+
             for older in fulls.iter().skip(1).take(1) {
                 let _ = writeln!(text, "  fallback  {}", older.snapshot_name());
             }
+
             let _ = last.map(|last| writeln!(text, "  index     {last}"));
             history.reach(full).1
         }
@@ -252,6 +260,7 @@ pub(in crate::cli) fn describe_plan(prepared: &Prepared) -> String {
             chain.newest().taken
         }
     };
+
     let _ = match *target {
         Target::Latest => writeln!(text, "  time      {} UTC", shown(end)),
         Target::Time(time) => writeln!(text, "  time      {} UTC", shown(time)),
@@ -279,6 +288,7 @@ impl SourceArgs {
             prepared.check_revision(&store).await.map_err(failed)?;
             return print_as_is(describe_plan(&prepared).as_bytes()).map(|()| None);
         }
+
         let (tools, scratch) = (self.tools.find().await?, Scratch::create(place).map_err(failed)?);
         let outcome = prepared.recover(&store, &tools, &scratch.path, &show_progress).await;
         end_progress();
@@ -289,6 +299,7 @@ impl SourceArgs {
         if outcome.lacks_v2 {
             warn(V2_WARNING);
         }
+
         Ok(Some(Made { description: describe(&prepared, &outcome), outcome, tools, scratch }))
     }
 }

@@ -147,6 +147,7 @@ async fn back_up(args: Args) -> Result<(), Failure> {
     let state = watch::Sender::new(State { fault: earlier_fault(), ..State::default() });
     let stop = CancellationToken::new();
     let connect = || args.backup(&state);
+
     let pod = args.pod.own();
     if pod.is_none() {
         // A person sees at once what is wrong. In a pod it is reported, since a container that ends would take the member
@@ -154,6 +155,7 @@ async fn back_up(args: Args) -> Result<(), Failure> {
         args.location().map_err(usage)?;
         args.check_member(&connect().map_err(failed)?).await?;
     }
+
     let mut session = Session::default();
     let reports = async {
         match pod {
@@ -161,6 +163,7 @@ async fn back_up(args: Args) -> Result<(), Failure> {
             None => std::future::pending().await,
         }
     };
+
     tokio::select! {
         () = Box::pin(session.run(connect, &state, &stop)) => Ok(()),
         () = reports => Ok(()),
@@ -185,6 +188,7 @@ impl Args {
         let every = FullsDue::Every(signed(self.full_every));
         let retention = Retention { fulls: self.keep, log: signed(self.keep_log) };
         let secrets = [&self.access.credentials, &self.access.encryption_key, &self.password_file];
+
         Ok(Backup {
             credentials: Some(Mounted::of_paths(secrets.into_iter().flatten().cloned().collect())),
             endpoint: self.connect()?,
@@ -242,6 +246,7 @@ impl Args {
                 backup.wal.display()
             )));
         }
+
         Ok(())
     }
 

@@ -137,8 +137,10 @@ async fn save(rescued: &Rescued<'_>, file: &Path) -> Result<u64, Failure> {
     let appended = tokio::task::spawn_blocking(move || append_checksum(&path)).await.map_err(failed)?;
     appended.map_err(|error| unwritten(file, &error))?;
     must_be_new(file)?;
+
     let moved = fs::rename(&rescued.database, file).and_then(|()| File::open(parent(file))?.sync_all());
     moved.map_err(|error| unwritten(file, &error))?;
+
     // The lost revisions can be later than all that were read.
     Ok(next_revision(rescued.revision, Timestamp::now()).abs_diff(last_change))
 }
@@ -163,6 +165,7 @@ fn describe_result(rescued: &Rescued<'_>, source: &Path) -> String {
     } else if rescued.base.file.as_ref().is_some_and(|file| file.original != source) {
         let _ = writeln!(text, "It is {base}.");
     }
+
     if rescued.uncommitted > 0 {
         let _ = writeln!(
             text,
@@ -170,6 +173,7 @@ fn describe_result(rescued: &Rescued<'_>, source: &Path) -> String {
             counted(rescued.uncommitted, "request")
         );
     }
+
     if let Some(revision) = rescued.loss.exact_until() {
         let _ = writeln!(text, "The keys are exact up to revision {revision}.");
     }
@@ -187,6 +191,7 @@ fn warn_of_unused(given: &Base) {
     if given.is_exact() {
         return;
     }
+
     let (loss, doubts) = given.faults();
     let lost_write = doubts.iter().find(|doubt| !doubt.is_about_values()).map(Doubt::to_string);
     let why =
@@ -200,11 +205,13 @@ fn warn_of_losses(rescued: &Rescued<'_>, bases: &[Base]) {
         Some(file) => announce(file, &rescued.loss),
         None => describe(&rescued.loss).iter().for_each(|line| warn(line)),
     }
+
     if rescued.may_diverge() {
         warn(
             "the WAL was replayed on data that may be damaged, so a request with a condition can have had another result than its client got",
         );
     }
+
     if let Some(used) = &rescued.base.file
         && !rescued.base.is_exact()
     {
@@ -223,6 +230,7 @@ fn warn_of_losses(rescued: &Rescued<'_>, bases: &[Base]) {
             ));
         }
     }
+
     let Repairs { leased_keys, disables_authentication } = rescued.repairs;
     if leased_keys > 0 {
         warn(&format!(
@@ -231,6 +239,7 @@ fn warn_of_losses(rescued: &Rescued<'_>, bases: &[Base]) {
             LEASE_SECONDS / 60
         ));
     }
+
     if disables_authentication {
         warn(
             "the snapshot has authentication disabled: if the cluster had it, check its users and roles, and run etcdctl \

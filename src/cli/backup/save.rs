@@ -50,6 +50,7 @@ pub(super) async fn save(Args { name, file, member, cluster }: Args) -> Result<(
         fetch((&cluster, &named, &named.etcd().await?), member.as_deref(), &scratch).await?;
     snapshot.checksum().map_err(failed)?;
     must_be_new(&file)?;
+
     let moved = fs::rename(&snapshot.database, &file).and_then(|()| File::open(parent(&file))?.sync_all());
     moved.map_err(|error| unwritten(&file, &error))?;
     let text = format!(
@@ -75,12 +76,14 @@ pub(super) async fn fetch(
             .await
             .map_err(|it| it.to_string())?;
         let name = etcd.member(ordinal);
+
         match tunnel.endpoint.status().await {
             Ok(status) if status.is_learner => Err(format!("{name} is still joining")),
             Ok(status) => Ok((status, tunnel, name)),
             Err(fault) => Err(escaped(&format!("{name} doesn't answer: {fault}"))),
         }
     }));
+
     let answers = answers.await;
     let faults =
         answers.iter().filter_map(|answer| answer.as_ref().err().cloned()).collect::<Vec<_>>().join("; ");
@@ -92,12 +95,14 @@ pub(super) async fn fetch(
             named.name, named.namespace
         )));
     };
+
     if !faults.is_empty() {
         warn(&format!("some members weren't compared with {name}: {faults}"));
     }
     if status.leader == 0 {
         warn(&format!("{name} has no quorum, so its snapshot can lack the last writes"));
     }
+
     let path = scratch.path.join("snapshot.db");
     let downloaded = download(&tunnel.endpoint, &path, status.db_size.unsigned_abs()).await;
     end_progress();
@@ -115,5 +120,6 @@ async fn download(endpoint: &Endpoint, path: &Path, size: u64) -> Result<(), Fai
         done += piece.len() as u64;
         show_bytes("reading the snapshot", done.min(size), size);
     }
+
     file.sync_all().map_err(unwritten)
 }

@@ -140,15 +140,18 @@ pub(super) fn open_file(
     } else {
         SnapshotFile::open(&path, &scratch.path)
     };
+
     let mut file = opened.map_err(|error| wal.unusable(&path, &error))?;
     let witnesses = wal.witnesses(&path);
     let testimony = witnesses.examine(Some(&file)).map_err(|error| wal.unusable(&path, &error.into()))?;
     let has_more = testimony.reach.is_some() || !witnesses.databases.is_empty();
     let command = wal.salvage_command(&path);
+
     if file.is_lost() {
         let advice = if has_more { &format!("{USE_THE_REST} {command}") } else { USE_ANOTHER };
         return Err(Failure::Failed(format!("{}. {advice}", describe_lost(&file))));
     }
+
     file.add_doubts(testimony.doubts(false));
     announce_doubts(&file.doubts);
     announce(&file, &file.loss());

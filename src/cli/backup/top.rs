@@ -111,10 +111,12 @@ pub(in crate::cli) fn run(args: Args) -> Result<(), Failure> {
         if args.sort_by == Column::Writes && found.period.is_none() {
             return Err(usage("only a store with a WAL has writes: try --sort-by history"));
         }
+
         let mut groups = found.tally.groups(args.grouping(&found.tally));
         if groups.is_empty() && args.prefix.is_some() {
             return Err(failed("no key has that prefix: --by prefix lists the prefixes"));
         }
+
         groups.sort_by_key(|(_, usage)| Reverse(args.sort_by.value(usage)));
         let loss = found.file.as_ref().map(|file| file.loss()).unwrap_or_default();
         match args.output.document(&add_to_json(found.to_json(&groups), &loss))? {
@@ -161,11 +163,13 @@ impl Args {
                 };
                 count.await.unwrap_or_else(|failure| warn(&format!("writes aren't counted: {failure}")));
             }
+
             return Ok(found);
         }
         if access.namespace().is_some() {
             return Err(usage("--namespace is that of an Etcd: to see namespaces, write --by namespace"));
         }
+
         let store = match self.source.open(scratch, self.damage).await? {
             Source::File(file) => {
                 let found = self.tally(&*file, Some(file.size)).map_err(failed_in(&file))?;
@@ -173,10 +177,12 @@ impl Args {
             }
             Source::Store(store) => store,
         };
+
         let prepared = prepare(&store, newest).await?;
         let outcome =
             prepared.recover(&store, &self.source.tools.find().await?, &scratch.path, &show_progress).await;
         end_progress();
+
         let mut found = self.tally(&*outcome.map_err(failed)?.recovered.database, None).map_err(failed)?;
         self.count_writes(&mut found, &store, &prepared).await?;
         Ok(found)
@@ -197,6 +203,7 @@ impl Args {
         let Some(history) = prepared.history().filter(|history| !history.timeline.parts.is_empty()) else {
             return Ok(());
         };
+
         let until = history.end().unwrap_or_default();
         let since = until.checked_sub(self.since).unwrap_or(Timestamp::MIN);
         visit_writes(store, history, since, |key| found.tally.add_write(key)).await.map_err(failed)?;
@@ -256,11 +263,13 @@ impl Found {
                 group.prefix.map(printable).unwrap_or_default(),
             ]
         });
+
         print_table(
             ["KEYS", "LIVE", "HISTORY", "WRITES", "KIND", "NAMESPACE", "CONTROL PLANE", "PREFIX"],
             rows,
             |_| Ok(String::new()),
         )?;
+
         if !rest.is_empty() {
             print_line(&format!(
                 "{} more rows have {}: --limit 0 shows them.",
@@ -268,6 +277,7 @@ impl Found {
                 size(Column::Size.value(&sum(rest)))
             ))?;
         }
+
         let total = sum(groups);
         print_line(&format!(
             "At revision {}: {} keys with {}, and {} of history, which a compaction removes.",
@@ -276,12 +286,14 @@ impl Found {
             size(total.live_bytes),
             size(total.history_bytes)
         ))?;
+
         if let Some(file) = self.size.filter(|_| args.prefix.is_none()) {
             print_line(&format!(
                 "The database has {}, with its free space, which a defragmentation returns.",
                 size(file)
             ))?;
         }
+
         self.period.map_or(Ok(()), |Period { from, until }| {
             print_line(&format!(
                 "{} writes and deletions were requested from {} to {} UTC.",

@@ -76,6 +76,7 @@ impl Args {
             *findings = Findings::default();
             result = self.verify_catalog((&store, &tools, &scratch.path), &catalog, findings).await;
         }
+
         let proof = result.map_err(failed)?;
         findings.newest.map_or(Ok(()), |newest| self.monitor.check_age(newest))?;
         if let Some(name) = proof
@@ -109,11 +110,13 @@ impl Args {
                 Plan::Wal { history: of, .. } => (of.id == history.id, &history.timeline.fulls),
                 Plan::Druid(_) => (false, &history.timeline.fulls),
             };
+
             let recovery =
                 Recovery { store, cluster: history.directory(), tools, scratch, progress: &show_progress };
             let verified = Verified::verify(&recovery, history, fulls).await?;
             findings.text.push_str(&describe(history, fulls.len(), &verified));
             timelines.push(to_json(history, fulls.len(), &verified));
+
             if is_newest {
                 warnings.extend(verified.lacks_v2.then(|| V2_WARNING.to_owned()));
                 let Verified { until, recovered, is_newest_compared, .. } = verified;
@@ -124,19 +127,23 @@ impl Args {
                 proof = is_newest_compared.then(|| note.name(history.directory()));
             }
         }
+
         findings.json.insert("timelines".to_owned(), timelines.into());
         for warning in &warnings {
             warn(warning);
         }
+
         findings.json.insert("warnings".to_owned(), warnings.into());
         if let Plan::Druid(chain) = newest {
             let outcome = Prepared::read(store, moment, true)
                 .await?
                 .recover(store, tools, scratch, &show_progress)
                 .await?;
+
             if let Some(damage) = outcome.skipped.into_iter().next() {
                 return Err(damage.into());
             }
+
             findings.newest = Some(outcome.time.until);
             let _ = writeln!(
                 findings.text,
@@ -146,6 +153,7 @@ impl Args {
             findings.text.push_str(&describe_newest(outcome.time.until, outcome.recovered.revision, false));
             findings.json.insert("compared".to_owned(), false.into());
         }
+
         Ok(proof)
     }
 }
@@ -155,12 +163,14 @@ fn describe(history: &History, snapshots: usize, verified: &Verified) -> String 
     if history.is_imported() {
         return format!("Cluster {}: restored the imported snapshot.\n", shown_timeline(history.id));
     }
+
     let snapshots = counted(snapshots, "snapshot");
     let mut text = format!(
         "Cluster {}: restored {snapshots}, and replayed the WAL until {} UTC.\n",
         shown_timeline(history.id),
         shown(verified.until)
     );
+
     let _ = match verified.compared.as_slice() {
         [] => Ok(()),
         [revision] => writeln!(text, "  The keys had the cluster's hash at revision {revision}."),
@@ -172,6 +182,7 @@ fn describe(history: &History, snapshots: usize, verified: &Verified) -> String 
             )
         }
     };
+
     for gap in &verified.unmarked {
         let (from, until) = (shown(gap.from), shown(gap.until));
         let _ =

@@ -109,6 +109,7 @@ fn example<'a>(page: &'a Page<'_>, title: &str) -> Option<Example<'a>> {
     let section = page.section(title)?;
     let code = |kind: &str| section.code(kind).map(|(_, text)| text);
     let (&(kind, operation), object) = OPERATIONS.iter().find_map(|row| Some((row, code(row.0)?)))?;
+
     // The section `Fix` doesn't repeat the stored object of `Example`.
     let stored = || page.section("Example")?.code("stored").map(|(_, text)| text);
     Some(Example {
@@ -148,16 +149,19 @@ mod tests {
             .filter_map(|line| line.strip_prefix("| `")?.split(" |").next())
             .flat_map(|names| names.split(", ").map(|name| name.trim_matches('`')))
             .collect();
+
         for entry in entries() {
             let value: Value = one(&entry);
             assert_eq!(keys(&value), named);
             for field in ["why", "since"] {
                 assert!(!value[field].as_str().unwrap().is_empty(), "{}: {field}", entry.id);
             }
+
             let page = entry.page();
             let has_effect =
                 ["What happens without it", "If you ignore it"].iter().any(|it| page.section(it).is_some());
             assert_eq!(value["without"] != "", has_effect, "{}", entry.id);
+
             if let Some(answer) = value["example"]["answer"].as_str() {
                 assert!(answer.lines().all(|line| line.ends_with(']')), "{answer}");
             }

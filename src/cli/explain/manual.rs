@@ -76,15 +76,18 @@ impl<'a> Reference<'a> {
         let (name, anchor) = place.split_once('#').unwrap_or((place.as_str(), ""));
         let found = PAGES.iter().find(|(page, _)| *page == name);
         let &(page, text) = found.ok_or_else(|| unknown_page(name))?;
+
         if anchor.is_empty() {
             return Ok(Excerpt { id: format!("docs/{page}"), text, page });
         }
+
         let headings = headings(text);
         let mut rest = headings.iter().skip_while(|heading| heading.anchor != anchor);
         let Some(first) = rest.next() else {
             let anchors = headings.into_iter().map(|heading| heading.anchor).collect();
             return Err(Unknown::Section { page, anchor: anchor.to_owned(), anchors });
         };
+
         let end = rest.find(|next| next.level <= first.level).map_or(text.len(), |next| next.offset);
         let text = text.get(first.offset..end).unwrap_or_default();
         Ok(Excerpt { id: format!("docs/{page}#{anchor}"), text, page })
@@ -99,6 +102,7 @@ pub(super) fn resolve(page: &str, target: &str) -> Option<String> {
         (Some((folder, _)), None) => format!("{folder}/{target}"),
         (None, _) => target.to_owned(),
     };
+
     let reference = Reference::parse(&path)?;
     if PAGES.iter().any(|(page, _)| *page == reference.page) {
         return Some(format!("docs/{path}"));
@@ -141,6 +145,7 @@ fn headings(text: &str) -> Vec<Heading> {
         }
         offset += line.len();
     }
+
     headings
 }
 

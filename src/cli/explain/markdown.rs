@@ -48,6 +48,7 @@ pub(super) fn excerpt(excerpt: &Excerpt, width: usize) -> String {
             push_wrapped(&mut text, &prose(&paragraph), width, margin, &hanging);
         }
     }
+
     text + &links(excerpt)
 }
 
@@ -90,6 +91,7 @@ fn links(excerpt: &Excerpt) -> String {
         let target = resolve(excerpt.page, link);
         targets.extend(target.filter(|target| *target != excerpt.id && !targets.contains(target)));
     }
+
     let mut text = String::new();
     if !targets.is_empty() {
         let _ = writeln!(text, "\n{HEADING}See also{HEADING:#}");
@@ -138,6 +140,7 @@ mod tests {
                 commands += 1;
             }
         }
+
         assert!(commands > 100, "{commands}");
     }
 }

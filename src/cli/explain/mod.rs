@@ -60,6 +60,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     } else {
         look_up(&args.words.join(" "))?
     };
+
     let text = match &found {
         Found::One(entry) => {
             args.output.document(&json::one(entry))?.unwrap_or_else(|| text::page(&entry.page(), width))
@@ -86,12 +87,14 @@ fn look_up(words: &str) -> Result<Found, Failure> {
         }
         return reference.excerpt().map(Found::Manual).map_err(|unknown| Failure::Usage(unknown.to_string()));
     }
+
     let unknown = match find(words) {
         Ok(entry) => return Ok(Found::One(entry)),
         Err(unknown) => unknown,
     };
     let rules = search::rules(words);
     let word = words.trim().trim_matches(['[', ']', ':', ',']);
+
     // In lower case, a word such as "certificate" is a search for rules.
     let is_named = |name: &str| name == word || rules.is_empty() && name.eq_ignore_ascii_case(word);
     let reasons: Vec<_> = explanations()
@@ -99,6 +102,7 @@ fn look_up(words: &str) -> Result<Found, Failure> {
             is_named(&it.id) || it.alarm == Some(word) || it.conditions.iter().any(|kind| is_named(kind))
         })
         .collect();
+
     if reasons.is_empty() && rules.is_empty() {
         let is_like_reason = word.starts_with(char::is_uppercase);
         let hint = if is_like_reason {
@@ -108,6 +112,7 @@ fn look_up(words: &str) -> Result<Found, Failure> {
         };
         return Err(Failure::Usage(format!("{unknown}{hint}")));
     }
+
     Ok(Found::Several(reasons, rules))
 }
 
@@ -128,6 +133,7 @@ mod tests {
         for condition in crate::controller::conditions() {
             assert!(!reasons(condition).is_empty(), "{condition}");
         }
+
         assert_eq!(reasons("membersdiffer"), ["MembersDiffer"]);
         assert_eq!([reasons("NOSPACE"), reasons("CORRUPT")], [["NoSpace"], ["MembersDiffer"]]);
         assert!(reasons("certificate").is_empty());
@@ -153,6 +159,7 @@ mod tests {
             assert!(found.len() > 8, "{folder}: {found:?}");
             named.extend(found);
         }
+
         for reference in named {
             assert!(matches!(look_up(&reference), Ok(Found::Manual(_))), "{reference}");
         }

@@ -24,6 +24,7 @@ pub(super) fn list(entries: &[Entry], width: usize) -> String {
             if of_group(kind).next().is_none() {
                 continue;
             }
+
             let _ = writeln!(text, "{HEADING}{}: {what}{HEADING:#}", group.title());
             for entry in of_group(kind) {
                 push_entry(&mut text, entry, column, width);
@@ -31,6 +32,7 @@ pub(super) fn list(entries: &[Entry], width: usize) -> String {
             text.push('\n');
         }
     }
+
     text + "etcd-warden explain RULE says why, with an example.\n"
 }
 
@@ -44,6 +46,7 @@ pub(super) fn reasons(reasons: &[Explanation], width: usize) -> String {
         };
         push_wrapped(&mut text, &format!("{HEADING}{}{HEADING:#} ({place})", reason.id), width, "", INDENT);
         push_wrapped(&mut text, &inline(reason.summary), width, "  ", "  ");
+
         if let Some(steps) = &reason.steps {
             let _ = writeln!(text, "  Steps: etcd-warden explain {steps}");
         }
@@ -70,6 +73,7 @@ pub(super) fn page(page: &Page<'_>, width: usize) -> String {
         if !text.is_empty() {
             text.push('\n');
         }
+
         let _ = writeln!(text, "{HEADING}{}{HEADING:#}", section.title);
         let mut before = None;
         for block in &section.blocks {
@@ -80,6 +84,7 @@ pub(super) fn page(page: &Page<'_>, width: usize) -> String {
             before = Some(block);
         }
     }
+
     text
 }
 
@@ -133,6 +138,7 @@ pub(super) fn inline(paragraph: &str) -> String {
             let _ = write!(text, "{CODE}`{piece}`{CODE:#}");
         }
     }
+
     text
 }
 
@@ -147,6 +153,7 @@ fn without_targets(paragraph: &str) -> String {
         text.push_str(label);
         rest = after;
     }
+
     text + rest
 }
 
@@ -169,6 +176,7 @@ mod tests {
                     assert!(line.chars().count() <= width, "{}: {line}", entry.id);
                     assert!(!line.ends_with(' '), "{}: {line}", entry.id);
                 }
+
                 assert!(!text.contains("<!--"), "{text}");
                 assert!(!text.contains("]("), "{text}");
             }
@@ -183,6 +191,7 @@ mod tests {
             let text = plain(&list(&all, width));
             let long = text.lines().find(|line| line.chars().count() > width);
             assert!(long.is_none(), "{width}: {long:?}");
+
             let words: Vec<&str> = text.split_whitespace().collect();
             for entry in &all {
                 let begins = |line: &&str| line.split_whitespace().next() == Some(entry.id);

@@ -112,10 +112,12 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     if matches!(args.format, Format::Sarif | Format::Github) {
         git::name_by_repository(&mut inputs);
     }
+
     let uses_stdin = |path: &Path| path == Path::new(files::STDIN);
     if args.old.as_deref().is_some_and(uses_stdin) && paths.iter().any(|path| uses_stdin(path)) {
         return Err(usage("standard input can be read once: --old or PATH is a file"));
     }
+
     let lint = lint(args)?;
     let before = read_before(args, &lint, &inputs).or_else(|failure| {
         // A job uploads the document also after a failure, and must not find an empty file.
@@ -126,6 +128,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
         }
         Err(failure)
     })?;
+
     let found = validate(&lint, &paths, &inputs, before);
     output::print(args, &found)?;
     match status(&found) {
@@ -160,12 +163,14 @@ fn lint(args: &Args) -> Result<Lint, Failure> {
     if names_nothing(&args.allowed_images) {
         return Err(usage(NamesNothing("--allowed-images")));
     }
+
     let settings = Settings {
         allowed_images: given(args.allowed_images.clone()),
         // Which user that is makes no difference for manifests.
         controller_user: args.with_controller.then(String::new),
         ..Settings::default()
     };
+
     let mut lint = Lint::new(settings, filter);
     lint.namespace.clone_from(&args.namespace);
     lint.filter.settings = args.levels.review_settings(&args.allowed)?;

@@ -117,12 +117,14 @@ fn summary(found: &Found) -> Summary {
     for (kind, count) in files.iter().flat_map(|linted| &linted.counts.passed_over) {
         *passed_over.entry(escaped(kind)).or_default() += count;
     }
+
     let sum = |count: fn(&Counts) -> usize| files.iter().map(|linted| count(&linted.counts)).sum();
     let compared = found.before.as_ref().map(|before| Compared {
         updates: sum(|counts| counts.updates),
         old_unreadable: before.iter().filter(|linted| linted.unreadable).count(),
         changed_kustomizations: found.changed_kustomizations,
     });
+
     Summary {
         files: files.len(),
         unreadable: files.iter().filter(|linted| linted.unreadable).count(),
@@ -149,6 +151,7 @@ fn sentence(summary: &Summary) -> String {
         (0, warnings) => counted(warnings, "warning") + ": ",
         (errors, warnings) => format!("{}, {}: ", counted(errors, "error"), counted(warnings, "warning")),
     };
+
     let mut line = format!("{found}{} in {}", validated(summary), counted(summary.files, "file"));
     if summary.unreadable > 0 {
         let _ = write!(line, ", {} of them not readable", summary.unreadable);
@@ -162,10 +165,12 @@ fn sentence(summary: &Summary) -> String {
     if summary.left_out > 0 {
         let _ = write!(line, "; {} not shown", counted(summary.left_out, "more violation"));
     }
+
     let others: usize = summary.passed_over.values().sum();
     if others > 0 {
         let _ = write!(line, "; {} skipped", counted(others, "other object"));
     }
+
     line.push('\n');
     for (count, one, several, command) in [
         (summary.kustomize_patches, "kustomize patch not", "kustomize patches not", "kustomize build ."),
@@ -185,6 +190,7 @@ fn sentence(summary: &Summary) -> String {
             );
         }
     }
+
     if let Some(compared) = summary.compared.as_ref().filter(|compared| compared.changed_kustomizations > 0) {
         let changed = counted(compared.changed_kustomizations, "changed kustomization");
         let _ = writeln!(line, "{changed} not compared: lint the build with `--old FORMER_BUILD --complete`");

@@ -21,20 +21,24 @@ pub(super) async fn cancel(etcd: &EtcdArgs, which: Option<&str>, wait: &WaitArgs
             named.namespace
         ))));
     }
+
     let operation = choose(&etcd, which)?;
     let title = escaped(&operation.title());
     let too_late = |why: String| Failure::Failed(format!("{title} can't be cancelled: {}", escaped(&why)));
     if wait.no_wait || !awaits_effect(operation) {
         check_cancellable(operation).map_err(too_late)?;
     }
+
     withdraw(&named, operation).await?.map_err(too_late)?;
     if wait.no_wait {
         wait.say(&format!("the request for {title} is taken back\n"))?;
         return wait.conclude(&named, operation.task.as_deref(), &operation.state, &operation.message);
     }
+
     if awaits_effect(operation) {
         wait.say("waiting to see whether the member has left already; this can take two minutes\n")?;
     }
+
     match watch(&named, &etcd, |other| other.id == operation.id, None, wait).await? {
         (State::Cancelled, message) => {
             wait.say(&format!("{title} is cancelled\n"))?;
@@ -55,6 +59,7 @@ fn choose<'a>(etcd: &'a Etcd, which: Option<&str>) -> Result<&'a Operation, Fail
                 || operation.kind.eq_ignore_ascii_case(&which.replace('-', ""))
         })
     };
+
     let titles = escaped(&active().map(Operation::title).collect::<Vec<_>>().join(", "));
     match active().filter(is_meant).collect::<Vec<_>>()[..] {
         [only] => Ok(only),

@@ -293,12 +293,14 @@ async fn replace_with_volume(flags: &Confirmed, member: &str) -> Result<(), Fail
     let request =
         Request::new("replaceMember", json!({"member": member, "newVolume": true, "deleteVolume": true}));
     submit::admit(&etcd, &request)?;
+
     if !etcd.status.is_true("Ready") {
         return Err(Failure::Failed(format!(
             "{0} has no quorum, so the volume of {member} may have data that no other member has: see etcd-warden status {0} -n {1}",
             etcd.name, etcd.namespace
         )));
     }
+
     let claim = claim_name(&etcd, &etcd.pod_name(etcd.ordinal(member).unwrap_or_default()));
     let down: Vec<&str> =
         etcd.status.members.iter().filter(|it| it.status != "Ready").map(|it| it.name.as_str()).collect();

@@ -58,6 +58,7 @@ impl Steps {
         if !matters || message.is_empty() || self.printed == message {
             return String::new();
         }
+
         message.clone_into(&mut self.printed);
         format!("  {}\n", escaped(message))
     }
@@ -80,6 +81,7 @@ mod tests {
             (14, "stuck", false),
             (30, "stuck", false),
         ];
+
         let printed = seen.map(|(second, message, begins)| {
             steps.line(message, begins, start + Duration::from_secs(second))
         });

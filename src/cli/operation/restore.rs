@@ -36,6 +36,7 @@ pub(super) async fn restore(args: Args) -> Result<(), Failure> {
     };
     let mut moment = args.moment.moment()?;
     super::submit::admit(&etcd, &of(Moment { target: Wanted::Latest, ..moment }))?;
+
     let prepared = if args.unchecked { None } else { check(&named, &etcd, moment).await? };
     let history = prepared.as_ref().and_then(Prepared::history);
     if let Wanted::Before(_) | Wanted::Revision(_) = moment.target {
@@ -47,6 +48,7 @@ pub(super) async fn restore(args: Args) -> Result<(), Failure> {
             ));
         }
     }
+
     let until = history.and_then(|history| history.timeline.newest());
     let newest = until.map(|until| format!(" (the newest backup is of {until:.0})")).unwrap_or_default();
     let unseen = "- The store wasn't checked from here. If it lacks that moment, the restore fails and changes nothing.\n";
@@ -72,6 +74,7 @@ async fn check(named: &Named, etcd: &Etcd, moment: Moment) -> Result<Option<Prep
             "{error}\nNothing was changed. If only this machine can't reach the store, add --unchecked"
         ))
     })?;
+
     let runs = etcd.spec.etcd.image.as_deref().and_then(Minor::of_image);
     match prepared.least_minor(&store).await.zip(runs) {
         Some((written, runs)) if runs < written => Err(Failure::Failed(format!(

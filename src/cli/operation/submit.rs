@@ -70,6 +70,7 @@ pub(super) async fn submit_confirmed(
     // A dry run shows whether the API server would accept the request.
     store(named, request, true).await?;
     flags.common.wait.say(warning)?;
+
     if !flags.yes && !flags.common.dry_run {
         if flags.common.wait.output != Output::Text {
             return Err(usage("--output json and yaml can't ask: add --dry-run or --yes"));
@@ -91,6 +92,7 @@ pub(super) async fn submit(
         wait.conclude(named, task, state.name(), &message)?;
         if state == State::Succeeded { Ok(()) } else { Err(Failure::Failed(format!("{title}: {message}"))) }
     };
+
     let submitted = match earlier_request(named, request).await? {
         Some(Earlier::Operation(first)) => {
             let title = escaped(&first.title());
@@ -98,6 +100,7 @@ pub(super) async fn submit(
             if common.dry_run || wait.no_wait {
                 return wait.conclude(named, first.task.as_deref(), &first.state, &first.message);
             }
+
             let ended = watch(named, etcd, |operation| operation.id == first.id, None, wait).await?;
             return end(&title, first.task.as_deref(), ended);
         }
@@ -113,13 +116,16 @@ pub(super) async fn submit(
                 wait.say(&dry_run(etcd, request, &effect))?;
                 return wait.conclude(named, None, DRY_RUN, &effect);
             }
+
             wait.say(&format!("{submitted}: {}\n", escaped(&effect)))?;
             submitted
         }
     };
+
     if common.dry_run || wait.no_wait {
         return wait.conclude(named, submitted.task(), State::Pending.name(), &effect);
     }
+
     let ended = watch(named, etcd, |operation| submitted.is(operation), Some(&submitted), wait).await?;
     end(&submitted.to_string(), submitted.task(), ended)
 }
@@ -127,6 +133,7 @@ pub(super) async fn submit(
 fn dry_run(etcd: &Etcd, request: &Request, effect: &str) -> String {
     let active = etcd.status.operations.iter().filter(|operation| operation.is_active());
     let ahead = active.map(|operation| format!("before it: {}: {}", operation.title(), operation.message));
+
     // A recovery doesn't wait for the members that it is about.
     let unready = etcd
         .status

@@ -48,13 +48,16 @@ pub(super) async fn request(
     {
         return Err(failure_of(&[format!("the cluster can't be replaced, since {}", deleted.message)]));
     }
+
     submit_confirmed(named, etcd, flags, request, warning).await?;
     if flags.common.dry_run || flags.common.wait.no_wait {
         return Ok(());
     }
+
     let mut status = named.etcd().await?.status;
     let Some(former) = status.former_clusters.pop() else { return Ok(()) };
     let which = format!("{} {} -n {}", named.name, escaped(&former.id), named.namespace);
+
     // After a recovery, too few members have the former data to compare them.
     let recovery =
         status.operations.iter().rfind(|operation| operation.kind == "recover" && request.kind == "recover");
@@ -75,6 +78,7 @@ pub(super) async fn recover(flags: &Confirmed, from: Option<&str>) -> Result<(),
     let mut lines = vec![format!("Etcd {}/{} has no quorum. This is left:", named.namespace, named.name)];
     let mut lost_nodes = BTreeSet::new();
     let mut may_have_data = false;
+
     let pods = etcd.spec.replicas.max(etcd.pods_of_known_members());
     for ordinal in 0..pods {
         let (member, pod) = (etcd.member(ordinal), named.pod(&etcd.pod_name(ordinal)).await?);
@@ -82,11 +86,13 @@ pub(super) async fn recover(flags: &Confirmed, from: Option<&str>) -> Result<(),
         let report = pod.as_ref().and_then(|pod| Report::read(pod.annotations().get(MEMBER_REPORT)?).ok());
         let is_empty = lost.is_none() && report.as_ref().is_some_and(|report| report.volume == Volume::Empty);
         may_have_data |= !is_empty;
+
         if from == Some(&member) && is_empty {
             return Err(Failure::Failed(format!(
                 "{member} has no readable data, since {EMPTY}: leave --from out"
             )));
         }
+
         let has = match lost {
             Some(node) => format!("its node {node} doesn't answer"),
             None if pod.is_none() => "has no pod".to_owned(),
@@ -95,6 +101,7 @@ pub(super) async fn recover(flags: &Confirmed, from: Option<&str>) -> Result<(),
         lines.push(format!("  {member}: {has}"));
         lost_nodes.extend(lost.map(str::to_owned));
     }
+
     if !lost_nodes.is_empty() {
         let fence = how_to_fence(lost_nodes.iter().map(String::as_str));
         lines.push(format!("Nothing was changed: {fence}"));
@@ -104,6 +111,7 @@ pub(super) async fn recover(flags: &Confirmed, from: Option<&str>) -> Result<(),
         );
         return Err(failure_of(&lines));
     }
+
     lines.push(format!("  the backup: {}", backup(&named, &etcd).await));
     if !may_have_data {
         lines.push(
@@ -112,6 +120,7 @@ pub(super) async fn recover(flags: &Confirmed, from: Option<&str>) -> Result<(),
         );
         return Err(failure_of(&lines));
     }
+
     lines.push(format!("It goes on with the data of {}.", from.unwrap_or("the member with the newest log")));
     lines.push(
         "- Writes that this member never received are lost. If the others may return, wait for them."
@@ -143,12 +152,14 @@ async fn backup(named: &Named, etcd: &Etcd) -> String {
     if backup_store(etcd).is_err() {
         return "there is none".to_owned();
     }
+
     let unseen = |why: &dyn std::fmt::Display| format!("can't be read from here: {why}");
     let store = match named.store(etcd).await {
         Ok(Some(store)) => store,
         Ok(None) => return unseen(&"it is on the nodes"),
         Err(failure) => return unseen(&failure),
     };
+
     let read = Prepared::read(&store, Moment { target: Target::Latest, cluster: None }, false);
     match tokio::time::timeout(std::time::Duration::from_secs(15), read).await {
         Err(_) => unseen(&"the store doesn't answer"),
@@ -192,6 +203,7 @@ pub(super) async fn discard(flags: &Confirmed, cluster: Option<ClusterId>) -> Re
         );
         return submit_confirmed(&named, &etcd, flags, &Request::new("discard", json!({})), &warning).await;
     }
+
     let FormerCluster { id, ended_at, .. } = former(&etcd, cluster)?;
     let warning = format!(
         "The data of cluster {id}, which ran until {}, is deleted from the volumes of {}/{}. Its backups stay.\n",
@@ -209,10 +221,12 @@ fn former(etcd: &Etcd, cluster: Option<ClusterId>) -> Result<&FormerCluster, Fai
     if kept.is_empty() {
         return Err(Failure::Failed(format!("{} keeps no data of a former cluster", etcd.name)));
     }
+
     let is_meant = |id: &str| cluster.map_or(kept.len() == 1, |cluster| id == cluster.to_string());
     if let Some(meant) = kept.iter().copied().find(|former| is_meant(&former.id)) {
         return Ok(meant);
     }
+
     let all: Vec<String> =
         kept.iter().map(|former| format!("{} (until {})", former.id, former.ended_at)).collect();
     let message = format!("name one of the former clusters of {}: {}", etcd.name, all.join(", "));

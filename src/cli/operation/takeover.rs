@@ -61,9 +61,11 @@ pub(super) async fn take_over(common: &Common, image: Option<String>) -> Result<
             )));
         }
     };
+
     if !request(common, &named, &change, steps).await? {
         return Ok(());
     }
+
     let is_done =
         |etcd: &Etcd| State::from_etcd(etcd) == Some(State::Complete) && etcd.status.ready == Some(true);
     let etcd = follow(&named, &common.wait, is_done).await?;
@@ -78,6 +80,7 @@ async fn check(common: &Common, named: &Named, etcd: &Etcd, image: Option<String
     let found = survey.as_ref().ok();
     let plain = etcd.spec.etcd.image.clone().filter(|image| Minor::of_image(image).is_some());
     let former = image_for_druid(etcd).or_else(|| etcd.annotations.get(FORMER_IMAGE).cloned());
+
     // Without an answer of the cluster, these stand in, so that the other checks still say something.
     let release = found.and_then(Survey::release).unwrap_or(Release::new(3, 5, 0));
     let (image, cluster) =
@@ -85,6 +88,7 @@ async fn check(common: &Common, named: &Named, etcd: &Etcd, image: Option<String
     let mut wanted = etcd.clone();
     wanted.spec.etcd.image = Some(image.clone());
     wanted.annotations.insert(TAKEOVER.to_owned(), cluster.clone().unwrap_or_else(|| "1".to_owned()));
+
     let preview = preview_takeover(&named.cluster.client, &wanted).await?;
     let mut checks = preview.forward;
     checks.insert(1, ("its webhook is gone", webhook(named).await?));
@@ -94,10 +98,12 @@ async fn check(common: &Common, named: &Named, etcd: &Etcd, image: Option<String
             named.store(&wanted).await.err().map(|error| error.to_string()),
         ));
     }
+
     checks.push(("every member answers", survey.as_ref().err().map(ToString::to_string)));
     if let Some((found, config)) = found.zip(preview.config) {
         checks.extend(checks_of_cluster(found, &config, &image));
     }
+
     for (field, schedule) in [
         ("spec.etcd.defragmentationSchedule", &etcd.spec.etcd.defragmentation_schedule),
         ("spec.backup.fullSnapshotSchedule", &etcd.spec.backup.full_snapshot_schedule),
@@ -106,12 +112,14 @@ async fn check(common: &Common, named: &Named, etcd: &Etcd, image: Option<String
             common.wait.say(&format!("WARNING {field} {difference}\n"))?;
         }
     }
+
     print_checks(common, &checks)?;
     let members = if etcd.spec.replicas < 3 {
         ". With fewer than three members, it is away while a pod is replaced"
     } else {
         ""
     };
+
     let backups = if etcd.spec.backup.store.is_none() {
         ". It has no backups: run etcdctl snapshot save first"
     } else {
@@ -122,6 +130,7 @@ async fn check(common: &Common, named: &Named, etcd: &Etcd, image: Option<String
         cluster.as_deref().unwrap_or_default()
     )))?;
     common.wait.say("\n")?;
+
     Ok(json!({
         "metadata": {"uid": etcd.uid, "annotations": {TAKEOVER: cluster, HAND_BACK: null, FORMER_IMAGE: former}},
         "spec": {"etcd": {"image": image}},
@@ -140,6 +149,7 @@ fn print_checks(common: &Common, checks: &[Check]) -> Result<(), Failure> {
             .map_or_else(|| format!("ok      {what}"), |fault| format!("FAILED  {what}: {fault}"));
         common.wait.say(&(escaped(&line) + "\n"))?;
     }
+
     if checks.iter().all(|(_, fault)| fault.is_none()) {
         return Ok(());
     }
@@ -155,6 +165,7 @@ async fn request(common: &Common, named: &Named, change: &Value, steps: &[&str])
             &["dry run, nothing was changed\n".to_owned()].into_iter().chain(steps).collect::<String>(),
         )?;
     }
+
     let waits = !common.dry_run && !common.wait.no_wait;
     if !waits {
         let state = if common.dry_run { DRY_RUN } else { operation::State::Pending.name() };
@@ -167,6 +178,7 @@ async fn request(common: &Common, named: &Named, change: &Value, steps: &[&str])
 async fn follow(named: &Named, wait: &WaitArgs, is_done: impl Fn(&Etcd) -> bool) -> Result<Etcd, Failure> {
     /// A state that refuses may be from before the request. Another replica of the controller takes over in less.
     const REFUSED: Duration = Duration::from_mins(1);
+
     let (began, mut at_work, mut steps) = (Instant::now(), Instant::now(), Steps::default());
     loop {
         sleep(Duration::from_millis(500)).await;
@@ -174,6 +186,7 @@ async fn follow(named: &Named, wait: &WaitArgs, is_done: impl Fn(&Etcd) -> bool)
         if is_done(&etcd) {
             return Ok(etcd);
         }
+
         let message = etcd.status.condition(TAKEN_OVER).map_or("", |condition| &condition.message);
         let is_requested = etcd.annotations.contains_key(HAND_BACK);
         match State::from_etcd(&etcd) {
@@ -187,6 +200,7 @@ async fn follow(named: &Named, wait: &WaitArgs, is_done: impl Fn(&Etcd) -> bool)
             Some(State::ChecksFailed | State::HandBackWaits) => {}
             _ => continue,
         }
+
         wait.say(&steps.line(message, true, Instant::now()))?;
         if wait.timeout.is_some_and(|timeout| began.elapsed() >= timeout) {
             return Err(failed(
@@ -209,10 +223,12 @@ pub(super) async fn hand_back(common: &Common, image: Option<String>) -> Result<
             "its images have etcd 3.5, with its feature gate UpgradeEtcdVersion, and spec.etcd.image names none: go back to 3.5, or give --image"
                 .to_owned()
         });
+
         let stranger = (!etcd.has_finalizer()).then(|| "the controller hasn't seen this Etcd".to_owned());
         let own = [("etcd-warden runs it", stranger), ("etcd-druid has its minor", later)];
         print_checks(common, &[&own[..], &preview.back].concat())?;
     }
+
     let change = json!({"metadata": {"uid": etcd.uid, "annotations": {HAND_BACK: "true", TAKEOVER: null}}});
     if !request(common, &named, &change, &STEPS_BACK).await? {
         return common.wait.say(if common.dry_run {
@@ -221,8 +237,10 @@ pub(super) async fn hand_back(common: &Common, image: Option<String>) -> Result<
             "run the command again to restore spec.etcd.image\n"
         });
     }
+
     let etcd =
         follow(&named, &common.wait, |etcd| State::from_etcd(etcd) == Some(State::ManagedByDruid)).await?;
+
     // Until now, the controller would have rolled it out.
     let former = etcd.annotations.get(FORMER_IMAGE).cloned();
     let image = image.or(former).or_else(|| image_for_druid(&etcd));

@@ -49,11 +49,13 @@ pub(super) async fn watch(
                     }
                     None => end_of_task(named, submitted).await,
                 };
+
                 if let Some(end) = end {
                     return Ok(end);
                 }
             }
         }
+
         if seen.elapsed() > UNRECORDED {
             return Err(Failure::Failed(format!(
                 "no controller has taken the request, which stays stored: see etcd-warden status {commands}"
@@ -85,6 +87,7 @@ impl Progress {
         for result in results.iter().skip(self.results) {
             wait.say(&(escaped(result) + "\n"))?;
         }
+
         self.results = results.len();
         if operation.is_active() {
             let has_moved = self.stage != operation.stage() || self.member != operation.member;
@@ -95,6 +98,7 @@ impl Progress {
                 .say(&self.steps.line(&operation.message, begins_step, Instant::now()))
                 .map(|()| None);
         }
+
         let (state, message) =
             (State::read(&operation.state).unwrap_or(State::Failed), escaped(&operation.message));
         if state == State::Succeeded && !results.contains(&operation.message) {

@@ -74,6 +74,7 @@ fn steps(field: &str) -> Vec<&str> {
         steps.push(step);
         rest = after.strip_prefix('.').unwrap_or(after);
     }
+
     steps
 }
 
@@ -90,6 +91,7 @@ fn follow(review: &Value, finding: &Finding, suggestion: &Suggestion, words: &st
     let last = steps.pop().unwrap();
     let parent = steps.into_iter().fold(&mut review["request"][object], child);
     let named = || crate::manifest::read(words).documents[0].root(words).value();
+
     match suggestion.action {
         Action::Write | Action::Choose => *child(parent, last) = named(),
         Action::Rename => {
@@ -98,6 +100,7 @@ fn follow(review: &Value, finding: &Finding, suggestion: &Suggestion, words: &st
         }
         Action::Remove => drop(parent.as_object_mut().unwrap().remove(last).unwrap()),
     }
+
     review
 }
 
@@ -117,6 +120,7 @@ fn describe_failure(finding: &Finding, before: &Findings, after: &Findings) -> O
     if remaining >= places(before.all.iter())[&place] {
         return Some("the finding stays".to_owned());
     }
+
     let known = places(before.rejecting());
     let new = after.rejecting().find(|new| !known.contains_key(&(new.id, new.field.as_str())))?;
     Some(format!("{}: {}", new.field, new.message()))
@@ -133,6 +137,7 @@ fn following_a_fix_removes_its_finding_without_a_new_error() {
         if name == HAS_A_HIDDEN_MISTAKE {
             return;
         }
+
         for finding in &before.all {
             // One of all allowed values is enough, since most of them need other fields to match.
             let mut choices = Vec::new();
@@ -142,6 +147,7 @@ fn following_a_fix_removes_its_finding_without_a_new_error() {
                 let failure = failure.map(|why| {
                     format!("{name}: {}: {}\n  after {words}: {why}", finding.field, finding.message())
                 });
+
                 if suggestion.action == Action::Choose {
                     choices.push(failure);
                 } else {
@@ -149,9 +155,11 @@ fn following_a_fix_removes_its_finding_without_a_new_error() {
                 }
                 edits += 1;
             }
+
             if choices.iter().all(Option::is_some) {
                 failures.extend(choices.pop().flatten());
             }
+
             if finding.fix.suggestions().next().is_some() {
                 fixes += 1;
                 rules.insert(finding.id);
@@ -159,6 +167,7 @@ fn following_a_fix_removes_its_finding_without_a_new_error() {
         }
     });
     println!("followed {fixes} fixes of {} rules and warnings, with {edits} edits", rules.len());
+
     assert!(failures.is_empty(), "{} of {edits} edits fail:\n{}", failures.len(), failures.join("\n"));
     assert!(fixes > 300, "only {fixes} fixes of {} rules name an edit", rules.len());
     assert!(rules.len() > 50, "only {fixes} fixes of {} rules name an edit", rules.len());
@@ -176,6 +185,7 @@ fn every_error_has_its_fix_even_if_it_is_a_raised_warning() {
         let levels = std::mem::replace(&mut server.settings.levels, raised.clone());
         let with_raised_warnings = server.find(review).unwrap_or_default();
         server.settings.levels = levels;
+
         for error in
             as_configured.all.iter().chain(&with_raised_warnings.all).filter(|it| it.level == Level::Reject)
         {
@@ -186,10 +196,12 @@ fn every_error_has_its_fix_even_if_it_is_a_raised_warning() {
                 "{name}: {}",
                 error.message()
             );
+
             unseen.remove(error.id);
             errors += 1;
         }
     });
+
     assert!(errors > 1000, "{errors} errors, and none of {unseen:?}");
     assert!(unseen.is_empty(), "{errors} errors, and none of {unseen:?}");
 }

@@ -147,6 +147,7 @@ impl Content {
             gone.extend(self.objects.get(&name).and_then(|stored| serde_json::from_str(&stored.json).ok()));
             self.remove(&name);
         }
+
         gone
     }
 
@@ -193,16 +194,19 @@ mod tests {
                 names.into_iter().map(|(_, name)| name).collect::<String>()
             })
         };
+
         let listed = |name, cluster| Event::InitApply(object(name, cluster));
         assert_eq!(
             after(vec![Event::Init, listed("a", "1"), listed("b", "1"), listed("c", "1")]),
             ["abc", ""]
         );
         assert_eq!(cache.listing(&Extent::All), Listing::Pending);
+
         let changes = vec![Event::InitDone, Event::Apply(object("a", "2")), Event::Delete(object("c", "2"))];
         assert_eq!(after(changes), ["b", "a"]);
         assert_eq!(after(vec![Event::Init, listed("a", "2")]), ["b", "a"]);
         assert_eq!(after(vec![Event::InitDone]), ["", "a"]);
+
         let kept = json!({"metadata": {"name": "a", "namespace": "shop"}, "cluster": "2"});
         assert_eq!([cache.get::<Value>("shop", "a"), cache.get("shop", "b")], [Some(kept), None]);
         assert_eq!(cache.listing(&Extent::All), Listing::Complete);
@@ -216,6 +220,7 @@ mod tests {
         cache.apply(&shop, &mut Event::Apply(object("a", "1")));
         cache.apply(&zoo, &mut Event::Apply(object("b", "1").within("zoo")));
         cache.apply(&shop, &mut Event::Init);
+
         let gone: Vec<Name> = cache.deny(&zoo).iter().map(name_of).collect();
         assert_eq!(gone, [("zoo".to_owned(), "b".to_owned())]);
         assert_eq!([cache.listing(&shop), cache.listing(&zoo)], [Listing::Pending, Listing::Denied]);

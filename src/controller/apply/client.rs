@@ -142,6 +142,7 @@ impl Namespaced<'_> {
         };
         let mut patch = object.clone();
         json_patch::merge(&mut patch, &json!({"metadata": {"uid": uid}}));
+
         match target.clone().call(api.patch(name(object), &params, &Patch::Apply(patch))).await {
             Err(error) if error.is_not_found() && resource == Resource::Certificate => {
                 Err(target.odd("the resource doesn't exist: install cert-manager"))

@@ -94,6 +94,7 @@ impl Collector<'_> {
         if !self.is_fresh {
             return lookups.get(self.etcd, resource, (namespace.to_owned(), name)).await;
         }
+
         let found = Namespaced { client: self.api.client, namespace }.get(resource, &name).await?;
         lookups.note(resource, (namespace.to_owned(), name), found.as_ref());
         Ok(found)
@@ -118,6 +119,7 @@ impl Collector<'_> {
         if may_concern(&inputs.etcd) {
             return self.api.inventory(inputs, &self.watches.namespaces.extents()).await;
         }
+
         // What is missing during a change is about to be created, and isn't worth another watch.
         let is_settled = inputs.etcd.has_finalizer() && !inputs.etcd.status.is_true("Reconciling");
         for (kind, name) in names(&inputs.etcd.name) {
@@ -130,6 +132,7 @@ impl Collector<'_> {
             };
             inputs.objects.extend(found.map(|object| LiveObject::read(kind, object)));
         }
+
         Ok(())
     }
 
@@ -140,6 +143,7 @@ impl Collector<'_> {
             None if self.is_fresh => self.api.list(Resource::Pod, &selector(&etcd.name)).await?,
             None => self.watches.pods.find(&Key::Etcd(etcd.key())),
         };
+
         let set = inputs.stateful_set().map(|set| set.uid.as_str());
         let is_foreign = set.is_none() && inputs.object(Kind::StatefulSet, &etcd.name).is_some();
         let read = |whole| {
@@ -150,10 +154,12 @@ impl Collector<'_> {
             };
             let is_outdated =
                 set.is_none() || inputs.revision().is_some_and(|revision| pod.revision != revision);
+
             // What is being deleted isn't updated.
             pod.outdated = (is_outdated && !etcd.is_terminating).then(|| Value::clone(&pod.whole));
             Some(pod)
         };
+
         inputs.pods = all.into_iter().filter_map(read).collect();
         inputs.pods.sort_by_key(|pod| pod.ordinal);
         Ok(())
@@ -166,12 +172,14 @@ impl Collector<'_> {
         if etcd.is_terminating {
             ordinals.extend(etcd.status.members.iter().filter_map(|member| etcd.ordinal(&member.name)));
         }
+
         for ordinal in ordinals {
             let pod = etcd.pod_name(ordinal);
             if let Some(claim) = self.claim(etcd, &pod).await? {
                 inputs.claims.insert(pod, claim);
             }
         }
+
         for pod in &mut inputs.pods {
             pod.set_claim(inputs.claims.get(&pod.name).cloned());
         }
@@ -198,6 +206,7 @@ impl Collector<'_> {
         {
             return Ok(Claim::read(&known));
         }
+
         let found = self.look_up(Resource::Claim, &etcd.namespace, name).await?;
         Ok(found.and_then(|found| Claim::read(&found.try_parse().ok()?)))
     }
@@ -209,6 +218,7 @@ impl Collector<'_> {
             if !self.watches.namespaces.contains(&namespace) {
                 continue;
             }
+
             let api = Namespaced { client: self.api.client, namespace: &namespace };
             let found = api.get(Resource::Object(Kind::StatefulSet), &name).await;
             if let Some(set) = self.unless_denied(&namespace, found)? {
@@ -219,6 +229,7 @@ impl Collector<'_> {
                 });
             }
         }
+
         let own: BTreeSet<ClusterId> =
             inputs.reports().flat_map(clusters).chain(inputs.recorded_cluster()).collect();
         let names = self.watches.related_names(&inputs.etcd, &own);
@@ -228,6 +239,7 @@ impl Collector<'_> {
             let found = self.related_etcd(name).await;
             candidates.extend(self.unless_denied(namespace, found)?);
         }
+
         inputs.related_etcds = connected(&inputs.etcd, &inputs.pods, candidates);
         self.watches.related.note(&inputs.etcd.key(), &names);
         Ok(())
@@ -238,6 +250,7 @@ impl Collector<'_> {
         if !self.watches.sees(namespace) {
             return Ok(None);
         }
+
         let current = if self.is_fresh { self.current(name).await? } else { self.watches.current(name) };
         let claims = self.claims_of_other(name, &current.pods).await?;
         Ok(self.watches.related_etcd(name, current, &claims))
@@ -253,6 +266,7 @@ impl Collector<'_> {
         let Some(Ok(etcd)) = self.watches.etcds.get(namespace, name).as_ref().map(Etcd::read) else {
             return Ok(claims);
         };
+
         for pod in pods.iter().filter_map(|pod| at(pod, "metadata.name").as_str()) {
             if let Some(claim) = self.claim(&etcd, pod).await? {
                 claims.insert(pod.to_owned(), claim);
@@ -268,12 +282,14 @@ impl Collector<'_> {
         if inputs.stateful_set().is_some() {
             return Ok(None);
         }
+
         let mut places = source.members.iter().filter_map(place);
         let why = places.find_map(|(namespace, name, _)| {
             let source = Etcd::read(&self.watches.etcds.get(&namespace, &name)?).ok()?;
             // etcd-druid enables no authentication.
             if may_concern(&source) { None } else { why_not_joinable(&source) }
         });
+
         let Some(why) = why else { return Ok(None) };
         let claim = self.api.get(Resource::Claim, &claim_name(etcd, &etcd.pod_name(0))).await?;
         Ok(claim.is_none().then_some(why))
@@ -293,6 +309,7 @@ impl Collector<'_> {
         let set = inputs.stateful_set().map(|set| &set.object);
         let config = inputs.object(Kind::ConfigMap, &Config::name(&etcd.name));
         let present = config.and_then(|config| Some(Frozen::of(&config.object, set).ok()?.protection));
+
         let get = |name| self.look_up(Resource::Secret, &etcd.namespace, name);
         match tokio::try_join!(read_secrets(etcd, present.as_ref(), get), self.certificates(etcd)) {
             Ok((secrets, certificates)) => {
@@ -304,6 +321,7 @@ impl Collector<'_> {
             }
             Err(error) => return Err(error),
         }
+
         Ok(())
     }
 
@@ -322,6 +340,7 @@ impl Collector<'_> {
         let platform = &inputs.installation.platform;
         inputs.namespace_ends = (etcd.is_terminating || self.is_fresh) && self.namespace_ends().await;
         inputs.definition_ends = etcd.is_terminating && self.definition_ends().await?;
+
         if !etcd.is_terminating
             && let Some(account) = platform.own_account(etcd)
         {
@@ -329,6 +348,7 @@ impl Collector<'_> {
             let found = self.look_up(accounts, &etcd.namespace, account.to_owned()).await?;
             inputs.lacks_account = found.is_none();
         }
+
         if self.is_fresh || etcd.spec.autoscaling.compute.is_some() {
             let listed = if self.is_fresh {
                 self.api.list(Resource::Quota, "").await
@@ -340,6 +360,7 @@ impl Collector<'_> {
                 listed => listed?,
             };
         }
+
         let is_local = matches!(Destination::from_etcd(etcd), Destination::Store(_, "file"));
         let sets = if is_local { self.watches.find(Kind::StatefulSet, &WITH_HOST_PATH) } else { Vec::new() };
         let sets = sets.iter().filter_map(|set| {

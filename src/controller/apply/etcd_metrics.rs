@@ -87,6 +87,7 @@ impl Collector for EtcdMetrics {
                 }
             }
         }
+
         Ok(())
     }
 }
@@ -101,6 +102,7 @@ pub(super) fn newest_backup(pods: &Cache, etcd: &Name) -> i64 {
     struct Metadata {
         annotations: BTreeMap<String, String>,
     }
+
     let time = |pod: &Pod| {
         let report: BackupReport = decode(pod.metadata.annotations.get(BACKUP_REPORT)?).ok()?;
         report.until?.parse().ok().map(Timestamp::as_second)

@@ -50,6 +50,7 @@ impl Feed {
         if let Ok(event) = timeout(RESUMED_WITHIN, self.watcher.next()).await {
             return event;
         }
+
         if self.cache.listing(&self.watcher.extent) == Listing::Complete {
             self.health.watched(self.watcher.resource.name(), &self.watcher.extent);
         }
@@ -59,10 +60,12 @@ impl Feed {
     fn apply(&self, mut event: Event<DynamicObject>) -> Vec<(Change, DynamicObject)> {
         let Watcher { resource, extent, .. } = &self.watcher;
         let gone = self.cache.apply(extent, &mut event);
+
         // The beginning of a list proves nothing.
         if !matches!(event, Event::Init) {
             self.health.watched(resource.name(), extent);
         }
+
         match event {
             Event::Apply(object) | Event::InitApply(object) => vec![(Change::Stored, object)],
             Event::Delete(object) => vec![(Change::Deleted, object)],
@@ -82,10 +85,12 @@ impl Feed {
                  docs/namespaces.md#a-namespace-is-missing"
             );
             self.health.not_watched(resource, extent, &fault);
+
             let gone = self.cache.deny(extent);
             self.watcher.restart();
             return vanished(gone);
         }
+
         self.health.not_watched(resource, extent, &error.to_string());
         self.cache.fail(extent);
         Vec::new()

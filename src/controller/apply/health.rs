@@ -61,6 +61,7 @@ impl Health {
         let faults = self.faults();
         let faults = faults.iter().filter(|(watch, _)| **watch != (TASKS, Extent::All));
         let mut faults: Vec<String> = faults.map(|(_, fault)| fault.clone()).collect();
+
         // All watches of a namespace without permissions have the same fault.
         faults.sort();
         faults.dedup();

@@ -52,6 +52,7 @@ impl Locks {
             }
             is_free
         };
+
         let mut changes = self.0.subscribe();
         while !self.0.send_if_modified(take) {
             // It fails only without a sender.

@@ -118,6 +118,7 @@ impl Controller {
             changes,
             config,
         );
+
         // `error_policy` has logged what failed.
         let work = work.for_each(|_| ready(()));
         tokio::select! {

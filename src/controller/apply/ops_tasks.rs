@@ -39,6 +39,7 @@ impl Reconciler {
                     continue;
                 }
                 let Some(object) = self.watches.ops_tasks.get(&namespace, &name) else { continue };
+
                 let task = OpsTask::read(&object);
                 if !failed.contains_key(&task.uid)
                     && let Err(error) = self.update_task(&object, &task).await
@@ -60,6 +61,7 @@ impl Reconciler {
         let etcd = etcd.map(|etcd| Etcd::read(&etcd)).transpose()?;
         let operations = etcd.as_ref().map(|etcd| &etcd.status.operations[..]);
         let api = Namespaced { client: &self.client, namespace: &task.namespace };
+
         let Some(step) = task.next(operations, Timestamp::now()) else {
             if task.lacks_mark() {
                 self.health.metrics.writes.inc();
@@ -72,6 +74,7 @@ impl Reconciler {
             }
             return Ok(());
         };
+
         self.health.metrics.writes.inc();
         match step {
             TaskStep::Report(status) => {
@@ -90,6 +93,7 @@ impl Reconciler {
                     .await?;
             }
         }
+
         Ok(())
     }
 }

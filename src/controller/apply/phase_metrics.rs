@@ -143,6 +143,7 @@ fn sample(etcds: &Cache, pods: &Cache) -> Vec<Sample> {
         (name.trim_start_matches("etcd_warden_etcds_"), etcds.names(&Key::Set(name)))
     });
     let with_store = etcds.names(&Key::Set(HAS_STORE));
+
     let mut samples = Vec::new();
     for phase in Phase::VARIANTS.iter().copied().chain([NONE]) {
         samples.extend(etcds.names(&Key::Set(phase)).into_iter().map(|name| Sample {
@@ -152,6 +153,7 @@ fn sample(etcds: &Cache, pods: &Cache) -> Vec<Sample> {
             name,
         }));
     }
+
     samples
 }
 
@@ -243,19 +245,23 @@ mod tests {
             etcd("d", &Value::Null),
             etcd("e", &json!({"phase": "another's phase"})),
         ];
+
         let number = |phase| metrics.etcds.get_or_create(&PhaseLabels { phase }).get();
         let numbers = || {
             let phases = ["Running", "Joining", "Deleting", NONE].map(number);
             (phases, metrics.counts[0].get(), metrics.counts[1].get(), metrics.counts[3].get())
         };
         metrics.count(|key| etcds.iter().filter(|etcd| keys(etcd).contains(key)).count());
+
         assert_eq!(numbers(), ([2, 1, 0, 2], 2, 1, 1));
         metrics.forget();
         assert_eq!(numbers(), ([0; 4], 0, 0, 0));
+
         let mut registry = Registry::default();
         metrics.register(&mut registry);
         let mut text = String::new();
         prometheus_client::encoding::text::encode(&mut text, &registry).unwrap();
+
         assert_eq!(
             text.matches("etcd_warden_etcds{phase=").count(),
             Phase::VARIANTS.iter().copied().count() + 1,

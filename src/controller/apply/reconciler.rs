@@ -99,13 +99,16 @@ impl Reconciler {
         if !self.watches.sees(namespace) {
             return Ok(Action::requeue(UNLISTED));
         }
+
         let mut memory = self.remember(&name, |_, memory| memory.clone());
         let mut session = Session::new(self, &name);
         let again = reconcile(&mut session, &mut memory).await;
         let lookups = &self.watches.lookups;
+
         if !self.watches.etcds.contains(&name) {
             lookups.forget(&name);
         }
+
         let again = again?;
         lookups.release_unused(&name);
         self.remember(&name, |_, stored| *stored = memory);
@@ -131,10 +134,12 @@ impl Reconciler {
         let (namespace, name) = name_of(object);
         let (wait, failures) =
             self.remember(&name_of(object), |backoff, _| (backoff.failed(), backoff.failures()));
+
         // Somebody else has written the object first, and the watch brings their change.
         if matches!(error, ReconcileError::Call(error) if error.is_conflict()) {
             return Action::requeue(wait);
         }
+
         self.health.metrics.failures.inc();
         if failures == 1 {
             tracing::warn!(%namespace, %name, %error, "failed to reconcile Etcd, will retry");
@@ -195,6 +200,7 @@ impl Environment for Session<'_> {
         } else {
             watches.etcds.get(namespace, name)
         };
+
         let Some(object) = found else { return Ok(None) };
         let etcd = match Etcd::read(&object) {
             Ok(etcd) => etcd,
@@ -211,6 +217,7 @@ impl Environment for Session<'_> {
         if is_queued && let Some(most) = installation.concurrent_upgrades {
             inputs.upgrade_waits = upgrades.take(&watches.etcds, self.name.clone(), most).err();
         }
+
         self.scope.extend(scope(&inputs));
         let outcome = decide(inputs);
         if matches!(Turn::from_upgrade(outcome.status.upgrade.as_ref()), None | Some(Turn::Waiting)) {
@@ -244,6 +251,7 @@ impl Environment for Session<'_> {
         if stored.operations.len() == status.operations.len() {
             return Ok(None);
         }
+
         let message = "status.operations was not kept, without which no operation begins: install the CRD of this version (etcd-warden crd)";
         Ok(Some(Problem::new(ProblemCode::CreateOpsTask, message)))
     }
@@ -258,6 +266,7 @@ impl Environment for Session<'_> {
         if let Some(resource) = looked_up_resource(write) {
             self.reconciler.watches.lookups.expire(self.name, resource);
         }
+
         self.is_released |= answer.is_ok() && *write == Write::RemoveFinalizer;
         // An apply conflicts with another owner, which lasts.
         let is_apply = matches!(write, Write::Apply { .. } | Write::ApplyJob(..));
@@ -319,6 +328,7 @@ mod tests {
             "apiVersion": "v", "kind": "Etcd", "metadata": {"name": name, "namespace": "shop", "uid": name},
             "spec": {"replicas": 1, "etcd": {"bootstrapWithExistingCluster": source, "additionalAdvertisePeerURLs": further}},
         });
+
         let etcd = Etcd::read(&serde_json::from_value(etcd).unwrap()).unwrap();
         let map = |name: String, key: &str, text: &str| {
             let object = json!({"metadata": {"name": name}, "data": {key: text}});
@@ -327,6 +337,7 @@ mod tests {
         let config = render::config(&etcd, &Target::from_etcd(&etcd)).unwrap().text();
         let mut objects = vec![map(Config::name(name), Config::KEY, &config)];
         objects.extend(cluster.map(|id| map(ClusterRecord::name(name), ClusterRecord::KEY, id)));
+
         let owner = json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "name": name, "uid": "set", "controller": true});
         let pod = json!({"metadata": {"name": format!("{name}-0"), "uid": "u", "resourceVersion": "1", "ownerReferences": [owner]}});
         Inputs { pods: vec![Pod::read(pod, &etcd, "set").unwrap()], etcd, objects, ..Inputs::default() }
@@ -338,10 +349,12 @@ mod tests {
         let (mut one, mut two) = (session(&reconciler, &names.0), session(&reconciler, &names.1));
         one.decide(first);
         two.decide(second);
+
         let held = one.lock().now_or_never().unwrap();
         let mut wanted = Box::pin(two.lock());
         let waits = wanted.as_mut().now_or_never().is_none();
         drop(held);
+
         assert!(!waits || wanted.now_or_never().is_some(), "the lock stays held");
         waits
     }
@@ -367,6 +380,7 @@ mod tests {
             ("by a further URL", inputs("two", None, Some("http://one.example:2380"))),
             ("related", Inputs { related_etcds: related, ..inputs("two", None, None) }),
         ];
+
         for (case, two) in cases {
             assert!(waits(one(), two.clone()), "{case}");
             assert!(waits(two, one()), "{case}");
@@ -380,6 +394,7 @@ mod tests {
         session.decide(inputs("one", None, None));
         let lock = session.lock().now_or_never().unwrap();
         assert!(session.covers(&lock));
+
         session.decide(inputs("one", Some("7"), None));
         assert!(!session.covers(&lock));
     }

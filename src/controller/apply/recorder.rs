@@ -64,6 +64,7 @@ impl EventRecorder {
             action: event.action.to_owned(),
             secondary,
         };
+
         let target =
             Target { namespace: about.namespace.clone(), ..Target::all("create", "events.events.k8s.io") };
         if let Err(error) = target.call(self.recorder_for(&event.text).publish(&published, about)).await {

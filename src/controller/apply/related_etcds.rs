@@ -30,6 +30,7 @@ impl Watches {
             names.extend(self.pods.find(&key).iter().filter_map(belongs_to));
             names.extend(self.find(Kind::ConfigMap, &key).iter().filter_map(belongs_to));
         }
+
         names.extend(own_sources(etcd).flat_map(|place| self.etcds.names(&place)));
         names.remove(&etcd.key());
         names
@@ -54,6 +55,7 @@ impl Watches {
             let absences = vec![Absence::new(String::new(), Cause::Pod, why)];
             return Some(RelatedEtcd { etcd, absences, ..RelatedEtcd::default() });
         };
+
         let set = current.set.map(|set| LiveObject::read(Kind::StatefulSet, set));
         let mut pods: Vec<Pod> =
             current.pods.into_iter().filter_map(|pod| Pod::read_labelled(pod, &etcd)).collect();
@@ -61,6 +63,7 @@ impl Watches {
             pod.expire_report(jiff::Timestamp::now());
             pod.set_claim(claims.get(&pod.name).cloned());
         }
+
         let config =
             self.object(Kind::ConfigMap, namespace, &Config::name(name)).and_then(|map| config_in(&map));
         let budget = current.budget.as_ref().and_then(|budget| serde_json::to_value(budget).ok());
@@ -132,6 +135,7 @@ mod tests {
             role: Some(Role::Voter),
             ..Report::new(format!("uid-{name}"), START.to_owned(), format!("{name}-0"))
         };
+
         let mut pod = json!({
             "metadata": {
                 "name": format!("{name}-0"), "namespace": "shop", "uid": "u", "resourceVersion": "1",
@@ -164,6 +168,7 @@ mod tests {
                 cache.apply(&Extent::All, &mut Event::Apply(object.clone()));
             }
         }
+
         let names = watches.related_names(&own, &BTreeSet::from([ClusterId(9)]));
         names
             .iter()

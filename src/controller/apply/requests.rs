@@ -206,6 +206,7 @@ impl Namespaced<'_> {
         let sets = Resource::Object(Kind::StatefulSet);
         self.delete(sets, &any_version(&etcd.name, uid), DeleteParams::orphan()).await?;
         let Some(successor) = successor else { return Ok(()) };
+
         for _ in 0..ORPHAN_CHECKS {
             sleep(ORPHAN_CHECK_INTERVAL).await;
             if self.get(sets, &etcd.name).await?.is_none() {
@@ -253,12 +254,15 @@ mod tests {
             replicas: Some(3),
             ..OwnedStatus::default()
         };
+
         let after = OwnedStatus { replicas: Some(3), ..OwnedStatus::default() };
         assert_eq!(Value::Object(changed(&before, &after)), json!({"otherVoters": [], "join": null}));
         assert!(changed(&after, &after).is_empty());
+
         let scaled = |autoscaling| serde_json::from_value(json!({"autoscaling": autoscaling})).unwrap();
         let patch = changed(&scaled(json!({"cpu": "1", "quota": "1Gi"})), &scaled(json!({"quota": "1Gi"})));
         assert_eq!(patch["autoscaling"], json!({"cpu": null, "quota": "1Gi", "computeChanges": []}));
+
         let all = changed(&after, &before);
         assert_eq!(all.keys().collect::<Vec<_>>(), ["join", "otherVoters"]);
     }

@@ -36,6 +36,7 @@ where
         // The parser's error could quote a value.
         secrets.push(read(found.try_parse().map_err(|_| target.odd("the answer is no Secret"))?));
     }
+
     Ok(secrets)
 }
 
@@ -53,6 +54,7 @@ impl Namespaced<'_> {
             let new = json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "type": secret.kind, "data": data});
             self.create(Resource::Secret, &new).await?;
         }
+
         tracing::info!(namespace = %etcd.namespace, name = %etcd.name, secret = %secret.name, "wrote a Secret");
         Ok(())
     }

@@ -27,6 +27,7 @@ impl Namespaced<'_> {
                 inputs.objects.push(LiveObject::read(kind, object));
             }
         }
+
         let own = format!("{PART_OF}={}", inputs.etcd.name);
         inputs.inventory = Some(Inventory {
             pods: self.list(Resource::Pod, &format!("{own},{COMPONENT}={MEMBERS}")).await?,
@@ -52,6 +53,7 @@ async fn running_druid(client: &Client, extents: &[Extent]) -> Result<Option<Str
         .labels(DRUID_PODS)
         .fields("status.phase!=Failed,status.phase!=Succeeded")
         .match_any();
+
     for extent in extents {
         let api: Api<DynamicObject> = Resource::Pod.api(client, extent);
         let listed = match Target::list("pods", extent.namespace()).call(api.list_metadata(&params)).await {
@@ -59,9 +61,11 @@ async fn running_druid(client: &Client, extents: &[Extent]) -> Result<Option<Str
             Err(error) if error.is_forbidden() && *extent != Extent::All => continue,
             listed => listed?,
         };
+
         if let Some(pod) = listed.items.first() {
             return Ok(Some(format!("{}/{}", pod.namespace().unwrap_or_default(), pod.name_any())));
         }
     }
+
     Ok(None)
 }

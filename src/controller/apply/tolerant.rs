@@ -99,6 +99,7 @@ mod tests {
                       "spec": {{"replicas": 3, "volumes": [{odd}]}}, "status": {{"ready": true}}}},
                     {{"metadata": {{"name": "main"}}, "spec": {{"replicas": 3}}}}]}}"#
             );
+
             assert!(serde_json::from_str::<ObjectList<DynamicObject>>(&list).is_err());
             let items = serde_json::from_str::<ObjectList<Tolerant>>(&list).unwrap().items;
             assert!(Etcd::read(&items[0].0).unwrap_err().to_string().starts_with("spec can't be read"));

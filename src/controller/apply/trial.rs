@@ -19,6 +19,7 @@ impl Namespaced<'_> {
                 Err(error) if error.is_forbidden() => continue,
                 Err(error) => return Err(error.to_string()),
             };
+
             let lacks = |key: &&str| {
                 ["data", "binaryData"].iter().all(|part| at(&found.data, part).get(key).is_none())
             };

@@ -40,6 +40,7 @@ impl Reconciler {
         let error = json!({"code": code, "description": message, "observedAt": time(Timestamp::now())});
         let patch = json!({"metadata": {"uid": uid}, "status": {"lastErrors": [error]}});
         self.health.metrics.writes.inc();
+
         let api = Namespaced { client: &self.client, namespace: &namespace };
         api.patch_status(Resource::Etcd, &name, patch).await?;
         let event = EtcdEvent::new(&code, "Reconcile", message.to_owned()).warning();

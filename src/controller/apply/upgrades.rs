@@ -38,12 +38,14 @@ impl Turns {
         if let Some((namespace, name)) = etcds.names(&HAS_STALLED).first() {
             return Err(format!("a member of the Etcd {namespace}/{name} hasn't returned from its upgrade"));
         }
+
         let mut taken = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         taken.retain(|other| etcds.contains(other));
         let under_way = etcds.names(&UNDER_WAY);
         if taken.union(&under_way).filter(|other| **other != etcd).count() >= most.get() {
             return Err(format!("other Etcds come first, {most} at a time"));
         }
+
         taken.insert(etcd);
         Ok(())
     }
@@ -72,15 +74,18 @@ mod tests {
                 &mut Event::Apply(etcd.data(json!({"status": {"upgrade": {"state": state}}}))),
             );
         };
+
         let name = |name: &str| ("shop".to_owned(), name.to_owned());
         let take = |etcd| turns.take(&cache, name(etcd), NonZeroUsize::new(2).unwrap());
         for (name, state) in [("a", "Running"), ("b", "Waiting"), ("c", "Waiting")] {
             set(name, state);
         }
+
         assert_eq!(["b", "c", "b"].map(|etcd| take(etcd).is_ok()), [true, false, true]);
         turns.give_back(&name("b"));
         set("a", "Stalled");
         assert!(take("c").unwrap_err().contains("shop/a"));
+
         set("a", "");
         assert_eq!(take("c"), Ok(()));
     }

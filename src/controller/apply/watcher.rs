@@ -63,6 +63,7 @@ impl Watcher {
         if self.resumes_at > Instant::now() {
             sleep_until(self.resumes_at).await;
         }
+
         // kube's watcher never ends.
         let Some(event) = self.events.next().await else { return pending().await };
         event.map_err(|error| {

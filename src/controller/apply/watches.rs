@@ -293,6 +293,7 @@ impl Source<'_> {
             cache: Arc::clone(&cache),
             health: Arc::clone(self.health),
         });
+
         let touched = select_all(feeds.map(Feed::into_changes)).filter_map(move |(change, object)| {
             then(change, &object);
             ready(etcd_of(&object).map(|etcd| Ok(reference(&etcd).into())))

@@ -21,6 +21,7 @@ pub(in crate::controller) fn adoptions(inputs: &Inputs) -> Vec<Write> {
         }
         Write::Adopt(live.kind, MergePatch::for_object(Resource::Object(live.kind), &live.object, patch))
     };
+
     // The API server rejects each change of a RoleBinding whose Role is missing, and no Role is applied while an adoption is open.
     let is_writable =
         |live: &LiveObject| live.kind != Kind::RoleBinding || inputs.object(Kind::Role, &live.name).is_some();
@@ -46,6 +47,7 @@ fn managed_fields(object: &Value) -> Option<Vec<Value>> {
         json_patch::merge(&mut merged, &entry);
         merged
     })?;
+
     json_patch::merge(&mut merged, &json!({"manager": MANAGER, "operation": "Apply"}));
     others.push(merged);
     Some(others)

@@ -41,6 +41,7 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     {
         plan.provide(observed, Need::Configuration, [write]);
     }
+
     let is_formed = observed.has_members && (observed.record.is_some() || observed.is_joined());
     if observed.target.pods == 0 || is_formed {
         Progress::Done
@@ -58,12 +59,14 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
 /// Records an attempt, or grants or revokes its permits. Returns how far the bootstrap is.
 fn advance_permits(observed: &Observed, plan: &mut Plan) -> String {
     const NOT_FORMED: &str = "no cluster is formed yet";
+
     let Some(config) = observed.next_config() else { return NOT_FORMED.to_owned() };
     // The first start of a member changes the ConfigMap. That must not delay the permits of the others.
     let needs = Need::ALL.into_iter().filter(|need| *need != Need::Configuration || !has_begun(observed));
     if plan.unmet(&needs.collect::<Vec<_>>()).is_some() {
         return NOT_FORMED.to_owned();
     }
+
     match decide(observed, &config) {
         BootstrapPlan::NotNeeded => return "no member has an id yet".to_owned(),
         BootstrapPlan::Granted => return describe_start(observed),
@@ -84,6 +87,7 @@ fn advance_permits(observed: &Observed, plan: &mut Plan) -> String {
             plan.provide(observed, Need::Requests, writes);
         }
     }
+
     NOT_FORMED.to_owned()
 }
 
@@ -113,6 +117,7 @@ fn decide<'a>(observed: &'a Observed, config: &Config) -> BootstrapPlan<'a> {
     if has_begun(observed) {
         return grant_to_late_members(observed, config);
     }
+
     let restore = match restore_request(&observed.etcd) {
         Ok(Some(_)) if let Some(why) = &observed.target.refused_store => {
             return BootstrapPlan::Waits(vec![why.clone()]);
@@ -120,12 +125,14 @@ fn decide<'a>(observed: &'a Observed, config: &Config) -> BootstrapPlan<'a> {
         Ok(restore) => restore,
         Err(why) => return BootstrapPlan::Waits(vec![why]),
     };
+
     let mut pods: Vec<&Pod> = match ready_to_bootstrap(observed) {
         Ok(pods) => pods,
         Err(waits) => return BootstrapPlan::Waits(waits),
     };
     let members = initial_members(config, restore.as_ref());
     pods.truncate(usize::try_from(members).unwrap_or(usize::MAX));
+
     let volumes: Vec<String> = pods.iter().filter_map(|pod| pod.claim_uid().cloned()).collect();
     let uid = &observed.etcd.uid;
     let recorded = observed.etcd.status.bootstrap_attempt.unwrap_or_default();
@@ -134,6 +141,7 @@ fn decide<'a>(observed: &'a Observed, config: &Config) -> BootstrapPlan<'a> {
         initial_cluster: config.initial_cluster_of(members),
         restore,
     };
+
     let is_for_others = observed.etcd.status.bootstrap_volumes != volumes;
     if recorded == 0 || is_for_others || pods.iter().any(|pod| is_spent(pod, &permit)) {
         // A member that used an earlier permit now would be alone: no other member could follow it.
@@ -141,13 +149,16 @@ fn decide<'a>(observed: &'a Observed, config: &Config) -> BootstrapPlan<'a> {
         if !held.is_empty() {
             return BootstrapPlan::Revoke(held);
         }
+
         let seen = pods.iter().filter_map(|pod| last_attempt(pod, uid)).max().unwrap_or_default();
         return BootstrapPlan::RecordAttempt(recorded.max(seen).saturating_add(1), volumes);
     }
+
     let present = HeldPermit::Valid(permit.clone());
     let holds_another = |pod: &&Pod| pod.permit.as_ref().is_some_and(|held| *held != present);
     let others: Vec<&'a Pod> = pods.iter().copied().filter(holds_another).collect();
     let without: Vec<&'a Pod> = pods.iter().copied().filter(|pod| pod.permit.is_none()).collect();
+
     if !others.is_empty() {
         BootstrapPlan::Revoke(others)
     } else if !without.is_empty() {
@@ -245,6 +256,7 @@ fn ready_to_bootstrap(observed: &Observed) -> Result<Vec<&Pod>, Vec<String>> {
 pub(in crate::controller) fn incomplete_bootstrap(observed: &Observed) -> Option<String> {
     let etcd = &observed.etcd;
     let volumes = etcd.status.bootstrap_volumes.len();
+
     // The others join the cluster later.
     let wanted =
         if volumes == 0 { usize::try_from(observed.target.pods).unwrap_or(usize::MAX) } else { volumes };
@@ -253,12 +265,14 @@ pub(in crate::controller) fn incomplete_bootstrap(observed: &Observed) -> Option
         let is_initial = usize::try_from(pod.ordinal).is_ok_and(|ordinal| ordinal < wanted);
         is_initial && is_another && pod.report().is_some_and(is_idle)
     };
+
     let missing: Vec<&str> = observed.pods.iter().filter(is_new).map(|pod| pod.name.as_str()).collect();
     let lacks_quorum = wanted.saturating_sub(missing.len()) < quorum(wanted);
     let is_under_way = may_bootstrap(observed) && has_begun(observed);
     if !is_under_way || !lacks_quorum || has_earlier_data(observed) {
         return None;
     }
+
     let name = &etcd.name;
     let namespace = &etcd.namespace;
     Some(format!(
@@ -283,12 +297,14 @@ fn awaits_permit(pod: &Pod) -> bool {
         return false;
     }
     let Some(report) = pod.report() else { return false };
+
     let runs_nothing = report.role.is_none() && report.id.is_none() && report.cluster.is_none();
     let waits = matches!(
         pod.wait_reason(),
         // A backup is recovered before the permit is used.
         Some(WaitReason::AwaitingBootstrap | WaitReason::Restoring | WaitReason::RestoreFailed)
     );
+
     // When an agent uses a permit, the same write ends its wait: an agent that waits for one runs no etcd.
     report.volume == Volume::Empty && runs_nothing && waits && !report.left
 }

@@ -10,6 +10,7 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
     let Some(occasion) = observed.comparison_occasion() else { return Progress::Done };
     let held = observed.held_sources();
     let difference = observed.difference();
+
     // Dead members leave first, and can't be compared.
     let is_leaving = draft.is_open(Mechanism::SourceStop) || draft.is_open(Mechanism::Departure);
     let is_wished = observed.wished_comparison().is_some() && observed.latest_comparison().is_none();
@@ -17,6 +18,7 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
     if observed.target.pods == 0 || !is_needed {
         return Progress::Done;
     }
+
     let down = observed.held_and_down_sources();
     if !down.is_empty() {
         return await_down(observed, &down, difference.is_some());
@@ -24,6 +26,7 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
     let Some(pod) = observed.comparing_pod().or_else(|| choose_pod(observed)) else {
         return Progress::Waits("no member can compare the keys now".to_owned());
     };
+
     let allows_pause = observed.wished_comparison() == Some(ALLOW_PAUSE);
     let action = if allows_pause { Action::HashMembers } else { Action::CompareMembers };
     let request = Proposal::new(Write::task(pod, occasion, action), Cost::Turn, Priority::Operation);
@@ -31,15 +34,18 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
         Some(next) => format!("{next} is removed once all others are healthy: "),
         None => "the keys are compared again once all members are healthy: ".to_owned(),
     };
+
     // It takes no voter away, but needs an answer from each.
     if let Err(why) = draft.check(observed, &Proposal { cost: Cost::Voter, ..request.clone() }) {
         return if is_leaving { Progress::Done } else { why.after(&preface) };
     }
+
     let percent = pod.stamp.comparing.map(|percent| format!(" ({percent}%)")).unwrap_or_default();
     let comparing = format!("{} compares the keys of all members{percent}", pod.name);
     if observed.comparing_pod().is_none() {
         return draft.propose(Mechanism::Comparison, request, comparing);
     }
+
     match observed.requested_comparison() {
         Some(Comparison { verdict: Verdict::NoHash, message, .. }) if !held.is_empty() => {
             Progress::Stalled(format!(
@@ -64,6 +70,7 @@ fn await_down(observed: &Observed, down: &[&str], has_difference: bool) -> Progr
             "the members differ, and the right copy may be on {names}, which is down: start it. If you don't need its data: {command}"
         ));
     }
+
     Progress::Waits(format!(
         "{names} can't be compared, and leaves once it has been down for five minutes. To remove it now: {command}"
     ))

@@ -31,6 +31,7 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
     if draft.is_open(Mechanism::SourceStop) {
         return Progress::Done;
     }
+
     let is_shrinking = observed.target.members < observed.target.pods;
     if is_shrinking && let Some(advice) = super::size::advise_size(observed) {
         return Progress::Stalled(format!("no member can leave. {}", advice.sentence()));
@@ -38,17 +39,20 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
     if !evictions.is_empty() {
         return evict(observed, draft, &evictions);
     }
+
     // Its agent may still add a member, and will never report that it doesn't.
     let mut unwanted = observed.pods.iter().filter(|pod| observed.is_to_leave(pod) && pod.may_join());
     if let Some(node) = unwanted.find_map(|pod| observed.lost_node(pod)) {
         return Progress::Stalled(how_to_fence([node]));
     }
+
     let staying: Vec<&Pod> =
         observed.pods.iter().filter(|pod| observed.is_to_leave(pod) && !observed.is_outside(pod)).collect();
     if staying.is_empty() {
         let is_done = observed.target.members == observed.target.pods;
         return if is_done { Progress::Done } else { Progress::Waits(why_pods_stay(observed)) };
     }
+
     match next_to_leave(&staying) {
         Ok((pod, request)) => {
             let (proposal, message) = propose_removal(pod, request, false);
@@ -80,6 +84,7 @@ pub(super) fn evictions(observed: &Observed) -> Option<Vec<Eviction>> {
     let own = (observed.target.members..observed.target.pods)
         .filter_map(|ordinal| stranded(observed, config, ordinal));
     let mut all: Vec<Eviction> = own.chain(retired_sources(observed)).collect();
+
     // A StatefulSet stops its last pod first.
     let ordinal = |eviction: &Eviction| observed.source_set(&eviction.request.name).map(|set| set.ordinal);
     all.sort_by_key(|eviction| (!eviction.is_down, Reverse(ordinal(eviction))));
@@ -93,6 +98,7 @@ pub(super) fn stranded(observed: &Observed, config: &Config, ordinal: u32) -> Op
     if pod.is_some_and(|pod| pod.is_ready || observed.is_outside(pod)) {
         return None;
     }
+
     let member = observed.member_id(ordinal).filter(|id| !observed.is_evicted(*id))?;
     let peer_urls = config.peer_urls(ordinal);
     Some(Eviction { request: EvictionRequest { member, name, peer_urls }, is_down: true })
@@ -127,19 +133,23 @@ fn evict(observed: &Observed, draft: &mut Draft, evictions: &[Eviction]) -> Prog
         let why = waiting.unwrap_or_else(|| format!("{} is being removed", request.name));
         return Progress::Waits(format!("{}: {why}", pod.name));
     }
+
     let Some(Eviction { request, .. }) = evictions.first() else { return Progress::Done };
     let Some(pod) = able().min_by_key(|pod| (pod.role() != Some(Role::Leader), pod.ordinal)) else {
         return Progress::Waits(format!("no member that remains can remove {}", request.name));
     };
+
     // The removal of a dead member needs none of the dead ones, and they come first.
     let dead = evictions.iter().take_while(|eviction| eviction.is_down);
     let mut excused: Vec<String> = dead.map(|dead| dead.request.name.clone()).collect();
+
     // etcd may refuse a member's return until the source member is removed.
     if observed.is_retired_and_down(&request.name) && has_quorum(observed) {
         let is_absent = |ordinal: &u32| !observed.pod(*ordinal).is_some_and(Pod::proves_quorum);
         let absent = (0..observed.target.pods).filter(is_absent);
         excused.extend(absent.map(|ordinal| observed.etcd.member(ordinal)));
     }
+
     let proposal = Proposal {
         excused,
         preface: format!("{} is removed once all others are healthy: ", request.name),
@@ -169,6 +179,7 @@ pub(super) fn next_to_leave<'a>(staying: &[&'a Pod]) -> Result<(&'a Pod, Removal
         };
         return Err(Blocked { why, pod: Some(leaving) });
     }
+
     let with_id = staying.iter().filter_map(|pod| Some((*pod, pod.report()?.held_id()?)));
     // Members without a vote first, and those on deleted PVCs; then by ordinal from the last, the leader at the end.
     let rank = |pod: &Pod| {
@@ -179,6 +190,7 @@ pub(super) fn next_to_leave<'a>(staying: &[&'a Pod]) -> Result<(&'a Pod, Removal
             pod.ordinal,
         )
     };
+
     let Some((pod, member)) = with_id.max_by_key(|(pod, _)| rank(pod)) else {
         let waiting = staying.iter().copied().find(|pod| pod.waits_for().is_some());
         let why = waiting.and_then(Pod::waits_for);

@@ -28,12 +28,14 @@ pub(in crate::controller) fn growth(observed: &Observed) -> GrowthPlan<'_> {
     let Some(wanted) = Quantity::read(&observed.target.storage_capacity.as_text()) else {
         return GrowthPlan::default();
     };
+
     // One that is large enough is left alone, whatever its claim requests.
     let staying = observed.pods.iter().filter(|pod| !observed.is_to_leave(pod));
     let too_small = staying.filter(|pod| observed.claim_to_replace(&pod.name).is_none()).filter_map(|pod| {
         let claim = pod.claim.as_ref().filter(|claim| !claim.is_deleted)?;
         (claim.capacity()? < wanted).then_some((pod, claim))
     });
+
     // A request that was too large for the storage is corrected, too.
     let (requested, wrong): (Vec<_>, Vec<_>) =
         too_small.partition(|(_, claim)| claim.requested() == Some(wanted));
@@ -44,6 +46,7 @@ pub(in crate::controller) fn growth(observed: &Observed) -> GrowthPlan<'_> {
         let since = claim.awaits_node.unwrap_or(observed.now);
         claim.fault.is_some() || observed.now.duration_since(since) < HOLDS_UP
     };
+
     let waits = requested.iter().find(|(pod, claim)| holds_up(pod, claim)).map(|(pod, claim)| {
         let why = claim.fault.as_ref().map(|fault| format!(": {fault}")).unwrap_or_default();
         format!("the volume of {} grows to {}{why}", pod.name, claim.requested)
@@ -67,6 +70,7 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
         claim: claim.into(),
         size: size.to_string(),
     }));
+
     if let Some(why) = waits {
         Progress::Working(why)
     } else if let Some((pod, _)) = next {

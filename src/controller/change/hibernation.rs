@@ -18,9 +18,11 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
     if observed.pods_to_stop().is_none() || awaited_snapshot(observed).is_some() {
         return Progress::Done;
     }
+
     let waits = || Progress::Waits("the StatefulSet can't be changed yet".to_owned());
     let Some(object) = stopped_set(observed) else { return waits() };
     let Some(set) = observed.stateful_set() else { return waits() };
+
     let write = Write::Hibernate { name: set.name.clone(), uid: set.uid.clone(), object };
     draft.propose(Mechanism::Hibernation, propose_stop(observed, write), "the members stop".to_owned())
 }

@@ -37,11 +37,13 @@ fn why_image_stays(observed: &Derived) -> Option<Progress> {
     let stays = |progress: fn(String) -> Progress, why: String| {
         Some(progress(format!("{why}; until then {current} stays")))
     };
+
     if observed.has_members
         && let Some(why) = unreadable_log(observed, before, after)
     {
         return stays(Progress::Waits, why);
     }
+
     if observed.has_members && downgrade_target(observed).is_some() {
         let title = format!("the downgrade to etcd {after}");
         match observed.etcd.status.latest_operation(DOWNGRADE) {
@@ -55,5 +57,6 @@ fn why_image_stays(observed: &Derived) -> Option<Progress> {
             _ => return stays(Progress::Waits, format!("{title} is about to begin")),
         }
     }
+
     stays(Progress::Waits, awaited_snapshot(observed)?)
 }

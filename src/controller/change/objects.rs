@@ -73,6 +73,7 @@ fn need_of(observed: &Observed, write: &Write) -> Option<Need> {
         Kind::Service => Need::Addresses,
         Kind::ServiceAccount | Kind::Role | Kind::RoleBinding => Need::Access,
     };
+
     let is_cosmetic = observed
         .object(*kind, name)
         .is_some_and(|live| differences(object, &live.object).iter().all(Difference::is_in_metadata));
@@ -114,12 +115,14 @@ pub(super) fn render(observed: &Derived, target: &Target) -> Result<Vec<Rendered
         );
         return Err(Problem::new(ProblemCode::Render, message));
     }
+
     let rendered = |target: &Target| {
         render_for(&observed.installation, &observed.etcd, target)
             .map_err(|error| Problem::new(ProblemCode::Render, error.to_string()))
     };
     let last = observed.last_set();
     let Some(live) = last.as_deref() else { return rendered(target) };
+
     // The backup that a cluster has begun with, and a source whose members have left, are of no use any more. That alone is no
     // reason to restart the members: they keep the access until they change for another reason.
     let present = Target {
@@ -127,6 +130,7 @@ pub(super) fn render(observed: &Derived, target: &Target) -> Result<Vec<Rendered
         source_endpoints: if target.source_endpoints.is_some() { source_endpoints(live) } else { None },
         ..target.clone()
     };
+
     if present.restores != target.restores || present.source_endpoints != target.source_endpoints {
         let as_before = rendered(&present)?;
         let mut sets = as_before.iter().filter(|wanted| wanted.kind == Kind::StatefulSet);
@@ -169,6 +173,7 @@ pub(super) fn apply(
             _ => writes.extend(Write::apply(observed, wanted)),
         }
     }
+
     if observed.security.is_pending || problems.iter().any(|problem| problem.code.hinders_others()) {
         writes.retain(|step| !matches!(step, Write::Apply { kind: Kind::StatefulSet, uid: None, .. }));
     }
@@ -192,6 +197,7 @@ fn explain_foreign_object(observed: &Observed, live: &LiveObject) -> Problem {
         let kind = kind.name().to_lowercase();
         format!("rename it, or delete it if it can be lost: kubectl delete {kind} {name} -n {namespace}")
     };
+
     let text = format!(
         "the {} {name:?} exists and isn't this Etcd's, so it is left as it is: {remedy}",
         kind.name()

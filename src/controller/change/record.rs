@@ -23,11 +23,13 @@ pub(super) fn record_write(observed: &Observed) -> Option<Write> {
     let Some(new) = observed.succession().and_then(Succession::cluster_to_record) else {
         return cluster_to_record(observed).map(Write::RecordCluster);
     };
+
     let kind = Kind::ConfigMap;
     let name = ClusterRecord::name(&observed.etcd.name);
     let Some(object) = observed.cluster_record() else {
         return Some(Write::Apply { kind, name, uid: None, object: record_object(&observed.etcd, new) });
     };
+
     // Only the status knows this cluster afterwards.
     is_former(&observed.etcd, observed.cluster()?).then(|| Write::delete(object))
 }
@@ -50,6 +52,7 @@ pub(in crate::controller) fn record_object(etcd: &Etcd, cluster: ClusterId) -> V
     if !former.is_empty() {
         data.insert(FORMER_CLUSTERS.to_owned(), former);
     }
+
     let name = ClusterRecord::name(&etcd.name);
     let labels = common_labels(&etcd.name);
     json!({
@@ -74,9 +77,11 @@ pub(in crate::controller) fn former_clusters(observed: &Observed, next: &OwnedSt
             all.push(FormerCluster { id: cluster.to_string(), members, ended_at, discarded: false });
         }
     }
+
     for former in &mut all {
         former.discarded |= has_discarded(next, &former.id);
     }
+
     forget_oldest_discarded(&mut all);
     all
 }
@@ -103,6 +108,7 @@ fn cluster_to_record(observed: &Observed) -> Option<ClusterId> {
             Join::Waits { .. } => None,
         };
     }
+
     let ids: BTreeSet<ClusterId> = observed.reports().flat_map(clusters).collect();
     // A deleted record returns without a quorum, since `restore` and `recover` need it.
     if let Some(last) = observed.recall_cluster()
@@ -111,11 +117,13 @@ fn cluster_to_record(observed: &Observed) -> Option<ClusterId> {
     {
         return Some(last);
     }
+
     // Only a cluster with quorum returns a linearizable list.
     let has_quorum = observed.pods.iter().any(|pod| {
         pod.is_voter()
             && pod.report().is_some_and(|report| !report.members.is_empty() && report.cluster.is_some())
     });
+
     // A copy never runs. With its record, it can be recovered as a cluster of its own.
     let is_copy = observed.pods.iter().any(|pod| pod.stamp.copied_from.is_some());
     let is_proved = has_quorum || is_copy;

@@ -19,6 +19,7 @@ pub(super) fn check_replaceable(observed: &Observed) -> Result<(), Progress> {
     if let Some(ordinal) = observed.missing_pod() {
         return Err(Progress::Waits(format!("{} is being replaced", observed.etcd.pod_name(ordinal))));
     }
+
     // A pod on a lost node never ends. The gate counts its member as absent.
     let will_end = |pod: &&Pod| observed.lost_node(pod).is_none() || !Safeguard::SkipLostPods.is_on();
     if let Some(pod) = observed.pods.iter().filter(will_end).find(|pod| pod.is_terminating) {
@@ -49,6 +50,7 @@ pub(super) fn next_pod<'a>(observed: &Observed, pods: &[&'a Pod]) -> Result<&'a 
     if let Some(why) = failed_handshake(observed) {
         return Err(Progress::Stalled(why));
     }
+
     let next = pods().max_by_key(|pod| {
         let is_impaired = pod.failed_handshake().is_some() || is_cut_off(observed, pod);
         (is_impaired, pod.role() != Some(Role::Leader), pod.ordinal)
@@ -65,6 +67,7 @@ pub(super) fn propose(observed: &Derived, pod: &Pod, write: Write, priority: Pri
         let excused = vec![observed.etcd.member(pod.ordinal)];
         return Proposal { excused, ..Proposal::new(write, Cost::Voter, Priority::Repair) };
     }
+
     let mut proposal = Proposal::new(write, Cost::Voter, priority);
     if is_cut_off(observed, pod) {
         proposal.excused.push(observed.etcd.member(pod.ordinal));
@@ -93,6 +96,7 @@ fn reaches_no_other(observed: &Derived, pod: &Pod) -> bool {
         witness.proves_quorum()
             && others().all(|other| members.iter().any(|member| member.id == other.id && !member.unhealthy))
     };
+
     pod.proves_quorum()
         && others().count() > 1
         && others().all(|member| member.unhealthy)
@@ -108,10 +112,12 @@ pub(super) fn is_down(observed: &Derived, pod: &Pod) -> bool {
             && observed.lost_node(pod).is_none()
             && !pod.has_unusable_volume()
     };
+
     let spec_may_be_wrong = || observed.pods.iter().any(is_unready);
     if !pod.is_running {
         return true;
     }
+
     let has_own_fault =
         pod.runs_no_etcd() && !spec_may_be_wrong() && explain_skipped_minor(observed).is_none();
     has_own_fault || may_restore_quorum(observed, pod)
@@ -126,11 +132,13 @@ fn may_restore_quorum(observed: &Derived, pod: &Pod) -> bool {
     if !is_candidate || !has_lost_quorum(observed) {
         return false;
     }
+
     let mut current =
         observed.pods.iter().filter(|other| other.outdated.is_none() && !observed.is_broken(other));
     if !current.all(|other| is_waiting(other) && !other.runs_no_etcd()) {
         return false;
     }
+
     let minor = observed.present_image().and_then(Minor::of_image);
     let keeps_minor = minor.is_none() || minor == pod.minor();
     let image_fits = keeps_minor || (pod.runs_no_etcd() && explain_skipped_minor(observed).is_none());
@@ -161,6 +169,7 @@ fn explain_skipped_minor(observed: &Derived) -> Option<String> {
         if runs.may_become(wanted) || goes_back {
             return None;
         }
+
         Some(format!(
             "{} runs etcd {version}, and {image} is more than one minor away: name an image of the next minor first",
             pod.name

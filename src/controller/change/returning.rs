@@ -16,6 +16,7 @@ pub(super) fn next(observed: &Observed) -> Progress {
     let mut ordinals: Vec<u32> = (0..wanted).collect();
     ordinals
         .sort_by_key(|ordinal| observed.pod(*ordinal).map_or(Cause::Pod, |pod| Cause::find(observed, pod)));
+
     let absent =
         ordinals.into_iter().filter_map(|ordinal| Some((ordinal, progress_of_member(observed, ordinal)?)));
     match absent.min_by_key(|(_, progress)| !progress.is_stalled()) {
@@ -67,12 +68,15 @@ fn find_remedy(observed: &Observed, ordinal: u32) -> Option<String> {
     if needs_backup(observed) {
         return Some(advise(observed, "To restore the latest backup", Remedy::Restore));
     }
+
     let pod = observed.pod(ordinal)?;
     if !observed.is_broken(pod) || observed.succession().is_some() || observed.record.is_none() {
         return None;
     }
+
     let is_lost = |pod: &&Pod| Cause::find(observed, pod) == Cause::NodeOrDisk;
     let has_data = pod.report().is_some_and(|report| matches!(report.volume, Volume::Data { .. }));
+
     // A new volume is no larger, so it only helps if the member's own data takes the room.
     let frees_room = has_data && pod.usage.lacks_room;
     if !is_lost(&pod) && !frees_room {
@@ -81,19 +85,23 @@ fn find_remedy(observed: &Observed, ordinal: u32) -> Option<String> {
     if observed.may_only_lack_room(pod) && (has_quorum(observed) || have_others_a_lasting_quorum(observed)) {
         return Some(CHECK_REQUESTS.to_owned());
     }
+
     let new_volume = "If its volume stays unusable, give the member a new one";
     if has_quorum(observed) {
         return Some(advise(observed, new_volume, Remedy::Replace(&etcd.member(ordinal))));
     }
+
     // No member of this Etcd can remove it, so it replaces itself on an empty volume.
     if have_others_a_lasting_quorum(observed) {
         return Some(format!("{new_volume}: {}", command_to_delete(etcd, &pod.name, pod.placement)));
     }
+
     let members = etcd.status.members.len();
     let survivors = members.saturating_sub(observed.pods.iter().filter(is_lost).count());
     if survivors >= quorum(members) || !is_lost(&pod) {
         return None;
     }
+
     let remedy = if !etcd.status.other_voters.is_empty() {
         "If its volume stays unusable, see docs/lost-nodes.md#a-shared-cluster".to_owned()
     } else if survivors > 0 {
@@ -150,6 +158,7 @@ pub(super) fn progress_of_member(observed: &Derived, ordinal: u32) -> Option<Pro
     if matches!(pod.report_state, ReportState::Invalid(_)) && !pod.is_terminating {
         return pod.waits_for().map(Progress::Stalled);
     }
+
     // A member that has served in this pod has returned, whatever happens to it later.
     let was_away = !observed.etcd.status.is_up_to_date()
         || pod.is_starting()
@@ -157,6 +166,7 @@ pub(super) fn progress_of_member(observed: &Derived, ordinal: u32) -> Option<Pro
         || pod.wait_reason() == Some(WaitReason::DataLost)
         || pod.trouble.is_some()
         || has_lost_quorum(observed);
+
     // Without a quorum it can't leave, and only its message has the remedy.
     let needs_person = pod.wait_reason() == Some(WaitReason::RolledBack) || observed.is_broken(pod);
     let is_stuck = needs_person && !has_quorum(observed);
@@ -164,6 +174,7 @@ pub(super) fn progress_of_member(observed: &Derived, ordinal: u32) -> Option<Pro
     if pod.proves_quorum() || !was_away || leaves || !Safeguard::AwaitReturn.is_on() {
         return None;
     }
+
     let is_usual = matches!(
         pod.wait_reason(),
         None | Some(
@@ -173,6 +184,7 @@ pub(super) fn progress_of_member(observed: &Derived, ordinal: u32) -> Option<Pro
                 | WaitReason::Restoring
         )
     );
+
     let unbound = pod.claim.as_ref().filter(|claim| claim.capacity.is_none() && pod.trouble.is_some());
     Some(match pod.waits_for() {
         Some(why) if let Some(claim) = unbound => {

@@ -17,17 +17,20 @@ pub(super) fn revoke_member_requests(observed: &Observed, plan: &mut Plan) {
             is_pending
                 || status.active_operations().any(|operation| operation.member_id == Some(id.to_string()))
         };
+
         // Each is `None` if the pod has no such request.
         let needs_removal = pod.removal_requested.map(|id| stays(id) || observed.is_to_leave(pod));
         let needs_eviction = pod.eviction_requested.map(|id| {
             can_evict(observed, pod, id) && (stays(id) || may_be_evicting(observed, evictions.as_deref(), id))
         });
+
         // A container that starts again would repeat a task that is done.
         let is_open = pod.open_task().is_some_and(|task| is_awaited(status, task));
         let needs_task = pod.task_requested.as_ref().map(|task| is_open || is_prepared(status, task));
         let all = [needs_removal, needs_eviction, needs_task];
         let is_any_needed = all.contains(&Some(true));
         let is_any_obsolete = all.contains(&Some(false));
+
         if needs_task == Some(false) && is_any_needed {
             plan.provide(observed, Need::Requests, [Write::RevokeTask(pod.into())]);
         } else if is_any_obsolete && needs_task != Some(true) {

@@ -26,6 +26,7 @@ fn next_update(observed: &Observed) -> Result<(Proposal, String), Progress> {
     let set = &observed.stateful_set().ok_or(Progress::Done)?.object;
     let unseen = "the StatefulSet's last change has not been seen by its controller yet";
     let revision = current_revision(set).ok_or_else(|| Progress::Waits(unseen.to_owned()))?;
+
     // A pod whose member is to leave isn't replaced before.
     let staying = observed.pods.iter().filter(|pod| !observed.is_to_leave(pod));
     let outdated: Vec<&Pod> =
@@ -33,8 +34,10 @@ fn next_update(observed: &Observed) -> Result<(Proposal, String), Progress> {
     if outdated.is_empty() {
         return Err(Progress::Done);
     }
+
     check_replaceable(observed)?;
     let resized = |pod: &Pod| format!("{} gets its new CPU and memory", pod.name);
+
     // A lost node never completes a resize.
     for pod in outdated.iter().copied().filter(|pod| observed.lost_node(pod).is_none()) {
         match resize(observed, pod, set) {
@@ -47,9 +50,11 @@ fn next_update(observed: &Observed) -> Result<(Proposal, String), Progress> {
             Resize::Needed(_) | Resize::Impossible => {}
         }
     }
+
     if let Some(why) = leader_before_others(observed, &outdated, revision) {
         return Err(Progress::Waits(why));
     }
+
     let pod = next_pod(observed, &outdated)?;
     let because = reason(observed, pod, revision).unwrap_or_default();
     let (write, message) = match resize(observed, pod, set) {
@@ -59,6 +64,7 @@ fn next_update(observed: &Observed) -> Result<(Proposal, String), Progress> {
         Resize::Needed(containers) => (Write::ResizePod { pod: pod.into(), containers }, resized(pod)),
         _ => (Write::restart(pod, because), format!("{} is being replaced: {because}", pod.name)),
     };
+
     // Other settings of etcd may have a higher quota.
     let is_remedy = observed.has_alarm(NOSPACE) && observed.differs_in(pod, CONFIG_HASH);
     let priority = if is_remedy { Priority::Remedy } else { Priority::Rollout };
@@ -81,6 +87,7 @@ fn reason(observed: &Observed, pod: &Pod, revision: &str) -> Option<&'static str
     if pod.claim.as_ref().is_some_and(|claim| claim.needs_another_pod(pod.created, observed.now)) {
         return Some("its volume has grown, and its file system grows when it is mounted again");
     }
+
     let changed = pod.report().is_some_and(|report| report.ca_changed);
     changed.then_some("its authority has changed, which etcd reads only when it starts")
 }
@@ -92,6 +99,7 @@ fn leader_before_others(observed: &Observed, outdated: &[&Pod], revision: &str) 
     if leader.role() != Some(Role::Leader) || !leader.is_ready || leader.revision != revision {
         return None;
     }
+
     let before =
         observed.etcd.status.condition("AllMembersUpdated").filter(|before| before.status == "False");
     let began = before.and_then(|before| before.last_transition_time.parse::<Timestamp>().ok());
@@ -100,10 +108,12 @@ fn leader_before_others(observed: &Observed, outdated: &[&Pod], revision: &str) 
         let started = pod.report().and_then(|report| report.started.parse::<Timestamp>().ok());
         pod.name != leader.name && started.is_some_and(|started| started < began)
     };
+
     let other = observed.pods.iter().find(is_old)?;
     if observed.now.as_second() - began.as_second() >= SECRET_SPREAD {
         return None;
     }
+
     Some(format!(
         "{} leads, and its authority has changed: it is replaced after {}, whose node has not brought the changed \
          Secret yet",

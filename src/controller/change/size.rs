@@ -16,6 +16,7 @@ pub(super) fn shape(observed: &mut Derived) {
     if observed.record.is_none() {
         observed.target.members = observed.target.pods;
     }
+
     observed.target.others = others(observed);
     // A pod with the last copy of the data must not be evicted either, even if it reports no vote.
     observed.target.has_voter =
@@ -29,6 +30,7 @@ fn needed_pods(observed: &Derived) -> u32 {
     if !has_begun(observed) || are_further_pods_unused(observed, wanted) {
         return wanted;
     }
+
     let existing = observed.stateful_set().and_then(LiveObject::replicas).unwrap_or_default();
     let known = observed.etcd.pods_of_known_members();
     let is_size_announced = is_size_announced(observed, wanted);
@@ -51,6 +53,7 @@ fn are_further_pods_unused(observed: &Derived, wanted: u32) -> bool {
             report.volume == Volume::Empty
         }
     };
+
     observed.cluster_record().is_none()
         && observed.etcd.status.bootstrap_attempt.is_none()
         && observed.etcd.spec.source().is_none()
@@ -142,6 +145,7 @@ fn is_out(observed: &Derived, ordinal: u32, is_size_announced: bool) -> bool {
     let pod = observed.pod(ordinal);
     let name = observed.etcd.member(ordinal);
     let id = observed.member_id(ordinal);
+
     // Without an agent, nothing can add a member. One that starts now reads the configuration first.
     let never_ran =
         || pod.is_none_or(|pod| !pod.is_running && matches!(pod.report_state, ReportState::Missing));
@@ -159,6 +163,7 @@ fn is_listed(observed: &Derived, name: &str, id: Option<MemberId>) -> bool {
     if has_cluster && seen_in_cluster(observed).next().is_none() {
         return true;
     }
+
     let mut listed = seen_in_cluster(observed).flatten();
     listed.any(|member| match id {
         Some(id) => member.id == id,
@@ -173,6 +178,7 @@ fn departed(observed: &Derived) -> BTreeMap<String, MemberId> {
     let mut departed =
         target.frozen.as_ref().map(|frozen| frozen.config.departed.clone()).unwrap_or_default();
     departed.retain(|_, member| !has_stayed(observed, *member));
+
     let remaining = target.members.min(target.pods);
     if remaining > 0 {
         let names = MemberNames { prefix: None, name: &observed.etcd.name };
@@ -182,6 +188,7 @@ fn departed(observed: &Derived) -> BTreeMap<String, MemberId> {
             }
         }
     }
+
     departed
 }
 

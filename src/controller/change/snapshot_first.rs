@@ -42,6 +42,7 @@ impl SnapshotFirst {
         if etcd.is_terminating || observed.held_pods().is_some() || !has_store {
             return None;
         }
+
         let (occasion, what) = if etcd.spec.replicas > 0 {
             let minor = next_minor(observed)?;
             (format!("before-etcd-{minor}"), format!("the update to etcd {minor}"))
@@ -50,15 +51,18 @@ impl SnapshotFirst {
         } else {
             return None;
         };
+
         let task = snapshot_task(etcd, &occasion);
         let known = tasks.iter().find(|known| known.name == task);
         let may_succeed = match known {
             Some(known) => known.is_active() && !is_late(observed, known),
             None => observed.pods.iter().any(Pod::can_take_snapshot),
         };
+
         if !may_succeed {
             return None;
         }
+
         let is_requested = known.is_some();
         let is_awaited = is_requested || observed.failure(ProblemCode::CreateOpsTask).is_none();
         let wait = is_awaited.then(|| format!("a full snapshot is taken before {what}: EtcdOpsTask {task}"));
@@ -110,6 +114,7 @@ pub(super) fn unreadable_log(observed: &Derived, before: Minor, after: Minor) ->
                 .to_owned(),
         );
     }
+
     (0..observed.target.pods).find_map(|ordinal| {
         let name = observed.etcd.pod_name(ordinal);
         match observed.pod(ordinal).and_then(Pod::report) {

@@ -31,6 +31,7 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
         preface: format!("{member} isn't stopped yet: "),
         ..Proposal::new(Write::StopSource(member.clone(), patch), Cost::Voter, Priority::Departure)
     };
+
     // The transfer only spares clients, so one that has failed delays nothing.
     let has_ended = |transfer: &Transfer| {
         draft.status.operations.iter().any(|operation| operation.id == transfer.id && !operation.is_active())
@@ -41,6 +42,7 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
             Err(why) => why,
         };
     }
+
     draft.propose(Mechanism::SourceStop, proposal, format!("{member} is being stopped"))
 }
 
@@ -51,6 +53,7 @@ pub(super) fn transfer(observed: &Observed) -> Option<Transfer> {
     if observed.pods.iter().any(|pod| pod.role() == Some(Role::Leader)) {
         return None;
     }
+
     Some(Transfer {
         id: format!("before {} stops, generation {}", set.member, etcd.generation),
         to: etcd.member(0),
@@ -65,6 +68,7 @@ fn next_to_stop(observed: &Observed) -> Result<&SourceSet, Progress> {
     if let Some(why) = stopped_too_early(observed) {
         return Err(Progress::Stalled(why));
     }
+
     let evictions = evictions(observed).unwrap_or_default();
     let is_asked = |eviction: &Eviction| {
         observed.pods.iter().any(|pod| pod.eviction_requested == Some(eviction.request.member))
@@ -73,10 +77,12 @@ fn next_to_stop(observed: &Observed) -> Result<&SourceSet, Progress> {
     if first.is_down || evictions.iter().any(is_asked) {
         return Err(Progress::Done);
     }
+
     let set = observed.source_set(&first.request.name).ok_or(Progress::Done)?;
     if set.has_dropped() {
         return Err(Progress::Waits(format!("{} is being stopped", set.member)));
     }
+
     check_permission(observed, set)?;
     check_order(observed, set)?;
     Ok(set)
@@ -91,6 +97,7 @@ fn check_permission(observed: &Observed, set: &SourceSet) -> Result<(), Progress
     if !set.rejoins() {
         return Err(Progress::Done);
     }
+
     let member = &set.member;
     let title = set.title();
     Err(Progress::Stalled(format!(
@@ -110,6 +117,7 @@ fn check_order(observed: &Observed, set: &SourceSet) -> Result<(), Progress> {
             format!("{name} -n {namespace}") == title && ordinal > set.ordinal
         })
     };
+
     if let Some(source) = etcd.spec.source()
         && let Some(later) = source.members.iter().find(is_later)
     {
@@ -118,6 +126,7 @@ fn check_order(observed: &Observed, set: &SourceSet) -> Result<(), Progress> {
             later.name
         )));
     }
+
     let held = observed.held_sources();
     let held_later =
         leaving(etcd).into_iter().filter(is_later).find(|later| held.contains(&later.name.as_str()));
@@ -127,6 +136,7 @@ fn check_order(observed: &Observed, set: &SourceSet) -> Result<(), Progress> {
             later.name
         )));
     }
+
     Ok(())
 }
 
@@ -136,6 +146,7 @@ fn stopped_too_early(observed: &Observed) -> Option<String> {
         observed.source_sets.iter().filter(|set| observed.etcd.status.other_voters.contains(&set.member));
     let set =
         voters.filter(|set| set.has_dropped() && !has_quorum(observed)).max_by_key(|set| set.ordinal)?;
+
     Some(format!(
         "{} is stopped, and the quorum needs its vote: kubectl scale statefulset {} --replicas={}",
         set.member,

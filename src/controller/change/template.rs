@@ -29,6 +29,7 @@ pub(super) fn shape(observed: &Derived, rendered: &mut Vec<Rendered>) -> Option<
     if !observed.has_members || is_applied {
         return None;
     }
+
     let template = at(&wanted.object, "spec.template").clone();
     let refusal = observed.check_template(&template).err();
     if refusal.is_some() {
@@ -58,6 +59,7 @@ pub(super) fn keep_template(
     let set = &mut all.iter_mut().find(|object| object.kind == Kind::StatefulSet)?.object;
     let images = [AGENT_IMAGE, ETCD_IMAGE].into_iter().map(|name| (name, json!(annotation(live, name))));
     json_patch::merge(set, &json!({"metadata": {"annotations": images.collect::<Value>()}}));
+
     let template = set.pointer_mut("/spec/template")?;
     let rendered = std::mem::replace(template, without_nulls(at(live, "spec.template").clone()));
     update(template, &rendered);

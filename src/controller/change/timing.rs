@@ -24,10 +24,12 @@ fn intermediate(observed: &Derived) -> Option<[u64; 2]> {
     if observed.pods.is_empty() {
         return None;
     }
+
     let set = &observed.stateful_set()?.object;
     let of = |pod: &Value| times(&settings_of_pod(pod));
     let template = of(set.pointer("/spec/template")?);
     let wanted = times(&observed.etcd.desired().settings());
+
     // Without the revision it isn't known which pods are outdated.
     let next = if current_revision(set).is_some() {
         step(template, wanted, observed.pods.iter().filter_map(|pod| pod.outdated.as_ref()).map(of))
@@ -44,6 +46,7 @@ fn step(template: [u64; 2], wanted: [u64; 2], pods: impl Iterator<Item = [u64; 2
         slowest_heartbeat = slowest_heartbeat.max(heartbeat);
         shortest_timeout = shortest_timeout.min(timeout);
     }
+
     let [wanted_heartbeat, wanted_timeout] = wanted;
     let [mut heartbeat, mut timeout] = template;
     if HEARTBEATS * wanted_heartbeat <= shortest_timeout {
@@ -52,6 +55,7 @@ fn step(template: [u64; 2], wanted: [u64; 2], pods: impl Iterator<Item = [u64; 2
     if HEARTBEATS * slowest_heartbeat <= wanted_timeout {
         timeout = wanted_timeout;
     }
+
     [heartbeat, timeout]
 }
 
@@ -67,6 +71,7 @@ mod tests {
         {
             let mut template = first;
             let mut pods = [first; 3];
+
             // The spec changes again after two restarts.
             for wanted in [second; 2].into_iter().chain([third; 9]) {
                 template = step(template, wanted, pods.into_iter());

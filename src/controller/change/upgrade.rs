@@ -74,6 +74,7 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     let stall = restarts.into_iter().find(|progress| progress.is_stalled());
     let stall = stall.and_then(Progress::message).map(str::to_owned);
     let Some(upgrade) = &mut plan.status.upgrade else { return Progress::Done };
+
     // An Etcd that can't restart a member leaves its turn to others: turns are limited, so it would block their upgrades.
     if let Some(why) = stall
         && Safeguard::ReturnTurn.is_on()
@@ -82,6 +83,7 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
         upgrade.state = Turn::Waiting.to_string();
         upgrade.message = why;
     }
+
     match Turn::from_upgrade(Some(upgrade)) {
         Some(Turn::Running) => Progress::Working(upgrade.message.clone()),
         Some(Turn::Stalled) => Progress::Stalled(upgrade.message.clone()),
@@ -108,11 +110,13 @@ fn upgrade(observed: &Derived, rendered: &[Rendered]) -> Option<Upgrade> {
     if observed.target.pods == 0 || etcd.is_terminating {
         return None;
     }
+
     let has_unfinished_member = (0..observed.target.pods).any(|ordinal| !has_returned(observed, ordinal));
     let is_under_way = has_former_agent(observed) || (before.is_some() && has_unfinished_member);
     if !is_under_way {
         return None;
     }
+
     let revision = revision(observed, at(&wanted.object, "spec.template"));
     let is_urgent = !can_wait(observed, &revision);
     let has_turn = is_urgent || matches!(Turn::from_upgrade(before), Some(Turn::Running | Turn::Stalled));
@@ -147,6 +151,7 @@ fn next_turn(observed: &Derived, has_turn: bool) -> (Turn, String) {
     if has_turn && let Some(member) = restarting.iter().find(|member| is_overdue(observed, member)) {
         return (Turn::Stalled, format!("{member} hasn't returned, and no other Etcd begins its upgrade"));
     }
+
     // An absent member holds up the restarts, so a turn would be wasted. During a turn, short absences are expected.
     if Safeguard::ReturnTurn.is_on()
         && let Some(obstacle) = absences.find(|absence| !has_turn || is_overdue(observed, &absence.member))
@@ -156,6 +161,7 @@ fn next_turn(observed: &Derived, has_turn: bool) -> (Turn, String) {
     if !has_turn && let Some(wait) = why_no_turn(observed) {
         return (Turn::Waiting, wait);
     }
+
     (Turn::Running, "the members restart".to_owned())
 }
 

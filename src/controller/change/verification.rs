@@ -35,6 +35,7 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
             return Progress::Waits(pending);
         }
     };
+
     if observed.verification.is_some() && own.is_none() {
         return Progress::Waits(format!(
             "the CronJob {name} exists and isn't this Etcd's: rename it, or delete it"
@@ -47,6 +48,7 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     if at(job, "spec.suspend") == true {
         return Progress::Waits(format!("the CronJob {name} is suspended"));
     }
+
     Progress::Done
 }
 

@@ -140,6 +140,7 @@ impl<'a> Facts<'a> {
         };
         let task =
             |(name, known): (&String, &KnownTask)| OpsTask::named(name, known.created, known.has_ended);
+
         Inputs {
             etcd: self.etcd.clone(),
             installation: Installation { settings: self.settings.clone(), ..Installation::default() },

@@ -91,6 +91,7 @@ pub fn reconcile(facts: &Facts<'_>, more: &MoreFacts) -> Reconciliation {
         secrets: Vec::new(),
         risk,
     };
+
     for write in writes {
         all.push(write);
     }

@@ -44,15 +44,18 @@ pub(super) fn of_other_etcd(
     let mut all = requested(etcd, pods, wanted, &|pod| pod.ordinal >= wanted && pod.has_left());
     all.extend(evicted(etcd, pods, budget));
     all.extend(pods.iter().filter(|pod| pod.proves_quorum()).flat_map(|pod| unreached_by(etcd, pod)));
+
     for absence in &mut all {
         absence.why = format!("in {title}, {}", absence.why);
     }
+
     for pod in pods {
         if pod.is_terminating || kept.is_some_and(|kept| pod.ordinal >= kept) {
             let why = format!("{} of {title}, is terminating", pod.name);
             all.push(Absence::new(etcd.member(pod.ordinal), Cause::Pod, why));
         }
     }
+
     for member in &etcd.status.members {
         let pod = pods.iter().find(|pod| etcd.member(pod.ordinal) == member.name);
         let votes = pod.is_some_and(|pod| pod.is_ready && pod.is_voter());
@@ -61,6 +64,7 @@ pub(super) fn of_other_etcd(
             all.push(Absence::new(member.name.clone(), Cause::Pod, why));
         }
     }
+
     all
 }
 
@@ -74,6 +78,7 @@ fn unreached_by(etcd: &Etcd, pod: &Pod) -> Vec<Absence> {
             all.push(Absence::new(other.name.clone(), Cause::SeenBy(etcd.member(pod.ordinal)), why));
         }
     }
+
     all
 }
 
@@ -89,6 +94,7 @@ pub(super) fn requested(
         // Such a member is absent anyway, and its request must not keep it from being replaced.
         let cause = if pod.is_unresponsive() { Cause::Pod } else { Cause::Request };
         let mut note = |member: String, why: String| all.push(Absence::new(member, cause.clone(), why));
+
         // The same holds if its container or its etcd doesn't run.
         if pod.open_task().is_some() && pod.is_running && !pod.runs_no_etcd() {
             note(etcd.member(pod.ordinal), format!("{} is at work on a request", pod.name));
@@ -96,6 +102,7 @@ pub(super) fn requested(
         if pod.is_leaving() && !is_gone(pod) {
             note(etcd.member(pod.ordinal), format!("{} is leaving", pod.name));
         }
+
         let Some(id) = pod.eviction_requested else { continue };
         let is_it = |other: &&Pod| other.report().is_some_and(|report| report.id == Some(id));
         match pods.iter().filter(|other| other.ordinal < wanted).find(is_it) {
@@ -104,6 +111,7 @@ pub(super) fn requested(
             None => note(String::new(), format!("{} is removing member {id}", pod.name)),
         }
     }
+
     all
 }
 

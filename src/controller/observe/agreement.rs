@@ -45,6 +45,7 @@ impl Derived {
         if !is_needed || self.pods_lack_comparisons {
             return None;
         }
+
         let voters: Vec<String> = self.remaining_voters().iter().map(ToString::to_string).collect();
         let wish = self.wished_comparison().map(|wish| format!(", {wish}")).unwrap_or_default();
         Some(format!("generation {}, voters {}{wish}", self.etcd.generation, voters.join(" ")))
@@ -77,12 +78,14 @@ impl Derived {
         if !self.is_joining() {
             return self.requested_comparison().filter(|comparison| comparison.verdict != Verdict::Undecided);
         }
+
         let reporting = self.pods.iter().filter(|pod| pod.report().is_some());
         let reported = reporting.filter_map(|pod| pod.stamp.comparison.as_ref());
         let find = |verdict| reported.clone().find(|comparison| comparison.verdict == verdict);
         if let Some(failed) = find(Verdict::Different).or_else(|| find(Verdict::NoHash)) {
             return Some(failed);
         }
+
         let own = self.listed_members().filter(|member| is_own(self, member));
         let own: Vec<MemberId> = own.map(|member| member.id).collect();
         let equal = reported.filter(|it| it.verdict == Verdict::Equal && it.group_of(&own).is_some());

@@ -20,6 +20,7 @@ pub(in crate::controller) fn absences(observed: &Derived) -> Vec<Absence> {
     let mut all = requested(etcd, &observed.pods, observed.target.members, &is_gone);
     all.extend(unready_voters(observed));
     all.extend(without_pod(observed));
+
     let budget = observed.object(Kind::PodDisruptionBudget, &etcd.name);
     all.extend(evicted(etcd, &observed.pods, budget.map(|budget| &budget.object)));
     all.extend(learners_and_unhealthy(observed));
@@ -27,6 +28,7 @@ pub(in crate::controller) fn absences(observed: &Derived) -> Vec<Absence> {
         let why = link.describe();
         all.push(Absence::new(link.to, Cause::SeenBy(link.from), why));
     }
+
     all.extend(stopping(observed));
     for pod in observed.pods.iter().filter(|pod| is_being_resized(observed, pod)) {
         let why = format!("{} gets its new CPU and memory", pod.name);
@@ -45,6 +47,7 @@ fn unready_voters(observed: &Derived) -> Vec<Absence> {
             all.push(absence(pod, pod.explain_unready()));
         }
     }
+
     for pod in voters() {
         if pod.report().is_some()
             && let Some(why) = pod.waits_for()
@@ -67,10 +70,12 @@ pub(in crate::controller) fn count_other_voters(observed: &Derived) -> Option<Vo
     if others.is_empty() && observed.is_joining() {
         others.extend(observed.etcd.spec.source()?.members.iter().map(|member| member.name.clone()));
     }
+
     let own = count_own_voters(observed);
     if own == 0 || others.is_empty() {
         return None;
     }
+
     let absences: Vec<Absence> = absences(observed).into_iter().chain(absences_elsewhere(observed)).collect();
     let available = others.iter().filter(|name| is_present(observed, &absences, name)).count();
     Some(Voters { available, all: own + others.len() })
@@ -115,6 +120,7 @@ fn stopping(observed: &Derived) -> Vec<Absence> {
             all.push(Absence::new(set.member.clone(), Cause::Request, why));
         }
     }
+
     all
 }
 
@@ -125,6 +131,7 @@ fn without_pod(observed: &Derived) -> Vec<Absence> {
         let is_removed = *ordinal >= observed.target.members
             && observed.member_id(*ordinal).is_some_and(|id| observed.is_evicted(id));
         let is_known = observed.etcd.status.members.iter().any(|member| member.name == name);
+
         // The status forgets a member that is being replaced.
         let is_expected = *ordinal < observed.target.members && !observed.etcd.is_terminating;
         observed.pod(*ordinal).is_none() && (is_known || is_expected) && !is_removed
@@ -169,5 +176,6 @@ fn learners_and_unhealthy(observed: &Derived) -> Vec<Absence> {
             all.push(Absence::new(member.name.clone(), cause, why));
         }
     }
+
     all
 }

@@ -58,6 +58,7 @@ impl Claim {
         let awaits_node = holding().find(|condition| condition.type_ == AWAITS_NODE);
         let is_lost = status.is_some_and(|status| status.phase.as_deref() == Some("Lost"));
         let mut owners = metadata.owner_references.iter().flatten();
+
         Some(Self {
             name: metadata.name.clone()?,
             uid: metadata.uid.clone()?,
@@ -97,6 +98,7 @@ impl Claim {
             return false;
         }
         let Some(since) = self.awaits_node else { return false };
+
         let is_older = created.is_some_and(|created| created < since);
         is_older && now.duration_since(since) > GROWS_MOUNTED
     }

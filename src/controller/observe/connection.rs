@@ -31,6 +31,7 @@ impl MemberIds {
             let members = pod.report().into_iter().flat_map(|report| &report.members);
             members.map(|member| member.id).collect::<Vec<_>>()
         };
+
         let is_other = |id: &MemberId| !own.contains(id);
         Self {
             listed: inside().flat_map(list).filter(is_other).collect(),

@@ -28,6 +28,7 @@ impl Derived {
         if matches!(loss, Loss::AllPods | Loss::Cluster) {
             self.check_retention()?;
         }
+
         let is_safe = match loss {
             Loss::Pod(name) => self.irreplaceable_pods().iter().all(|pod| pod.name != name),
             Loss::AllPods => self.irreplaceable_pods().is_empty(),
@@ -35,9 +36,11 @@ impl Derived {
             Loss::Member(id) => self.can_spare_copy(|member| member.id == id),
             Loss::Source(name) => self.can_spare_copy(|member| member.name == name),
         };
+
         if is_safe {
             return Ok(());
         }
+
         // Without a deleted PVC, a voter that is down still has its data. The gate decides by votes then.
         match self.explain_deleted_claims().or_else(|| self.explain_claims_of_others()) {
             Some(why) => Err(why),
@@ -53,6 +56,7 @@ impl Derived {
         if !deletes || !Safeguard::RetainClaims.is_on() {
             return self.check_owners();
         }
+
         Err(format!(
             "the StatefulSet {} would delete the PVCs by its {RETENTION}: exempt it from whatever sets that field",
             set.name
@@ -83,6 +87,7 @@ impl Derived {
     fn can_spare_copy(&self, leaves: impl Fn(&Listed) -> bool) -> bool {
         let Some(members) = listed(self) else { return false };
         let Some(member) = members.iter().find(|member| leaves(member)) else { return true };
+
         // A voter that is down may return with its data. But no rescue can begin until a lost one is replaced.
         let is_replaced = self.pod_of(&member.name).is_some_and(|pod| !self.is_to_leave(pod));
         let is_lost = member.unhealthy && is_replaced;
@@ -126,12 +131,14 @@ impl Derived {
                 format!("the PVCs {} are deleted, and their data is lost when their pods end", all.join(", "))
             }
         };
+
         if self.pods.iter().all(|pod| pod.runs_no_etcd() || pod.trouble.is_some()) {
             let steps = "etcd-warden explain docs/deleted-pvc.md#no-member-can-start";
             return Some(format!(
                 "{fact}. If no member can start in its present pod, retain the volume: {steps}"
             ));
         }
+
         let name = &self.etcd.name;
         let step = if !has_quorum(self) {
             format!(

@@ -58,6 +58,7 @@ impl Waits {
             next.milestones.push_front(milestone);
             next.milestones.truncate(MILESTONES);
         }
+
         next.since.retain(|wait, _| open.contains(wait));
         for wait in open {
             next.since.entry(*wait).or_insert(now);

@@ -56,6 +56,7 @@ impl Derived {
                 pod.lose_node(&pod.node.clone().unwrap_or_default());
             }
         }
+
         let record = read_record(&inputs);
         let is_new = match &record {
             Some(Ok(record)) => {
@@ -63,9 +64,11 @@ impl Derived {
             }
             _ => false,
         };
+
         let starts = if is_new { Starts::default() } else { starts(&inputs) };
         let has_members =
             record.is_some() || inputs.succession().is_some() || starts.has_any() || shows_members(&inputs);
+
         // A permit registers members with their peer URLs, before any of them has reported that.
         let are_registered = has_members || inputs.etcd.status.bootstrap_attempt.is_some();
         let frozen = if are_registered { read_frozen(&inputs) } else { Ok(None) };
@@ -112,6 +115,7 @@ impl Derived {
             Some(pod) => reason(pod),
         };
         let is_silent = |ordinal| self.pod(ordinal).is_none_or(Pod::is_silent);
+
         let mut waits: Vec<String> = (0..self.target.pods).filter_map(of).collect();
         if !waits.is_empty() && (0..self.target.pods).any(is_silent) {
             waits.push(format!("{SEE_STATUS} {name} -n {namespace}"));
@@ -127,6 +131,7 @@ impl Derived {
         if self.pod(ordinal).and_then(Pod::report).is_some_and(|report| report.id.is_some() || report.left) {
             return None;
         }
+
         let last = self.target.starts.of(&pod)?.member;
         // A member that has left sees no later list.
         let reports = self.pods.iter().filter(|pod| !pod.has_left()).filter_map(Pod::report);
@@ -152,6 +157,7 @@ fn former_accounts(inputs: &Inputs) -> Vec<String> {
     let pods = inputs.pods.iter().filter_map(|pod| pod.outdated.as_ref());
     let template = set.and_then(|set| set.pointer("/spec/template"));
     let mut names: Vec<&Value> = pods.chain(template).map(|pod| at(pod, "spec.serviceAccountName")).collect();
+
     // Until the StatefulSet's controller has seen a change, no pod is known to be outdated.
     let is_unseen = set.is_some_and(|set| current_revision(set).is_none());
     if is_unseen && let Some(binding) = inputs.object(Kind::RoleBinding, &role_name(&inputs.etcd.name)) {
@@ -161,6 +167,7 @@ fn former_accounts(inputs: &Inputs) -> Vec<String> {
             }
         }
     }
+
     names.into_iter().filter_map(Value::as_str).map(str::to_owned).collect()
 }
 
@@ -175,6 +182,7 @@ fn read_record(inputs: &Inputs) -> Option<Result<ClusterRecord, String>> {
         };
         return Some(Err(format!("it isn't this Etcd's; {remedy}")));
     }
+
     let data = found.object.get("data").cloned().and_then(|data| serde_json::from_value(data).ok());
     Some(ClusterRecord::read(data.as_ref()))
 }
@@ -191,6 +199,7 @@ fn read_frozen(inputs: &Inputs) -> Result<Option<Frozen>, String> {
     let name = Config::name(&inputs.etcd.name);
     let set = inputs.stateful_set().map(|set| &set.object);
     let Some(config) = inputs.own_object(Kind::ConfigMap, &name) else { return Ok(None) };
+
     let read = || {
         let starts = config.object.get("data").and_then(|data| data.get(Starts::KEY)?.as_str());
         crate::member::format::refuse_later(starts.unwrap_or_default())?;
@@ -212,6 +221,7 @@ fn starts(inputs: &Inputs) -> Starts {
     for (pod, seen) in &inputs.last_reports {
         starts.note(pod, *seen);
     }
+
     for pod in &inputs.pods {
         if let Some(report) = pod.report()
             && let Some(seen) = report.seen()
@@ -228,6 +238,7 @@ fn existing(inputs: &Inputs, has_members: bool) -> Target {
     let set = inputs.stateful_set().map(|set| &set.object);
     let last = inputs.last_set();
     let pod = last.as_deref().map(|set| at(set, "spec.template"));
+
     // A restored Etcd has no status that would show its move.
     let may_have_moved = has_members && etcd.spec.source().is_none() && !inputs.is_joined();
     Target {

@@ -271,6 +271,7 @@ impl Inputs {
         if self.etcd.spec.replicas > 0 || self.held_pods().is_some() {
             return None;
         }
+
         let pods = match self.stateful_set() {
             Some(set) => set.kept_pods(),
             // While the StatefulSet is renewed, its pods run without it.

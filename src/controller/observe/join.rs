@@ -30,6 +30,7 @@ impl Derived {
         let joined = pods.iter().flatten().filter(|pod| votes(pod)).count();
         let mut why = self.waits(why_not_joined);
         let reports: Option<Vec<&Report>> = pods.into_iter().map(|pod| pod.and_then(Pod::report)).collect();
+
         if wanted == 0 {
             why.push("spec.replicas is 0: nothing joins yet".to_owned());
         } else if why.is_empty()
@@ -40,6 +41,7 @@ impl Derived {
                 Err(missing) => why.push(missing),
             }
         }
+
         Some(Join::Waits { joined, why })
     }
 }
@@ -62,6 +64,7 @@ fn joined_cluster(reports: &[&Report], source: &OwnedBootstrap) -> Result<Cluste
     let [cluster] = Vec::from_iter(clusters)[..] else {
         return Err("the members don't report one cluster".to_owned());
     };
+
     let mut missing = Vec::new();
     for report in reports {
         missing = missing_in(report, reports, source);
@@ -91,6 +94,7 @@ fn missing_in(seen_by: &Report, reports: &[&Report], source: &OwnedBootstrap) ->
             missing.push(format!("{} as a voter", report.name));
         }
     }
+
     for member in &source.members {
         if !list.iter().any(|listed| listed.name == member.name) {
             missing.push(format!("the source's {}", member.name));

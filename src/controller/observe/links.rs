@@ -32,6 +32,7 @@ impl Inputs {
         if !Safeguard::CountLinks.is_on() {
             return links;
         }
+
         for pod in self.pods.iter().filter(|pod| pod.proves_quorum() && !pod.is_terminating) {
             let Some(report) = pod.report() else { continue };
             let others = report.members.iter().filter(|member| Some(member.id) != report.id);
@@ -51,6 +52,7 @@ impl Inputs {
             // A voter of others that is unhealthy counts as dead.
             None => unreached?,
         };
+
         let is_recent = |time: Timestamp| self.now.duration_since(time) < FOUND_WITHIN;
         let has_new_end = target.into_iter().chain([from]).filter_map(|pod| pod.ready_since).any(is_recent);
         Some(BrokenLink {
@@ -68,6 +70,7 @@ impl Inputs {
         if confirmed.is_empty() {
             return None;
         }
+
         Some(format!(
             "{}: repair the network between them. Until then, evictions wait, since the loss of another member could stop the cluster",
             confirmed.join(", ")

@@ -38,6 +38,7 @@ pub(in crate::controller) fn new_members(observed: &Derived) -> impl Iterator<It
             voters.any(|voter| member.id.as_ref() == Some(&voter.id.to_string()))
         }
     };
+
     names.filter(move |name| {
         let known = observed.etcd.status.members.iter().find(|member| member.name == *name);
         !known.is_some_and(votes)
@@ -50,6 +51,7 @@ pub(in crate::controller) fn other_voters(observed: &Derived) -> Vec<String> {
         return Vec::new();
     }
     let Some(listed) = listed(observed) else { return observed.etcd.status.other_voters.clone() };
+
     let others = listed.iter().filter(|member| !member.learner && !is_own(observed, member));
     let others: BTreeSet<String> = others
         .map(|member| if member.name.is_empty() { member.id.to_string() } else { member.name.clone() })
@@ -83,6 +85,7 @@ pub(in crate::controller) fn is_down(observed: &Derived, id: MemberId) -> bool {
 /// Whether every such observer has found a member down for longer than a machine needs to restart.
 pub(in crate::controller) fn is_dead(observed: &Derived, id: MemberId) -> bool {
     const RESTARTS_WITHIN: SignedDuration = SignedDuration::from_mins(5);
+
     // An observer that has seen the member's removal no longer has a time for it.
     let lists_it =
         |pod: &&Pod| pod.report().is_some_and(|report| report.members.iter().any(|member| member.id == id));

@@ -42,6 +42,7 @@ impl Inputs {
                 None => "no spec.memberNamePrefix".to_owned(),
             });
         }
+
         let set = self.object(Kind::StatefulSet, &self.etcd.name)?;
         let templates = items_of(at(&set.object, "spec.volumeClaimTemplates"));
         let template = at(templates.first()?, "metadata.name").as_str()?;

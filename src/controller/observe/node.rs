@@ -29,6 +29,7 @@ impl Placement {
         if is_marked && condition(pod, "ContainersReady", "True").is_some() {
             return Self::Lost;
         }
+
         match &pod.metadata.deletion_timestamp {
             Some(end) => Self::Ends(end.0),
             None if condition(pod, "PodScheduled", "False").is_some() => Self::Unschedulable,
@@ -64,6 +65,7 @@ impl Blame {
         let lacks_room = has_any(&["Insufficient", "Too many pods", "exceed max volume count"]);
         let is_constrained = has_any(&["node affinity/selector", "affinity rules", "topology spread"]);
         let names_lost_node = has_any(&["node.kubernetes.io/"]);
+
         // Newer schedulers don't name a taint.
         let may_be_node = names_lost_node || has_any(&["volume", "Volume", "untolerated taint(s)"]);
         if !lacks_room && (!is_constrained || names_lost_node) {

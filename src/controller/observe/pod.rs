@@ -121,6 +121,7 @@ impl Pod {
         {
             return other_term > own_term;
         }
+
         let id = self.report().and_then(|report| report.id);
         let mut seen = leader.report().into_iter().flat_map(|report| &report.members);
         seen.any(|member| Some(member.id) == id && member.unhealthy)
@@ -262,6 +263,7 @@ impl Pod {
         if report.left {
             return true;
         }
+
         let is_listed = report.members.iter().any(|listed| match id {
             Some(id) => listed.id == id,
             None => listed.name == report.name,

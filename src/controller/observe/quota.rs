@@ -47,6 +47,7 @@ impl Demand {
                 running = with_it;
             }
         }
+
         for container in items_of(at(pod, "spec.containers")) {
             running = running.merge(&Self::of_container(container), u64::saturating_add);
         }
@@ -60,6 +61,7 @@ impl Demand {
             amounts.insert(format!("limits.{name}"), amount(size));
             amounts.insert(format!("requests.{name}"), amount(size));
         }
+
         for (name, size) in entries(at(container, "resources.requests")) {
             amounts.insert(format!("requests.{name}"), amount(size));
         }
@@ -99,6 +101,7 @@ pub(in crate::controller) fn rooms<'a>(quotas: &'a [Value], pod: &Value, gone: &
         let counted: Vec<&Value> = gone.iter().copied().filter(|pod| covers(quota, pod)).collect();
         let used: Demand = entries(at(quota, "status.used")).collect();
         let used = used.without(&counted);
+
         // A quota may limit one resource under both of its names.
         all.extend(entries(at(quota, "status.hard")).map(|(name, hard)| Room {
             quota: name_of(quota),
@@ -107,6 +110,7 @@ pub(in crate::controller) fn rooms<'a>(quotas: &'a [Value], pod: &Value, gone: &
             is_new: counted.is_empty() && !gone.is_empty(),
         }));
     }
+
     all
 }
 
@@ -125,6 +129,7 @@ fn covers(quota: &Value, pod: &Value) -> bool {
         (Some("CrossNamespacePodAffinity"), _) => crosses_namespaces(pod),
         (scope, _) => matches!(scope, Some("NotTerminating" | "NotBestEffort")),
     };
+
     let scopes = items_of(at(quota, "spec.scopes"));
     let terms = items_of(at(quota, "spec.scopeSelector.matchExpressions"));
     scopes.iter().all(|scope| matches(scope, &Value::Null))

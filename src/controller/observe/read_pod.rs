@@ -62,16 +62,19 @@ impl Pod {
         if !has_owner(owner) {
             return None;
         }
+
         let name = metadata.name.clone()?;
         let ordinal = name.strip_prefix(&etcd.name)?.strip_prefix('-')?;
         let ordinal = crate::etcd::ordinal(ordinal).and_then(|ordinal| u32::try_from(ordinal).ok())?;
         let annotation = |key: &str| renamed::annotation(metadata.annotations.as_ref(), key);
         let present_report = pod.annotations().get(MEMBER_REPORT);
         let started = container(pod).and_then(running_since);
+
         let mut report_state = report_state(annotation(MEMBER_REPORT), started, etcd, ordinal);
         if present_report.is_none() {
             report_state.withhold_bootstrap();
         }
+
         let counting = if matches!(report_state, ReportState::Current(_)) { present_report } else { None };
         let ready = condition(pod, "Ready", "True");
         let mut read = Self {
@@ -108,6 +111,7 @@ impl Pod {
             // Its webhook writes this on each pod that it may change.
             has_vertical_autoscaler: pod.annotations().contains_key("vpaObservedContainers"),
         };
+
         read.set_task(decoded(annotation(TASK_REQUEST)));
         read.use_aliases(etcd);
         if read.placement == Placement::Lost {
@@ -128,6 +132,7 @@ impl Pod {
         let recorded =
             etcd.status.bootstrap_with_existing_cluster.iter().flat_map(|snapshot| &snapshot.members);
         let sources = recorded.chain(etcd.spec.source().into_iter().flat_map(|source| &source.members));
+
         for listed in &mut report.members {
             let Some(checksums) = self.stamp.peer_checksums.get(&listed.id) else { continue };
             if let Some(source) = sources.clone().find(|source| source.has_url_among(checksums)) {
@@ -194,6 +199,7 @@ fn report_state(
         Ok(report) => report,
         Err(why) => return ReportState::Invalid(why),
     };
+
     match report.started.parse::<Timestamp>() {
         Err(_) => ReportState::Invalid(format!("started {:?} is no time", report.started)),
         Ok(began) if began < started => ReportState::Stale,
@@ -235,6 +241,7 @@ fn trouble(pod: &KubernetesPod) -> Option<String> {
     if let Some(unscheduled) = condition(pod, "PodScheduled", "False") {
         return Some(format!("can't be scheduled: {}", unscheduled.message.as_deref().unwrap_or_default()));
     }
+
     let status = pod.status.as_ref()?;
     let mut all = status.init_container_statuses.iter().chain(&status.container_statuses).flatten();
     all.find_map(|status| {
@@ -244,9 +251,11 @@ fn trouble(pod: &KubernetesPod) -> Option<String> {
                     .to_owned(),
             );
         }
+
         let waiting = status.state.as_ref()?.waiting.as_ref()?;
         let reason = waiting.reason.as_deref()?;
         let message = waiting.message.as_deref().unwrap_or_default();
+
         // Every pod passes through these.
         if matches!(reason, "PodInitializing" | "ContainerCreating") {
             return None;

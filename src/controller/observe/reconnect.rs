@@ -22,6 +22,7 @@ impl Inputs {
         let Some(serves_since) = self.pods.iter().filter_map(|pod| pod.ready_since).min() else {
             return false;
         };
+
         let is_new = |created| created > serves_since && self.now.duration_since(created) < within;
         let mut new = self.pods.iter().filter(|pod| pod.created.is_some_and(is_new));
         new.any(|pod| !pod.is_ready || self.time_to_reconnect(pod).is_some())

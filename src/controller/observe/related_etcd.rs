@@ -56,6 +56,7 @@ impl RelatedEtcd {
         let members_if = |holds: fn(&Pod) -> bool| {
             pods.iter().filter(|pod| holds(pod)).map(|pod| etcd.member(pod.ordinal)).collect()
         };
+
         Self {
             endangered: members_if(|pod| pod.has_deleted_claim() && !pod.is_out()),
             serving: members_if(Pod::proves_quorum),
@@ -99,6 +100,7 @@ pub(in crate::controller) fn connected(
     if candidates.is_empty() || !Safeguard::ProveConnection.is_on() {
         return candidates;
     }
+
     let own = MemberIds::new(etcd, pods);
     // Without a list, the last one counts.
     let last_known = if own.has_list() { &[][..] } else { &etcd.status.other_voters };
@@ -107,6 +109,7 @@ pub(in crate::controller) fn connected(
         Some(ids) => own.is_connected_to(ids) || other.names.iter().any(|name| last_known.contains(name)),
         None => own.lists_others() || !last_known.is_empty(),
     });
+
     let lists = || pods.iter().filter_map(Pod::report).flat_map(|report| &report.members);
     let is_removed = |name: &String| own.has_list() && lists().all(|listed| listed.name != *name);
     for other in &mut candidates {
@@ -117,6 +120,7 @@ pub(in crate::controller) fn connected(
             other.hold = None;
         }
     }
+
     candidates
 }
 

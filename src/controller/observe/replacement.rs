@@ -25,7 +25,7 @@ pub(in crate::controller) fn needs_spare(etcd: &Etcd, operation: &Operation) -> 
 
 /// Returns the ordinal of the further member while it leaves.
 pub(in crate::controller) fn spare_member(etcd: &Etcd) -> Option<u32> {
-    let operation = of(etcd)?;
+    let operation = find_replacement(etcd)?;
     if !operation.is_at(&[Stage::Retire]) {
         return None;
     }

@@ -45,6 +45,7 @@ pub(in crate::controller) fn resize(observed: &Derived, pod: &Pod, set: &Value) 
     if pod.is_terminating || observed.failure(ProblemCode::ResizeUnsupported).is_some() {
         return Resize::Impossible;
     }
+
     // A kubelet that doesn't say what it has seen can't be followed.
     let Some(seen) = live.pointer("/status/observedGeneration").and_then(Value::as_i64) else {
         return Resize::Impossible;
@@ -52,19 +53,23 @@ pub(in crate::controller) fn resize(observed: &Derived, pod: &Pod, set: &Value) 
     if !differs_in_resources_alone(template, live) {
         return Resize::Impossible;
     }
+
     let mut needed = Vec::new();
     for container in containers(template) {
         let name = container.get("name");
         let Some(present) = containers(live).find(|live| live.get("name") == name) else {
             return Resize::Impossible;
         };
+
         let wanted = sizes(container);
         let present = sizes(present);
+
         // A request or a limit can't be removed. One that a LimitRange has added would be added again.
         let has_defaults = annotation(live, "kubernetes.io/limit-ranger").is_some();
         if !has_defaults && present.keys().any(|size| !wanted.contains_key(size)) {
             return Resize::Impossible;
         }
+
         let is_same = |(size, wanted): (_, &&str)| {
             present.get(size).is_some_and(|present| Quantity::read(present) == Quantity::read(wanted))
         };
@@ -72,6 +77,7 @@ pub(in crate::controller) fn resize(observed: &Derived, pod: &Pod, set: &Value) 
             needed.push(json!({"name": name, "resources": resources(&wanted)}));
         }
     }
+
     if needed.is_empty() { progress(live, seen, observed.now) } else { Resize::Needed(needed) }
 }
 
@@ -90,11 +96,13 @@ fn differs_in_resources_alone(template: &Value, live: &Value) -> bool {
     /// Webhooks often rewrite these in a pod. The hash covers all but the resources.
     const REWRITTEN: [&str; 6] =
         ["resources", "image", "imagePullPolicy", "livenessProbe", "readinessProbe", "startupProbe"];
+
     let mut wanted = template.clone();
     // The pod has a time there, and the template has none.
     if let Some(metadata) = wanted.pointer_mut("/metadata").and_then(Value::as_object_mut) {
         metadata.retain(|name, _| ["annotations", "labels"].contains(&name.as_str()));
     }
+
     for list in ["/spec/containers", "/spec/initContainers"] {
         let containers = wanted.pointer_mut(list).and_then(Value::as_array_mut);
         for container in containers.into_iter().flatten().filter_map(Value::as_object_mut) {
@@ -137,6 +145,7 @@ fn progress(live: &Value, seen: i64, now: Timestamp) -> Resize {
         since.is_some_and(|since| now.duration_since(since) > WAITS_FOR_NODE)
     };
     let generation = live.pointer("/metadata/generation").and_then(Value::as_i64);
+
     match find("PodResizePending").or_else(|| find("PodResizeInProgress")) {
         Some(condition) if condition.reason == Some("Infeasible") || is_late(&condition) => {
             Resize::Impossible

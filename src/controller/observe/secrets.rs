@@ -41,23 +41,27 @@ pub(in crate::controller) fn secret_names(etcd: &Etcd, present: Option<&Protecti
             }
         }
     }
+
     if Port::ALL.iter().any(|port| desired.has_own_ca(*port)) {
         names.insert(desired.ca_secret());
     }
     if etcd.spec.security.tls.is_some() || etcd.status.binding.is_some() {
         names.insert(OwnSecret::Binding.name(&etcd.name));
     }
+
     let changes_certificates =
         present.is_some_and(|present| present.clients.certificates != wanted.clients.certificates);
     let uses_cert_manager = matches!(desired.issuer(Port::Clients), Some((Issuer::CertManager(_), _)));
     if changes_certificates || uses_cert_manager {
         names.insert(overlapping_cas(etcd).secret);
     }
+
     if etcd.spec.etcd.enable_grpc_gateway
         && let Some((issuer, _)) = desired.issuer(Port::Clients)
     {
         names.insert(issuer.secret(&etcd.name, Holder::Gateway.as_ref()));
     }
+
     let holders = desired.bindings().map(|binding| (Port::Clients, binding.holder()));
     for (port, purpose) in holders.chain([(Port::Peers, Holder::Peer.as_ref().to_owned())]) {
         if let Some((issuer @ Issuer::CertManager(_), _)) = desired.issuer(port) {
@@ -121,6 +125,7 @@ impl<'a> Secrets<'a> {
             ),
             flaw => format!("the Secret {name} {flaw}"),
         };
+
         let server = self.pair(&names.server, names)?;
         let now = self.inputs.now;
         for ordinal in 0..config.replicas.max(1) {
@@ -132,6 +137,7 @@ impl<'a> Secrets<'a> {
             };
             server.check_server(&hosts, now).map_err(|flaw| explained(&names.server, flaw))?;
         }
+
         let has_peers = config.replicas > 1 || self.inputs.etcd.sources() > 0;
         let verifies_names = port == Port::Peers && has_peers && !names.skips_san_verification;
         if verifies_names && matches_no_pod(&server.hosts(), &config.host(0)) {
@@ -141,6 +147,7 @@ impl<'a> Secrets<'a> {
                 config.host(0)
             ));
         }
+
         let client = names.client.as_ref().unwrap_or(&names.server);
         self.pair(client, names)?.check_client(now).map_err(|flaw| explained(client, flaw))
     }
@@ -158,6 +165,7 @@ impl<'a> Secrets<'a> {
                 names.server
             ));
         }
+
         None
     }
 
@@ -166,6 +174,7 @@ impl<'a> Secrets<'a> {
         if !self.inputs.etcd.spec.etcd.enable_grpc_gateway {
             return None;
         }
+
         let names = clients.secrets()?;
         let flaw = self.pair(&names.server, names).ok()?.check_client(self.inputs.now).err()?;
         Some(format!(
@@ -223,6 +232,7 @@ impl<'a> Secrets<'a> {
                 root.secret
             ));
         }
+
         let Users { application, declared, .. } = wanted_users(&self.inputs.etcd, root)?;
         let mut revision =
             self.keyed(&[self.password(root)?.as_bytes(), b"\n", self.password(&application)?.as_bytes()])?;
@@ -246,6 +256,7 @@ impl<'a> Secrets<'a> {
         for part in parts {
             context.update(part);
         }
+
         Ok(format!("{:.16}", hexadecimal(context.sign().as_ref())))
     }
 }

@@ -26,6 +26,7 @@ pub(in crate::controller) fn leaving(etcd: &Etcd) -> Vec<&OwnedSourceMember> {
     if etcd.status.is_true(SOURCES_LEFT) {
         return Vec::new();
     }
+
     let members = &joined.members;
     let kept =
         etcd.spec.source().into_iter().flat_map(|source| &source.members).map(|member| member.name.as_str());

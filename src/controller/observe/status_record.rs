@@ -55,6 +55,7 @@ impl Inputs {
         if present.is_none() && status == OwnedStatus::default() {
             return None;
         }
+
         let text = encode(&StatusRecord {
             etcd: self.etcd.uid.clone(),
             namespace: self.etcd.namespace.clone(),
@@ -70,16 +71,19 @@ impl Inputs {
         if etcd.status.phase.is_some() || lasting(&etcd.status) != OwnedStatus::default() {
             return None;
         }
+
         let record = self.status_record()?;
         let mut status = lasting(&read_owned(record.status).ok()?);
         if record.etcd != etcd.uid {
             status = inherit(status, etcd, record.namespace != etcd.namespace);
         }
+
         let now = format!("{:.0}", self.now);
         for condition in &mut status.conditions {
             condition.last_transition_time.clone_from(&now);
             condition.last_update_time.clone_from(&now);
         }
+
         for member in &mut status.members {
             // Until it has reported, the budget must protect it.
             member.role = Some("Member".to_owned());
@@ -101,6 +105,7 @@ fn lasting(status: &OwnedStatus) -> OwnedStatus {
         message: if operation.is_active() { String::new() } else { operation.message.clone() },
         ..operation.clone()
     };
+
     OwnedStatus {
         conditions: status.conditions.iter().filter_map(lasting_condition).collect(),
         members: status.members.iter().map(member).collect(),
@@ -141,9 +146,11 @@ fn lasting_condition(condition: &OwnedCondition) -> Option<OwnedCondition> {
         "TakenOver" | "VerificationScheduled" => true,
         _ => false,
     };
+
     if !is_lasting {
         return None;
     }
+
     Some(OwnedCondition {
         kind: condition.kind.clone(),
         status: condition.status.clone(),
@@ -160,16 +167,19 @@ fn inherit(earlier: OwnedStatus, etcd: &Etcd, is_copy: bool) -> OwnedStatus {
         former_clusters: earlier.former_clusters,
         ..OwnedStatus::default()
     };
+
     if !is_copy {
         status.members = earlier.members;
         status.other_voters = earlier.other_voters;
     }
+
     let Some(mut join) = earlier.bootstrap_with_existing_cluster else { return status };
     if !has_moved {
         // A recorded member that the spec lacks would be removed, and admission hasn't announced that for this Etcd.
         let named = etcd.spec.source().map(|source| source.members.as_slice()).unwrap_or_default();
         join.members.retain(|member| !is_copy && named.iter().any(|other| other.name == member.name));
     }
+
     if !join.members.is_empty() {
         status.bootstrap_with_existing_cluster = Some(join);
         status.conditions = earlier.conditions;

@@ -52,6 +52,7 @@ pub(in crate::controller) fn references(value: &Value) -> Vec<Reference<'_>> {
                 continue;
             }
         };
+
         let name = source.get("secretName").or_else(|| source.get("name")).and_then(Value::as_str);
         if let Some(name) = name
             && at(source, "optional") != true
@@ -61,6 +62,7 @@ pub(in crate::controller) fn references(value: &Value) -> Vec<Reference<'_>> {
             all.push(Reference { resource, name, keys });
         }
     }
+
     all
 }
 
@@ -116,6 +118,7 @@ impl Inputs {
         if !Safeguard::TrySuccessor.is_on() {
             return Ok(());
         }
+
         let tried = self.trials.iter().find(|(tried, _)| tried == template);
         let Some((_, trial)) = tried else { return Ok(()) };
         let verdict = trial.as_ref().map_err(String::clone)?;
@@ -129,6 +132,7 @@ impl Inputs {
                 (rejection.requested.clone(), rooms)
             }
         };
+
         let demand = self.estimate(template).merge(&known, |_, known| known);
         for Room { quota, resource, free, is_new } in rooms {
             let needed = demand.get(&resource).saturating_mul(count as u64);
@@ -140,6 +144,7 @@ impl Inputs {
                 ));
             }
         }
+
         Ok(())
     }
 
@@ -152,6 +157,7 @@ impl Inputs {
         if expected.is_none() && is_default {
             expected = self.pods.iter().find_map(|pod| class(&pod.whole));
         }
+
         let spec = json!({"priorityClassName": expected, "affinity": at(template, "spec.affinity")});
         rooms(&self.quotas, &json!({"spec": spec}), gone)
     }

@@ -21,6 +21,7 @@ impl Derived {
         if !self.etcd.spec.replace_volumes {
             return None;
         }
+
         let claim = self.claims.get(pod)?;
         let is_larger = self.wanted_size().is_some_and(|wanted| claim.requested() > Some(wanted));
         let is_elsewhere = self.wanted_class().is_some_and(|wanted| Some(wanted) != claim.class.as_deref());

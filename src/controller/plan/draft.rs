@@ -66,16 +66,19 @@ impl Draft {
             debug_assert!(proposals.is_empty(), "{proposals:?} during a deletion");
             return plan;
         }
+
         let (proposers, proposals): (Vec<_>, Vec<_>) = proposals.into_iter().unzip();
         let verdict = Gate::new(observed, &plan.unmet).decide(&proposals, &observed.rendered);
         plan.may_delete_pod = verdict.may_delete_pod;
         plan.holds_evictions = verdict.holds_evictions;
+
         // The gate's version of the budget has every other change, too.
         if let Some(budget) = verdict.budget {
             plan.writes
                 .retain(|write| !matches!(write, Write::Apply { kind: Kind::PodDisruptionBudget, .. }));
             plan.writes.push(budget);
         }
+
         for ((proposer, proposal), answer) in proposers.into_iter().zip(proposals).zip(verdict.answers) {
             let answer = answer.map_err(|why| why.after(&proposal.preface));
             // Another attempt doesn't end a stall.
@@ -87,11 +90,13 @@ impl Draft {
             if answer.is_ok() {
                 plan.writes.push(proposal.write);
             }
+
             match proposer {
                 Proposer::Mechanism(mechanism) => note_answer(&mut plan, mechanism, answer),
                 Proposer::Operation(entered) => note_stage(&mut plan, *entered, answer),
             }
         }
+
         plan
     }
 }

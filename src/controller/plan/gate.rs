@@ -69,12 +69,14 @@ pub(in crate::controller) fn check_other_votes(observed: &Derived) -> Result<(),
     if remaining >= quorum(all) || !Safeguard::CountOtherVoters.is_on() {
         return Ok(());
     }
+
     let etcd = &observed.etcd;
     let remedy = if etcd.is_terminating {
         "let the members in status.otherVoters leave first".to_owned()
     } else {
         format!("set spec.replicas to {}", observed.target.pods)
     };
+
     Err(format!(
         "the other {remaining} of {all} voters would be no quorum: {remedy}, or let the cluster stop: kubectl annotate \
          etcd {} -n {} {ALLOW_QUORUM_LOSS}=true",
@@ -139,6 +141,7 @@ impl<'g> Gate<'g> {
                 .or_else(|| self.await_budgets(proposal, changes_hold, rendered.as_ref().err()))
                 .or_else(|| self.await_clients(proposal));
             let title = proposal.write.at_gate().unwrap_or_default().title;
+
             for (index, answer) in answers.iter_mut().enumerate().filter(|(_, answer)| answer.is_ok()) {
                 if index != first {
                     *answer = Err(Progress::Waits(format!("{title} comes first")));
@@ -171,6 +174,7 @@ impl<'g> Gate<'g> {
         if !Safeguard::NeededWritesOnly.is_on() {
             return unmet(self.unmet, &Need::ALL);
         }
+
         // A member that doesn't serve, or is about to stop, loses no clients.
         if proposal.priority <= Priority::Remedy {
             needs.retain(|need| *need != Need::Addresses);
@@ -187,6 +191,7 @@ impl<'g> Gate<'g> {
         if proposal.cost != Cost::Voter || is_repair {
             return None;
         }
+
         let pod = observed.pods.iter().find(|pod| observed.time_to_reconnect(pod).is_some())?;
         let seconds = observed.installation.platform.reconnect_time.as_secs();
         Some(Progress::Waits(format!("clients get {seconds} s to connect to {}", pod.name)))
@@ -207,6 +212,7 @@ impl<'g> Gate<'g> {
             let why = format!("the Etcd {etcd}, of the same cluster, doesn't hold evictions back yet");
             return Some(Progress::Waits(why));
         }
+
         let write_error = self.observed.failure(ProblemCode::Sync(Kind::PodDisruptionBudget));
         let render_error = render_problem.map(|problem| &problem.message);
         match write_error.or(render_error) {
@@ -221,6 +227,7 @@ impl<'g> Gate<'g> {
         if let Some(loss) = proposal.write.loss() {
             self.observed.check_copies(loss).map_err(Progress::Stalled)?;
         }
+
         let now = self.observed.now;
         if let Some(setback) = setback(self.observed, proposal)
             && setback.is_pausing(now)
@@ -228,19 +235,23 @@ impl<'g> Gate<'g> {
         {
             return Err(Progress::Stalled(why));
         }
+
         if proposal.cost == Cost::AllVoters {
             check_other_votes(self.observed).map_err(Progress::Stalled)?;
         }
+
         // The controller can't repair a voter of others.
         let wait =
             if unhealthy_others(self.observed).is_empty() { Progress::Waits } else { Progress::Stalled };
         self.check_absences(proposal).map_err(wait)?;
         self.check_voters(proposal).map_err(Progress::Stalled)?;
+
         if let Some(unmet) = self.unmet(proposal)
             && unmet.is_stalled()
         {
             return Err(unmet);
         }
+
         if let Some(pod) = &proposal.replaces
             && !self.unmet.contains_key(&Need::Template)
         {
@@ -270,6 +281,7 @@ impl<'g> Gate<'g> {
         let is_excused = |member: &String| {
             proposal.excused.contains(member) || awaits_it(member) || self.can_do_without(proposal, member)
         };
+
         match (proposal.cost, &absence.cause) {
             (Cost::Nothing, _) | (Cost::Turn | Cost::AllVoters, Cause::Pod | Cause::SeenBy(_)) => false,
             (_, Cause::Request) => !awaits_it(&absence.member),
@@ -284,10 +296,12 @@ impl<'g> Gate<'g> {
         let observed = self.observed;
         let removes = matches!(proposal.write, Write::RequestRemoval(..) | Write::RequestEviction(..));
         let leaving = proposal.excused.first().map(String::as_str);
+
         // etcd may refuse a successor while a voter is down, so a healthy member isn't replaced.
         let is_broken = leaving.is_some_and(|name| !observed.pod_of(name).is_some_and(Pod::proves_quorum));
         let is_repair = proposal.priority <= Priority::Remedy || (removes && is_broken);
         let is_cancellation = removes && observed.etcd.is_terminating;
+
         let is_exempt = (is_repair && observed.held_and_down_sources().contains(&member))
             || (is_cancellation && observed.is_retired_and_down(member));
         if !is_exempt {
@@ -305,6 +319,7 @@ impl<'g> Gate<'g> {
         if remaining >= quorum(all) || !Safeguard::CountVoters.is_on() {
             return Ok(());
         }
+
         Err(format!(
             "{remaining} of {all} voters would be no quorum: raise spec.replicas until {member} has left"
         ))
@@ -317,6 +332,7 @@ impl<'g> Gate<'g> {
         if !observed.irreplaceable_pods().is_empty() {
             return Hold::Own;
         }
+
         // The members that an eviction leaves may not reach each other. A restart of one of them proves nothing yet.
         if observed.broken_links().iter().any(|link| link.is_confirmed || present == Hold::Own) {
             return Hold::Own;
@@ -324,10 +340,12 @@ impl<'g> Gate<'g> {
         if next.is_some_and(|proposal| self.unmet(proposal).is_some()) {
             return present;
         }
+
         let is_alone = observed.target.pods == 1 && observed.target.others.all == 0;
         if observed.target.pods == 0 || is_alone {
             return Hold::None;
         }
+
         let takes_voter = next.is_some_and(|proposal| proposal.cost.takes_votes());
         if takes_voter || self.is_disruption_under_way(present) || observed.has_unfound_pod(RETURNS_WITHIN) {
             return Hold::Own;
@@ -350,6 +368,7 @@ impl<'g> Gate<'g> {
         if self.has_request {
             return true;
         }
+
         // A container that restarts would repeat a task until its request is gone.
         let is_revoking = self.unmet.get(&Need::Requests) == Some(&None);
         present == Hold::Own && (is_revoking || self.expects_return())
@@ -376,6 +395,7 @@ impl<'g> Gate<'g> {
     fn neighbour_without_hold(&self) -> Option<&str> {
         let neighbour =
             self.observed.related_etcds.iter().find(|related| related.hold == Some(Hold::None))?;
+
         // Only a hold of this Etcd's own budget asks the others for theirs.
         if present_hold(self.observed) != Some(Hold::Own) {
             return None;

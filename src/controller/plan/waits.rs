@@ -56,10 +56,12 @@ impl Plan {
         if was_overdue_before_restart(observed) {
             waits.expire_shortest();
         }
+
         waits.note_attempt(self.progress(Mechanism::Return).is_stalled(), observed.now);
         let has_request = absences(observed).iter().any(|absence| absence.cause == Cause::Request);
         let since = observed.waits.requested_since.unwrap_or(observed.now);
         waits.requested_since = has_request.then_some(since);
+
         let overdue = open.iter().find(|wait| waits.is_overdue(wait.kind, observed.now));
         self.overdue =
             overdue.map(|wait| format!("no progress for over {:#}: {}", wait.kind.deadline(), wait.why));
@@ -79,6 +81,7 @@ impl Plan {
             };
             open.push(OpenWait { kind: kind.max(least), why });
         }
+
         if let Some(why) = why_unready(observed) {
             open.push(OpenWait { kind: least, why });
         }
@@ -101,9 +104,11 @@ fn why_unready(observed: &Derived) -> Option<&str> {
     if observed.target.pods == 0 || status.ready != Some(false) {
         return None;
     }
+
     let kinds =
         ["Ready", "AllMembersReady", "Writable", "DataVolumesReady", "TLSReady", "AuthenticationReady"];
     let mut conditions = kinds.into_iter().filter_map(|kind| status.condition(kind));
+
     // The mechanism behind a change has its own deadline.
     let failing =
         conditions.find(|condition| condition.status != "True" && condition.reason != "Changing")?;
@@ -127,6 +132,7 @@ fn milestone(observed: &Derived) -> u64 {
         let capacity = pod.claim.as_ref().map(|claim| &claim.capacity);
         (&pod.revision, pod.proves_quorum(), pod.has_left(), capacity).hash(&mut hasher);
     }
+
     for operation in etcd.status.active_operations() {
         (&operation.task, &operation.stage, &operation.member, operation.results.len()).hash(&mut hasher);
     }

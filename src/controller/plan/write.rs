@@ -175,6 +175,7 @@ impl Write {
                 return None;
             }
         }
+
         Some(Self::Apply {
             kind: wanted.kind,
             name: wanted.name.clone(),
@@ -185,6 +186,7 @@ impl Write {
 
     const fn class(&self) -> Class {
         use Risk::{Disruptive, Irreversible, Reversible};
+
         let (risk, code) = match self {
             Self::AddFinalizer => (Reversible, ProblemCode::Finalizer),
             Self::RemoveFinalizer => (Irreversible, ProblemCode::Finalizer),
@@ -277,6 +279,7 @@ impl Write {
         use Need::{Access, Configuration, Requests, Template};
         // A member that leaves reads the present configuration first.
         const TO_LEAVE: &[Need] = &[Configuration, Access, Requests];
+
         let (needs, title): (&[Need], String) = match self {
             Self::ReplacePod { pod, .. } => (&Need::ALL, format!("the restart of {}", pod.name)),
             Self::ResizePod { pod, .. } | Self::MarkRevision(pod, _) => {

@@ -63,6 +63,7 @@ impl<'a> Destination<'a> {
         if provider.is_empty() {
             return Self::None;
         }
+
         match StoreType::of(provider).and_then(scheme) {
             Some(scheme) => Self::Store(store, scheme),
             None => Self::Unsupported(provider),
@@ -183,6 +184,7 @@ pub(super) fn container(render: Render<'_>) -> Option<Value> {
     let tls = Mounted::of_clients(render);
     let mounts = [data, requests].into_iter().chain(tls.iter().map(|secret| secret.mount(render)));
     let mounts = mounts.chain(platform::mounts(render, &spec.backup.volume_mounts));
+
     Some(json!({
         "name": BACKUP_CONTAINER,
         "image": render.installation.settings.agent_image,
@@ -204,9 +206,11 @@ fn arguments(render: Render<'_>, store: &OwnedStore, scheme: &str) -> Vec<String
     let mut flag = |name: &str, value: &str| arguments.extend([format!("--{name}={value}")]);
     flag("data-dir", &format!("{DATA}/new.etcd"));
     flag("endpoint", &endpoint);
+
     if render.target.protection.authentication.is_some() {
         flag("token-key", &format!("{TOKEN_DIRECTORY}/{TOKEN_KEY}"));
     }
+
     if let Some(names) = render.target.protection.clients.secrets() {
         let TlsFiles { ca, server, client } = TlsFiles::CLIENT;
         let own = if names.client.is_some() { client } else { server };
@@ -217,6 +221,7 @@ fn arguments(render: Render<'_>, store: &OwnedStore, scheme: &str) -> Vec<String
         flag("cert", &format!("{own}/tls.crt"));
         flag("key", &format!("{own}/tls.key"));
     }
+
     if store.secret_ref.is_some() {
         flag("credentials", CREDENTIALS);
     }
@@ -229,10 +234,12 @@ fn arguments(render: Render<'_>, store: &OwnedStore, scheme: &str) -> Vec<String
     if let Some(schedule) = &backup.full_snapshot_schedule {
         flag("full-schedule", schedule);
     }
+
     match desired.snapshot_limit() {
         Some(limit) => flag("keep", &limit.to_string()),
         None => flag("keep", "exponential"),
     }
+
     flag("keep-log", desired.wal_retention(Operator::Warden));
     if render.target.protection.clients.certificates == Some(Certificates::Automatic) {
         arguments.push("--insecure-skip-tls-verify".to_owned());
@@ -240,6 +247,7 @@ fn arguments(render: Render<'_>, store: &OwnedStore, scheme: &str) -> Vec<String
     if desired.keeps_all_backups() {
         arguments.push("--keep-all".to_owned());
     }
+
     arguments.extend([
         "--report".to_owned(),
         format!("--requests={REQUESTS}/{REQUEST}"),
@@ -261,6 +269,7 @@ fn store_mounts(render: Render<'_>, store: &OwnedStore, scheme: &str, prefix: &s
         let volume = volume_name(render, CREDENTIALS_VOLUME);
         mounts.push(json!({"name": volume, "mountPath": CREDENTIALS, "readOnly": true}));
     }
+
     if scheme == "file" {
         let mount = json!({"name": volume_name(render, DIRECTORY_VOLUME), "mountPath": DIRECTORY});
         // The kubelet creates this directory.
@@ -276,12 +285,14 @@ pub(super) fn volumes(render: Render<'_>) -> Vec<Value> {
     // The kubelet writes an annotation of the pod into this file as soon as it changes.
     let field = format!("metadata.annotations['{SNAPSHOT_REQUEST}']");
     let items = json!([{"path": REQUEST, "fieldRef": {"fieldPath": field}}]);
+
     let mut volumes =
         vec![json!({"name": volume_name(render, REQUESTS_VOLUME), "downwardAPI": {"items": items}})];
     if let Some(secret) = &store.secret_ref {
         let source = json!({"secretName": secret.name, "defaultMode": 0o440, "optional": true});
         volumes.push(json!({"name": volume_name(render, CREDENTIALS_VOLUME), "secret": source}));
     }
+
     if scheme == "file" {
         let path = format!("{NODE_DIRECTORY}/{}", store.container.as_deref().unwrap_or_default());
         let source = json!({"path": path, "type": "DirectoryOrCreate"});

@@ -15,6 +15,7 @@ pub(super) fn part(render: Render<'_>) -> Part {
         "selector": pod_selector(&render.etcd.name),
         "ports": [port("client", endpoints.client_port), port("server", endpoints.peer_port)],
     });
+
     let preference = wanted.traffic_distribution.as_deref().map(Value::from);
     let content = json!({"spec": with(spec, "trafficDistribution", preference)});
     let name = format!("{}-client", render.etcd.name);

@@ -63,6 +63,7 @@ pub fn render(
 
         ..Target::from_etcd(etcd)
     };
+
     // Registered members need stages to switch their peer URLs.
     let peers = &mut target.protection.peers;
     if let Some(kept) = target.frozen.as_ref().map(|frozen| &frozen.protection.peers)

@@ -26,6 +26,7 @@ pub(super) fn part(render: Render<'_>) -> Part {
     let protection = &render.target.protection;
     config.set_peer_scheme(protection.peers.shared_scheme());
     config.endpoints.client_scheme = protection.clients.shared_scheme();
+
     let starts = render.target.starts.text();
     let data =
         json!({Config::KEY: config.text(), INITIAL_CLUSTER: initial_cluster(&config), Starts::KEY: starts});
@@ -34,6 +35,7 @@ pub(super) fn part(render: Render<'_>) -> Part {
     let drain = render.installation.platform.drain_seconds;
     let data = with(data, DRAIN_KEY, drain.map(|seconds| seconds.to_string().into()));
     let content = json!({"data": with(data, Protection::KEY, protection.text().map(Into::into))});
+
     // An image that is held back must stay if the StatefulSet is deleted.
     let annotations = render.target.image.iter().map(|image| (ETCD_IMAGE.to_owned(), json!(image))).collect();
     Part {
@@ -89,6 +91,7 @@ fn endpoints(desired: Desired<'_>, target: &Target) -> Endpoints {
             .secrets()
             .is_some_and(|names| names.skips_san_verification),
     };
+
     if let Some(frozen) = &target.frozen {
         let registered = &frozen.config;
         endpoints.peer_port = registered.endpoints.peer_port;
@@ -98,10 +101,12 @@ fn endpoints(desired: Desired<'_>, target: &Target) -> Endpoints {
                 None => endpoints.additional_peer_urls.remove(&member),
             };
         }
+
         for url in endpoints.additional_peer_urls.values_mut().flatten() {
             *url = endpoints.peer_scheme.applied_to(url);
         }
     }
+
     endpoints
 }
 

@@ -41,6 +41,7 @@ impl Hold {
                 &json!({"spec": {"unhealthyPodEvictionPolicy": "IfHealthyBudget"}}),
             );
         }
+
         json_patch::merge(&mut budget.object, &change);
     }
 }
@@ -68,6 +69,7 @@ fn least(own: u32, others: Others) -> usize {
     if all < 2 || own == 0 {
         return 0;
     }
+
     let spare = survived(all).saturating_sub(others.dead);
     let of_others = survived(others.all).saturating_sub(others.dead);
     own.saturating_sub(spare.saturating_sub(of_others).max(spare.min(1)))

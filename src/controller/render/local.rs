@@ -28,6 +28,7 @@ fn mounted(spec: &Value) -> Vec<Directory> {
         let own = mounts().filter(|mount| mount["name"] == volume["name"]);
         found.extend(own.map(|mount| directory(container, mount["subPath"].as_str().unwrap_or_default())));
     }
+
     found
 }
 
@@ -42,6 +43,7 @@ impl LocalStores {
         if self == Self::None {
             return Some("the administrator has forbidden the provider Local (--local-stores=none): use an object store".to_owned());
         }
+
         let mut own = Vec::new();
         let mut foreign = Vec::new();
         for (namespace, name, spec) in sets {
@@ -51,6 +53,7 @@ impl LocalStores {
                 own.extend(mounted(spec));
             }
         }
+
         let container = store.container.as_deref().unwrap_or_default();
         let mut wanted = vec![directory(container, &store.prefix)];
         if etcd.annotations.contains_key(RESTORE)
@@ -58,6 +61,7 @@ impl LocalStores {
         {
             wanted.push(directory(container, prefix));
         }
+
         // What it mounts already stays usable.
         wanted.retain(|directory| !own.contains(directory));
         wanted.iter().find_map(|directory| self.check(directory, container, &etcd.namespace, &foreign))
@@ -134,6 +138,7 @@ mod tests {
                 "{container} {prefix}"
             );
         }
+
         let mut copy = etcd("shop", "backups", "shop/main");
         copy.annotations.extend(
             [(RESTORE, "latest"), (RESTORE_PREFIX, "bank/main")]
@@ -150,6 +155,7 @@ mod tests {
         {
             assert_eq!(is_refused(mode, &running[0], &running), expected, "{mode:?}");
         }
+
         for (container, expected) in
             [("shop", false), ("shop.etcd", false), ("shop-2", true), ("backups", true)]
         {

@@ -172,6 +172,7 @@ pub(super) fn render_for(
     let render = Render { etcd, installation, target, config: &config(etcd, target)? };
     let parts = PARTS.iter().map(|part| part(render)).chain([stateful_set::part(render)?]);
     let mut all: Vec<Rendered> = parts.map(|part| part.rendered(etcd)).collect();
+
     // One of the user's own accounts may have the Etcd's name.
     if installation.platform.own_account(etcd).is_some() {
         all.retain(|object| object.kind != Kind::ServiceAccount);
@@ -255,6 +256,7 @@ impl Part {
         // labels by which the controller finds its objects.
         labels.extend(self.labels);
         labels.extend(common_labels(&etcd.name));
+
         let mut annotations = self.annotations;
         annotations.insert(BELONGS_TO.to_owned(), etcd.uid.clone().into());
         let metadata = json!({

@@ -14,10 +14,12 @@ pub(super) fn part(render: Render<'_>) -> Part {
         "selector": pod_selector(&render.etcd.name),
         "ports": [{"name": "peer", "protocol": "TCP", "port": port, "targetPort": port}],
     }});
+
     // For a Prometheus without its operator. On the pods, they would restart the members.
     let mut annotations =
         object(json!({"prometheus.io/scrape": "true", "prometheus.io/port": METRICS_PORT.to_string()}));
     annotations.extend(object(json!(needed_objects::annotations(render))));
+
     Part {
         annotations,
         ..Part::new(Kind::Service, format!("{}-peer", render.etcd.name), "etcd-peer-service", content)

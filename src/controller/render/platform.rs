@@ -65,6 +65,7 @@ pub(super) fn placed(render: Render<'_>, pod: Value) -> Value {
     let installation = render.installation;
     let mut nodes = spec.scheduling_constraints.node_selector.clone();
     nodes.extend(installation.architecture.clone().map(|name| ("kubernetes.io/arch".to_owned(), name)));
+
     let mut secrets = render.etcd.desired().pull_secrets();
     secrets.extend(installation.platform.pull_secrets.iter().filter(|name| !name.is_empty()));
     let fields = [
@@ -100,6 +101,7 @@ pub(super) fn mounts<'a>(render: Render<'_>, wanted: impl IntoIterator<Item = &'
 fn renamed(render: Render<'_>, entry: Value) -> Value {
     /// Longer ones wouldn't be labels with the prefix and a suffix.
     const LONGEST: usize = 50;
+
     let mut own = name(&entry).to_owned();
     if own.len() > LONGEST {
         own = format!("{:.16}", sha256(own.as_bytes()));

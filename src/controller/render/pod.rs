@@ -33,12 +33,14 @@ pub(super) fn spec(render: Render<'_>) -> Result<Value, RenderError> {
         "containers": std::iter::once(container(render)?).chain(backup::container(render)).collect::<Vec<_>>(),
         "volumes": volumes(render),
     });
+
     let spread = &constraints.topology_spread_constraints;
     let affinity = match &constraints.affinity {
         Some(affinity) => Some(json!(affinity)),
         None if render.target.spreads && spread.is_empty() => Some(default_affinity(&render.etcd.name)),
         None => None,
     };
+
     let spec = platform::placed(render, spec);
     let spec = with(spec, "affinity", affinity);
     let spec = with(spec, "priorityClassName", wanted.priority_class_name.as_ref().map(|class| json!(class)));
@@ -66,6 +68,7 @@ pub(super) fn pod_security(render: Render<'_>) -> Value {
     if render.installation.platform.assigns_users {
         return json!({"runAsNonRoot": true, "fsGroupChangePolicy": "OnRootMismatch", "seccompProfile": seccomp});
     }
+
     json!({
         "runAsUser": USER, "runAsGroup": USER, "runAsNonRoot": true, "fsGroup": USER,
         // The kubelet then doesn't change the owner of every file of a large volume at each start.
@@ -122,6 +125,7 @@ fn container(render: Render<'_>) -> Result<Value, RenderError> {
     let mut command = Vec::from(command.map(str::to_owned));
     command.extend(render.target.protection.flags());
     command.extend(tuning::flags(render));
+
     let readiness = Probe {
         period_seconds: check.period_seconds,
         timeout_seconds: check.timeout_seconds,
@@ -194,5 +198,6 @@ fn service_endpoints(render: Render<'_>) -> String {
     } else if let Some(source) = etcd.spec.source() {
         all.extend_from_slice(&source.client_endpoints);
     }
+
     all.join(",")
 }

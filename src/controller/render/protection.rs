@@ -95,6 +95,7 @@ pub(crate) fn client_secrets(etcd: &Etcd, pod: &Value) -> Option<[PasswordRef; 3
     let mounted = Side::of_pods(Scheme::Https, TlsFiles::CLIENT, pod, ca_key);
     let names = mounted.secrets().or_else(|| wanted.clients.secrets())?;
     let own = names.client.as_ref().unwrap_or(&names.server);
+
     Some([
         PasswordRef::new(&names.ca, names.ca_key.as_str()),
         PasswordRef::new(own, "tls.crt"),
@@ -185,12 +186,14 @@ impl Protection {
         if let Some(text) = config_map.get("data").and_then(|data| data.get(Self::KEY)?.as_str()) {
             return format::decode(text).map_err(|error| format!("{}: {error}", Self::KEY));
         }
+
         // Early releases stored no protection.
         let pod = stateful_set.map_or(&Value::Null, |set| at(set, "spec.template"));
         let mut peers = Side::of_pods(config.endpoints.peer_scheme, TlsFiles::PEER, pod, CA_KEY);
         if let Some(Certificates::Secrets(names)) = &mut peers.certificates {
             names.skips_san_verification = config.endpoints.skip_client_san_verification;
         }
+
         let clients = Side::of_pods(config.endpoints.client_scheme, TlsFiles::CLIENT, pod, CA_KEY);
         Ok(Self { peers, clients, ..Self::default() })
     }
@@ -207,6 +210,7 @@ impl Protection {
         if is_plain {
             return None;
         }
+
         let sides = sides.map(|side| json!([side.level, side.certificates, side.revision]));
         Some(hash(&json!([sides, self.authentication])))
     }
@@ -230,6 +234,7 @@ impl Protection {
                 flags.push(format!("--auto-tls={}", port.name()));
             }
         }
+
         if let Some(Credentials { root, .. }) = &self.authentication {
             flags.extend([
                 format!("--password-secret={}", root.secret),

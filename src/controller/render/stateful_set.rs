@@ -35,6 +35,7 @@ pub(super) fn part(render: Render<'_>) -> Result<Part, RenderError> {
         "template": pod_template(render)?,
         "volumeClaimTemplates": [claim_template(render)],
     }});
+
     let annotations = object(
         json!({AGENT_IMAGE: render.installation.settings.agent_image, ETCD_IMAGE: pod::image(render)?}),
     );
@@ -46,13 +47,16 @@ fn pod_template(render: Render<'_>) -> Result<Value, RenderError> {
     let mut annotations = pod_annotations(render);
     let spec = pod::spec(render)?;
     let mut lasting = spec.clone();
+
     let containers = lasting.get_mut("containers").and_then(Value::as_array_mut);
     for resources in containers.into_iter().flatten().filter_map(|container| container.get_mut("resources")) {
         let resizable = false;
         keep_sizes(resources, resizable);
     }
+
     let hash = hash(&json!([labels, annotations, lasting]));
     annotations.insert(POD_HASH.to_owned(), hash.into());
+
     // A restored pod would bring old reports and requests along, so admission rejects it.
     labels.entry("velero.io/exclude-from-backup".to_owned()).or_insert_with(|| "true".to_owned());
     Ok(json!({"metadata": {"labels": labels, "annotations": annotations}, "spec": spec}))

@@ -106,10 +106,12 @@ fn objects_match_reviewed_snapshots() {
             rendered(spec, &RenderInputs::default()).into_iter().map(|object| object.object).collect();
         let written = format!("{}\n", serde_json::to_string_pretty(&objects).unwrap());
         let file = folder.join(format!("{case}.json"));
+
         if env::var_os("BLESS").is_some() {
             fs::create_dir_all(&folder).unwrap();
             fs::write(&file, &written).unwrap();
         }
+
         let known = fs::read_to_string(&file).unwrap_or_default();
         assert!(
             known == written,
@@ -149,6 +151,7 @@ fn objects_needed_to_leave_have_no_owner() {
         .filter(|object| object.object["metadata"].get("ownerReferences").is_some())
         .map(|object| object.name.as_str())
         .collect();
+
     assert_eq!(owned, ["main-client", "main-members", "main"]);
     assert!(objects.iter().all(|object| object.object["metadata"]["annotations"][BELONGS_TO] == "5d1c"));
     assert!(find(&objects, Kind::StatefulSet, "main")["metadata"].get("ownerReferences").is_none());
@@ -172,11 +175,13 @@ fn no_field_is_silently_ignored() {
     let spec = &sample["spec"];
     let mut installation = Installation { settings: settings(), ..Installation::default() };
     installation.platform.allowances.service_accounts.push("*".to_owned());
+
     let rendered = |spec| {
         let etcd = etcd(spec);
         render_for(&installation, &etcd, &Target::from_etcd(&etcd)).unwrap()
     };
     let before = rendered(spec.clone());
+
     // `controller::tests::security` checks the fields that act on Secrets.
     for place in
         sample::places(spec, "spec").into_iter().filter(|place| !place.path.starts_with("spec.security"))
@@ -220,6 +225,7 @@ fn registered_peer_urls_and_claims_stay() {
     let changed = json!({"replicas": 1, "storageCapacity": "99Gi", "etcd": {"serverPort": 3380, "additionalAdvertisePeerURLs": [
         {"memberName": "main-0", "urls": ["http://10.0.0.7:2380"]}]}});
     assert_eq!(rendered(changed, &render_inputs), before);
+
     // New members are registered with the URLs in the spec.
     let grown = json!({"replicas": 3, "etcd": {"peerUrlTls": tls("peer"), "additionalAdvertisePeerURLs": [
         {"memberName": "main-2", "urls": ["https://10.0.0.2:2380"]}]}});
@@ -240,6 +246,7 @@ fn volume_names_are_unique() {
         let volumes = pod["volumes"].as_array().unwrap().iter().map(|volume| volume["name"].clone());
         let mut names: Vec<String> = volumes.map(|name| name.as_str().unwrap().to_owned()).collect();
         names.push(name.to_owned());
+
         let mounts = pod["containers"][0]["volumeMounts"].as_array().unwrap();
         assert!(mounts.iter().all(|mount| names.iter().any(|name| mount["name"] == **name)), "{name}");
         names.sort();
@@ -269,6 +276,7 @@ fn joined_etcd_does_not_depend_on_source() {
         others: Others { all: 1, dead: 0 },
         ..RenderInputs::default()
     };
+
     for spec in [source("http://a:2379"), source("http://b:2379"), json!({"replicas": 1})] {
         let after = rendered(spec, &render_inputs);
         assert_eq!(find(&after, Kind::StatefulSet, "main"), set);
@@ -292,6 +300,7 @@ fn render_errors_name_the_remedy() {
     let error = render(&etcd(json!({"replicas": 1})), &none, &RenderInputs::default()).unwrap_err();
     assert!(error.to_string().contains("spec.etcd.image"));
     assert!(error.to_string().contains("--etcd-image"));
+
     for quota in ["none", "0", "500m", "-1Gi"] {
         let error = render(&etcd(json!({"etcd": {"quota": quota}})), &settings(), &RenderInputs::default())
             .unwrap_err();
@@ -315,6 +324,7 @@ fn policy_protects_each_label_that_selects_members() {
     let variables = policy["variables"].as_array().unwrap();
     let selected = variables.iter().find(|variable| variable["name"] == "selected").unwrap();
     let selected = selected["expression"].as_str().unwrap();
+
     for (key, value) in pod_selector("main") {
         let entry = match value.as_str().unwrap() {
             "main" => format!("'{key}': request.name"),

@@ -77,6 +77,7 @@ pub(super) fn copies(render: Render<'_>) -> Option<Copies> {
     if !has_secrets {
         return None;
     }
+
     let name = volume_name(render, "etcd-checked-tls");
     Some(Copies {
         volume: json!({"name": name, "emptyDir": {"medium": "Memory"}}),

@@ -23,16 +23,19 @@ pub(super) fn flags(render: Render<'_>) -> Vec<String> {
         all.insert(HEARTBEAT.to_owned(), heartbeat.into());
         all.insert(ELECTION.to_owned(), election.into());
     }
+
     let mut flags = Vec::new();
     for (name, value) in &all {
         if let Some(text) = settings::text(value) {
             flags.push(format!("{SETTING}{name}={text}"));
         }
     }
+
     let check = &render.etcd.spec.health_check;
     if check.timeout_seconds > OwnedHealthCheck::default().timeout_seconds {
         flags.push(format!("--health-timeout={}", check.timeout_seconds));
     }
+
     let lifetime = desired.token_seconds();
     if lifetime != TOKEN_SECONDS {
         flags.push(format!("--token-lifetime={lifetime}"));

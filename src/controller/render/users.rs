@@ -26,12 +26,14 @@ pub(in crate::controller) fn wanted_users(etcd: &Etcd, root: &PasswordRef) -> Re
     if let Some(fault) = faults(etcd.desired().users()).first() {
         return Err(format!("{}: {}: {}", fault.field, quoted(&fault.value), fault.why));
     }
+
     let declared = etcd.desired().users().iter().map(|user| DeclaredUser {
         name: user.name.clone(),
         password: PasswordRef::new(Binding::from_user(user).secret(&etcd.name), PASSWORD),
         read: user.read.clone(),
         read_write: user.read_write.clone(),
     });
+
     Ok(Users {
         revision: String::new(),
         root: root.clone(),

@@ -51,11 +51,13 @@ fn cron_job(render: Render<'_>, schedule: &str) -> Result<Value, String> {
     let schedule = Schedule::read(schedule).filter(Schedule::is_ever_due);
     let schedule =
         schedule.ok_or("spec.backup.verificationSchedule is never due: write one such as \"0 3 * * *\"")?;
+
     // Whatever selects the members must not select its pods.
     let mut labels = json!({NAME: verification_name(&etcd.name), COMPONENT: "backup-verification"});
     for name in PASSED_ON {
         labels = with(labels, name, etcd.spec.labels.get(name).map(|value| json!(value)));
     }
+
     let annotations = (!etcd.spec.annotations.is_empty()).then(|| json!(etcd.spec.annotations));
     let metadata = with(json!({"labels": labels}), "annotations", annotations);
     Ok(json!({
@@ -82,6 +84,7 @@ fn pod(render: Render<'_>) -> Result<Value, String> {
     if has_local_store(render.etcd) {
         return Err("a Local store is on the members' nodes: run etcd-warden backup verify there".to_owned());
     }
+
     let program = program_mount(render);
     let credentials = volume_name(render, CREDENTIALS_VOLUME);
     let mut command = vec![
@@ -90,11 +93,13 @@ fn pod(render: Render<'_>) -> Result<Value, String> {
         "verify".into(),
         format!("--scratch-dir={SCRATCH}"),
     ];
+
     let mut mounts = vec![program.clone(), json!({"name": "scratch", "mountPath": SCRATCH})];
     if store.secret.is_some() {
         command.push(format!("--credentials={CREDENTIALS}"));
         mounts.push(json!({"name": credentials, "mountPath": CREDENTIALS, "readOnly": true}));
     }
+
     command.extend(store.endpoint_url.map(|url| format!("--endpoint-url={url}")));
     command.push(store.url);
     mounts.extend(platform::mounts(render, &spec.backup.volume_mounts));

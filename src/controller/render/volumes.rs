@@ -36,6 +36,7 @@ pub(super) fn mounts(render: Render<'_>) -> Vec<Value> {
     let spec = &render.etcd.spec;
     let further =
         backup::of_restore(render, &spec.backup.volume_mounts).iter().chain(&spec.etcd.volume_mounts);
+
     own.into_iter()
         .chain(secrets)
         .chain(copies(render).map(|copies| copies.mount))

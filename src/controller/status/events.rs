@@ -55,16 +55,19 @@ pub(in crate::controller) fn events(observed: &Observed, after: &OwnedStatus, pl
         let known = before.members.iter().find(|known| known.name == member.name);
         all.extend(member_changed(known, member));
     }
+
     for member in &before.members {
         let is_gone = after.members.iter().all(|other| other.name != member.name);
         if is_gone && !observed.etcd.is_terminating {
             all.push(departed_event(observed, after, &member.name));
         }
     }
+
     all.extend(bootstrap_started(before, after));
     for error in after.last_errors.iter().filter(|error| !before.last_errors.contains(error)) {
         all.push(EtcdEvent::new(&error.code, "Reconcile", error.description.clone()).warning());
     }
+
     all.extend(after.operations.iter().filter_map(|operation| operation_changed(before, operation)));
     all.extend(plan.writes().iter().filter_map(write_taken));
     all.extend(growth_requested(observed, plan));
@@ -76,6 +79,7 @@ fn bootstrap_started(before: &OwnedStatus, after: &OwnedStatus) -> Option<EtcdEv
     if after.bootstrap_attempt == before.bootstrap_attempt {
         return None;
     }
+
     let attempt = after.bootstrap_attempt?;
     let text =
         format!("attempt {attempt} to bootstrap a cluster starts: every member is empty and waits for it");
@@ -86,6 +90,7 @@ fn growth_requested(observed: &Observed, plan: &Plan) -> Option<EtcdEvent> {
     if !plan.is_open(Mechanism::Growth) {
         return None;
     }
+
     // That a claim is tried again is no news.
     let (pod, claim) = growth(observed).next?;
     let size = observed.target.storage_capacity.as_text();
@@ -99,6 +104,7 @@ fn quorum_given_up(observed: &Observed, plan: &Plan) -> Option<EtcdEvent> {
     if !plan.writes().iter().any(deletes_pods) {
         return None;
     }
+
     let members = orphaned_members(observed)?;
     let text = format!(
         "the quorum is given up: {members} stay in the cluster's list as dead members; if the cluster lives on, remove \
@@ -144,11 +150,14 @@ fn condition_changed(before: &OwnedStatus, after: &OwnedStatus, kind: &str) -> O
     let now: &OwnedCondition = after.condition(kind)?;
     let then = before.condition(kind).map(|condition| condition.status.as_str());
     let is_bad = now.is_bad();
+
     // A condition that is good from the beginning is no news.
     let is_news = then != Some(&now.status) && (then.is_some() || is_bad);
+
     // Nor is an obstacle that passes.
     let is_news = is_news && (kind != super::STALLED || is_bad);
     let event = EtcdEvent::new(&now.reason, "Observe", format!("{kind} is {}: {}", now.status, now.message));
+
     // A join and a leave are `False` until they are done.
     let is_warning = is_bad && ![BOOTSTRAPPED, "Left", SCALE_OPERATION_COMPLETE].contains(&kind);
     is_news.then_some(EtcdEvent { is_warning, ..event })
@@ -160,6 +169,7 @@ fn operation_changed(before: &OwnedStatus, operation: &Operation) -> Option<Etcd
     if is_known {
         return None;
     }
+
     let state = State::read(&operation.state)?;
     EtcdEvent::of_operation(state, format!("{}: {}", operation.title(), operation.message))
 }
@@ -175,6 +185,7 @@ fn member_changed(before: Option<&OwnedMemberStatus>, member: &OwnedMemberStatus
         };
         return Some(EtcdEvent::new("MemberAdded", "Join", text).about(name));
     }
+
     let was_learner = before.is_some_and(|before| before.role.as_deref() == Some(LEARNER));
     if !was_learner || !has_vote(member) {
         return None;

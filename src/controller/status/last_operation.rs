@@ -15,6 +15,7 @@ pub(super) fn last_operation(observed: &Observed, plan: &Plan) -> LastOperation 
         (true, true) => ("Succeeded", "every object is as the spec wants it".to_owned()),
         (true, false) => ("Processing", format!("{what} is in progress")),
     };
+
     let operation = |last_update_time| LastOperation {
         kind: kind.to_owned(),
         state: state.to_owned(),
@@ -22,6 +23,7 @@ pub(super) fn last_operation(observed: &Observed, plan: &Plan) -> LastOperation 
         run_id: format!("generation-{}", observed.etcd.generation),
         last_update_time,
     };
+
     // A new time alone is no reason to write the status.
     match &observed.etcd.status.last_operation {
         Some(before) if *before == operation(before.last_update_time.clone()) => before.clone(),
@@ -42,9 +44,11 @@ pub(super) fn last_errors(observed: &Observed, plan: &Plan) -> Vec<LastError> {
             description,
             observed_at: time(observed.now),
         });
+
         if !errors.contains(&error) {
             errors.push(error);
         }
     }
+
     errors
 }

@@ -16,6 +16,7 @@ pub(super) fn members(observed: &Observed) -> Vec<OwnedMemberStatus> {
     let names: BTreeSet<String> =
         names.chain(status.members.iter().map(|member| member.name.clone())).collect();
     let needed = observed.target.pods;
+
     let mut members = Vec::new();
     for name in names {
         // One beyond those that are needed has left.
@@ -25,6 +26,7 @@ pub(super) fn members(observed: &Observed) -> Vec<OwnedMemberStatus> {
         let before = status.members.iter().find(|member| member.name == name);
         members.extend(member(observed, name, before));
     }
+
     members
 }
 
@@ -35,22 +37,27 @@ fn member(
 ) -> Option<OwnedMemberStatus> {
     let pod = observed.pod_of(&name);
     let report = pod.and_then(Pod::report);
+
     // A member that somebody removed joins again, but not while its Etcd is being deleted.
     let is_gone = |pod: &Pod| pod.has_left() || (observed.etcd.is_terminating && observed.is_outside(pod));
     if pod.is_some_and(is_gone) {
         return None;
     }
+
     let mut id = report.and_then(|report| report.id);
     if id.is_none() && observed.etcd.is_terminating {
         id = observed.etcd.ordinal(&name).and_then(|ordinal| observed.listed_id(ordinal));
     }
+
     let id = match id {
         Some(id) => Some(id.to_string()),
         None => before.and_then(|before| before.id.clone()),
     };
+
     if id.is_none() && before.is_none() {
         return None;
     }
+
     let (status, reason) = match (pod, report) {
         _ if observed.target.pods == 0 && observed.succession().is_some() => {
             ("Unknown", "Restoring".to_owned())
@@ -65,6 +72,7 @@ fn member(
             ("NotReady", reason.unwrap_or_else(|| "NotReady".to_owned()))
         }
     };
+
     let last_transition_time = match before {
         Some(before) if before.status == status => before.last_transition_time.clone(),
         _ => time(observed.now),

@@ -99,6 +99,7 @@ fn record_joined_at(observed: &Observed, status: &mut OwnedStatus) {
         return;
     }
     let Some(source) = observed.etcd.spec.source() else { return };
+
     let joined_at = time(observed.now);
     status.bootstrap_with_existing_cluster =
         Some(OwnedSnapshot { joined_at, members: source.members.clone() });
@@ -109,6 +110,7 @@ fn describe_join(observed: &Observed, is_joined: bool) -> Option<String> {
     if is_joined {
         return Some("joined".to_owned());
     }
+
     let wanted = observed.target.pods;
     Some(match observed.join()? {
         Join::Complete(_) => format!("{wanted}/{wanted} joined"),
@@ -134,6 +136,7 @@ fn record_replicas(observed: &Observed, status: &mut OwnedStatus) {
         Some(count(observed.pods.iter().filter(|pod| observed.is_current(pod)).count()));
     status.ready_replicas = Some(count(observed.pods.iter().filter(|pod| pod.is_ready).count()));
     status.selector = Some(selector(&etcd.name));
+
     status.etcd = set.map(|_| CrossVersionRef {
         api_version: Some("apps/v1".to_owned()),
         kind: "StatefulSet".to_owned(),
@@ -146,6 +149,7 @@ fn is_ready(observed: &Observed, plan: &Plan, status: &OwnedStatus, phase: Phase
     let is_applied =
         status.observed_generation == Some(observed.etcd.generation) && !plan.is_open(Mechanism::Objects);
     let is_current = is_applied && status.is_up_to_date();
+
     // Members can have a quorum a moment before their cluster is recorded.
     let has_cluster = phase != Phase::Bootstrapping && observed.succession().is_none();
     let serves = ["Ready", "AllMembersReady", "Writable"].iter().all(|kind| status.is_true(kind));

@@ -105,6 +105,7 @@ fn run_checks(facts: Facts<'_>) -> Vec<Recommendation> {
     if etcd.is_terminating || etcd.spec.replicas == 0 {
         return Vec::new();
     }
+
     let mut all = Vec::new();
     for (kind, check) in ALL {
         let Some(advice) = check(facts) else { continue };
@@ -115,6 +116,7 @@ fn run_checks(facts: Facts<'_>) -> Vec<Recommendation> {
             command: escaped(&advice.command),
         });
     }
+
     all
 }
 
@@ -163,6 +165,7 @@ fn describe_loss(facts: Facts<'_>, member: &str) -> Option<String> {
         if matches!(pod.report()?.volume, Volume::Unreadable(_)) {
             return Some(format!("the data of {} can't be read", pod.name));
         }
+
         // A volume of a former Etcd waits for the others with the same reason.
         let is_intact =
             matches!(pod.report()?.volume, Volume::Data { .. }) && facts.inputs.cluster_record().is_none();
@@ -170,6 +173,7 @@ fn describe_loss(facts: Facts<'_>, member: &str) -> Option<String> {
             return Some(format!("{} has lost its data", pod.name));
         }
     }
+
     if pod.has_failing_disk() {
         return Some(format!("the disk of {} fails", pod.name));
     }
@@ -182,6 +186,7 @@ fn quorum_lost(facts: Facts<'_>) -> Option<Advice> {
     {
         return Some(Advice { action, evidence: evidence.to_owned(), command });
     }
+
     let lost: Vec<String> =
         facts.status.members.iter().filter_map(|member| describe_loss(facts, &member.name)).collect();
     let voters = facts.status.members.len();
@@ -190,6 +195,7 @@ fn quorum_lost(facts: Facts<'_>) -> Option<Advice> {
     if !is_lost || !facts.status.other_voters.is_empty() || facts.inputs.succession().is_some() {
         return None;
     }
+
     let evidence = lost.join("; ");
     let may_lack_room = facts.pods.iter().any(|pod| facts.inputs.may_only_lack_room(pod));
     let first =
@@ -212,6 +218,7 @@ fn node_lost(facts: Facts<'_>) -> Option<Advice> {
     if !facts.status.is_true("Ready") {
         return None;
     }
+
     let (pod, evidence) = facts.pods.iter().find_map(|pod| Some((pod, describe_stranded(facts, pod)?)))?;
     let member = facts.etcd.member(pod.ordinal);
     if facts.inputs.may_only_lack_room(pod) {
@@ -223,6 +230,7 @@ fn node_lost(facts: Facts<'_>) -> Option<Advice> {
             command: format!("kubectl describe pod {} -n {}", pod.name, facts.etcd.namespace),
         });
     }
+
     let action = format!("if its volume is lost with its node, replace {member}");
     Some(facts.advise(Remedy::Replace(&member), action, evidence))
 }
@@ -279,6 +287,7 @@ fn certificate_expires(facts: Facts<'_>) -> Option<Advice> {
     } else {
         config.client_url_tls.as_ref()
     };
+
     let command = match own {
         Some(tls) => {
             // The mounted file, or its checked copy. The copies of a port share one directory.
@@ -288,6 +297,7 @@ fn certificate_expires(facts: Facts<'_>) -> Option<Advice> {
                 Some(client) if is_of_client => &client.name,
                 _ => &tls.server_tls_secret_ref.name,
             };
+
             format!(
                 "kubectl create secret generic {secret} --from-file=tls.crt --from-file=tls.key --dry-run=client -o json -n {0} | \
                  kubectl patch secret {secret} -n {0} --patch-file=/dev/stdin",
@@ -311,6 +321,7 @@ fn quota_nearly_full(facts: Facts<'_>) -> Option<Advice> {
         let capacity = bytes(&facts.target.storage_capacity.as_text())?.max(quota.saturating_mul(2));
         json!({"etcd": {"quota": quantity(quota)}, "storageCapacity": quantity(capacity)})
     };
+
     let name = &facts.etcd.name;
     Some(Advice {
         action: format!(
@@ -328,17 +339,20 @@ fn voters_on_one_node(facts: Facts<'_>) -> Option<Advice> {
     for pod in facts.pods.iter().filter(|pod| pod.ordinal < facts.etcd.spec.replicas) {
         nodes.entry(pod.node.as_deref()?).or_default().push(&pod.name);
     }
+
     let voters = usize::try_from(facts.etcd.spec.replicas).ok()? + facts.status.other_voters.len();
     let (node, pods) = nodes.iter().find(|(_, pods)| voters > 2 && voters - pods.len() < quorum(voters))?;
     let constraint = json!({
         "topologyKey": "kubernetes.io/hostname", "maxSkew": 1, "whenUnsatisfiable": "DoNotSchedule",
         "labelSelector": {"matchLabels": {"app.kubernetes.io/part-of": facts.etcd.name}},
     });
+
     let others = facts.etcd.spec.scheduling_constraints.topology_spread_constraints.iter();
     let others =
         others.filter(|other| other.topology_key != "kubernetes.io/hostname").map(|other| json!(other));
     let all: Value = others.chain([constraint]).collect();
     let action = "spread the members over nodes, and give one whose volume is bound to its node a new volume";
+
     Some(Advice {
         action: action.to_owned(),
         evidence: format!(
@@ -354,6 +368,7 @@ fn even_voters(facts: Facts<'_>) -> Option<Advice> {
     if !facts.is_alone() || !facts.status.other_voters.is_empty() || !voters.is_multiple_of(2) {
         return None;
     }
+
     Some(Advice {
         action: "have an odd number of voters".to_owned(),
         evidence: format!("{voters} tolerate no more failures than {} do", voters - 1),
@@ -365,6 +380,7 @@ fn no_backup(facts: Facts<'_>) -> Option<Advice> {
     if !facts.is_alone() || backup_store(facts.etcd).is_ok() {
         return None;
     }
+
     let prefix = format!("{}/{}", facts.etcd.namespace, facts.etcd.name);
     let store =
         json!({"provider": "aws", "container": "BUCKET", "prefix": prefix, "secretRef": {"name": "SECRET"}});
@@ -381,6 +397,7 @@ fn backup_not_verified(facts: Facts<'_>) -> Option<Advice> {
     if backup_store(facts.etcd).is_err() || is_verified {
         return None;
     }
+
     Some(Advice {
         action: "verify the backups".to_owned(),
         evidence: "none was verified in the last eight days".to_owned(),
@@ -393,6 +410,7 @@ fn unprotected(facts: Facts<'_>) -> Option<Advice> {
     if !facts.is_alone() {
         return None;
     }
+
     let config = &facts.etcd.spec.etcd;
     let security = &facts.etcd.spec.security;
     let has_peer_tls = config.peer_url_tls.is_some() || security.tls.is_some();
@@ -422,12 +440,14 @@ fn old_password(facts: Facts<'_>) -> Option<Advice> {
     if facts.inputs.now.duration_since(changed) <= OLD_PASSWORD {
         return None;
     }
+
     let place = wanted_root_password(facts.etcd)?;
     let patch = if facts.etcd.spec.etcd.auth_secret_ref.is_some() {
         json!({"stringData": {place.key: "PASSWORD"}})
     } else {
         json!({"data": {place.key: null}})
     };
+
     let command = format!(
         "kubectl patch secret {} -n {} --type=merge -p '{patch}'",
         place.secret, facts.etcd.namespace
@@ -456,6 +476,7 @@ fn memory(facts: Facts<'_>) -> Option<Advice> {
     const STEP: u64 = 64 << 20;
     /// Less than this isn't worth a change.
     const WASTED: u64 = 1 << 30;
+
     let reported = facts.pods.iter().map(|pod| (pod.usage.memory_bytes, &pod.name));
     let (used, pod) = reported.max().filter(|(used, _)| *used > 0)?;
     let resources = facts.target.resources.clone().unwrap_or_else(default_resources);
@@ -466,6 +487,7 @@ fn memory(facts: Facts<'_>) -> Option<Advice> {
         || facts.pods.iter().any(|pod| pod.has_vertical_autoscaler);
     let request = request.or(limit).unwrap_or_default();
     let enough = (used / 2).saturating_mul(3).div_ceil(STEP) * STEP;
+
     // A member that has just started, or hasn't got its data yet, shows nothing about what it needs.
     let is_settled = |pod: &Pod| {
         pod.created.is_some_and(|created| facts.inputs.now.duration_since(created).as_hours() >= 24)
@@ -479,6 +501,7 @@ fn memory(facts: Facts<'_>) -> Option<Advice> {
         }
         _ => return None,
     };
+
     let next = match limit {
         Some(limit) if kind == "requests" => enough.min(limit),
         _ => enough,
@@ -489,6 +512,7 @@ fn memory(facts: Facts<'_>) -> Option<Advice> {
     {
         requests.insert("cpu".to_owned(), json!(cpu));
     }
+
     let about = quantity(used.div_ceil(STEP / 4) * (STEP / 4));
     let evidence = format!("{pod} uses about {about} of {}", quantity(present));
     let command = facts.patch(&json!({"etcd": {"resources": change}}));

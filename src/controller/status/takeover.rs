@@ -30,9 +30,11 @@ pub(in crate::controller) fn takeover_status(observed: &Derived, plan: &Plan, st
     let condition = |kind, status, message| {
         dated_condition(kind, status, state.to_string(), message, before.condition(kind), &time(observed.now))
     };
+
     if let Some(phase) = phase {
         status.phase = Some(phase.to_string());
     }
+
     if matches!(state, State::InProgress | State::HandingBack) {
         // Nothing keeps the others true meanwhile.
         let message = "the cluster changes hands: see the condition TakenOver";
@@ -44,10 +46,12 @@ pub(in crate::controller) fn takeover_status(observed: &Derived, plan: &Plan, st
         if status.is_true(STALLED) {
             status.observed_generation = Some(observed.etcd.generation);
         }
+
         status.ready = Some(false);
         status.health = Some("Unknown".to_owned());
         status.last_errors = Vec::new();
     }
+
     let message = plan.progress(Mechanism::Takeover).message().unwrap_or_default();
     let own = condition(TAKEN_OVER, condition_status(state), message);
     match status.conditions.iter_mut().find(|condition| condition.kind == TAKEN_OVER) {

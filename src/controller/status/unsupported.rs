@@ -42,6 +42,7 @@ pub(super) fn unsupported_fields(etcd: &Etcd, target: &Target) -> Vec<String> {
     let unknown = etcd.unknown.iter().map(|field| format!("{field}: not known to this version"));
     let settings = faults(&etcd.spec.etcd.settings, None).into_iter();
     let settings = settings.map(|(name, why)| format!("spec.etcd.settings.{name}: {why}"));
+
     fields
         .chain(unknown)
         .chain(unusable_requests(etcd, &target.departed))
@@ -67,6 +68,7 @@ fn references(etcd: &Etcd) -> Vec<String> {
         ];
         references.extend(named.map(|(name, secret)| (format!("spec.etcd.{block}.{name}"), secret)));
     }
+
     let credentials = etcd.spec.backup.store.as_ref().and_then(|store| store.secret_ref.as_ref());
     references.push(("spec.backup.store.secretRef".to_owned(), credentials));
     references.push(("spec.etcd.authSecretRef".to_owned(), etcd_spec.auth_secret_ref.as_ref()));
@@ -79,6 +81,7 @@ fn references(etcd: &Etcd) -> Vec<String> {
             ));
         }
     }
+
     found
 }
 
@@ -93,6 +96,7 @@ fn frozen(etcd: &Etcd, target: &Target) -> Vec<String> {
     if etcd.desired().peer_port() != registered.peer_port {
         add("etcd.serverPort", registered.peer_port.to_string());
     }
+
     let plain = |url: &String| Scheme::Http.applied_to(url);
     for member in (0..frozen.config.replicas).map(|ordinal| frozen.config.member(ordinal)) {
         let mut entries = etcd.spec.etcd.additional_advertise_peer_urls.iter();
@@ -102,6 +106,7 @@ fn frozen(etcd: &Etcd, target: &Target) -> Vec<String> {
             add("etcd.additionalAdvertisePeerURLs", format!("{kept:?} for {member}"));
         }
     }
+
     found
 }
 
@@ -116,6 +121,7 @@ pub(super) fn unsupported_security(security: &Security) -> Vec<String> {
     if security.keeps_peer_scheme {
         found.push(shared.to_owned());
     }
+
     found
 }
 
@@ -134,12 +140,14 @@ fn explain_larger_volume(observed: &Observed, pod: &Pod) -> Option<String> {
     if observed.claim_to_replace(&pod.name).is_some() {
         return None;
     }
+
     let wanted = Quantity::read(&observed.target.storage_capacity.as_text())?;
     let claim = pod.claim.as_ref()?;
     let is_larger = claim.capacity()? >= wanted && claim.requested()? > wanted;
     if !is_larger {
         return None;
     }
+
     let name = &pod.name;
     let requested = &claim.requested;
     Some(match &claim.capacity {
@@ -196,6 +204,7 @@ mod tests {
             said(&json!({"backup": {"store": {"prefix": "p", "provider": "aws"}}})),
             Vec::<String>::new()
         );
+
         let more = json!({"etcd": {"heartbeatDuration": "7m", "peerUrlTls": {"serverTLSSecretRef": {"name": "x", "namespace": "other"}}}});
         let said = said(&more);
         assert!(said[0].contains("heartbeatDuration"), "{said:?}");

@@ -25,10 +25,12 @@ fn writes_arrive_in_their_released_places() {
             failures: &[],
             now: world.now,
         };
+
         let all = reconcile(&facts, &MoreFacts { tasks: world.tasks.clone(), ..MoreFacts::default() });
         assert_eq!(all.decision.status, status);
         assert!(all.is_disruptive(), "{all:?}");
         assert!(all.has_deadline, "{all:?}");
+
         match (kind, &all.decision.steps[..], &all.requests[..]) {
             ("defragment", [Step::RequestTask(..)], []) => {}
             ("compact", [], [request]) => assert_eq!(request.annotation, TASK_REQUEST),

@@ -83,6 +83,7 @@ fn unused_space_is_defragmented_first() {
         (&*world.etcd.status.operations[0].kind, &world.etcd.status.autoscaling),
         ("defragment", &None)
     );
+
     world.has_database(5000, 100);
     assert!(world.scaled().storage_capacity.is_some());
 }
@@ -100,12 +101,14 @@ fn a_week_has_few_changes_and_none_is_undone_at_once() {
         let requests = |world: &World| {
             [world.scaled().cpu, world.scaled().memory].map(|it| Quantity::read(&it.unwrap()).unwrap())
         };
+
         for step in 0..7 * 72_u64 {
             let daytime = 36_u64.saturating_sub((step % 72).abs_diff(40) * 2);
             let spike = if dice.u8(..40) == 0 { dice.u64(2..5) } else { 1 };
             load.push(if step < 5 * 72 { (60 + 20 * daytime) * spike + dice.u64(..30) } else { 40 });
             let peak = *load.iter().rev().take(3).max().unwrap();
             world.uses(&json!({"cpuMillicores": peak, "memoryBytes": (200 + peak) * MI}));
+
             let before = requests(&world);
             world.scale();
             world.etcd.status.ready = Some(true);
@@ -117,6 +120,7 @@ fn a_week_has_few_changes_and_none_is_undone_at_once() {
             short += u32::from(after[0].thousandths() < Some(peak));
             world.pass(20 * 60);
         }
+
         assert!(changes.windows(5).all(|five| five[4].0 - five[0].0 >= 72), "{changes:?}");
         assert!(changes.windows(2).all(|two| two[0].1 == two[1].1 || two[1].0 - two[0].0 > 3), "{changes:?}");
         assert!(changes.last().is_some_and(|(_, fell)| *fell), "{short}: {changes:?}");
@@ -131,6 +135,7 @@ fn lower_requests_wait_for_the_window_and_a_vpa_wins() {
     world.etcd.spec.maintenance_window = serde_json::from_value(json!({"schedule": "0 3 * * *"})).unwrap();
     world.uses(&json!({"cpuMillicores": 400, "memoryBytes": MI}));
     world.settle();
+
     assert_eq!(world.scaled().cpu.as_deref(), Some("600m"));
     world.uses(&json!({"cpuMillicores": 5, "memoryBytes": MI}));
     for (hours, request) in [(26, "600m"), (5, "300m")] {
@@ -138,6 +143,7 @@ fn lower_requests_wait_for_the_window_and_a_vpa_wins() {
         world.settle();
         assert_eq!(world.scaled().cpu.as_deref(), Some(request));
     }
+
     world.pods[1].has_vertical_autoscaler = true;
     world.settle();
     assert_eq!(

@@ -9,6 +9,7 @@ fn new_etcd_gets_finalizer_before_objects() {
     world.objects.clear();
     world.pods.clear();
     world.etcd.finalizers.clear();
+
     assert_eq!(world.decide().writes, [Write::AddFinalizer]);
     world.etcd.finalizers.push(LEAVE_FINALIZER.to_owned());
     let steps = world.decide().writes;
@@ -22,9 +23,11 @@ fn permit_is_granted_after_attempt_is_recorded() {
     let first = world.decide();
     assert_eq!((first.status.bootstrap_attempt, first.writes.len()), (Some(1), 0));
     assert!(first.events.iter().any(|event| event.reason == "BootstrapStarted"));
+
     let steps = world.settle();
     let token = "5d1c/1".to_owned();
     assert_eq!(given(&steps), ["main-0", "main-1", "main-2"].map(|pod| (pod.to_owned(), token.clone())));
+
     let Write::GrantBootstrap(_, permit) = &steps[0] else { panic!("{steps:?}") };
     assert_eq!(permit.initial_cluster.split(',').count(), 3);
     for pod in &mut world.pods {
@@ -100,8 +103,10 @@ fn used_permit_blocks_next_attempt() {
     (report.used_permit, report.waiting) = (Some(permit.token), None);
     assert_eq!(world.settle(), []);
     assert_eq!(world.etcd.status.bootstrap_attempt, Some(1));
+
     let (_, _, message) = world.condition("Ready");
     assert!(message.contains("main-0 is about to start"), "{message}");
+
     // The attempt failed: the volume is still empty, and the agent waits for a permit again.
     report_mut(&mut world.pods[0]).waiting = waits(WaitReason::AwaitingBootstrap);
     world.revoke();
@@ -119,6 +124,7 @@ fn no_attempt_begins_before_earlier_permits_are_revoked() {
         &decision.writes[..],
         [Write::RevokeBootstrap(_), Write::RevokeBootstrap(_), Write::RevokeBootstrap(_)]
     ));
+
     world.revoke();
     let decision = world.decide();
     assert_eq!((decision.status.bootstrap_attempt, decision.writes.len()), (Some(2), 0));
@@ -147,30 +153,38 @@ fn permit_is_granted_again_to_members_that_missed_it() {
     for ordinal in [1, 2] {
         world.pods[ordinal as usize] = pod(ordinal, report(ordinal));
     }
+
     let steps = world.settle();
     assert_eq!(given(&steps), ["main-1", "main-2"].map(|pod| (pod.to_owned(), permit.token.clone())));
+
     // They don't wait for the ConfigMap, which gets the first member's start in the same reconciliation.
     assert!(
         matches!(&steps[..2], [Write::Apply { kind: Kind::ConfigMap, .. }, Write::GrantBootstrap(_, again)] if *again == permit)
     );
+
     // The controller grants it again although the pod that held it is gone and another pod is new: their volumes are
     // the same.
     world.pods[0].permit = None;
     world.pods[1].uid = "another".to_owned();
+
     assert_eq!(given(&world.settle()).len(), 2);
     // If volumes were swapped, the permit isn't valid for them.
     let claims = [1, 2].map(|ordinal| world.pods[ordinal].claim.clone());
     (world.pods[1].claim, world.pods[2].claim) = (claims[1].clone(), claims[0].clone());
+
     assert_eq!(given(&world.settle()), []);
     (world.pods[1].claim, world.pods[2].claim) = claims.into();
+
     // main-1 may have started on its previous volume, so it must not start as the same member on a new one.
     world.pods[1].claim = Some(claim("another"));
     assert_eq!(given(&world.settle()), [("main-2".to_owned(), permit.token.clone())]);
+
     let used = Report {
         waiting: waits(WaitReason::EtcdCrashLooping),
         ..started_with(&permit).report().unwrap().clone()
     };
     world.pods[2] = pod(2, used);
+
     assert_eq!(given(&world.settle()), []);
     // Once the cluster is recorded, a member that isn't in it joins it.
     world.pods[2] = pod(2, report(2));
@@ -185,6 +199,7 @@ fn members_start_without_first_one_after_its_disk_loss() {
     world.settle();
     world.pods = (0..3).map(|ordinal| pod(ordinal, report(ordinal))).collect();
     world.pods[0].claim = Some(claim("another"));
+
     assert_eq!(
         given(&world.settle()),
         ["main-1", "main-2"].map(|pod| (pod.to_owned(), permit.token.clone()))
@@ -202,9 +217,11 @@ fn members_lost_with_their_disks_block_new_cluster() {
         let seen = SeenStarts { member: MemberId(ordinal as u64), starts: 1, committed: 3 };
         world.last_reports.push((format!("main-{ordinal}"), seen));
     }
+
     let steps = world.settle();
     assert!(given(&steps).iter().all(|(pod, token)| pod == "main-2" && token == "5d1c/1"), "{steps:?}");
     assert_eq!(world.etcd.status.bootstrap_attempt, Some(1));
+
     let message = world.condition("Ready").2;
     assert!(message.contains("the PVCs of main-0, main-1 were replaced"), "{message}");
 }
@@ -215,6 +232,7 @@ fn attempt_is_valid_only_for_its_volumes() {
     assert_eq!(world.etcd.status.bootstrap_volumes, ["claim-0", "claim-1", "claim-2"]);
     world.pods[1].claim = Some(claim("another"));
     world.revoke();
+
     assert_eq!(world.decide().status.bootstrap_attempt, Some(2), "its member may have voted by the first");
     world.pods[1].claim = None;
     assert_eq!(given(&world.settle()), []);
@@ -228,21 +246,25 @@ fn bootstrap_without_quorum_names_how_to_restart() {
     world.pods[0] = started_with(&permit);
     world.settle();
     assert_eq!(world.etcd.status.phase.as_deref(), Some("Bootstrapping"));
+
     let ready_message = |world: &World| world.condition("Ready").2;
     assert!(
         !ready_message(&world).contains("kubectl delete"),
         "the others have the word still: {}",
         ready_message(&world)
     );
+
     for ordinal in [1, 2] {
         let waiting = Report { waiting: waits(WaitReason::AwaitingBootstrap), ..report(ordinal) };
         world.pods[ordinal as usize] = Pod { claim: Some(claim("another")), ..pod(ordinal, waiting) };
     }
+
     assert_eq!(given(&world.settle()), [], "nobody knows who has followed it");
     let message = ready_message(&world);
     assert!(message.contains("the PVCs of main-1, main-2 were replaced"), "{message}");
     assert!(message.contains("kubectl delete pvc -n shop -l app.kubernetes.io/managed-by=etcd-warden,app.kubernetes.io/part-of=main,"), "{message}");
     assert_eq!(world.etcd.status.phase.as_deref(), Some("Bootstrapping"));
+
     world.record("9");
     assert!(!ready_message(&world).contains("kubectl delete"));
 }
@@ -256,6 +278,7 @@ fn deletion_of_an_earlier_etcds_data_is_never_advised() {
         for pod in &mut world.pods {
             pod.claim = Some(claim("earlier"));
         }
+
         world.settle();
         let status = json!(world.etcd.status).to_string();
         assert!(!status.contains("kubectl delete pvc"), "{status}");
@@ -270,12 +293,15 @@ fn used_permit_is_never_granted_again() {
         BootstrapPermit { token: "5d1c/1".to_owned(), initial_cluster: "old".to_owned(), restore: None };
     world.pods[0].permit = Some(HeldPermit::Valid(permit));
     report_mut(&mut world.pods[2]).used_permit = Some("5d1c/4".to_owned());
+
     // The permit was granted for another cluster. The next attempt gets a number above all known ones.
     let steps = world.settle();
     assert!(matches!(&steps[..], [Write::RevokeBootstrap(pod)] if pod.name == "main-0"), "{steps:?}");
+
     world.pods[0].permit = None;
     assert_eq!(world.decide().status.bootstrap_attempt, Some(5));
     assert_eq!(given(&world.settle()).len(), 3);
+
     // All agents have used the permit, but their volumes are still empty.
     for pod in &mut world.pods {
         report_mut(pod).used_permit = Some("5d1c/5".to_owned());
@@ -298,6 +324,7 @@ fn prefix_of_the_original_counts_for_the_first_start_alone() {
     world.etcd.annotations.insert(crate::etcd::RESTORE_PREFIX.to_owned(), "original".to_owned());
     let steps = world.settle();
     let Write::GrantBootstrap(_, permit) = &steps[0] else { panic!("{steps:?}") };
+
     assert_eq!(permit.restore.as_ref().unwrap().store, "s3://backups/original");
     assert_eq!(crate::controller::render::backup_store(&world.etcd).unwrap().url, "s3://backups/copy");
 }
@@ -360,6 +387,7 @@ fn members_keep_the_access_to_a_backup_until_they_change_anyway() {
     let mut world = restoring("latest", &store);
     world.pods = (0..3).map(voter).collect();
     world.record("9");
+
     let applied = |world: &World| {
         let steps = world.decide().writes;
         steps.into_iter().find_map(|step| match step {
@@ -367,13 +395,16 @@ fn members_keep_the_access_to_a_backup_until_they_change_anyway() {
             _ => None,
         })
     };
+
     let can_restore = crate::controller::render::can_restore;
     assert!(world.objects.iter().any(|object| can_restore(&object.object)));
     assert_eq!(applied(&world), None);
+
     world.etcd.annotations.clear();
     assert_eq!(applied(&world), None, "the annotation has no effect any more");
     world.etcd.spec.replicas = 5;
     assert!(applied(&world).is_some_and(|set| can_restore(&set)), "more members restart none");
+
     world.etcd.spec.etcd.image = Some("etcd:v3.6.5".to_owned());
     assert!(applied(&world).is_some_and(|set| !can_restore(&set)));
 }

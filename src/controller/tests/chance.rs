@@ -20,6 +20,7 @@ fn any_pod(ordinal: u32) -> impl Strategy<Value = Option<Pod>> {
             4 => pod(ordinal, Report { waiting: None, ..report(ordinal) }),
             _ => pod(ordinal, report(ordinal)),
         };
+
         pod.is_ready &= ready;
         pod.permit = permit.map(|(attempt, ours)| {
             let initial_cluster = if ours { initial_cluster() } else { "another".to_owned() };
@@ -29,6 +30,7 @@ fn any_pod(ordinal: u32) -> impl Strategy<Value = Option<Pod>> {
                 restore: None,
             })
         });
+
         if let ReportState::Current(report) = &mut pod.report_state {
             report.used_permit = used.map(|attempt| BootstrapPermit::token(UID, attempt));
         }

@@ -77,6 +77,7 @@ fn difference_keeps_the_source_until_a_person_chooses() {
     assert_eq!(world.next_to_go(), None);
     assert_eq!(world.condition("Stalled").1, "MembersDisagree");
     assert_eq!(world.etcd.status.ready, Some(false));
+
     world.allow("src-9, src-1");
     assert_eq!(world.next_to_go().unwrap(), "src-1");
     world.pods[0].real_names.insert(MemberId(3), "Src_0".to_owned());
@@ -147,6 +148,7 @@ fn difference_lasts_until_the_members_are_found_equal() {
     world.settle();
     world.pods[2].set_task(None);
     world.pods.iter_mut().for_each(|pod| report_mut(pod).members.truncate(3));
+
     assert_eq!(world.condition("MembersAgree").0, "False");
     world.find_members_equal();
     assert_eq!(world.condition("MembersAgree").0, "True");
@@ -160,6 +162,7 @@ fn stateful_set_stops_no_held_member_on_the_way() {
     let set = |ordinal| SourceSet { member: format!("src-{ordinal}"), ordinal, object: object.clone() };
     world.source_sets = vec![set(0), set(1)];
     world.allow("src-0");
+
     assert_eq!(world.next_to_go(), None);
     world.allow("src-0,src-1");
     assert_eq!(world.next_to_go().unwrap(), "src-1");
@@ -172,6 +175,7 @@ fn learner_that_differs_stalls_the_join_at_once() {
     answer(&mut world.pods[2], Verdict::Different, &[&[2], &[0, 1, 3, 4]]);
     report_mut(&mut world.pods[2]).role = Some(Role::Learner);
     world.settle();
+
     // Its pod restarts.
     world.pods[2].report_state = ReportState::Missing;
     assert_eq!(world.condition("Stalled").1, "MembersDisagree");
@@ -278,6 +282,7 @@ fn difference_does_not_hide_the_way_out_of_a_stateful_set() {
     let object = json!({"metadata": metadata, "spec": {"replicas": 2}});
     world.source_sets = vec![SourceSet { member: "src-0".to_owned(), ordinal: 0, object }];
     world.allow("src-0,src-1");
+
     let next = world.next_to_go();
     let stalled = world.condition("Stalled");
     assert!(next.is_none(), "{stalled:?}");
@@ -370,6 +375,7 @@ fn without_dead_source(kept: &[&str]) -> World {
     go_down(&mut world, 3);
     world.pass(310);
     assert_eq!(world.next_to_go().unwrap(), "src-0");
+
     unlist(&mut world, "src-0");
     world.settle();
     world

@@ -29,6 +29,7 @@ fn voter_stays_while_another_etcd_has_deleted_pvcs() {
         for pod in &mut world.pods {
             report_mut(pod).members = list(&["main-0", "main-1", "main-2", "old-0", "old-1"]);
         }
+
         let endangered = endangered.iter().map(ToString::to_string).collect();
         world.related_etcds = vec![RelatedEtcd { endangered, ..RelatedEtcd::default() }];
         world.etcd.spec.replicas = 1;
@@ -54,6 +55,7 @@ fn silent_pods_on_deleted_pvcs_cannot_be_evicted() {
         pod.is_ready = false;
         pod.claim = None;
     }
+
     assert_eq!(world.settle(), []);
     assert_eq!(world.budget()["spec"]["unhealthyPodEvictionPolicy"], "IfHealthyBudget");
 }
@@ -83,6 +85,7 @@ fn needed_copy_stays_while_its_member_is_down() {
     world.etcd.spec.replicas = 1;
     world.pods[2].is_ready = false;
     report_mut(&mut world.pods[0]).members[2].unhealthy = true;
+
     assert!(matches!(world.clone().settle()[..], [Write::RequestEviction(..)]));
     world.pods[0].claim = None;
     assert_eq!(world.settle(), []);

@@ -23,6 +23,7 @@ fn member_that_stops_answering_stalls_its_etcd() {
     assert_eq!(after(&mut world, 9), "NotStalled");
     assert_eq!(after(&mut world, 1), "DeadlineExceeded");
     assert_eq!(world.condition("Stalled").2, "no progress for over 10m: main-1 is not ready");
+
     world.waits = Waits::default();
     assert_eq!(after(&mut world, 0), "DeadlineExceeded", "after a restart of the controller");
     world.pods[1].is_ready = true;
@@ -46,6 +47,7 @@ fn open_adoption_does_not_stop_the_deadline() {
     let metadata = &mut world.objects[0].object["metadata"];
     metadata["annotations"][crate::controller::render::BELONGS_TO] = "earlier".into();
     metadata["labels"] = json!(crate::controller::render::common_labels("main"));
+
     for seconds in [0, 0, 600] {
         world.pass(seconds);
         let outcome = world.decide();
@@ -86,9 +88,11 @@ fn restore_is_named_only_with_a_store_and_without_any_data() {
             report.volume = Volume::Empty;
             report.waiting = waits(WaitReason::DataLost);
         }
+
         assert_eq!(after(&mut world, 3), "NoProgress");
         let message = world.condition("Stalled").2;
         assert_eq!(message.ends_with("etcd-warden restore main -n shop"), is_named, "{message}");
+
         let advice = json!(world.etcd.status.recommendations).to_string();
         assert_eq!(advice.contains("etcd-warden restore"), is_named, "{advice}");
     }

@@ -7,6 +7,7 @@ fn hibernated_etcd_keeps_its_members_in_status() {
     let mut world = World::running(&three());
     world.record("9");
     assert_eq!(world.settle(), []);
+
     world.pods.clear();
     world.hibernate();
     assert_eq!(world.settle(), []);
@@ -14,6 +15,7 @@ fn hibernated_etcd_keeps_its_members_in_status() {
         world.condition("Ready"),
         ("Unknown".to_owned(), "Hibernated".to_owned(), "hibernated: spec.replicas is 0".to_owned())
     );
+
     let members: Vec<(&str, &str)> = world
         .etcd
         .status
@@ -37,13 +39,16 @@ fn standalone_etcd_is_deleted_pods_first() {
             })
             .collect()
     };
+
     assert_eq!(deleted(&world.settle()), ["StatefulSet/main"]);
     let set = world.objects.iter().position(|object| object.kind == Kind::StatefulSet).unwrap();
     world.objects[set].is_terminating = true;
     assert_eq!(world.decide().writes, []);
+
     world.objects.remove(set);
     world.pods.clear();
     assert_eq!(deleted(&world.decide().writes).len(), 9);
+
     world.objects.clear();
     assert_eq!(world.decide().writes, [Write::RemoveFinalizer]);
 }
@@ -67,11 +72,13 @@ fn joined_etcd_whose_sources_left_keeps_its_members() {
     for pod in &mut world.pods {
         report_mut(pod).members = list(&["main-0", "main-1", "main-2"]);
     }
+
     world.settle();
     assert!(world.etcd.status.is_true("SourcesLeft"));
     world.etcd.is_terminating = true;
     let is_deletion = |step: &Write| matches!(step, Write::Delete { kind: Kind::StatefulSet, .. });
     assert!(matches!(&world.settle()[..], [step] if is_deletion(step)));
+
     // Without pods, no report shows it any more.
     world.objects.retain(|object| object.kind != Kind::StatefulSet);
     world.pods.clear();
@@ -88,38 +95,48 @@ fn members_leave_only_after_joins_have_stopped() {
     (report_mut(&mut world.pods[0]).role, world.pods[0].is_ready) = (learner, false);
     (world.pods[2].is_running, world.pods[2].report_state, world.pods[2].is_ready) =
         (false, ReportState::Missing, false);
+
     for at in [0, 1] {
         report_mut(&mut world.pods[at]).members = list(&["main-0", "src-0"]);
     }
+
     world.etcd.status = world.decide().status;
     world.etcd.status.members.retain(|member| member.name == "main-0");
     world.make();
     world.etcd.is_terminating = true;
+
     assert!(
         matches!(&world.decide().writes[..], [Write::Apply { kind: Kind::ConfigMap, name, .. }] if name == "main-config")
     );
+
     world.make();
     assert_eq!(world.decide().writes, []);
     let (_, _, message) = world.condition("Left");
     assert!(message.contains("main-1"), "{message}");
     assert!(message.contains("no member joins any more"), "{message}");
+
     report_mut(&mut world.pods[1]).waiting = waits(WaitReason::Terminating);
     assert_eq!(asked_to_leave(&world).as_deref(), Some("main-0"));
+
     // A pod that never became a member doesn't keep a voter from leaving either.
     (report_mut(&mut world.pods[0]).role, world.pods[0].is_ready) = (Some(Role::Leader), true);
     world.pods.remove(2);
     assert_eq!(asked_to_leave(&world).as_deref(), Some("main-0"));
+
     // Even if no member is in the cluster, the pods stay until none can join any more.
     world.etcd.status.members.clear();
     for at in [0, 1] {
         report_mut(&mut world.pods[at]).members = list(&["src-0"]);
     }
+
     let report = report_mut(&mut world.pods[0]);
     (report.volume, report.id, report.role) = (Volume::Empty, None, None);
     assert_eq!(world.decide().writes, []);
+
     report_mut(&mut world.pods[0]).volume =
         Volume::Unreadable("no data, and a record of an earlier life".to_owned());
     assert_eq!(world.decide().writes, [], "it may join again");
+
     report_mut(&mut world.pods[0]).waiting = waits(WaitReason::Terminating);
     assert!(matches!(&world.decide().writes[..], [Write::Delete { kind: Kind::StatefulSet, .. }]));
 }
@@ -142,8 +159,10 @@ fn members_leave_one_by_one_before_anything_is_deleted() {
         let at = world.pods.iter().position(|pod| pod.name == name).unwrap();
         world.pods[at].removal_requested = report_mut(&mut world.pods[at]).id;
         assert_eq!(world.decide().writes, [], "one at a time");
+
         let message = world.condition("Left").2;
         assert!(message.ends_with(" is leaving"), "it is on its way, and nothing else is advised: {message}");
+
         // The pod keeps running, without etcd.
         world.pods[at].is_ready = false;
         let report = report_mut(&mut world.pods[at]);
@@ -151,6 +170,7 @@ fn members_leave_one_by_one_before_anything_is_deleted() {
         order.push(name);
         world.etcd.status = world.decide().status;
     }
+
     assert_eq!(order, ["main-2", "main-1", "main-0"]);
     assert!(matches!(&world.decide().writes[..], [Write::Delete { kind: Kind::StatefulSet, .. }]));
 }
@@ -165,6 +185,7 @@ fn unnamed_member_waits_for_missing_pod() {
     members[1].learner = true;
     world.pods =
         (0..2).map(|ordinal| pod(ordinal, Report { members: members.clone(), ..empty.clone() })).collect();
+
     assert_eq!(world.decide().writes, []);
     assert!(world.condition("Left").2.contains("main-2 has no pod"), "{:?}", world.condition("Left"));
     world.pods.iter_mut().for_each(|pod| report_mut(pod).members.truncate(1));
@@ -178,10 +199,12 @@ fn member_reported_only_by_its_former_pod_stays_until_it_has_left() {
     world.etcd.status.members.clear();
     let mut members = list(&["src-0", "main-2"]);
     members[1].id = MemberId(0x102);
+
     let empty = |ordinal| Report { waiting: waits(WaitReason::Terminating), ..report(ordinal) };
     world.pods =
         (0..3).map(|ordinal| pod(ordinal, Report { members: members.clone(), ..empty(ordinal) })).collect();
     assert!(!world.decide().writes.is_empty(), "a namesake in another Kubernetes cluster");
+
     let seen = SeenStarts { member: MemberId(0x102), starts: 0, committed: 0 };
     world.last_reports.push(("main-2".to_owned(), seen));
     let steps = world.decide().writes;
@@ -189,9 +212,11 @@ fn member_reported_only_by_its_former_pod_stays_until_it_has_left() {
         matches!(&steps[..], [Write::Apply { kind: Kind::ConfigMap, .. }]),
         "its agent learns the id: {steps:?}"
     );
+
     world.make();
     assert_eq!(world.decide().writes, []);
     assert_eq!(world.condition("Left").2, "main-2 is still in the cluster, by the id 102");
+
     world.etcd.status = world.decide().status;
     assert_eq!(world.etcd.status.members.len(), 1);
     report_mut(&mut world.pods[2]).id = Some(MemberId(0x102));
@@ -200,6 +225,7 @@ fn member_reported_only_by_its_former_pod_stays_until_it_has_left() {
         matches!(&steps[..], [Write::RequestRemoval(_, RemovalRequest { member: MemberId(0x102) })]),
         "{steps:?}"
     );
+
     report_mut(&mut world.pods[2]).id = None;
     report_mut(&mut world.pods[2]).left = true;
     assert!(matches!(&world.decide().writes[..], [Write::Delete { kind: Kind::StatefulSet, .. }]));
@@ -211,11 +237,13 @@ fn member_with_new_id_is_asked_to_leave_again() {
     let mut world = joined();
     world.pods[2].removal_requested = report_mut(&mut world.pods[2]).id;
     assert_eq!(world.decide().writes, []);
+
     let report = report_mut(&mut world.pods[2]);
     report.id = Some(MemberId(0x104));
     if let Volume::Data { member, .. } = &mut report.volume {
         *member = MemberId(0x104);
     }
+
     let steps = world.decide().writes;
     assert!(
         matches!(&steps[..], [Write::RequestRemoval(_, RemovalRequest { member: MemberId(0x104) })]),
@@ -304,6 +332,7 @@ fn hibernated_members_wake_up_to_leave() {
     world.pods.clear();
     world.hibernate();
     assert_eq!(world.decide().writes, []);
+
     world.etcd.spec.replicas = 3;
     let kinds: Vec<Kind> = world
         .decide()
@@ -314,13 +343,16 @@ fn hibernated_members_wake_up_to_leave() {
             other => panic!("{other:?}"),
         })
         .collect();
+
     assert!(kinds.contains(&Kind::Role), "{kinds:?}");
     assert!(kinds.contains(&Kind::StatefulSet), "{kinds:?}");
     assert!(!kinds.contains(&Kind::PodDisruptionBudget), "what is owned may be on its way out: {kinds:?}");
+
     world.make();
     assert_eq!(world.decide().writes, []);
     world.pods = (0..3).map(voter).collect();
     assert_eq!(asked_to_leave(&world).as_deref(), Some("main-2"));
+
     // The controller also applies them if the pods exist but may not report yet.
     world.objects.retain(|object| object.kind != Kind::Role);
     world.pods[1].report_state = ReportState::Missing;
@@ -359,6 +391,7 @@ fn unsafe_leave_waits_and_names_the_reason() {
         let mut world = joined();
         hinder(&mut world);
         assert_eq!(world.decide().writes, [], "{expected}");
+
         let (status, reason, message) = world.condition("Left");
         assert_eq!((status.as_str(), reason.as_str()), ("False", "LeaveInProgress"));
         assert!(message.contains(expected), "{expected}: {message}");
@@ -430,6 +463,7 @@ fn hibernated_members_are_given_up_if_allowed() {
     world.pods.clear();
     world.hibernate();
     allow_quorum_loss(&mut world);
+
     let decision = world.decide();
     assert!(matches!(&decision.writes[..], [Write::Delete { kind: Kind::StatefulSet, .. }]));
     assert!(given_up(&decision).contains("main-0 (0), main-1 (1), main-2 (2)"));
@@ -441,9 +475,11 @@ fn quorum_loss_annotation_is_used_once() {
     world.record("9");
     world.settle();
     allow_quorum_loss(&mut world);
+
     assert_eq!(world.settle(), [], "nobody has used it yet");
     world.hibernate();
     assert_eq!(world.settle(), [], "they are falling asleep");
+
     world.pods.clear();
     assert_eq!(world.settle(), [Write::ClearQuorumLossPermission]);
 }
@@ -460,6 +496,7 @@ fn members_without_pods_are_given_up_with_namespace() {
         (report.left, report.role, report.waiting) = (true, None, waits(WaitReason::Removed));
         world.pods[at].is_ready = false;
     }
+
     assert_eq!(world.decide().writes, []);
     assert_eq!(world.condition("Left").1, "GivingUp");
     world.etcd.status = world.decide().status;
@@ -476,6 +513,7 @@ fn deleted_namespace_never_waits_without_a_way_out() {
             (pod.is_running, pod.is_ready, pod.report_state) = (false, false, ReportState::Missing);
             pod.node = node.map(str::to_owned);
         }
+
         assert_eq!(world.condition("Left").1 == "GivingUp", node.is_none());
         assert_eq!(world.condition("Stalled").2.contains("kubectl annotate"), node.is_some());
     }
@@ -506,10 +544,12 @@ fn pod_without_member_does_not_block_others() {
         for pod in &mut world.pods[..2] {
             report_mut(pod).members = list(&["main-0", "main-1", "src-0"]);
         }
+
         world.etcd.status = world.decide().status;
         world.etcd.is_terminating = true;
         world.make();
         assert_eq!(asked_to_leave(&world).as_deref(), Some("main-1"), "{expected}");
+
         // If the cluster has the member, the others wait for it, no matter which of them lists it.
         report_mut(&mut world.pods[0]).members = list(&["main-0", "main-1", "main-2", "src-0"]);
         assert_eq!(world.decide().writes, [], "{expected}");
@@ -551,6 +591,7 @@ fn deletion_tries_a_pod_before_it_changes_the_template() {
     let Outcome { writes, untried, .. } = world.decide();
     assert!(matches!(&writes[..], [Write::Apply { kind: Kind::StatefulSet, .. }]), "{writes:?}");
     assert_eq!(untried.len(), 2, "the next template and the present one");
+
     world.trials =
         untried.into_iter().map(|untried| (untried.template, Err("it is denied".to_owned()))).collect();
     assert_eq!(world.decide().writes, []);
@@ -565,11 +606,13 @@ fn clusters_outlive_crd_until_deletion_is_confirmed() {
         world.etcd.is_terminating = true;
         world.definition_ends = true;
         assert_eq!(world.decide().writes, []);
+
         let (status, _, message) = world.condition("Left");
         assert_eq!(status, "False");
         assert!(
             message.contains("annotate crd etcds.druid.gardener.cloud etcd-warden.dev/allow-deletion=true")
         );
+
         world.definition_ends = false;
         assert_ne!(world.decide().writes, []);
     }

@@ -11,6 +11,7 @@ fn shrinking() -> World {
     for pod in &mut world.pods {
         report_mut(pod).members = list(&["main-0", "main-1", "main-2"]);
     }
+
     assert_eq!(world.settle(), []);
     world.etcd.spec.replicas = 1;
     world
@@ -39,22 +40,27 @@ fn members_leave_before_their_pods_go() {
         let at = world.pods.iter().position(|other| other.name == pod.name).unwrap();
         world.pods[at].removal_requested = Some(request.member);
         assert_eq!(world.decide().writes, [], "one at a time");
+
         world.pods[at].is_ready = false;
         let report = report_mut(&mut world.pods[at]);
         (report.left, report.role, report.waiting) = (true, None, waits(WaitReason::Removed));
         unlist(&mut world, request.member);
         order.push(pod.name.clone());
         world.settle();
+
         // Its pod goes with the StatefulSet's last replica.
         let needed = replicas(&world);
         world.pods.retain(|pod| u64::from(pod.ordinal) < needed);
     }
+
     assert_eq!(order, ["main-2", "main-1"]);
     assert_eq!((replicas(&world), world.etcd.status.members.len()), (1, 1));
     assert_eq!(scaling(&world).1, "NoScaleOperation");
+
     let config = Config::read(world.object_text("main-config", Config::KEY)).unwrap();
     assert_eq!((config.replicas, config.remaining), (1, None));
     assert_eq!(config.departed.keys().collect::<Vec<_>>(), ["main-1", "main-2"]);
+
     // `etcd-warden lead` wrote the annotation, which stays.
     for (member, supported) in [("main-2", "True"), ("main-3", "False")] {
         let request = format!("{member} 2026-11-29T20:09:00Z");
@@ -71,10 +77,12 @@ fn departure_is_in_the_configuration_until_it_is_withdrawn() {
     };
     let mut world = shrinking();
     let [Write::RequestRemoval(_, request)] = &world.settle()[..] else { panic!("no member is to leave") };
+
     assert_eq!(departed(&world), ["main-1", "main-2"]);
     world.pods[2].removal_requested = Some(request.member);
     world.etcd.spec.replicas = 3;
     world.settle();
+
     assert_eq!(departed(&world), ["main-2"]);
     world.pods[2].removal_requested = None;
     world.settle();
@@ -92,22 +100,27 @@ fn scale_out_is_complete_when_the_new_member_votes() {
     world.settle();
     world.etcd.spec.replicas = 4;
     world.settle();
+
     assert_eq!(scaling(&world).1, "ScalingOut");
     let mut new = voter(3);
     new.is_ready = false;
+
     // It reports its id before its role, and the others' reports are some seconds old.
     report_mut(&mut new).role = None;
     report_mut(&mut new).members.clear();
     world.pods.push(new);
     world.settle();
+
     assert_eq!(scaling(&world).1, "ScalingOut");
     report_mut(&mut world.pods[3]).role = Some(Role::Learner);
     world.settle();
     assert_eq!(scaling(&world).1, "ScalingOut");
+
     world.pods[3].is_ready = true;
     report_mut(&mut world.pods[3]).role = Some(Role::Voter);
     list_all(&mut world, &["main-0", "main-1", "main-2", "main-3"]);
     world.settle();
+
     assert_eq!(scaling(&world).1, "NoScaleOperation");
     // A voter that isn't seen for a while keeps its vote.
     world.pods[3].is_ready = false;
@@ -133,17 +146,21 @@ fn dead_member_is_removed_by_one_that_remains() {
     let [Write::RequestEviction(pod, EvictionRequest { member, name, peer_urls })] = &steps[..] else {
         panic!("{steps:?}")
     };
+
     assert_eq!((pod.name.as_str(), *member, name.as_str()), ("main-0", evicted, "main-1"));
     assert_eq!(peer_urls, &["http://main-1.main-peer.shop.svc:2380"]);
     world.pods[0].eviction_requested = Some(evicted);
     let waiting = Some("main-1 is to leave; 1 of the 2 other voters are well".to_owned());
     report_mut(&mut world.pods[0]).eviction = Some(Eviction { member: evicted, waiting });
+
     assert_eq!(world.settle(), []);
     assert!(scaling(&world).2.contains("1 of the 2 other voters"), "{:?}", scaling(&world));
     report_mut(&mut world.pods[0]).eviction = Some(Eviction { member: evicted, waiting: None });
     unlist(&mut world, evicted);
+
     let steps = world.settle();
     assert!(matches!(&steps[..], [Write::RequestRemoval(pod, _)] if pod.name == "main-2"), "{steps:?}");
+
     // That of the dead member goes when the last one does: pods can only be removed from the end.
     assert_eq!(replicas(&world), 3);
 }
@@ -155,6 +172,7 @@ fn requests_are_taken_back_when_members_are_wanted_again() {
     world.pods[2].removal_requested = Some(MemberId(2));
     world.pods[0].eviction_requested = Some(MemberId(1));
     world.etcd.spec.replicas = 3;
+
     let revoked = |step: &Write| match step {
         Write::RevokeRequests(pod) => pod.name.clone(),
         other => panic!("{other:?}"),
@@ -169,6 +187,7 @@ fn pod_without_a_member_goes_once_no_agent_can_add_one() {
     for pod in &mut world.pods[1..] {
         (pod.is_running, pod.is_ready, pod.report_state) = (false, false, ReportState::Missing);
     }
+
     world.etcd.status.members.truncate(1);
     report_mut(&mut world.pods[0]).members.truncate(1);
     let steps = world.decide().writes;
@@ -186,10 +205,12 @@ fn pod_stays_while_no_member_shows_who_is_in_the_cluster() {
     world.etcd.status.members.truncate(2);
     world.pods.iter_mut().for_each(|pod| pod.is_ready = false);
     world.settle();
+
     assert_eq!(replicas(&world), 3);
     world.pods.iter_mut().for_each(|pod| pod.is_ready = true);
     world.settle();
     assert_eq!(replicas(&world), 3, "it is in the list");
+
     unlist(&mut world, MemberId(2));
     world.settle();
     assert_eq!(replicas(&world), 2);
@@ -203,10 +224,12 @@ fn pod_stays_until_its_agent_has_seen_that_it_is_not_wanted() {
     unlist(&mut world, id);
     report_mut(&mut world.pods[0]).eviction = Some(Eviction { member: id, waiting: None });
     world.pods[2].is_ready = false;
+
     let report = report_mut(&mut world.pods[2]);
     report.volume = Volume::Unreadable("no data, and a record of an earlier life".to_owned());
     (report.role, report.waiting) = (None, waits(WaitReason::Unhealthy));
     world.settle();
+
     assert_eq!(replicas(&world), 3);
     report_mut(&mut world.pods[2]).waiting = waits(WaitReason::Terminating);
     world.settle();
@@ -247,16 +270,19 @@ fn members_of_the_source_leave_when_the_spec_no_longer_lists_them() {
     world.find_members_equal();
     let steps = world.settle();
     let [Write::RequestEviction(pod, request)] = &steps[..] else { panic!("{steps:?}") };
+
     assert_eq!((pod.name.as_str(), request.name.as_str()), ("main-0", "src-0"));
     assert_eq!(request.peer_urls, ["http://10.0.0.1:2380"]);
     assert_eq!(scaling(&world).1, "BootstrapMembersRemoval");
     assert!(!world.etcd.status.is_true("SourcesLeft"));
+
     world.pods[0].eviction_requested = Some(request.member);
     report_mut(&mut world.pods[0]).eviction = Some(Eviction { member: request.member, waiting: None });
     unlist(&mut world, request.member);
     assert!(
         matches!(&world.settle()[..], [Write::RevokeRequests(pod), Write::RevokeTask(_)] if pod.name == "main-0")
     );
+
     world.pods[0].eviction_requested = None;
     world.pods[2].set_task(None);
     assert_eq!(world.settle(), []);
@@ -272,9 +298,11 @@ fn endpoints_of_a_source_that_has_left_go_with_the_next_change() {
     let at = world.objects.iter().position(|object| object.kind == Kind::StatefulSet).unwrap();
     let set = world.objects[at].clone();
     assert!(set.object.to_string().contains("http://10.0.0.1:2379"));
+
     world.pods.iter_mut().for_each(|pod| report_mut(pod).members = list(&["main-0", "main-1", "main-2"]));
     world.settle();
     assert!(world.etcd.status.is_true("SourcesLeft"));
+
     world.objects[at] = set;
     assert_eq!(world.decide().writes, []);
     world.etcd.spec.etcd.image = Some("etcd:v3.6.5".to_owned());
@@ -296,6 +324,7 @@ fn source_stays_while_a_member_is_unhealthy() {
         "{:?}",
         scaling(&world)
     );
+
     // A dead member of the source doesn't keep itself from being removed.
     world.pods[2].is_ready = true;
     comparison::go_down(&mut world, 3);
@@ -322,6 +351,7 @@ fn replacing(members: &[&str]) -> World {
     world.pods.iter_mut().for_each(|pod| report_mut(pod).members = list(members));
     world.settle();
     world.etcd.spec.etcd.bootstrap_with_existing_cluster = None;
+
     let object = json!({"metadata": {"name": "src", "annotations": {REPLACED_BY: "shop/main"}}, "spec": {"replicas": 1}});
     world.source_sets = vec![SourceSet { member: "src-0".to_owned(), ordinal: 0, object }];
     world.find_members_equal();
@@ -344,13 +374,16 @@ fn leadership_is_requested_once_before_a_source_member_stops() {
         report_mut(&mut world.pods[0]).role = Some(Role::Voter);
         let writes = world.settle();
         let [Write::RequestTask(pod, request)] = &writes[..] else { panic!("{writes:?}") };
+
         assert_eq!((pod.name.as_str(), &request.task), ("main-0", &Action::Task(Task::Lead)));
         let (kind, occasion) = (request.task.kind().to_owned(), request.occasion.clone());
         world.pods[0].task_requested = Some(occasion.clone());
         assert_eq!(world.settle(), []);
+
         report_mut(&mut world.pods[0]).tasks =
             vec![TaskResult { kind, occasion, message: "ended".to_owned(), failed }];
         assert!(matches!(world.settle()[..], [Write::RevokeRequests(_)]));
+
         world.pods[0].task_requested = None;
         assert!(matches!(world.settle()[..], [Write::StopSource(..)]), "{:?}", scaling(&world));
     }

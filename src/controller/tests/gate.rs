@@ -20,6 +20,7 @@ fn nothing_restarts_while_a_member_defragments() {
     let mut world = at_rest(&three());
     world.request("defragment", &json!({"defragment": {}}));
     let [Write::RequestTask(_, request)] = &world.settle()[..] else { panic!() };
+
     world.pods[1].task_requested = Some(request.occasion.clone());
     world.request("restart", &json!({"restart": {}}));
     world.pods[2].revision = "main-old".to_owned();
@@ -38,6 +39,7 @@ fn nothing_restarts_while_a_member_leaves() {
     let mut world = at_rest(&three());
     world.etcd.spec.replicas = 2;
     assert!(matches!(&world.settle()[..], [Write::RequestRemoval(..)]));
+
     world.pods[2].removal_requested = Some(MemberId(2));
     world.request("restart", &json!({"restart": {}}));
     assert_eq!(world.settle(), []);
@@ -81,14 +83,17 @@ fn other_etcds_of_the_cluster_hold_evictions_back_too() {
         let budget = other.budget().clone();
         world.related_etcds = vec![RelatedEtcd::new(&other.etcd, None, &other.pods, Some(&budget), None)];
     };
+
     relate(&mut world, &mut other);
     assert_eq!(world.settle(), []);
     assert!(
         world.operation("restart").1.contains("other/main, of the same cluster, doesn't hold evictions back")
     );
+
     other.make();
     relate(&mut other, &mut world);
     assert_eq!(other.settle(), []);
+
     relate(&mut world, &mut other);
     assert!(is_restart(&world.settle()));
 }
@@ -126,6 +131,7 @@ fn restart_waits_only_for_a_rejected_write_that_it_needs() {
         let service = world.objects.iter_mut().find(|object| object.name == "main-client").unwrap();
         service.object.pointer_mut(field).unwrap().take();
         world.failures = vec![Problem::new(ProblemCode::Sync(Kind::Service), "denied by a policy")];
+
         let Outcome { status, writes: mut steps, .. } = world.decide();
         assert!(matches!(steps.remove(0), Write::Apply { kind: Kind::Service, .. }), "it is tried again");
         assert_eq!(is_restart(&steps), restarts, "{field}");
@@ -162,9 +168,11 @@ fn rollout_waits_for_clients_and_a_repair_does_not() {
     world.pods[1].revision = "main-old".to_owned();
     assert_eq!(world.settle(), []);
     assert_eq!(world.condition("AllMembersUpdated").2, "waits: clients get 30 s to connect to main-2");
+
     let mut broken = world.clone();
     broken.pods[1].is_ready = false;
     assert!(is_restart(&broken.settle()));
+
     world.pass(20);
     assert!(is_restart(&world.settle()));
 }

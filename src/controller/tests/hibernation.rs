@@ -11,6 +11,7 @@ fn shared_with(others: usize) -> World {
     for pod in &mut world.pods {
         report_mut(pod).members = list(&names[..3 + others]);
     }
+
     assert_eq!(world.settle(), []);
     world
 }
@@ -45,6 +46,7 @@ fn hibernation_says_why_it_waits_until_it_is_allowed() {
     assert_eq!((world.condition("Stalled").2.as_str(), world.condition("Ready").0.as_str()), (why, "True"));
     assert_eq!(world.etcd.status.phase.as_deref(), Some("Hibernating"));
     assert_eq!(world.budget()["spec"]["minAvailable"], 2, "what waits keeps no node from being drained");
+
     world.etcd.annotations.insert(ALLOW_QUORUM_LOSS.to_owned(), "true".to_owned());
     assert!(hibernates(&mut world));
 }
@@ -116,6 +118,7 @@ fn another_etcds_own_report_does_not_connect_it() {
     other.etcd.status.members.clear();
     report_mut(&mut other.pods[0]).id = Some(MemberId(3));
     let candidate = RelatedEtcd::new(&other.etcd, None, &other.pods, None, None);
+
     for others in [0, 1] {
         let world = shared_with(others);
         assert_eq!(connected(&world.etcd, &world.pods, vec![candidate.clone()]).len(), others);

@@ -158,6 +158,7 @@ impl World {
             now: "2026-11-29T20:10:00.5Z".parse().unwrap(),
             ..Self::default()
         };
+
         world.make();
         world.pods = (0..world.etcd.spec.replicas).map(|ordinal| pod(ordinal, report(ordinal))).collect();
         world
@@ -168,6 +169,7 @@ impl World {
         let mut world = Self::new(&three());
         let steps = world.settle();
         let Some(Write::GrantBootstrap(_, permit)) = steps.first().cloned() else { panic!("{steps:?}") };
+
         for pod in &mut world.pods {
             pod.permit = Some(HeldPermit::Valid(permit.clone()));
         }
@@ -188,6 +190,7 @@ impl World {
         let budget = budget.map(|budget| budget.object.clone()).unwrap_or_default();
         let record: Vec<LiveObject> =
             self.objects.drain(..).filter(|object| object.name == "main-cluster").collect();
+
         self.objects = render_for(&self.installation, &self.etcd, &observed.target)
             .unwrap()
             .into_iter()
@@ -196,10 +199,12 @@ impl World {
                 if is_budget {
                     Hold::from_budget(&budget).apply(&mut rendered, observed.target.pods);
                 }
+
                 let mut object = with_hash(rendered.object);
                 if is_budget {
                     object["status"] = budget["status"].clone();
                 }
+
                 if rendered.kind == Kind::StatefulSet {
                     object["metadata"]["generation"] = 1.into();
                     object["status"] = json!({"observedGeneration": 1, "updateRevision": TEMPLATE});
@@ -256,6 +261,7 @@ impl World {
         if Hold::from_budget(object) == Hold::from_budget(self.budget()) {
             return decided;
         }
+
         let status = self.budget()["status"].take();
         *self.budget() = object.clone();
         self.budget()["status"] = status;
@@ -329,6 +335,7 @@ fn at_rest(spec: &Value) -> World {
         pod.created = Some("2026-11-29T20:00:00Z".parse().unwrap());
         report_mut(pod).members = list(&["main-0", "main-1", "main-2"]);
     }
+
     assert_eq!(world.settle(), []);
     world
 }

@@ -15,14 +15,17 @@ fn carried_out(world: &mut World) -> (Vec<String>, Option<ActionRequest>) {
         let at = world.pods.iter().position(|other| other.name == pod.name).unwrap();
         world.pods[at].task_requested = Some(request.occasion.clone());
         assert_eq!(world.settle(), [], "one at a time");
+
         let (occasion, message) = (request.occasion.clone(), "done".to_owned());
         let kind = request.task.kind().to_owned();
         report_mut(&mut world.pods[at]).tasks = vec![TaskResult { kind, occasion, message, failed: false }];
         assert!(matches!(&world.settle()[..], [Write::RevokeRequests(done)] if done.name == pod.name));
+
         world.pods[at].task_requested = None;
         asked.push(pod.name.clone());
         last = Some(request.clone());
     }
+
     (asked, last)
 }
 
@@ -34,6 +37,7 @@ fn annotate(world: &mut World, annotation: &str, value: &str) {
 fn databases_are_defragmented_on_schedule_and_on_request() {
     let all = ["main-1", "main-2", "main-0"];
     let mut world = world();
+
     // It is 20:10.
     for (schedule, is_due) in [("30 20 * * *", false), ("0 20 * * *", true), ("0 19 * * *", false)] {
         world.etcd.spec.etcd.defragmentation_schedule = Some(schedule.to_owned());
@@ -41,12 +45,14 @@ fn databases_are_defragmented_on_schedule_and_on_request() {
         assert_eq!(asked, if is_due { &all[..] } else { &[] }, "{schedule}");
         assert!(last.is_none_or(|last| last.task == Action::Task(Task::Defragment { seconds: 900 })));
     }
+
     for (time, is_due) in
         [("2026-11-29T20:09:00Z", true), ("2026-11-29T19:09:00Z", false), ("2026-11-29T20:11:00Z", false)]
     {
         annotate(&mut world, DEFRAGMENT, time);
         assert_eq!(carried_out(&mut world).0.len(), if is_due { 3 } else { 0 }, "{time}");
     }
+
     annotate(&mut world, DEFRAGMENT, "2026-11-29T20:09:30Z");
     world.pods[1].is_ready = false;
     assert_eq!(carried_out(&mut world).0, [""; 0], "a member is missing already");
@@ -58,6 +64,7 @@ fn full_databases_are_defragmented_before_a_person_is_asked() {
     for pod in &mut world.pods {
         report_mut(pod).alarms = vec![Alarm { kind: "NOSPACE".to_owned(), member: MemberId(1) }];
     }
+
     world.etcd.status = world.decide().status;
     assert!(
         world.condition("Writable").2.contains("main-1 is asked to defragment"),
@@ -70,6 +77,7 @@ fn full_databases_are_defragmented_before_a_person_is_asked() {
         "{:?}",
         world.condition("Writable")
     );
+
     // A person has deleted keys, and doesn't wait for the next hour.
     annotate(&mut world, DEFRAGMENT, "2026-11-29T20:09:00Z");
     assert_eq!(carried_out(&mut world).0.len(), 3);
@@ -89,12 +97,15 @@ fn members_restart_on_request() {
     let early: Timestamp = "2026-11-29T20:00:00Z".parse().unwrap();
     world.pods.iter_mut().for_each(|pod| pod.created = Some(early));
     annotate(&mut world, RESTART, "2026-11-29T20:05:00Z");
+
     let steps = world.settle();
     let [Write::ReplacePod { pod, because }] = &steps[..] else { panic!("{steps:?}") };
     assert_eq!((pod.name.as_str(), *because), ("main-2", "a restart was requested"));
+
     world.pods.iter_mut().for_each(|pod| pod.created = Some("2026-11-29T20:06:00Z".parse().unwrap()));
     assert_eq!(world.settle(), []);
     assert_eq!(world.etcd.status.operations[0].state, "Succeeded");
+
     // A time to come would restart them until then.
     annotate(&mut world, RESTART, "2026-11-29T21:00:00Z");
     assert_eq!(world.settle(), []);
@@ -124,6 +135,7 @@ fn operation_is_stored_before_any_member_is_asked() {
         let decided = world.reconcile_once();
         assert_eq!((decided.writes, decided.status.operations[0].state.as_str()), (vec![], "Pending"));
     }
+
     assert!(matches!(&world.settle()[..], [Write::RequestTask(..)]));
     let stored = &world.etcd.status.operations[0];
     assert_eq!(
@@ -158,10 +170,12 @@ fn cancelled_operation_ends_after_the_member_at_work() {
     let mut world = world();
     world.request("a", &json!({"defragment": {}}));
     let [Write::RequestTask(_, request)] = &world.settle()[..] else { panic!() };
+
     world.pods[1].task_requested = Some(request.occasion.clone());
     world.tasks = Some(Vec::new());
     assert_eq!(world.settle(), []);
     assert_eq!(world.operation("a").0, "InProgress");
+
     let (kind, occasion, message) = (String::new(), request.occasion.clone(), "done".to_owned());
     report_mut(&mut world.pods[1]).tasks = vec![TaskResult { kind, occasion, message, failed: false }];
     assert!(matches!(&world.settle()[..], [Write::RevokeRequests(_)]));
@@ -174,10 +188,12 @@ fn operation_fails_at_its_deadline_and_says_why() {
     world.pods[2].is_ready = false;
     annotate(&mut world, DEFRAGMENT, "2026-11-29T20:09:00Z");
     world.request("a", &json!({"lead": {"member": "main-1"}}));
+
     assert_eq!(world.settle(), []);
     assert_eq!(world.operation("a"), ("Pending", "waits: main-2 is not ready"));
     world.pass(3600);
     world.settle();
+
     assert_eq!(
         world.operation("a"),
         ("Failed", "no progress until its deadline: waits: main-2 is not ready")
@@ -190,9 +206,11 @@ fn request_of_a_silent_member_is_revoked_at_the_deadline() {
     let mut world = world();
     world.request("a", &json!({"lead": {"member": "main-1"}}));
     let [Write::RequestTask(_, request)] = &world.settle()[..] else { panic!() };
+
     world.pods[1].task_requested = Some(request.occasion.clone());
     world.pass(179);
     assert_eq!(world.settle(), []);
+
     world.pass(1);
     assert!(matches!(&world.settle()[..], [Write::RevokeRequests(pod)] if pod.name == "main-1"));
 }
@@ -202,10 +220,12 @@ fn history_is_short_and_forgets_nothing_that_would_repeat() {
     let mut world = world();
     annotate(&mut world, DEFRAGMENT, "2026-11-29T20:08:00Z");
     assert_eq!(carried_out(&mut world).0.len(), 3);
+
     world.pass(5);
     (0..8).for_each(|number| world.request(&number.to_string(), &json!({"reboot": {}})));
     world.settle();
     assert_eq!(world.etcd.status.operations.len(), 9, "no task has its result yet");
+
     world.tasks = Some(Vec::new());
     assert_eq!(world.settle(), []);
     assert_eq!(world.etcd.status.operations.len(), 6);
@@ -217,19 +237,24 @@ fn replacement_goes_on_once_the_removal_has_begun() {
     let mut world = world();
     world.request("a", &json!({"replaceMember": {"member": "main-1", "newVolume": true}}));
     assert!(matches!(&world.settle()[..], [Write::RequestEviction(pod, _)] if pod.name == "main-1"));
+
     world.pods[1].eviction_requested = Some(MemberId(1));
     (world.pods[1].is_ready, world.pods[1].is_running) = (false, false);
     assert!(world.reconcile_once().writes.iter().any(|write| matches!(write, Write::RevokeRequests(_))));
+
     world.pods[1].eviction_requested = None;
     let [Write::RequestEviction(pod, request)] = &world.settle()[..] else { panic!() };
     assert_eq!((pod.name.as_str(), request.member), ("main-0", MemberId(1)));
+
     world.pods[0].eviction_requested = Some(MemberId(1));
     world.tasks = Some(Vec::new());
     assert_eq!(world.settle(), []);
     assert!(!world.operation("a").1.contains("kubectl delete"), "its data may still be needed");
+
     report_mut(&mut world.pods[0]).eviction =
         Some(crate::member::Eviction { member: MemberId(1), waiting: None });
     assert_eq!(world.settle(), []);
+
     let (state, message) = world.operation("a");
     assert_eq!(state, "InProgress", "{message}");
     assert!(message.contains("kubectl delete pvc/main-main-1 pod/main-1"), "{message}");
@@ -253,6 +278,7 @@ fn failed_defragmentation_of_a_full_database_is_repeated_once() {
         let Some(Write::RequestTask(seen, ActionRequest { occasion, task })) = world.settle().pop() else {
             continue;
         };
+
         let pod = world.pods.iter_mut().find(|pod| pod.name == seen.name).unwrap();
         report_mut(pod).tasks = vec![TaskResult {
             kind: task.kind().to_owned(),
@@ -261,6 +287,7 @@ fn failed_defragmentation_of_a_full_database_is_repeated_once() {
             failed: true,
         }];
     }
+
     let states: Vec<&str> =
         world.etcd.status.operations.iter().map(|operation| operation.state.as_str()).collect();
     assert_eq!(states, ["Failed"; 2]);
@@ -272,6 +299,7 @@ fn member_without_room_to_return_is_not_removed() {
     world.pods[1].usage.lacks_room = true;
     world.request("a", &json!({"replaceMember": {"member": "main-1"}}));
     assert_eq!(world.settle(), []);
+
     let operation = &world.etcd.status.operations[0];
     assert_eq!(operation.code.as_deref(), Some("ERR_NO_SPACE"));
     assert!(operation.message.ends_with("main main-1 -n shop --delete-volume"), "{operation:?}");

@@ -91,16 +91,19 @@ fn follower_takes_the_snapshot_and_the_task_is_deleted_later() {
         let (pod, request) = ask(&mut world).unwrap();
         assert_eq!((pod.as_str(), request.full), ("main-1", true));
         assert_eq!(ask(&mut world), None, "it is asked once");
+
         answer(&mut world, 1, "EtcdOpsTask a (earlier)", failed);
         task.update(&world, true);
         assert_eq!(task.read().state(), Some(State::InProgress), "that was another task of this name");
         assert_eq!(task.update(&world, true), None);
+
         answer(&mut world, 1, &request.occasion, failed);
         assert!(matches!(&world.reconcile().writes[..], [Write::RequestSnapshot(_, None)]));
         task.update(&world, true);
         let state = if failed { State::Failed } else { State::Succeeded };
         assert_eq!((task.read().state(), task.read().message()), (Some(state), "main-1: so it was"));
         assert_eq!(task.0["status"]["lastErrors"].is_array(), failed);
+
         world.pass(59);
         assert_eq!(task.update(&world, true), None);
         world.pass(1);
@@ -114,6 +117,7 @@ fn snapshots_of_an_etcd_wait_for_each_other() {
     world.request("a", &full());
     world.request("later", &full());
     let (_, request) = ask(&mut world).unwrap();
+
     assert_eq!(ask(&mut world), None);
     assert_eq!(world.operation("later"), ("Pending", "a is carried out first"));
     answer(&mut world, 1, &request.occasion, false);
@@ -157,6 +161,7 @@ fn task_without_an_etcd_is_rejected_or_has_failed() {
         assert_eq!(task.read().state(), Some(State::Rejected), "{}", task.0);
         assert!(task.read().message().contains(why), "{}", task.0);
     }
+
     let mut task = Stored::new("main");
     world.request("a", &full());
     ask(&mut world).unwrap();
@@ -183,6 +188,7 @@ fn backed_up_world() -> World {
         report_mut(pod).members = list(&["main-0", "main-1", "main-2"]);
         report_mut(pod).holds_v2 = Some(false);
     }
+
     world.tasks = Some(Vec::new());
     assert_eq!(world.settle(), []);
     world
@@ -207,10 +213,12 @@ fn full_snapshot_is_taken_before_a_hibernation_and_before_another_minor() {
         change(&mut world);
         let mut writes = world.settle();
         writes.retain(|write| !matches!(write, Write::Apply { kind: Kind::ConfigMap, .. }));
+
         assert_eq!(writes, [Write::CreateOpsTask(name.to_owned())]);
         let task =
             |created: &str, has_ended| Some(vec![OpsTask::named(name, created.parse().unwrap(), has_ended)]);
         world.tasks = task("2026-11-29T20:00:00Z", false);
+
         assert_eq!(world.settle(), []);
         assert_eq!(set(&world), (3, "etcd:v3.6.4"));
         let (status, _, message) = world.condition("AllMembersUpdated");
@@ -218,6 +226,7 @@ fn full_snapshot_is_taken_before_a_hibernation_and_before_another_minor() {
             (status.as_str(), message),
             ("False", format!("waits: a full snapshot is taken before {what}: EtcdOpsTask {name}"))
         );
+
         // Whatever becomes of it.
         for (created, has_ended) in [("2026-11-29T20:00:00Z", true), ("2026-11-29T19:54:00Z", false)] {
             let (etcd, objects) = (world.etcd.clone(), world.objects.clone());
@@ -225,6 +234,7 @@ fn full_snapshot_is_taken_before_a_hibernation_and_before_another_minor() {
             if let [Write::Hibernate { .. }] = world.settle()[..] {
                 world.hibernate();
             }
+
             assert_eq!(set(&world), after, "{created}");
             (world.etcd, world.objects) = (etcd, objects);
         }
@@ -250,10 +260,12 @@ fn nothing_waits_for_a_snapshot_that_cannot_be_taken() {
         let mut world = backed_up_world();
         world.etcd.spec.replicas = 0;
         change(&mut world);
+
         // The task is tried again, and nothing waits for it.
         let is_awaited = |step: &Write| matches!(step, Write::CreateOpsTask(_)) && world.failures.is_empty();
         let steps = world.decide().writes;
         assert!(!steps.iter().any(is_awaited), "{why}");
+
         let scaled = steps.iter().find_map(|step| match step {
             Write::Hibernate { object, .. } => object["spec"]["replicas"].as_u64(),
             _ => None,

@@ -11,10 +11,12 @@ fn each_recommendation_needs_its_evidence() {
     sound.etcd.spec.backup.verification_schedule = Some("0 4 * * *".to_owned());
     sound.etcd.spec.security = serde_json::from_value(json!({"tls": {}, "authentication": {}})).unwrap();
     sound.uses(&json!({"memoryBytes": 100 << 20}));
+
     for pod in &mut sound.pods {
         report_mut(pod).etcd_version = Some("3.6.12".to_owned());
         pod.node = Some(pod.name.clone());
     }
+
     let found = |world: &World| recommend(world, &Target::from_etcd(&world.etcd), &world.etcd.status);
     assert_eq!(found(&sound), []);
     let cases: [(&str, &str, Change); 10] = [
@@ -47,6 +49,7 @@ fn each_recommendation_needs_its_evidence() {
             world.pass(24 * 3600);
         }),
     ];
+
     for (kind, command, change) in cases {
         let mut world = sound.clone();
         change(&mut world);
@@ -87,14 +90,17 @@ fn member_without_node_and_data_is_lost_only_once() {
             world.pods[*ordinal].node = Some(format!("node-{ordinal}"));
             world.pods[*ordinal].placement = Placement::Lost;
         }
+
         for ordinal in without_data {
             report_mut(&mut world.pods[*ordinal]).waiting = waits(WaitReason::DataLost);
         }
+
         world.etcd.status.conditions.clear();
         world.etcd.status.members.truncate(members);
         let found = recommend(&world, &Target::from_etcd(&world.etcd), &world.etcd.status);
         found.into_iter().find(|it| it.kind == "QuorumLost").map(|it| it.action)
     };
+
     assert!(advise(&[1, 2], &[1], 3).unwrap().contains("a surviving member"));
     assert!(advise(&[1, 2], &[0], 3).unwrap().contains("start empty"));
     assert_eq!(advise(&[1], &[1], 3), None);

@@ -95,6 +95,7 @@ fn operations_keep_their_fields_and_point_of_no_return() {
             Some(operation.is_active()),
             "{stored}"
         );
+
         if operation.is_active() {
             assert_eq!(stored["cancellable"], check_cancellable(&operation).is_ok(), "{stored}");
         }
@@ -110,6 +111,7 @@ fn each_parameter_of_an_operation_is_read() {
         };
         let parameters = parse(&operation.parameters);
         assert!(is_readable(parameters.clone()), "{operation:?}");
+
         // An unknown parameter is ignored, whatever its type.
         for name in parameters.as_object().unwrap().keys() {
             let mut mistyped = parameters.clone();
@@ -150,6 +152,7 @@ fn each_kind_of_request_is_stored_and_read_whole() {
         Action::Task(Task::Defragment { .. }),
         Action::Task(Task::Lead),
     );
+
     for stored in read_stored("snapshot-requests.jsonl") {
         decode_whole::<SnapshotRequest>(&stored);
     }
@@ -164,6 +167,7 @@ fn reports_keep_results_security_and_usage() {
             .annotation_with(&SecurityReport::read(&text), &Usage::read(&text), &Stamp::read(&text))
             .unwrap();
         assert_kept(&stored, &parse(&written));
+
         for result in report.tasks.iter().filter(|result| result.kind == "inspect" && !result.failed) {
             assert!(result.message.parse::<LastEntry>().is_ok(), "{result:?}");
         }
@@ -177,6 +181,7 @@ fn recorded_status_is_recalled_whole() {
         world.etcd.uid = typed(&stored["etcd"]);
         world.etcd.namespace = typed(&stored["namespace"]);
         world.put_status_record(&stored.to_string());
+
         let recalled = world.recall_status().unwrap();
         let cluster = world.recall_cluster();
         world.put_status_record("");
@@ -231,6 +236,7 @@ fn open_cluster(stored: &Value) -> World {
             data: data.into_iter().map(|(key, value)| (key, value.0.into())).collect(),
         }
     };
+
     let mut world = World {
         etcd: Etcd::read(&typed(&stored["etcd"])).unwrap(),
         objects: list("objects").map(read_object).collect(),
@@ -238,6 +244,7 @@ fn open_cluster(stored: &Value) -> World {
         now: stored["time"].as_str().unwrap().parse().unwrap(),
         ..World::new(&three())
     };
+
     world.secrets = Some(list("secrets").map(read_secret).collect());
     for (ordinal, member) in (0..).zip(list("pods")) {
         let report = member["report"].as_str().unwrap();
@@ -254,6 +261,7 @@ fn status_and_config_maps_are_read_whole() {
         let world = open_cluster(&stored);
         assert_eq!(world.etcd.unknown, [""; 0]);
         assert_kept(&stored["etcd"]["status"], &json!(world.etcd.status));
+
         let entry = |key| parse(world.object_text("main-config", key));
         decode_whole::<Config>(&entry(Config::KEY));
         decode_whole::<Starts>(&entry(Starts::KEY));
@@ -267,6 +275,7 @@ fn cluster_record_names_the_present_and_former_clusters() {
         let data = typed(&world.cluster_record().unwrap().object["data"]);
         let present = ClusterRecord::read(Some(&data)).unwrap().cluster;
         assert_eq!(Some(present), world.pods[0].report().unwrap().cluster);
+
         let former: Vec<String> = read_former(Some(&data)).iter().map(ToString::to_string).collect();
         let in_status = world.decide().status.former_clusters;
         assert!(!former.is_empty());
@@ -287,6 +296,7 @@ fn secure_cluster_gets_no_new_ca_certificate_or_password() {
         assert!(status.is_true("TLSReady"), "{status:?}");
         assert!(status.is_true("AuthenticationReady"), "{status:?}");
         assert_eq!(list_active(&status.operations), list_active(&world.etcd.status.operations));
+
         for step in &decided.writes {
             if let Write::Apply { kind: Kind::ConfigMap, name, object, .. } = step {
                 let written = parse(object["data"][SECURITY].as_str().unwrap());

@@ -14,6 +14,7 @@ fn among(replicas: u32, voters: &[&str]) -> World {
         pod.created = Some("2026-11-29T20:00:00Z".parse().unwrap());
         report_mut(pod).members = list(voters);
     }
+
     assert_eq!(world.settle(), []);
     world
 }
@@ -128,6 +129,7 @@ fn evictions_wait_while_a_restarted_end_stays_cut_off() {
     break_link(&mut world, 1, 2);
     assert_eq!(world.settle(), []);
     assert_eq!(world.budget()["spec"]["minAvailable"], 3);
+
     world.pods[2].created = Some(world.now);
     world.pods[2].ready_since = Some(world.now);
     world.pass(35);
@@ -141,6 +143,7 @@ fn new_pod_that_is_not_found_yet_is_no_partition() {
     break_link(&mut world, 1, 2);
     world.pods[2].ready_since = Some(world.now);
     world.pass(30);
+
     assert_eq!(world.condition("AllMembersReady").1, "AllMembersReady");
     world.pass(15);
     assert_eq!(world.condition("AllMembersReady").1, "MembersPartitioned");
@@ -175,6 +178,7 @@ fn new_volume_is_not_advised_for_a_low_quota() {
     stop_etcd(&mut world, 2, WaitReason::Space);
     report_mut(&mut world.pods[2]).waiting.as_mut().unwrap().message =
         "raise it in spec.etcd.quota".to_owned();
+
     let message = world.condition("Stalled").2;
     assert!(message.contains("spec.etcd.quota"), "{message}");
     assert!(!message.contains("--delete-volume"), "{message}");
@@ -207,6 +211,7 @@ fn pod_on_a_lost_node_lets_only_a_stopped_member_restart() {
     lose_node(&mut world, 2);
     world.pods[2].is_terminating = true;
     outdate(&mut world, 1);
+
     assert!(!restarts(&mut world, "main-1"));
     stop_etcd(&mut world, 1, WaitReason::EtcdCrashLooping);
     assert!(restarts(&mut world, "main-1"));
@@ -227,6 +232,7 @@ fn unanswered_request_frees_evictions_but_no_restart() {
     let mut world = at_rest(&three());
     world.etcd.spec.replicas = 2;
     assert!(matches!(&world.settle()[..], [Write::RequestRemoval(..)]));
+
     world.pods[2].removal_requested = Some(MemberId(2));
     outdate(&mut world, 1);
     for (seconds, least) in [(0, 3), (299, 3), (2, 2)] {
@@ -235,6 +241,7 @@ fn unanswered_request_frees_evictions_but_no_restart() {
         assert!(!restarts(&mut world, "main-1"));
         assert_eq!(world.budget()["spec"]["minAvailable"], least);
     }
+
     world.pods[2].report_state = ReportState::Invalid("it has expired".to_owned());
     assert!(!restarts(&mut world, "main-1"));
 }
@@ -245,14 +252,17 @@ fn replacement_is_cancelled_only_while_its_member_is_listed() {
         let mut world = at_rest(&three());
         world.request("a", &json!({"replaceMember": {"member": "main-1"}}));
         assert!(matches!(&world.settle()[..], [Write::RequestRemoval(..)]));
+
         world.pods[1].removal_requested = Some(MemberId(1));
         world.tasks = Some(Vec::new());
         world.pass(119);
         world.settle();
+
         assert_eq!(world.operation("a").0, "InProgress");
         if has_left {
             report_mut(&mut world.pods[0]).members.remove(1);
         }
+
         world.pass(2);
         world.settle();
         assert_eq!(world.operation("a").0, state);
@@ -285,6 +295,7 @@ fn advised_replacement_goes_on_after_an_earlier_removal() {
     lose_node(&mut world, 2);
     world.request("a", &json!({"replaceMember": {"member": "main-2", "newVolume": true}}));
     carry_out_eviction(&mut world);
+
     assert_eq!(world.settle(), []);
     assert!(world.condition("Stalled").2.contains("--delete-volume"));
     request_new_volume(&mut world, 2);
@@ -297,6 +308,7 @@ fn full_disk_grows_although_a_lost_volume_does_not() {
     lose_node(&mut world, 1);
     stop_etcd(&mut world, 2, WaitReason::Space);
     world.pods[1].claim.as_mut().unwrap().capacity = Some("8Gi".to_owned());
+
     let full = world.pods[2].claim.as_mut().unwrap();
     full.requested = "8Gi".to_owned();
     full.capacity = Some("8Gi".to_owned());
@@ -313,6 +325,7 @@ fn deleted_joiner_has_a_way_past_a_lost_node() {
     world.etcd.is_terminating = true;
     world.make();
     lose_node(&mut world, 2);
+
     let is_removed = evicts(&mut world);
     let message = world.condition("Stalled").2;
     assert!(is_removed || message.contains("etcdctl member remove"), "{message}");
@@ -374,6 +387,7 @@ fn recovery_is_not_recommended_while_a_deleted_pvc_prevents_it() {
         world.pods[0].mounted_by = world.pods[0].created;
         world.pods[0].claim.as_mut().unwrap().is_deleted = is_deleted;
         world.settle();
+
         let recommendations = &world.etcd.status.recommendations;
         let advice = recommendations.iter().find(|it| it.kind == "QuorumLost").unwrap();
         assert!(advice.command.contains(command), "{advice:?}");
@@ -386,6 +400,7 @@ fn refusal_names_a_new_volume_before_the_kubelet_notices_the_failing_disk() {
     world.request("same", &json!({"replaceMember": {"member": "main-2"}}));
     let writes = world.settle();
     let [Write::RequestRemoval(_, request)] = &writes[..] else { panic!("{writes:?}") };
+
     stop_etcd(&mut world, 2, WaitReason::Configuration);
     let pod = &mut world.pods[2];
     pod.removal_requested = Some(request.member);
@@ -393,6 +408,7 @@ fn refusal_names_a_new_volume_before_the_kubelet_notices_the_failing_disk() {
     pod.stamp.disk_fails = true;
     report_mut(pod).volume = Volume::Unreadable("Read-only file system".to_owned());
     world.settle();
+
     let message = &world.etcd.status.operations[0].message;
     assert!(message.contains("by itself"), "{message}");
     assert!(message.contains("--delete-volume"), "{message}");
@@ -487,6 +503,7 @@ fn older_member_list_does_not_outvote_those_that_fit() {
         report_mut(pod).volume = Volume::Data { member, cluster: ClusterId(9), starts: 1 };
         report_mut(pod).waiting = waits(WaitReason::Unhealthy);
     }
+
     let status = settled_status(&mut world);
     assert!(!status.contains("--replicas=2"), "{status}");
 }
@@ -540,6 +557,7 @@ fn scaling_is_named_before_an_agents_advice_to_recover() {
         report_mut(&mut world.pods[at]).waiting.as_mut().unwrap().message =
             "go on without it: etcd-warden recover main -n shop".to_owned();
     }
+
     world.settle();
     world.pass(120);
     let message = world.condition("Stalled").2;
@@ -553,6 +571,7 @@ fn scaling_back_promises_no_data_if_all_volumes_are_empty() {
         stop_etcd(&mut world, at, WaitReason::DataLost);
         report_mut(&mut world.pods[at]).volume = Volume::Empty;
     }
+
     world.etcd.spec.replicas = 1;
     world.settle();
     world.pass(120);

@@ -21,17 +21,21 @@ fn pods_are_replaced_one_at_a_time_and_the_leader_last() {
         let at = world.pods.iter().position(|pod| pod.name == name).unwrap();
         world.pods[at].is_terminating = true;
         assert_eq!(replaced(&mut world), None, "one at a time");
+
         let back = world.pods.remove(at);
         assert_eq!(replaced(&mut world), None, "one at a time");
         assert_eq!(world.condition("AllMembersUpdated").0, "False", "{name} isn't there");
+
         world.pods.insert(
             at,
             Pod { is_terminating: false, is_ready: false, revision: TEMPLATE.to_owned(), ..back },
         );
+
         assert_eq!(replaced(&mut world), None, "only while all are well");
         world.pods[at].is_ready = true;
         order.push(name);
     }
+
     assert_eq!(order, ["main-2", "main-1", "main-0"]);
     assert_eq!(world.condition("AllMembersUpdated").0, "True");
     world.pods.remove(1);
@@ -83,6 +87,7 @@ fn rollout_waits_if_quorum_is_at_risk() {
         world.make();
         world.pods.iter_mut().for_each(|pod| pod.revision = "main-old".to_owned());
         hinder(&mut world);
+
         let decision = world.decide();
         assert_eq!(decision.writes, [], "{expected}");
         let updated = decision.status.condition("AllMembersUpdated").unwrap();
@@ -98,6 +103,7 @@ fn changed_ca_restarts_members_one_by_one() {
     for at in [0, 2] {
         report_mut(&mut world.pods[at]).ca_changed = true;
     }
+
     let steps = world.settle();
     assert!(
         matches!(&steps[..], [Write::ReplacePod { pod, because }] if pod.name == "main-2" && because.contains("authority")),
@@ -111,23 +117,28 @@ fn leader_with_changed_ca_is_restarted_last() {
     world.record("9");
     world.settle();
     report_mut(&mut world.pods[0]).ca_changed = true;
+
     assert_eq!(replaced(&mut world), None);
     let (status, _, message) = world.condition("AllMembersUpdated");
     assert_eq!(status, "False", "{message}");
     assert!(message.contains("main-0 leads"), "{message}");
     assert!(message.contains("after main-1"), "{message}");
+
     // Only this condition stores since when the rollout has been waiting. So it has to stay `False` even while the
     // ConfigMap is missing.
     let config = world.objects.iter().position(|object| object.name == "main-config").unwrap();
     let config = world.objects.remove(config);
+
     assert_eq!(world.condition("AllMembersUpdated").0, "False");
     world.objects.push(config);
+
     // The wait is limited: a member that has started since the Secret changed has no change to report.
     let later = World { now: "2026-11-29T20:13:01Z".parse().unwrap(), ..world.clone() }.decide();
     assert!(
         matches!(&later.writes[..], [Write::ReplacePod { pod, .. }] if pod.name == "main-0"),
         "{later:?}"
     );
+
     for at in [1, 2] {
         report_mut(&mut world.pods[at]).ca_changed = true;
         assert_eq!(replaced(&mut world), Some(format!("main-{at}")));
@@ -143,10 +154,12 @@ fn member_that_reaches_no_other_is_replaced_first() {
     world.record("9");
     world.pods.iter_mut().for_each(|pod| pod.revision = "main-old".to_owned());
     report_mut(&mut world.pods[1]).members[0].unhealthy = true;
+
     assert_eq!(replaced(&mut world), None, "the fault may be that of main-0");
     for member in &mut report_mut(&mut world.pods[1]).members {
         member.unhealthy = member.name != "main-1";
     }
+
     assert_eq!(replaced(&mut world).as_deref(), Some("main-1"));
     report_mut(&mut world.pods[2]).members[0].unhealthy = true;
     assert_eq!(replaced(&mut world), None, "another member confirms it");
@@ -184,10 +197,12 @@ fn broken_member_is_replaced_first() {
         world.make();
         hinder(&mut world);
         world.pods[1].is_ready = false;
+
         // Another member reports it as unhealthy.
         report_mut(&mut world.pods[0]).members[1].unhealthy = true;
         world.pods.iter_mut().for_each(|pod| pod.revision = "main-old".to_owned());
         assert_eq!(replaced(&mut world).as_deref(), Some("main-1"), "{at}");
+
         // If another member isn't ready either, only a pod that runs no etcd can be replaced.
         world.pods[0].is_ready = false;
         assert_eq!(replaced(&mut world).is_some(), at < 2, "{at}");
@@ -251,6 +266,7 @@ fn image_is_kept_until_next_one_can_read_all_logs() {
         world.make();
         assert_eq!(image(&world), "etcd:v3.6.4", "{expected}");
         assert_eq!(world.decide().writes, [], "{expected}");
+
         let (status, _, message) = world.condition("AllMembersUpdated");
         assert_eq!(status, "False", "{expected}: {message}");
         assert!(message.contains(expected), "{expected}: {message}");

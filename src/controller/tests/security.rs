@@ -5,7 +5,7 @@ use rcgen::ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
 use serde_json::{Value, json};
 
 use super::effects::issuers::{secret, signed};
-use super::{Kind, World, Write, list, of};
+use super::{Kind, World, Write, list, report_mut};
 use crate::controller::change::tls::DORMANT;
 use crate::controller::secret::Secret;
 use crate::etcd::OwnedCondition;
@@ -49,8 +49,10 @@ fn idle_etcd_wakes_when_a_renewal_is_due() {
         World { secrets: new.secrets, ..World::running(&json!({"replicas": 3, "security": security})) };
     world.record("9");
     world.make();
+
     let began = world.now;
     let mut renewals = Vec::new();
+
     // Half the life of a certificate, twice, and two thirds of the CA's.
     for _ in 0..30 {
         world.now += world.reconcile_once().again;
@@ -66,6 +68,7 @@ fn a_secret_of_another_owner_is_named_and_never_written() {
     let mut world = secured(&json!({"tls": {}}));
     world.secrets = Some(vec![Secret { name: "main-ca".to_owned(), ..Secret::default() }]);
     assert_eq!(write_secrets(&mut world), ["main-binding"]);
+
     let status = world.decide().status;
     assert!(
         status.condition("TLSReady").unwrap().message.contains("the Secret main-ca exists"),
@@ -79,16 +82,19 @@ fn joining_etcd_waits_for_the_named_ca_and_creates_none() {
     write_secrets(&mut source);
     let mut spec = super::joining();
     spec["security"] = json!({"tls": {"caSecretName": "odl-ca"}});
+
     let mut world = World::new(&spec);
     (world.objects, world.pods) = Default::default();
     world.secrets = Some(source.secrets.into_iter().flatten().filter(|it| it.name == "old-ca").collect());
     assert_eq!(write_secrets(&mut world), ["main-binding"]);
     assert!(!creates_pods(&world));
+
     for kind in ["TLSReady", "Stalled"] {
         let (_, _, message) = world.condition(kind);
         assert!(message.contains("odl-ca doesn't exist"), "{message}");
         assert!(message.contains("caSecretName"), "{message}");
     }
+
     world.etcd.spec.security = serde_json::from_value(json!({"tls": {"caSecretName": "old-ca"}})).unwrap();
     assert_eq!(write_secrets(&mut world), LEAVES);
     assert!(creates_pods(&world));
@@ -103,6 +109,7 @@ fn replaced_secrets_that_members_reject_are_reported_during_a_rollout() {
         World { secrets, ..World::running(&json!({"replicas": 3, "security": world.etcd.spec.security})) };
     world.record("9");
     world.make();
+
     assert_eq!(world.condition("TLSReady").0, "True");
     let mut other = secured(&json!({"tls": {}, "authentication": {}}));
     write_secrets(&mut other);
@@ -126,10 +133,12 @@ fn no_member_restarts_with_secrets_of_a_ca_that_the_others_have_not_read() {
             let cas: Vec<String> = fingerprints(peers.text("ca.crt")).map(|(hash, _)| hash).collect();
             (world.secrets, cas)
         });
+
         let mut world = World::running(&json!({"replicas": replicas, "security": security}));
         world.secrets.clone_from(&own.0);
         world.record("9");
         world.make();
+
         for (at, pod) in world.pods.iter_mut().enumerate() {
             report_mut(pod).members = list(
                 &["main-0", "main-1", "main-2"][..replicas]
@@ -140,12 +149,14 @@ fn no_member_restarts_with_secrets_of_a_ca_that_the_others_have_not_read() {
             );
             pod.security.peer_cas = [&own.1[..], if at < trusting { &other.1 } else { &[] }].concat();
         }
+
         assert_eq!(world.condition("TLSReady").0, "True");
         world.secrets = other.0;
         let (status, _, message) = world.condition("TLSReady");
         assert_eq!(status == "False", is_held, "{replicas} {trusting}: {message}");
         assert_eq!(message.contains("main-peer-tls: put back the former Secrets"), is_held, "{message}");
         assert_eq!(message.contains("kubectl delete pods"), is_held && members == replicas, "{message}");
+
         world.secrets = own.0;
         assert_eq!(world.condition("TLSReady").0, "True");
     }
@@ -173,6 +184,7 @@ fn each_field_changes_the_objects_or_the_secrets() {
         ),
         (json!({"authentication": {}}), json!({"authentication": {"passwordKey": "other"}})),
     ];
+
     for (before, after) in pairs {
         let mut world = secured(&before);
         write_secrets(&mut world);
@@ -184,6 +196,7 @@ fn each_field_changes_the_objects_or_the_secrets() {
             });
             applies.count()
         };
+
         assert_eq!(writes(&world), 0, "{before}");
         world.etcd.spec.security = serde_json::from_value(after.clone()).unwrap();
         assert!(writes(&world) > 0, "{after}");
@@ -197,10 +210,12 @@ fn a_reference_that_was_ignored_enables_nothing_by_an_upgrade() {
     world.etcd.status.conditions =
         vec![OwnedCondition { kind: "Supported".to_owned(), message, ..OwnedCondition::default() }];
     world.secrets = Some(Vec::new());
+
     for _ in 0..2 {
         assert_eq!(write_secrets(&mut world), [""; 0]);
         world.etcd.status = world.decide().status;
     }
+
     world.etcd.spec.security = serde_json::from_value(json!({"authentication": {}})).unwrap();
     assert_eq!(write_secrets(&mut world), ["main-token-key", "main-binding"]);
 }
@@ -212,6 +227,7 @@ fn reserved_user_gets_no_certificate_without_admission() {
     let bindings: Vec<_> =
         write_secrets(&mut world).into_iter().filter(|name| name.contains("binding")).collect();
     assert_eq!(bindings, ["main-binding", "main-binding-b"]);
+
     let status = world.decide().status;
     assert!(status.condition("AuthenticationReady").unwrap().message.contains("are reserved"), "{status:?}");
 }
@@ -222,9 +238,11 @@ fn shared_cluster_says_that_authentication_is_off() {
     world.record("9");
     world.secrets = Some(Vec::new());
     write_secrets(&mut world);
+
     for pod in &mut world.pods {
         pod.security.authentication = Some(Authentication::Disabled);
     }
+
     let (status, reason, message) = world.condition("AuthenticationReady");
     assert_eq!((status.as_str(), reason.as_str()), ("False", "SharedCluster"));
     assert!(message.starts_with("authentication is off"), "{message}");
@@ -238,10 +256,12 @@ fn only_an_etcd_with_members_keeps_authentication_off() {
         world.record("9");
         world.secrets = Some(Vec::new());
         write_secrets(&mut world);
+
         for pod in &mut world.pods {
             pod.security.authentication = Some(Authentication::Disabled);
             report_mut(pod).members = list(&["main-0", "main-1", "main-2"]);
         }
+
         world.related_etcds = vec![super::RelatedEtcd { members, ..Default::default() }];
         let status = world.decide().status;
         assert_eq!(status.operations.iter().any(|it| it.kind == "syncAuthentication"), is_enabled);
@@ -258,6 +278,7 @@ fn only_new_clusters_get_the_default_spread() {
     let mut world = World::new(&json!({"replicas": 3}));
     world.objects.clear();
     world.make();
+
     assert!(affinity(&world).contains("topology.kubernetes.io/zone"));
     let set = world.objects.iter_mut().find(|object| object.kind == Kind::StatefulSet).unwrap();
     set.object["spec"]["template"]["spec"]["affinity"].take();
@@ -280,6 +301,7 @@ fn peers_get_no_certificate_that_etcd_would_reject() {
         world.secrets = Some(vec![secret]);
         let tls = json!({"tlsCASecretRef": {"name": "peer"}, "serverTLSSecretRef": {"name": "peer"}, "skipClientSANVerification": skips_names});
         world.etcd.spec.etcd.peer_url_tls = serde_json::from_value(tls).unwrap();
+
         assert_eq!(!world.decide().writes.is_empty(), is_used, "{other_name}");
         assert_eq!(
             world.condition("TLSReady").2.contains("add the name of each pod"),
@@ -295,6 +317,7 @@ fn gateway_needs_a_server_certificate_for_clients_too() {
     let mut ca = rcgen::CertificateParams::default();
     ca.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
     ca.distinguished_name.push(rcgen::DnType::CommonName, "ca");
+
     let issue = |name, usage| {
         let mut leaf = rcgen::CertificateParams::new(["*.main-peer.shop.svc".to_owned()]).unwrap();
         leaf.extended_key_usages = vec![usage];
@@ -302,6 +325,7 @@ fn gateway_needs_a_server_certificate_for_clients_too() {
         let ca = ca.self_signed(&key).unwrap().pem();
         secret(name, &[("ca.crt", &ca), ("tls.crt", &leaf), ("tls.key", &key.serialize_pem())])
     };
+
     let tls = json!({"tlsCASecretRef": {"name": "server"}, "serverTLSSecretRef": {"name": "server"}, "clientTLSSecretRef": {"name": "client"}});
     for (has_gateway, expected) in [(false, "clients use TLS"), (true, "the JSON gateway fails")] {
         let mut world = World::running(

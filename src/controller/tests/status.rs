@@ -10,11 +10,13 @@ fn a_cluster_is_recorded_once_it_has_quorum() {
     assert!(world.settle().contains(&Write::RecordCluster(ClusterId(9))));
     let status = &world.etcd.status;
     assert_eq!((status.ready, status.phase.as_deref()), (Some(false), Some("Bootstrapping")));
+
     world.record("9");
     assert_eq!(world.settle(), []);
     for kind in ["Ready", "AllMembersReady", "AllMembersUpdated", "DataVolumesReady", "Supported"] {
         assert_eq!(world.condition(kind).0, "True", "{kind}");
     }
+
     assert_eq!(world.condition("ClusterIDMismatch").0, "False");
     assert_eq!((world.etcd.status.ready, world.etcd.status.observed_generation), (Some(true), Some(2)));
     assert_eq!(world.etcd.status.members.len(), 3);
@@ -22,6 +24,7 @@ fn a_cluster_is_recorded_once_it_has_quorum() {
         (world.etcd.status.phase.as_deref(), world.etcd.status.join.as_deref()),
         (Some("Running"), None)
     );
+
     // The controller writes nothing while nothing changes.
     let later = decide(World { now: "2027-01-01T00:00:00Z".parse().unwrap(), ..world.clone() });
     assert_eq!(
@@ -35,6 +38,7 @@ fn clusters_that_differ_are_never_recorded() {
     let mut world = World::running(&three());
     report_mut(&mut world.pods[1]).cluster = Some(ClusterId(8));
     assert_eq!(world.settle(), []);
+
     let (status, _, message) = world.condition("ClusterIDMismatch");
     assert_eq!(status, "True");
     assert!(message.contains('8'), "{message}");
@@ -66,27 +70,33 @@ fn join_completes_only_with_proof() {
                 .for_each(|pod| report_mut(pod).members = list(&["main-0", "main-1", "src-0"]));
         }),
     ];
+
     for (expected, hinder) in breaks {
         let mut world = World::running(&joining());
         hinder(&mut world);
         assert_eq!(world.settle(), [], "{expected}");
+
         let (status, reason, message) = world.condition(crate::etcd::BOOTSTRAPPED);
         assert_eq!((status.as_str(), reason.as_str()), ("False", "BootstrapInProgress"));
         assert!(message.contains(expected), "{expected}: {message}");
+
         let join = world.etcd.status.join.as_deref();
         assert!(join.is_some_and(|join| message.starts_with(join)), "{expected}: {join:?}, {message}");
         assert_eq!(world.etcd.status.phase.as_deref(), Some("Joining"));
         assert_eq!(world.etcd.status.bootstrap_with_existing_cluster, None);
     }
+
     let mut world = World::running(&joining());
     assert_eq!(world.settle(), [Write::RecordCluster(ClusterId(9))]);
     assert_eq!(world.condition(crate::etcd::BOOTSTRAPPED).0, "False");
+
     world.record("9");
     let decision = world.decide();
     assert!(decision.status.is_true(crate::etcd::BOOTSTRAPPED));
     assert_eq!(decision.status.bootstrap_with_existing_cluster.as_ref().unwrap().members[0].name, "src-0");
     assert_eq!(decision.status.join.as_deref(), Some("joined"));
     assert!(decision.events.iter().any(|event| event.reason == "BootstrapSucceeded" && !event.is_warning));
+
     // The condition stays `True`, even if members are lost or the spec changes.
     world.etcd.status = decision.status;
     world.etcd.spec.etcd.bootstrap_with_existing_cluster = None;
@@ -99,9 +109,11 @@ fn quorum_is_lost_only_after_it_was_reached() {
     let mut world = World::running(&three());
     world.pods.iter_mut().for_each(|pod| pod.is_ready = false);
     assert_eq!(world.condition("Ready").1, "NotQuorateYet");
+
     world.record("9");
     let (status, reason, _) = world.condition("Ready");
     assert_eq!((status.as_str(), reason.as_str()), ("False", "QuorumLost"));
+
     world.etcd.is_terminating = true;
     assert_eq!(world.condition("Ready").1, "Terminating");
 }
@@ -113,6 +125,7 @@ fn quorum_is_lost_if_too_few_voters_are_available() {
     world.record("9");
     world.pods.remove(1);
     assert_eq!(world.condition("Ready").0, "True", "3 of 4 voters, one of them another's");
+
     world.pods[1].is_running = false;
     let (status, reason, message) = world.condition("Ready");
     assert_eq!((status.as_str(), reason.as_str()), ("False", "QuorumLost"));
@@ -131,6 +144,7 @@ fn expired_reports_prove_no_loss_of_quorum() {
             for ordinal in expired {
                 world.pods[*ordinal].stamp.written = Some(world.now.to_string());
             }
+
             world.pass(400);
             assert_ne!(world.condition("Ready").0, "False", "{expired:?} {is_first_ready}");
             assert_eq!(world.condition("AllMembersReady").0, "False");
@@ -143,14 +157,17 @@ fn other_voters_are_kept_until_member_list_changes() {
     let mut world = World::running(&three());
     let others = |world: &World| world.decide().status.other_voters;
     assert_eq!(others(&world), ["src-0"]);
+
     world.settle();
     world.pods.clear();
     assert_eq!(others(&world), ["src-0"], "nobody says otherwise");
+
     let mut world = World::running(&three());
     world.settle();
     for pod in &mut world.pods {
         report_mut(pod).members[3].learner = true;
     }
+
     assert_eq!(others(&world), [""; 0], "a learner has no vote");
     let mut world = World::running(&three());
     world.settle();
@@ -167,6 +184,7 @@ fn etcd_is_hibernated_once_all_pods_are_gone() {
     world.etcd.spec.replicas = 0;
     let phase = |world: &World| world.decide().status.phase.unwrap();
     assert_eq!(phase(&world), "Hibernating");
+
     world.hibernate();
     assert!(world.condition("AllMembersUpdated").2.contains("there are 3 pods, of which 0 stay"));
     world.pods.clear();
@@ -180,6 +198,7 @@ fn alarm_has_its_own_condition() {
     world.record("9");
     world.settle();
     assert_eq!(world.condition("Writable").0, "True");
+
     let alarm = |kind: &str| Alarm { kind: kind.to_owned(), member: MemberId(1) };
     for (kind, reason, words) in [
         ("NOSPACE", "NoSpace", "defragment their databases"),
@@ -188,6 +207,7 @@ fn alarm_has_its_own_condition() {
         report_mut(&mut world.pods[2]).alarms = vec![alarm(kind)];
         let decision = world.decide();
         assert_eq!(decision.status.ready, Some(false));
+
         let found = decision.status.condition("Writable").unwrap();
         assert_eq!((found.status.as_str(), found.reason.as_str()), ("False", reason));
         assert!(found.message.contains(words), "{}", found.message);
@@ -203,6 +223,7 @@ fn ready_pods_without_quorum_prove_no_quorum() {
     for pod in &mut world.pods {
         report_mut(pod).waiting = waits(WaitReason::Unhealthy);
     }
+
     let (status, reason, _) = world.condition("Ready");
     assert_eq!((status.as_str(), reason.as_str()), ("False", "QuorumLost"));
 }
@@ -216,10 +237,12 @@ fn dead_other_voters_are_named_and_count_as_lost() {
         let budget = world.objects.iter().find(|object| object.kind == Kind::PodDisruptionBudget).unwrap();
         budget.object["spec"]["minAvailable"].clone()
     };
+
     assert_eq!(least(&world), 2);
     report_mut(&mut world.pods[1]).members[3].unhealthy = true;
     world.settle();
     assert_eq!(least(&world), 3, "3 of 4 voters are a quorum");
+
     let (status, _, message) = world.condition("Ready");
     assert_eq!(status, "True", "{message}");
     assert!(message.contains("src-0 (3). Each counts against the quorum"), "{message}");
@@ -231,13 +254,16 @@ fn a_pod_that_starts_is_not_updated_yet() {
     world.record("9");
     world.settle();
     assert_eq!(world.condition("AllMembersUpdated").0, "True");
+
     world.pods[2] = Pod { is_running: false, is_ready: false, report_state: ReportState::Stale, ..voter(2) };
     let (status, _, message) = world.condition("AllMembersUpdated");
     assert_eq!((status.as_str(), message.as_str()), ("False", "main-2 is starting"));
+
     // Right after the spec has changed, the change isn't applied yet.
     world.pods[2] = voter(2);
     world.settle();
     assert_eq!(world.decide().status.ready, Some(true));
+
     world.etcd.generation += 1;
     world.failures.push(Problem::new(ProblemCode::Render, "x"));
     assert_eq!(world.decide().status.ready, Some(false));
@@ -251,9 +277,11 @@ fn nothing_is_applied_over_a_configuration_of_a_later_release() {
     world.settle();
     let config = world.objects.iter_mut().find(|object| object.name == "main-config").unwrap();
     config.object["data"]["member.json"] = r#"{"format":2}"#.into();
+
     let decision = world.decide();
     assert_eq!(decision.writes, []);
     let [error] = &decision.status.last_errors[..] else { panic!("{:?}", decision.status.last_errors) };
+
     assert_eq!(error.code, "ERR_CONFIG_MAP", "{error:?}");
     assert!(error.description.contains("format 2"), "{error:?}");
 }
@@ -265,9 +293,11 @@ fn configuration_of_a_later_release_is_kept_on_deletion() {
     world.record("9");
     world.settle();
     world.etcd.is_terminating = true;
+
     let config = world.objects.iter_mut().find(|object| object.name == "main-config").unwrap();
     config.object["data"]["member.json"] = r#"{"format":2}"#.into();
     assert_eq!(world.decide().writes, []);
+
     let (status, _, message) = world.condition("Left");
     assert_eq!(status, "False", "{message}");
     assert!(message.contains("format 2"), "{message}");
@@ -303,29 +333,35 @@ fn newest_recoverable_moment_decides_whether_backups_are_ready() {
     let store =
         |provider: &str| Some(OwnedStore { provider: Some(provider.to_owned()), ..OwnedStore::default() });
     world.etcd.spec.backup.store = store("openstack");
+
     let (status, reason, message) = world.condition("BackupReady");
     assert_eq!(status, "False", "{message}");
     assert_eq!(reason, "NotSupported", "{message}");
     assert!(message.contains("openstack"), "{message}");
+
     world.etcd.spec.backup.store = store("aws");
     assert_eq!(world.condition("BackupReady").1, "NotReported");
     let text = |text: &str| Some(text.to_owned());
     let fault = text("the store doesn't answer");
     world.pods[0].backup = Some(BackupReport { fault, ..BackupReport::default() });
+
     let (status, _, message) = world.condition("BackupReady");
     assert_eq!(status, "False", "{message}");
     assert!(message.ends_with("no member is backed up: the store doesn't answer"), "{message}");
+
     // Another member has taken its place.
     let (from, until) = (text("2026-11-29T18:00:00Z"), text("2026-11-29T20:00:00Z"));
     world.pods[1].backup = Some(BackupReport { from: from.clone(), until, ..BackupReport::default() });
     let (status, _, message) = world.condition("BackupReady");
     assert_eq!(status, "True", "{message}");
     assert!(message.contains("from 2026-11-29T18:00:00Z to 2026-11-29T20:00:00Z"), "{message}");
+
     // It fails, too, right after an upload.
     world.pods[1].backup.as_mut().unwrap().fault = text("the store's endpoint is invalid");
     let (status, _, message) = world.condition("BackupReady");
     assert_eq!(status, "False", "{message}");
     assert!(message.starts_with("no member is backed up"), "{message}");
+
     world.pods[1].backup =
         Some(BackupReport { from, until: text("2026-11-29T19:50:00Z"), ..BackupReport::default() });
     let (status, reason, message) = world.condition("BackupReady");
@@ -334,12 +370,14 @@ fn newest_recoverable_moment_decides_whether_backups_are_ready() {
     assert!(message.starts_with("nothing after 2026-11-29T19:50:00Z"), "{message}");
     assert!(message.contains("answer"), "{message}");
     assert!(world.decide().status.condition("BackupVerified").is_none());
+
     for (verified, expected) in [("2026-11-22T21:00:00Z", "True"), ("2026-11-21T20:00:00Z", "False")] {
         world.pods[0].backup = Some(BackupReport { verified: text(verified), ..BackupReport::default() });
         let (status, _, message) = world.condition("BackupVerified");
         assert_eq!(status, expected, "{message}");
         assert!(message.contains(verified), "{message}");
     }
+
     // It is uploaded so seldom, or only once a day.
     for period in ["1h", "0s"] {
         world.etcd.spec.backup.delta_snapshot_period = text(period);
@@ -353,6 +391,7 @@ fn volumes_have_a_condition() {
     report_mut(&mut world.pods[1]).volume = Volume::Unreadable("half a log".to_owned());
     let (status, _, message) = world.condition("DataVolumesReady");
     assert_eq!((status.as_str(), message.as_str()), ("False", "the volume of main-1: half a log"));
+
     world.pods[1].report_state = ReportState::Missing;
     let (status, _, message) = world.condition("DataVolumesReady");
     assert_eq!(status, "Unknown", "{status}: {message}");
@@ -370,6 +409,7 @@ fn last_operation_shows_what_the_controller_does() {
         (&*reconciling.kind, &*reconciling.state, &*reconciling.run_id),
         ("Reconcile", "Succeeded", "generation-2")
     );
+
     world.failures.push(Problem::new(ProblemCode::Render, "x"));
     assert_eq!(state(&world).state, "Error");
     world.failures.clear();
@@ -393,6 +433,7 @@ fn the_highest_number_of_starts_is_kept() {
         assert_eq!(world.decide().status.phase.as_deref(), Some("Running"));
         world.settle();
     };
+
     world.record("9");
     world.settle();
     let before = world.objects.iter().find(|object| object.kind == Kind::StatefulSet).cloned();
@@ -400,10 +441,12 @@ fn the_highest_number_of_starts_is_kept() {
         set(&mut world, reported);
         assert_eq!(starts(&world).of("main-1").unwrap().starts, retained_image);
     }
+
     // The last report of a pod that was gone before the controller reconciled its Etcd.
     let last = SeenStarts { member: MemberId(1), starts: 5, committed: 812 };
     world.last_reports.push(("main-1".to_owned(), last));
     world.settle();
+
     assert_eq!(starts(&world).of("main-1"), Some(last));
     let after = world.objects.iter().find(|object| object.kind == Kind::StatefulSet).cloned();
     assert_eq!(before, after);
@@ -420,6 +463,7 @@ fn members_of_other_joining_etcds_are_listed() {
         ..RelatedEtcd::default()
     });
     world.make();
+
     let config = world.objects.iter().find(|object| object.name == "main-config").unwrap();
     let config: Config = serde_json::from_str(config.object["data"][Config::KEY].as_str().unwrap()).unwrap();
     let listed = config.source.unwrap().members;
@@ -435,10 +479,12 @@ fn object_of_another_owner_is_kept_and_reported() {
             object.object = json!({"metadata": {"labels": {"theirs": "yes"}}});
         }
     }
+
     // The controller doesn't create pods that would depend on an object of another owner.
     world.objects.retain(|object| object.kind != Kind::StatefulSet);
     let decision = world.decide();
     assert_eq!(decision.writes, []);
+
     let [error] = &decision.status.last_errors[..] else { panic!("{:?}", decision.status.last_errors) };
     assert_eq!(error.code, "ERR_FOREIGN_OBJECT");
     assert!(error.description.contains("kubectl delete service main-peer -n shop"), "{}", error.description);
@@ -452,6 +498,7 @@ fn a_foreign_change_is_fixed_by_uid() {
     world.record("9");
     let at = world.objects.iter().position(|object| object.name == "main-client").unwrap();
     world.objects[at].object["spec"]["ports"][0]["port"] = 1.into();
+
     let steps = world.decide().writes;
     assert!(
         matches!(&steps[..], [Write::Apply { kind: Kind::Service, uid: Some(uid), .. }] if uid == "uid-main-client")

@@ -17,9 +17,11 @@ fn without_status() -> World {
     world.record("9");
     world.settle();
     world.request("later", &json!({"restart": {}}));
+
     let Some(Write::RecordStatus { text, .. }) = world.decide().record else { panic!("nothing is recorded") };
     world.put_status_record(&text);
     assert_eq!(world.decide().record, None);
+
     world.etcd.status = OwnedStatus::default();
     world
 }

@@ -14,6 +14,7 @@ fn inspect(world: &mut World, logs: [Option<(u64, u64)>; 3]) -> Option<String> {
             let Write::RevokeRequests(done) = step else { continue };
             world.pods.iter_mut().find(|pod| pod.name == done.name).unwrap().task_requested = None;
         }
+
         for write in decided.writes {
             let Write::RequestTask(seen, ActionRequest { occasion, task }) = write else { continue };
             let pod = world.pods.iter_mut().find(|pod| pod.name == seen.name).unwrap();
@@ -21,6 +22,7 @@ fn inspect(world: &mut World, logs: [Option<(u64, u64)>; 3]) -> Option<String> {
             if matches!(task, Action::Prepare(_)) {
                 return Some(pod.name.clone());
             }
+
             let last = logs[pod.ordinal as usize].map(|(term, index)| LastEntry { term, index }.to_string());
             let (kind, failed) = (task.kind().to_owned(), last.is_none());
             report_mut(pod).tasks =
@@ -53,10 +55,12 @@ fn recovery_ends_if_the_quorum_or_more_data_returns() {
         let occasion = world.pods[0].task_requested.clone().unwrap();
         report_mut(&mut world.pods[0]).tasks =
             vec![TaskResult { kind: "prepare".to_owned(), occasion, message: String::new(), failed: false }];
+
         assert!(
             matches!(&world.settle()[..], [Write::RevokeRequests(pod)] if pod.name == "main-0"),
             "its etcd runs again"
         );
+
         let (state, message) = world.operation("it");
         assert_eq!(state, "Failed", "{message}");
         assert!(message.contains(words), "{message}");

@@ -33,11 +33,13 @@ fn upgrade_waits_for_its_turn_and_the_window_only() {
             "is closed",
         ),
     ];
+
     let ends: [Change; 3] = [
         |world| (world.upgrade_waits, world.etcd.spec.maintenance_window) = (None, None),
         |world| world.etcd.generation += 1,
         |world| report_mut(&mut world.pods[1]).ca_changed = true,
     ];
+
     for ((wait, why), end) in waits.into_iter().flat_map(|wait| ends.map(|end| (wait, end))) {
         let mut world = upgraded(wait);
         assert!(!restarts(&mut world));
@@ -45,6 +47,7 @@ fn upgrade_waits_for_its_turn_and_the_window_only() {
         assert_eq!(reason, "UpgradePending", "{message}");
         assert!(message.contains(why), "{message}");
         assert_eq!((status.ready, status.phase.as_deref()), (Some(true), Some("Running")));
+
         end(&mut world);
         assert!(restarts(&mut world), "{:?}", world.etcd.status);
     }
@@ -60,6 +63,7 @@ fn member_that_does_not_return_stalls_the_upgrade() {
         assert!(!restarts(&mut world));
         assert_eq!(world.etcd.status.upgrade.as_ref().unwrap().state, state);
     }
+
     world.pods.iter_mut().for_each(|pod| (pod.revision, pod.is_ready) = (TEMPLATE.to_owned(), true));
     world.settle();
     assert_eq!(world.etcd.status.upgrade, None);

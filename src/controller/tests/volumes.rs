@@ -35,6 +35,7 @@ fn volumes_grow_one_at_a_time_and_the_leaders_last() {
         assert_eq!(grown(&world), Some((name.clone(), "32Gi".to_owned())));
         claim_of(&mut world, ordinal).requested = "32Gi".to_owned();
         assert_eq!(grown(&world), None, "one at a time");
+
         let (status, _, message) = world.condition("AllMembersUpdated");
         assert_eq!(
             (status.as_str(), message),
@@ -42,6 +43,7 @@ fn volumes_grow_one_at_a_time_and_the_leaders_last() {
         );
         claim_of(&mut world, ordinal).capacity = Some("32Gi".to_owned());
     }
+
     assert_eq!(grown(&world), None);
     assert_eq!(world.condition("AllMembersUpdated").0, "True");
 }
@@ -60,6 +62,7 @@ fn volume_on_a_lost_node_holds_the_others_up_for_a_while_only() {
     let pending = claim_of(&mut world, 1);
     (pending.requested, pending.awaits_node) =
         ("32Gi".to_owned(), Some("2026-11-29T20:01:00Z".parse().unwrap()));
+
     assert_eq!(grown(&world), None);
     claim_of(&mut world, 1).awaits_node = Some("2026-11-29T19:59:00Z".parse().unwrap());
     assert_eq!(grown(&world).unwrap().0, "main-claim-2");
@@ -78,6 +81,7 @@ fn rejected_growth_is_told_and_hinders_nothing_else() {
         };
         steps.iter().filter_map(ordinal).collect()
     };
+
     assert_eq!(ordinals(&world.decide().writes), [2, 1], "the next, and the rejected one again");
     world.failures = (0..3).map(|ordinal| Problem::new(ProblemCode::GrowVolume(ordinal), why)).collect();
     let (status, _, message) = world.condition("Supported");
@@ -85,6 +89,7 @@ fn rejected_growth_is_told_and_hinders_nothing_else() {
     assert!(message.contains("main-1 stays 16Gi: only dynamically"), "{message}");
     assert_eq!(world.condition("AllMembersUpdated").0, "True");
     assert_eq!(world.decide().status.last_errors, []);
+
     world.pods.iter_mut().for_each(|pod| pod.revision = "main-old".to_owned());
     let steps = world.decide().writes;
     assert!(matches!(steps[0], Write::ReplacePod { .. }), "{steps:?}");
@@ -99,6 +104,7 @@ fn driver_that_fails_harms_one_member() {
     failing.requested = "32Gi".to_owned();
     failing.awaits_node = Some("2026-11-29T19:30:00Z".parse().unwrap());
     failing.fault = Some("resize2fs has failed".to_owned());
+
     assert_eq!(world.decide().writes, [], "neither another volume nor another pod");
     assert!(world.condition("AllMembersUpdated").2.ends_with("grows to 32Gi: resize2fs has failed"));
 }
@@ -132,6 +138,7 @@ fn driver_that_grows_only_unmounted_volumes_gets_another_pod() {
         pending.awaits_node = Some("2026-11-29T20:04:00Z".parse().unwrap());
         world.pods[ordinal].created = Some("2026-11-29T20:00:00Z".parse().unwrap());
     }
+
     let steps = world.decide().writes;
     assert!(
         matches!(&steps[..], [Write::ReplacePod { pod, because }] if pod.name == "main-2" && because.contains("mounted again")),
@@ -143,10 +150,12 @@ fn driver_that_grows_only_unmounted_volumes_gets_another_pod() {
 fn resized(resources: &Value, change: Edit) -> World {
     let spec = |resources: &Value| json!({"replicas": 3, "etcd": {"resources": resources}});
     let mut before = json!({"requests": {"cpu": "1", "memory": "1Gi"}});
+
     // A first limit would also change the init container.
     if resources["limits"].is_object() {
         before["limits"] = json!({"memory": "1Gi"});
     }
+
     let mut world = World::running(&spec(&before));
     world.record("9");
     world.etcd.status = world.decide().status;
@@ -154,9 +163,11 @@ fn resized(resources: &Value, change: Edit) -> World {
     let mut pod = set.object["spec"]["template"].clone();
     pod["status"] = json!({"observedGeneration": 1});
     change(&mut pod);
+
     for member in &mut world.pods {
         (member.revision, member.outdated) = ("main-old".to_owned(), Some(pod.clone()));
     }
+
     world.etcd.spec.etcd.resources = serde_json::from_value(resources.clone()).unwrap();
     world.make();
     world
@@ -177,18 +188,22 @@ fn cpu_and_memory_change_without_a_restart_one_pod_at_a_time() {
             matches!(&steps[..], [Write::MarkRevision(_, revision)] if revision == "resizing"),
             "{steps:?}"
         );
+
         world.pods[ordinal].revision = "resizing".to_owned();
         let steps = world.decide().writes;
         let [Write::ResizePod { pod, containers }] = &steps[..] else { panic!("{steps:?}") };
+
         assert_eq!(pod.name, format!("main-{ordinal}"));
         assert_eq!(
             (&containers[0]["name"], &containers[0]["resources"]["requests"]),
             (&json!("etcd"), &wanted["requests"])
         );
+
         edit(&mut world, ordinal, |pod| {
             pod["spec"]["containers"][0]["resources"] = wanted.clone();
             pod["status"]["conditions"] = json!([{"type": "PodResizeInProgress", "status": "True"}]);
         });
+
         assert_eq!(world.decide().writes, [], "one at a time");
         assert_eq!(world.condition("AllMembersUpdated").0, "False");
         edit(&mut world, ordinal, |pod| pod["status"]["conditions"] = Value::Null);
@@ -197,8 +212,10 @@ fn cpu_and_memory_change_without_a_restart_one_pod_at_a_time() {
             matches!(&steps[..], [Write::MarkRevision(_, revision)] if revision == TEMPLATE),
             "{steps:?}"
         );
+
         world.pods[ordinal].revision = TEMPLATE.to_owned();
     }
+
     assert_eq!(world.condition("AllMembersUpdated").0, "True");
 }
 
@@ -226,6 +243,7 @@ fn pod_that_can_not_be_resized_is_replaced() {
         ("a kubelet that can't be followed", |pod| pod["status"] = json!({})),
         ("an annotation of kubectl rollout restart", |_| {}),
     ];
+
     for (at, (why, change)) in cases.into_iter().enumerate() {
         let mut world = resized(&more, change);
         if at == 6 {
@@ -233,6 +251,7 @@ fn pod_that_can_not_be_resized_is_replaced() {
             set.object["spec"]["template"]["metadata"]["annotations"]["kubectl.kubernetes.io/restartedAt"] =
                 "now".into();
         }
+
         let steps = world.decide().writes;
         assert!(
             matches!(&steps[..], [Write::ReplacePod { pod, .. }] if pod.name == "main-2"),
@@ -249,6 +268,7 @@ fn pod_is_replaced_only_if_the_api_server_never_resizes_it() {
     let decision = world.decide();
     assert!(matches!(&decision.writes[..], [Write::ResizePod { .. }]), "{:?}", decision.writes);
     assert_eq!(decision.status.last_errors[0].description, "exceeded quota");
+
     world.failures = vec![Problem::new(ProblemCode::ResizeUnsupported, "pods/resize isn't found")];
     let decision = world.decide();
     assert!(matches!(&decision.writes[..], [Write::ReplacePod { .. }]), "{:?}", decision.writes);
@@ -263,6 +283,7 @@ fn raised_limit_raises_the_request_that_it_implies() {
         pod["spec"]["containers"][0]["resources"] = implied;
     });
     world.pods.iter_mut().for_each(|pod| pod.revision = "resizing".to_owned());
+
     let steps = world.decide().writes;
     let [Write::ResizePod { containers, .. }] = &steps[..] else { panic!("{steps:?}") };
     let resized = json!({"requests": {"cpu": "1", "memory": "2Gi"}, "limits": {"memory": "2Gi"}});
@@ -275,6 +296,7 @@ fn foreign_service_that_members_do_not_need_hinders_no_update() {
     let service = world.objects.iter_mut().find(|object| object.name == "main-members").unwrap();
     service.object["metadata"]["annotations"] = json!({});
     world.pods.iter_mut().for_each(|pod| pod.revision = "main-old".to_owned());
+
     let decision = world.decide();
     assert!(matches!(&decision.writes[..], [Write::ReplacePod { .. }]), "{:?}", decision.writes);
     assert_eq!(decision.status.last_errors[0].code, "ERR_FOREIGN_OBJECT");

@@ -60,6 +60,7 @@ pub(super) fn search(pages: &Pages, survey: &Survey) -> Detached {
         last_children: HashMap::new(),
         vacated: BTreeSet::new(),
     };
+
     let mut newest: Option<Buckets> = None;
     for (position, _) in (0..).zip(&survey.reached).filter(|(_, is_reached)| !**is_reached) {
         let Some((extent, page)) = pages.read(position) else { continue };
@@ -72,6 +73,7 @@ pub(super) fn search(pages: &Pages, survey: &Survey) -> Detached {
                 if let Some((Tree::Inline(page), extent)) = keys {
                     search.add_leaf(extent, &page, None);
                 }
+
                 let index = |buckets: &Buckets| buckets.number("consistent_index");
                 if index(&buckets) > newest.as_ref().and_then(index) {
                     newest = Some(buckets);
@@ -81,6 +83,7 @@ pub(super) fn search(pages: &Pages, survey: &Survey) -> Detached {
             _ => {}
         }
     }
+
     Detached { buckets: newest, ..search.choose() }
 }
 
@@ -121,6 +124,7 @@ impl Search<'_> {
                 self.ends.entry(child).and_modify(|known| *known = end.min(*known)).or_insert(end);
             }
         }
+
         if let Some(((_, first), last)) = children.first().zip(children.last()) {
             self.last_children.insert((number, *first), *last);
         }
@@ -148,9 +152,11 @@ impl Search<'_> {
             let below = std::iter::successors(self.last_children.get(page), |it| self.last_children.get(it));
             Some((*below.take(DEPTH).last()?, *end))
         });
+
         for (leaf, end) in inherited.collect::<Vec<_>>() {
             self.ends.entry(leaf).and_modify(|known| *known = end.min(*known)).or_insert(end);
         }
+
         let spans = std::mem::take(&mut self.spans).into_iter().map(|(span, number)| {
             let by_branch = number.and_then(|number| self.ends.get(&(number, span.start)));
             (span.start, by_branch.map_or(span.end, |end| span.end.max(*end)))
@@ -169,6 +175,7 @@ impl Search<'_> {
         let is_in_place = |Extent { at, length }| {
             self.vacated.range(at + 1..).next().is_none_or(|place| *place >= at + length as u64)
         };
+
         let mut changes = self.candidates.chunk_by(|one, other| one.revision == other.revision).peekable();
         for gap in self.gaps {
             // Intact leaves lie between two gaps, so no run goes on in the next one.
@@ -183,9 +190,11 @@ impl Search<'_> {
                     && copies.iter().any(|copy| is_in_place(copy.leaf));
                 if is_trusted { add(&mut runs, copies) } else { found.holes.push(*revision..due) }
             }
+
             found.holes.extend(coverage.hole(due, gap.end));
             found.runs.append(&mut runs);
         }
+
         found
     }
 }

@@ -62,6 +62,7 @@ impl Salvage {
                 found.push(Self::complete(pages, survey)?);
             }
         }
+
         Ok(found)
     }
 
@@ -73,14 +74,17 @@ impl Salvage {
             keeps_suspects: pages.suspects == Suspects::Kept,
             ..Loss::default()
         };
+
         if !survey.gaps.is_empty() {
             let found = detached::search(&pages, &survey);
             loss.found = found.runs.iter().map(|run| run.entries.len()).sum();
             survey.runs.extend(found.runs);
             survey.runs.sort_by_key(|run| run.first);
+
             if let Some(copy) = found.buckets.filter(|_| loss.buckets.len() == BUCKETS.len()) {
                 survey.buckets = copy;
             }
+
             // Only after the last compaction do revisions without a hole show that nothing is missing, and nothing is left over. If
             // the end is lost, each key is in doubt anyway.
             let lacks_end = survey.gaps.last().is_some_and(|gap| gap.end == Revision::MAX);
@@ -91,6 +95,7 @@ impl Salvage {
                 survey.gaps.extend(found.holes);
             }
         }
+
         let Survey { runs, gaps, buckets, mut lost, .. } = survey;
         let compacted = buckets.compacted().unwrap_or_default();
         let revisions = Revisions { compacted, last: compacted.max(1) };
@@ -103,6 +108,7 @@ impl Salvage {
         lost.sort_unstable();
         lost.dedup();
         salvage.revisions.last = last;
+
         let loss = Loss { pages: lost, gaps: join(gaps), scheduled: compacted, last, ..loss };
         salvage.loss = Arc::new(Loss { suspects: salvage.find_suspects(&loss)?, ..loss });
         Ok(salvage)
@@ -118,6 +124,7 @@ impl Salvage {
             }
             io::Result::Ok(())
         };
+
         if loss.keeps_suspects {
             let mut page = Buffer::default();
             for run in &self.runs {
@@ -126,6 +133,7 @@ impl Salvage {
             }
             return Ok(found);
         }
+
         for (_, page) in loss.pages.iter().filter_map(|number| self.pages.read(*number)) {
             for (number, revision) in leaf::check(&page, |_| false).into_iter().enumerate() {
                 if revision.is_some_and(|it| loss.touches(it.main..=it.main)) {
@@ -164,12 +172,14 @@ impl Salvage {
                 if revision <= after {
                     return Ok(());
                 }
+
                 if !entry.value.is_empty() {
                     let is_deletion = leaf::is_deletion(&entry);
                     visit(Change { revision, is_deletion, pair: entry.value, place: None })?;
                 }
             }
         }
+
         Ok(())
     }
 
@@ -187,6 +197,7 @@ impl Salvage {
                 visit(&entry, revision)?;
             }
         }
+
         Ok(())
     }
 }
@@ -229,10 +240,12 @@ fn survey(pages: &Pages, roots: &[Root], is_behind_older_root: bool) -> Survey {
         earlier.lost.append(&mut survey.lost);
         (survey, is_newest) = (earlier, false);
     }
+
     if !is_newest && survey.gaps.last().is_none_or(|gap| gap.end != Revision::MAX) {
         let last = survey.last.max(survey.buckets.compacted().unwrap_or_default()).max(1);
         survey.gaps.push(Revision::begin(last + 1)..Revision::MAX);
     }
+
     if roots.len() < 2 {
         let is_intact =
             |number: &u64| pages.read(*number).is_some_and(|(_, page)| Root::decode(&page).is_some());
@@ -252,5 +265,6 @@ fn join(mut gaps: Vec<Range<Revision>>) -> Vec<RangeInclusive<i64>> {
             _ => joined.push(start.main..=last),
         }
     }
+
     joined
 }

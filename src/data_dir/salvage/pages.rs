@@ -55,6 +55,7 @@ impl Pages {
         let mut page = Buffer::default();
         page.resize(self.size.min(left));
         self.file.read_exact_at(&mut page, at).ok().filter(|()| page::is_start(&page))?;
+
         // What follows a misplaced page isn't its continuation.
         let stated = if page::number(&page) == Some(position) { page::length(&page, self.size) } else { 0 };
         let length = usize::try_from(stated).map_or(left, |stated| stated.min(left));
@@ -68,6 +69,7 @@ impl Pages {
                 page::is_start(piece)
                     && (self.suspects == Suspects::Dropped || page::number(piece) == Some(number))
             };
+
             let own = match self.file.read_exact_at(rest, at + read as u64) {
                 // bbolt reuses the parts of a free page one by one.
                 Ok(()) => {
@@ -75,11 +77,13 @@ impl Pages {
                 }
                 Err(_) => Some(0),
             };
+
             if let Some(own) = own {
                 page.resize(read + own * self.size);
                 break;
             }
         }
+
         Some((Extent { at, length: page.len() }, page))
     }
 

@@ -118,6 +118,7 @@ impl Survey {
             next: Revision::MIN,
             survey: Self::default(),
         };
+
         match names.starts.get(&b"key"[..]) {
             Some(start) => walker.walk(start, &mut changes),
             None => changes.miss(Bounds::default()),
@@ -165,9 +166,11 @@ impl<'a> Walker<'a> {
                 Some(start) => self.walk(start, &mut copy),
                 None => copy.is_incomplete = names.is_incomplete,
             }
+
             buckets.incomplete.extend(copy.is_incomplete.then_some(name));
             buckets.entries.insert(name, copy.bucket);
         }
+
         buckets
     }
 
@@ -210,12 +213,14 @@ impl<'a> Walker<'a> {
             LEAF => visitor.take(extent, &page, &entries),
             _ => false,
         };
+
         is_intact.then_some(())?;
         self.reached
             .iter_mut()
             .skip(first)
             .take(page.len().div_ceil(self.pages.size))
             .for_each(|it| *it = true);
+
         for (at, entry) in entries.iter().enumerate() {
             let Some(child) = entry.child else { break };
             let end = entries.get(at + 1).map(|next| next.key).or(bounds.end);
@@ -267,6 +272,7 @@ impl Visitor for Copier<'_> {
                 || Revision::parse(entry.key).is_some()
                 || self.pages.is_suspect(entry, page)
         };
+
         let is_intact = !entries.iter().any(is_foreign);
         self.bucket
             .extend(entries.iter().filter(|_| is_intact).map(|it| (it.key.to_vec(), it.value.to_vec())));
@@ -314,6 +320,7 @@ impl Visitor for Changes<'_> {
         if first < self.next {
             return false;
         }
+
         let survey = &mut self.survey;
         // If a disk drops a write, an intact page of an earlier time is in its place.
         survey.gaps.extend(self.complete_after.and_then(|after| leaf::find_hole(self.next, first, after)));

@@ -51,6 +51,7 @@ impl Salvage {
             }
             keys.add(&mut out, entry.key, entry.value)
         })?;
+
         // Without its lease, a lock would be held for ever.
         for lease in orphans.values() {
             let mut encoded = Vec::new();
@@ -58,15 +59,18 @@ impl Salvage {
             uint64::encode(2, &LEASE_SECONDS, &mut encoded);
             leases.insert(lease.to_be_bytes().into(), encoded);
         }
+
         // With half of its users, a cluster could lock its administrator out.
         let is_off = !self.buckets.has_authentication();
         let is_lost = |name| self.buckets.incomplete.contains(&name);
+
         // An earlier copy of the root may be from before authentication was enabled.
         let disables_authentication = if is_off {
             self.loss.buckets.contains(&"auth")
         } else {
             is_lost("authUsers") || is_lost("authRoles")
         };
+
         if disables_authentication {
             buckets.insert("auth", Bucket::new());
         }
@@ -77,6 +81,7 @@ impl Salvage {
         if alarms == Alarms::Cleared {
             buckets.insert("alarm", Bucket::new());
         }
+
         out.finish(keys, buckets)?;
         Ok(Repairs { leased_keys: orphans.len(), disables_authentication })
     }
@@ -122,10 +127,12 @@ impl<'a> Output<'a> {
             bucket.iter().try_for_each(|(key, value)| builder.add(&mut self, key, value))?;
             roots.insert(name, builder.finish(&mut self)?);
         }
+
         let mut names = Builder { has_buckets: true, ..Builder::default() };
         for (name, root) in roots {
             names.add(&mut self, name.as_bytes(), &[root, 0].map(u64::to_le_bytes).concat())?;
         }
+
         let page = names.finish(&mut self)?;
         self.file.flush()?;
         write_meta_pages(
@@ -160,6 +167,7 @@ impl Node {
         let (number, pages, count) = (out.pages, self.length().div_ceil(PAGE), self.table.len());
         let stated = u16::try_from(count).map_err(io::Error::other)?;
         out.file.write_all(&page::header(number, flags, stated, word(pages - 1)?))?;
+
         for (at, &(start, key, last_field)) in self.table.iter().enumerate() {
             let place = [word((count - at) * HEADER + start)?, word(key)?].map(u32::to_le_bytes).concat();
             out.file.write_all(&if flags == BRANCH {
@@ -169,6 +177,7 @@ impl Node {
                 [&u32::from(has_buckets).to_le_bytes()[..], &place, &value.to_le_bytes()].concat()
             })?;
         }
+
         out.file.write_all(&self.data)?;
         out.file.write_all(&vec![0; pages * PAGE - self.length()])?;
         out.pages += pages as u64;
@@ -193,10 +202,12 @@ impl Builder {
     fn add(&mut self, out: &mut Output<'_>, key: &[u8], value: &[u8]) -> io::Result<()> {
         let (length, added) = (self.leaf.length(), HEADER + key.len() + value.len());
         let room = length.next_multiple_of(PAGE) - length;
+
         // A leaf grows by a page rather than leave much of one empty, so that the database stays within its quota.
         if added > room && !self.leaf.table.is_empty() && (room * 8 < length || self.leaf.table.len() >= 4) {
             self.written.push(self.leaf.write(out, LEAF, self.has_buckets)?);
         }
+
         self.leaf.add(key, value, value.len() as u64);
         Ok(())
     }
@@ -209,6 +220,7 @@ impl Builder {
             if let [(_, top)] = level[..] {
                 return Ok(top);
             }
+
             let (mut rest, mut above) = (&level[..], Vec::new());
             while !rest.is_empty() {
                 // bbolt panics at a branch with one child.
@@ -219,6 +231,7 @@ impl Builder {
                 }
                 above.push(branch.write(out, BRANCH, false)?);
             }
+
             level = above;
         }
     }

@@ -150,6 +150,7 @@ impl<'a> Comparison<'a> {
         for put in &puts {
             self.puts.request(*put, is_permitted && is_unconditional && success.is_missing);
         }
+
         if puts.iter().any(|put| self.puts.may_be_newest(*put)) {
             self.set_anchor();
         } else if is_permitted {
@@ -185,6 +186,7 @@ impl<'a> Comparison<'a> {
                 _ => return Effect::default(),
             }
         }
+
         effect
     }
 
@@ -192,6 +194,7 @@ impl<'a> Comparison<'a> {
         if self.puts.lack_a_sure_one() || self.lacks_change()? {
             return Ok(Agreement::Differs(Content::Keys { since: self.puts.oldest_compared() }));
         }
+
         let has = |bucket, key: &[u8]| self.file.buckets.get(bucket, key).is_some();
         Ok(if self.leases.iter().any(|(id, exists)| has("lease", &id.to_be_bytes()) != *exists) {
             Agreement::Differs(Content::Leases)
@@ -209,6 +212,7 @@ impl<'a> Comparison<'a> {
         if self.attempts.is_empty() {
             return Ok(false);
         }
+
         let anchor = self.puts.anchor();
         let hasher = RandomState::new();
         let mut seen = HashSet::new();
@@ -217,6 +221,7 @@ impl<'a> Comparison<'a> {
             if !seen.insert(hasher.hash_one(fields.key)) {
                 return Ok(());
             }
+
             for Attempt { conditions, success, failure } in &mut self.attempts {
                 for (condition, held) in conditions.iter_mut().filter(|it| it.0.key == fields.key) {
                     // A key that was deleted since the anchor may have existed at the time of the request.
@@ -226,8 +231,10 @@ impl<'a> Comparison<'a> {
                     effect.is_missing |= !change.is_deletion && effect.deletes(&fields);
                 }
             }
+
             Ok(())
         })?;
+
         Ok(self.attempts.iter().any(|Attempt { conditions, success, failure }| {
             (success.is_missing && conditions.iter().all(|(_, held)| *held == Some(true)))
                 || (failure.is_missing && conditions.iter().any(|(_, held)| *held == Some(false)))

@@ -74,12 +74,14 @@ impl Witnesses {
         let mut witnesses =
             Self { database: database.to_owned(), is_wal_elsewhere: wal.is_some(), wal, ..Self::default() };
         let Some(snap) = snap_directory_of(database) else { return witnesses };
+
         let own = snap.with_file_name("wal");
         let used = witnesses.wal.get_or_insert_with(|| own.clone());
         witnesses.is_wal_elsewhere = used.canonicalize().ok() != own.canonicalize().ok();
         if witnesses.is_wal_elsewhere && wal::read_in(&own).is_ok_and(|ids| ids.is_some()) {
             witnesses.doubts.push(Doubt::SecondWal(own));
         }
+
         let listed = fs::read_dir(&snap).and_then(|all| all.map(|entry| Ok(entry?.path())).collect());
         let files: BTreeSet<PathBuf> = listed.unwrap_or_else(|error| {
             if error.kind() != io::ErrorKind::NotFound {
@@ -87,18 +89,21 @@ impl Witnesses {
             }
             BTreeSet::new()
         });
+
         for file in files.into_iter().filter(|file| file.file_name() != database.file_name()) {
             let name = file.file_name().unwrap_or_default().to_string_lossy();
             let mut index = snap::index_in_name(&name);
             if witnesses.is_wal_elsewhere && file.extension().is_some_and(|it| it == "snap") {
                 witnesses.members.extend(snap::read_members(&file).unwrap_or_default());
             }
+
             if database::is_named_by_etcd(&name) {
                 index = index.max(database::position(&file).ok().map(|position| position.index));
                 witnesses.databases.push(file.clone());
             }
             witnesses.latest = witnesses.latest.max(index.map(|index| (index, file)));
         }
+
         witnesses
     }
 
@@ -118,6 +123,7 @@ impl Witnesses {
             latest: self.latest.clone(),
             ..Testimony::default()
         };
+
         if let Some(directory) = &self.wal {
             match Reach::read(directory, testimony.applied) {
                 Ok(reach) if reach.member.is_some_and(|it| self.excludes(it)) => {
@@ -131,6 +137,7 @@ impl Witnesses {
                 testimony.doubts.push(Doubt::ForeignWal(directory.clone()));
             }
         }
+
         // A snapshot file may be of another member than the WAL.
         let is_members = file.is_none_or(|file| snap_directory_of(&file.original).is_some());
         let own = testimony.reach.as_ref().and_then(|reach| reach.member);
@@ -139,6 +146,7 @@ impl Witnesses {
             let name = self.name_of(id, file);
             testimony.doubts.push(Doubt::Corrupt(Corrupt { id, name, is_own }));
         }
+
         Ok(testimony)
     }
 
@@ -161,6 +169,7 @@ impl Witnesses {
             id: u64,
             name: String,
         }
+
         let members = database::members(file.map_or(&self.database, |file| &file.database)).ok()?;
         let mut members = members.iter().flat_map(|json| serde_json::from_slice::<Listed>(json));
         members.find(|listed| listed.id == member.0).map(|listed| listed.name)
@@ -182,6 +191,7 @@ impl Testimony {
         let mut comparison = file.map(Comparison::begin).transpose()?;
         let mut stranger = reach.member.filter(|member| file.is_some_and(|file| !knows(file, *member)));
         let mut corrupt = self.corrupt.clone();
+
         let mut later = 0;
         for entry in reach.entries() {
             let entry = match entry {
@@ -191,9 +201,11 @@ impl Testimony {
                     return Ok(());
                 }
             };
+
             let is_later = entry.index > self.applied;
             stranger.take_if(|member| is_later && changed_member(&entry) == Some(member.0));
             let Some(request) = Request::from_entry(entry) else { continue };
+
             if let Kind::Alarm(alarm) = &request.kind
                 && alarm.alarm == AlarmType::Corrupt as i32
             {
@@ -203,6 +215,7 @@ impl Testimony {
                     corrupt.remove(&alarm.member_id);
                 }
             }
+
             later += usize::from(is_later);
             if let Some(comparison) = &mut comparison {
                 comparison.relate(&request, !is_later);
@@ -211,6 +224,7 @@ impl Testimony {
                 }
             }
         }
+
         // An old database doesn't know a member that has joined in the missing part.
         let is_stranger = stranger.is_some() && reach.highest <= reach.end();
         let is_unrelated = is_elsewhere && comparison.as_ref().is_some_and(Comparison::is_unrelated);
@@ -218,14 +232,17 @@ impl Testimony {
             self.agreement = Agreement::Foreign;
             return Ok(());
         }
+
         if is_comparable && let Some(comparison) = comparison {
             let is_unrelated = comparison.is_unrelated();
             self.agreement = comparison.finish()?;
             self.has_two_histories = is_unrelated && matches!(self.agreement, Agreement::Differs(_));
         }
+
         if let Agreement::Differs(content) = self.agreement {
             self.doubts.push(Doubt::LostWrite(content));
         }
+
         self.doubts.extend(reach.doubts());
         self.corrupt = corrupt;
         self.later = later;
@@ -247,6 +264,7 @@ impl Testimony {
         if self.later > 0 && !is_replayed {
             doubts.push(Doubt::Unreplayed(self.later));
         }
+
         if let Some((index, file)) = self.latest.clone().filter(|(index, _)| *index > self.end(true))
             && !doubts.contains(&Doubt::NoStart)
         {

@@ -66,6 +66,7 @@ impl Puts {
                 break;
             }
         }
+
         Ok(Self {
             unmatched: stored.iter().map(|(_, print)| *print).collect(),
             applied: 0,
@@ -129,6 +130,7 @@ impl Puts {
         for put in &stored {
             earlier.find(|(requested, _)| requested.may_write(*put));
         }
+
         let covered = self.requested.iter().take(self.requested.len() - earlier.len());
         for (put, _) in covered.filter(|(_, is_sure)| *is_sure) {
             let Some(at) = stored.iter().position(|stored| stored == put) else { return true };

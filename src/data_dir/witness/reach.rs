@@ -65,6 +65,7 @@ impl Reach {
         files.drain(..files.iter().rposition(|file| wal::first_index(file) <= applied).unwrap_or_default());
         let first = files.first().ok_or_else(|| WalError::NoFile(directory.to_owned()))?;
         let before = wal::first_index(first).saturating_sub(1);
+
         let mut reach = Self { applied, last: before.min(applied), highest: before, ..Self::default() };
         for (place, record) in Records::from_files(&files).enumerate() {
             match record {
@@ -110,10 +111,12 @@ impl Reach {
                 self.end_at(self.committed);
             }
         }
+
         if self.has_ended {
             self.highest = self.highest.max(index);
             return;
         }
+
         let end = index.saturating_add(1);
         match self.runs.last_mut() {
             Some(run) if run.indexes.end == index && run.term == term => run.indexes.end = end,
@@ -122,6 +125,7 @@ impl Reach {
                 self.runs.push(Run { place, term, indexes: index..end });
             }
         }
+
         self.last = index;
     }
 
@@ -194,6 +198,7 @@ impl Reach {
         let passed = if is_recent { Doubt::RecentBreak } else { Doubt::EarlierBreak };
         let mut doubts = Vec::from_iter(self.passed.clone().map(passed));
         doubts.extend(self.broken.clone().map(Doubt::BrokenWal));
+
         if self.highest > 0 && self.end() == 0 {
             doubts.push(Doubt::NoStart);
         } else if self.highest > self.end() {
@@ -221,6 +226,7 @@ mod tests {
                 .split('/')
                 .map(|it| it.parse().unwrap())
                 .collect();
+
             let (term, index) = (numbers[0], numbers[numbers.len() - 1]);
             let (r#type, data) = match &kind[..1] {
                 "f" => {
@@ -231,6 +237,7 @@ mod tests {
                 "s" => (SNAPSHOT, Snapshot { index, term }.encode_to_vec()),
                 _ => (ENTRY, Entry { r#type: 0, term, index, data: vec![position] }.encode_to_vec()),
             };
+
             crc = wal::checksum(crc, &data);
             let mut record = wal::framed(&Record { r#type, crc, data });
             if kind != word {
@@ -238,6 +245,7 @@ mod tests {
             }
             files.last_mut().unwrap().1.extend(record);
         }
+
         files.last_mut().unwrap().1.extend(vec![0; 1 << 18]);
         let directory = tempfile::tempdir().unwrap();
         for (sequence, (index, content)) in files.iter().enumerate() {
@@ -271,6 +279,7 @@ mod tests {
             let reach = Reach::read(directory.path(), applied).unwrap();
             let found: Vec<u8> = reach.later_entries().flat_map(|entry| entry.unwrap().data).collect();
             assert_eq!(found, positions, "{words}");
+
             let said: String = reach.doubts().iter().map(Doubt::to_string).collect();
             assert!(said.contains(doubt), "{words}: {said}");
             assert_eq!(said.is_empty(), doubt.is_empty(), "{words}: {said}");

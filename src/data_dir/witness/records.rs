@@ -71,6 +71,7 @@ impl<'a> Records<'a> {
                 }
             },
         };
+
         self.checksum = Some(checksum);
         self.segment = Some(segment);
         found
@@ -140,6 +141,7 @@ impl<'a> Segment<'a> {
             if is_read && is_zero(&piece) {
                 continue;
             }
+
             rest = Rest::Garbage;
             for (offset, word) in (start..).step_by(FRAME).zip(piece.chunks(FRAME)) {
                 // After its frame, a record has its type and the tag of its checksum.
@@ -151,6 +153,7 @@ impl<'a> Segment<'a> {
                 }
             }
         }
+
         rest
     }
 

@@ -141,6 +141,7 @@ impl Request {
         if entry.r#type != 0 {
             return None;
         }
+
         let Encoded { header, kind } = Encoded::decode(Bytes::from(entry.data)).ok()?;
         let alone = |operation| Kind::Txn(Txn { success: vec![operation], ..Txn::default() });
         let kind = match kind? {

@@ -73,6 +73,7 @@ fn part(text: &str) -> Option<(u128, &str)> {
     };
     let (unit, length) = UNITS.iter().find(|(unit, _)| rest.starts_with(unit))?;
     let whole = whole.parse::<u128>().unwrap_or(u128::MAX).saturating_mul(*length);
+
     // Rounds up, so that only 0 is read as 0.
     let share =
         fraction.bytes().rfold(0, |later, digit| (later + u128::from(digit - b'0') * length).div_ceil(10));
@@ -105,6 +106,7 @@ pub(in crate::etcd) fn durations_with_days(text: &Field<Text<'_>>) -> Checked {
         );
         return Err(invalid("durations", "not a duration", fix));
     };
+
     check_range(duration, false)
 }
 

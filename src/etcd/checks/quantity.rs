@@ -107,11 +107,13 @@ fn scale(suffix: &str) -> Option<(u32, i32)> {
     if let Some((_, base, exponent)) = SUFFIXES.iter().find(|(name, ..)| name.bytes().eq(suffix.bytes())) {
         return Some((*base, *exponent));
     }
+
     let exponent = suffix.strip_prefix(['e', 'E'])?;
     let (negative, digits) = sign(exponent);
     if digits.is_empty() || !digits.bytes().all(|b| b.is_ascii_digit()) {
         return None;
     }
+
     // Go programs such as the API server fail on longer exponents, or never finish computing them.
     let exponent = digits.parse::<i32>().ok().filter(|_| digits.len() <= EXPONENT_DIGITS)?;
     Some((10, if negative { -exponent } else { exponent }))
@@ -123,11 +125,13 @@ fn magnitude(number: &str, base: u32, exponent: i32) -> Option<i128> {
     if (whole.is_empty() && fraction.is_empty()) || fraction.contains('.') {
         return None;
     }
+
     let digits = whole.bytes().chain(fraction.bytes()).map(|digit| i128::from(digit - b'0'));
     let mut value = digits.fold(0_i128, |value, digit| value.saturating_mul(10).saturating_add(digit));
     if value == 0 {
         return Some(0);
     }
+
     let mut tens = 9 - i32::try_from(fraction.len()).unwrap_or(i32::MAX);
     if base == 10 {
         tens = tens.saturating_add(exponent);
@@ -238,6 +242,7 @@ mod tests {
         {
             assert_eq!(Quantity::read(text), Some(gibi), "{text}");
         }
+
         assert!(Quantity::read("8.1Gi") > Some(gibi));
         assert!(Quantity::read("8G") < Some(gibi));
         assert_eq!(Quantity::read("1e3"), Quantity::read("1k"));
@@ -277,6 +282,7 @@ mod tests {
         {
             assert_eq!(Quantity::read(text).unwrap().is_positive(), positive, "{text}");
         }
+
         assert!(Quantity::read(&"9".repeat(400)).unwrap().is_positive());
         assert!(Quantity::read("1e99").unwrap().is_positive());
     }

@@ -44,6 +44,7 @@ impl CronField {
                 self.read_number(range).map(|from| (from, if step.is_some() { self.all.1 } else { from }))?
             }
         };
+
         // SAT-SUN is a weekend.
         let to = if to == 0 && from > 0 && self.names == WEEKDAYS { 7 } else { to };
         let step = step.map_or(Some(1), |step| step.parse().ok().filter(|step| *step > 0))?;
@@ -109,6 +110,7 @@ impl Schedule {
                 *numbers |= read.ok_or_else(|| phrase!("{} can't be the {}", quote(item), field.name))?;
             }
         }
+
         Ok(Self {
             weekday_7: weekday == "7" || weekday.ends_with("-7"),
             numbers,
@@ -132,8 +134,10 @@ impl Schedule {
         if (day, weekday) == ("*", "*") {
             return None;
         }
+
         let own = Self::read(text)?;
         let theirs = CronField { name: "", least: 0, all: (0, 6), names: &WEEKDAYS };
+
         // They reject 7, and a range that runs backwards.
         let read = |item| theirs.read_item(item).filter(|numbers| (1..1 << 7).contains(numbers));
         let weekdays = weekday.split(',').try_fold(0, |all, item| Some(all | read(item)?))?;
@@ -165,10 +169,12 @@ impl Schedule {
     /// 31st of February.
     pub fn next(&self, after: Timestamp) -> Option<Timestamp> {
         const FIVE_YEARS: i64 = 5 * 366 * 86_400;
+
         // croner would search thousands of years for a date that doesn't exist.
         if !self.is_ever_due() {
             return None;
         }
+
         let cron = CronParser::builder()
             .dom_and_dow(!self.is_either_day)
             .build()
@@ -190,14 +196,17 @@ impl Schedule {
                 .collect();
             if may_be_any && contained.len() == all.count() { "*".to_owned() } else { contained.join(",") }
         };
+
         let weekdays = weekdays & 0x7f | weekdays >> 7 & 1;
         let is_and = !self.is_either_day;
+
         // With either kind of day, one without numbers adds nothing.
         let (days, weekdays, is_and) = match (is_and, days, weekdays) {
             (false, 0, _) => (u64::MAX, weekdays, true),
             (false, _, 0) => (days, u64::MAX, true),
             _ => (days, weekdays, is_and),
         };
+
         [
             field(minutes, 0..=59, true),
             field(hours, 0..=23, true),
@@ -250,6 +259,7 @@ impl CronDateTime for Utc {
             second,
             0,
         );
+
         let time =
             time.and_then(|time| Offset::UTC.to_timestamp(time)).map_err(|_| CronError::InvalidTime)?;
         Ok(Resolution::Single(Self(time)))

@@ -27,9 +27,11 @@ pub(in crate::etcd) fn container(text: &Field<Text<'_>>) -> Checked {
         && alphanumeric(bytes.first())
         && alphanumeric(bytes.last())
         && bytes.iter().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'_' | b'-'));
+
     if well_formed {
         return Ok(());
     }
+
     Err(invalid(
         "backup-store",
         "isn't the name of a bucket or a container",
@@ -43,10 +45,12 @@ pub(in crate::etcd) fn endpoint_override(text: &Field<Text<'_>>) -> Checked {
     let written = ["http://", "https://"]
         .iter()
         .any(|scheme| text.get(..scheme.len()).is_some_and(|start| start.eq_ignore_ascii_case(scheme)));
+
     let clean = !text.chars().any(|c| c.is_whitespace() || c.is_control());
     if written && clean && Url::parse(text).is_ok_and(|url| url.has_host()) {
         return Ok(());
     }
+
     Err(invalid(
         "backup-store",
         "must be an http or https URL with a host",
@@ -69,6 +73,7 @@ mod tests {
         for good in ["etcd-bucket", "default.bkp", "foo", "foo_bar", "Foo", "a..b", &longest] {
             assert!(container(&field(good)).is_ok(), "{good}");
         }
+
         let long = "a".repeat(64);
         for bad in ["x; id > ; #", "a b", "-rf", "../etc", "$(whoami)", "foo-", "foo.", "ab", "", &long] {
             assert!(container(&field(bad)).is_err(), "{bad}");

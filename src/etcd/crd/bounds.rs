@@ -75,6 +75,7 @@ pub(super) fn apply(schema: &mut Value, strength: Strength) -> Result<(), NoSuch
             node::set(schema, bound.path, keyword, value)?;
         }
     }
+
     for block in super::defaults::BLOCKS {
         node::set(schema, &format!("spec.{block}"), "default", json!({}))?;
     }

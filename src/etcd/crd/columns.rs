@@ -11,6 +11,7 @@ pub(super) fn columns() -> Value {
     let condition = |name: &str, kind: &str| {
         column(name, &format!(r#".status.conditions[?(@.type=="{kind}")].status"#), "string")
     };
+
     json!([
         column("Ready", ".status.ready", "string"),
         condition("Quorate", "Ready"),

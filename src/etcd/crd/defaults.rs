@@ -62,6 +62,7 @@ mod tests {
         assert_eq!(object["spec"]["storageCapacity"], "16Gi");
         assert_eq!(object["spec"]["backup"]["compression"], json!({"enabled": true, "policy": "gzip"}));
         assert_eq!(object["spec"]["backup"].get("leaderElection"), None);
+
         let mut nothing = json!({"spec": "x"});
         fill_in(&mut nothing);
         assert_eq!(nothing, json!({"spec": "x"}));
@@ -73,6 +74,7 @@ mod tests {
         let read = |object: &Value| OwnedSpec::deserialize(&object["spec"]).unwrap();
         let absent = read(&filled);
         fill_in(&mut filled);
+
         assert_eq!(read(&filled), absent);
         assert_eq!((absent.run_as_root, absent.etcd.snapshot_count), (false, 10_000));
         assert_eq!(absent.backup.compression.unwrap().policy, "gzip");
@@ -97,6 +99,7 @@ mod tests {
             assert!(!inner(schema).any(has_default), "{schema}");
             schema["properties"].as_object().into_iter().flatten().for_each(|(_, schema)| visit(schema));
         }
+
         visit(&Spec::schema());
     }
 }

@@ -15,6 +15,7 @@ pub(crate) fn json_schema() -> Result<Value, NoSuchField> {
     let mut volume = Volume::schema();
     let metadata = node::at(&mut volume, "ephemeral.volumeClaimTemplate.metadata")?.clone();
     *node::at(&mut root, "metadata")? = metadata;
+
     for (path, keyword, value) in [
         ("", "$schema", json!("http://json-schema.org/draft-07/schema#")),
         ("", "title", json!(KIND)),
@@ -31,6 +32,7 @@ pub(crate) fn json_schema() -> Result<Value, NoSuchField> {
     ] {
         node::set(&mut root, path, keyword, value)?;
     }
+
     convert(&mut root, "", false);
     Ok(root)
 }
@@ -41,16 +43,19 @@ fn convert(schema: &mut Value, path: &str, is_optional: bool) {
         keywords.remove("anyOf");
         keywords.insert("type".to_owned(), json!(["integer", "string"]));
     }
+
     // Strict validators reject the keywords and formats of OpenAPI.
     keywords.retain(|keyword, _| {
         !keyword.starts_with("x-") && !["format", "nullable"].contains(&keyword.as_str())
     });
+
     if is_optional && !crate::etcd::resource::declared::switches().contains(&path) {
         allow_null(keywords);
     }
     for inner in ["items", "additionalProperties"] {
         keywords.get_mut(inner).into_iter().for_each(|schema| convert(schema, path, inner != "items"));
     }
+
     let required = keywords.get("required").cloned().unwrap_or_default();
     if let Some(Value::Object(properties)) = keywords.get_mut("properties") {
         for (name, schema) in properties {

@@ -125,6 +125,7 @@ impl Enforcement {
     pub fn of(rule: &str) -> Self {
         let validations = cel::validations();
         let mut of_rule = validations.iter().filter(|validation| validation.rule == rule).peekable();
+
         // These rules report a wrong type, which the schema also rejects.
         let checks_types = [TYPE_RULE, "etcd-settings"].contains(&rule);
         Self {
@@ -144,10 +145,12 @@ pub fn schema(strength: Strength, with_cel: bool) -> Result<Value, NoSuchField> 
         property::<Spec<'_>>("spec", &["The cluster that you want."], &[]),
         property::<Status<'_>>("status", &["The state of the cluster. Only the controller writes it."], &[]),
     ]);
+
     node::describe(&mut schema, "", "An etcd cluster.")?;
     // Helm and Flux take an object without a status for ready.
     node::set(&mut schema, "status", "default", json!({"observedGeneration": -1}))?;
     bounds::apply(&mut schema, strength)?;
+
     if with_cel {
         cel::apply(&mut schema, strength)?;
     }
@@ -189,6 +192,7 @@ mod tests {
                 undescribed(&format!("{path}[]"), part, found);
             }
         }
+
         let mut found = Vec::new();
         undescribed("", &schema(Strength::Full, true).unwrap(), &mut found);
         assert_eq!(found, Vec::<String>::new());

@@ -72,6 +72,7 @@ impl<'a> Desired<'a> {
             .iter()
             .filter_map(|(name, value)| Some((name.clone(), settings::text(value)?.into())))
             .collect();
+
         for (name, _) in settings::faults(written, None) {
             let is_time = |name: &str| [HEARTBEAT, ELECTION].contains(&name);
             usable.retain(|other, _| other != name && !(is_time(name) && is_time(other)));

@@ -85,6 +85,7 @@ impl<'a> Desired<'a> {
             size(limits, name)
                 .is_some_and(|limit| size(requests, name).is_none_or(|request| request == limit))
         };
+
         InitSizing {
             limited: limits.into_iter().flatten().map(|(name, _)| name.as_str()).collect(),
             is_guaranteed: RESIZABLE.into_iter().all(is_at_limit),
@@ -168,6 +169,7 @@ fn without_unset(value: &Value) -> Value {
                     kept.insert(name.clone(), without_unset(field));
                 }
             }
+
             kept.into()
         }
         other => other.clone(),
@@ -225,6 +227,7 @@ mod tests {
                 open.push(field);
             }
         }
+
         assert_eq!(maps, MAPS.into());
     }
 }

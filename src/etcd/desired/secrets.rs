@@ -114,6 +114,7 @@ impl<'a> Desired<'a> {
         for binding in self.bindings() {
             all.extend([binding.secret(self.name), cert_manager.secret(self.name, binding.holder())]);
         }
+
         all
     }
 }

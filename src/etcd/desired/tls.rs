@@ -110,6 +110,7 @@ impl<'a> Desired<'a> {
             let named = if port == Port::Peers { &tls.peer_issuer_ref } else { &tls.issuer_ref };
             PortTls::Issued(named.as_ref().map_or(Issuer::Controller, Issuer::CertManager), tls)
         });
+
         let from = |source| match source {
             TlsSource::Own => own.map(PortTls::Own),
             TlsSource::Automatic => is_automatic.then_some(PortTls::Automatic),

@@ -26,6 +26,7 @@ struct TlsChange<'a> {
 impl<'a> TlsChange<'a> {
     fn from_edit(edit: &'a Edit<'_>, port: Port) -> Self {
         use PortTls::{Automatic, Issued, Own};
+
         let tls = edit.both(|desired| desired.tls(port));
         let (field, keeps_ca) = match tls {
             [Some(Own(old)), Some(Own(new))] => (port.field(TlsSource::Own), old.ca() == new.ca()),
@@ -49,6 +50,7 @@ pub(super) fn find(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects
             phrase!("clients that use port {} are locked out: they need port {}", plain(old), plain(new));
         effects.add(ClientAccess, "spec.etcd.clientPort", sentence);
     }
+
     if edit.both(|desired| desired.spec.etcd.enable_grpc_gateway) == [true, false] {
         effects.add(
             ClientAccess,
@@ -56,6 +58,7 @@ pub(super) fn find(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects
             "clients of the JSON gateway are locked out",
         );
     }
+
     if edit.both(|desired| desired.spec.run_as_root) == [false, true] {
         effects.add(
             ProtectionLowered,
@@ -63,6 +66,7 @@ pub(super) fn find(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects
             "the containers run as root, and keep their capabilities",
         );
     }
+
     find_for_clients(edit, effects);
     find_for_peers(edit, cluster, effects);
     find_for_users(edit, effects);
@@ -90,11 +94,13 @@ pub(super) fn find_after_waking(edit: &Edit<'_>, effects: &mut Effects) {
 
 fn find_for_clients(edit: &Edit<'_>, effects: &mut Effects) {
     const PERIOD: &str = "for a period with both schemes, set spec.security.plainClients first";
+
     let TlsChange { tls, field, keeps_ca } = TlsChange::from_edit(edit, Port::Clients);
     let [was_plain, is_plain] = edit.both(|desired| desired.spec.security.plain_clients);
     if !keeps_ca || edit.changes(|desired| desired.certificates(Port::Clients)) {
         effects.add_restart(field);
     }
+
     match tls {
         [None, new] => {
             if new.is_some() && !is_plain {
@@ -115,6 +121,7 @@ fn find_for_clients(edit: &Edit<'_>, effects: &mut Effects) {
                 "clients that use https are locked out within minutes",
                 remedy,
             );
+
             return effects.add(
                 ProtectionLowered,
                 field,
@@ -135,6 +142,7 @@ fn find_for_clients(edit: &Edit<'_>, effects: &mut Effects) {
             ),
         ),
     }
+
     if was_plain != is_plain {
         effects.add_restart(PLAIN_CLIENTS);
         if is_plain {
@@ -144,6 +152,7 @@ fn find_for_clients(edit: &Edit<'_>, effects: &mut Effects) {
             effects.add_with_advice(ClientAccess, PLAIN_CLIENTS, sentence, "move them to https first");
         }
     }
+
     if let [Some(PortTls::Issued(_, old)), Some(PortTls::Issued(_, new))] = tls {
         let kept: BTreeSet<&String> = new.extra_names.iter().collect();
         if let Some(lost) = old.extra_names.iter().filter(|name| !kept.contains(name)).min() {
@@ -154,6 +163,7 @@ fn find_for_clients(edit: &Edit<'_>, effects: &mut Effects) {
             effects.add(ClientAccess, "spec.security.tls.extraNames", sentence);
         }
     }
+
     find_for_handshakes(edit, effects);
 }
 
@@ -185,12 +195,15 @@ fn find_for_peers(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects)
             phrase!("the peers stay {} while the cluster has members of others", state),
         );
     }
+
     if !keeps_ca || edit.changes(|desired| desired.certificates(Port::Peers)) {
         effects.add_restart(field);
     }
+
     if !was_encrypted {
         return;
     }
+
     if !has_tls {
         let sentence =
             "TLS between members is switched off: any pod that reaches the peer port can act as a member";
@@ -202,6 +215,7 @@ fn find_for_peers(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects)
         );
         effects.add_with_advice(PeerTrust, field, sentence, "otherwise switch peer TLS off in between");
     }
+
     if edit.both(Desired::skips_san_verification) == [false, true] {
         effects.add(ProtectionLowered, field, "members accept a peer's certificate whatever names it has");
     }
@@ -212,6 +226,7 @@ fn find_for_users(edit: &Edit<'_>, effects: &mut Effects) {
     if passwords.iter().all(Option::is_some) {
         find_for_declared_users(edit, effects);
     }
+
     let sentence = match passwords {
         [old, new] if old == new => return,
         [None, _] => "authentication is enabled: clients without a user are locked out",
@@ -220,6 +235,7 @@ fn find_for_users(edit: &Edit<'_>, effects: &mut Effects) {
             "root gets its password from another Secret or key: clients with the former password are locked out"
         }
     };
+
     let is_named = edit.changes(|desired| &desired.spec.etcd.auth_secret_ref);
     let field = if is_named { "spec.etcd.authSecretRef" } else { "spec.security" };
     effects.add_restart(field);
@@ -230,10 +246,12 @@ fn find_for_declared_users(edit: &Edit<'_>, effects: &mut Effects) {
     if edit.changes(Desired::token_seconds) {
         effects.add_restart(TOKEN_LIFETIME);
     }
+
     let [old, new] = edit.both(Desired::users);
     if !users::are_valid(old) || !users::are_valid(new) {
         return;
     }
+
     for user in old {
         let loss = match new.iter().find(|next| next.name == user.name).map(|next| user.lost_access(next)) {
             None => "is deleted: clients with its Secret are locked out".into(),

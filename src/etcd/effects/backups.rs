@@ -16,20 +16,24 @@ pub(super) fn find(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects
     if old.map(arguments) != new.map(arguments) {
         effects.add_restart("spec.backup.store");
     }
+
     let Some(old) = old else { return };
     let Some(new) = new else { return effects.backups = Backups::Stop };
     let parts =
         place(old).into_iter().zip(place(new)).filter(|(old, new)| old != new).map(|((name, _), _)| name);
+
     let moved: Vec<&str> = (old.0 != new.0).then_some("provider").into_iter().chain(parts).collect();
     if moved.is_empty() {
         find_deletions(edit, cluster.operator, effects);
     } else {
         effects.backups = Backups::Move(moved);
     }
+
     let is_verified = |desired: Desired<'_>| {
         desired.spec.backup.verification_schedule.is_some()
             && desired.store(cluster.operator).is_some_and(|(kind, _)| kind != StoreType::Local)
     };
+
     if cluster.operator == Operator::Warden && edit.both(is_verified) == [true, false] {
         let sentence = "backups aren't verified any more: damage shows only in a restore";
         effects.add(Effect::ProtectionLowered, "spec.backup.verificationSchedule", sentence);
@@ -67,6 +71,7 @@ fn find_deletions(edit: &Edit<'_>, operator: Operator, effects: &mut Effects) {
         }
         [false, false] => {}
     }
+
     if edit.changes(|desired| &desired.spec.backup.garbage_collection_policy) {
         add(
             "spec.backup.garbageCollectionPolicy",
@@ -78,6 +83,7 @@ fn find_deletions(edit: &Edit<'_>, operator: Operator, effects: &mut Effects) {
         let what = format!("full snapshots are deleted: the limit falls from {old} to {new}");
         add("spec.backup.maxBackupsLimitBasedGC", &what);
     }
+
     let retention =
         edit.change(|desired| desired.wal_retention(operator)).map(|both| both.map(Duration::read));
     if matches!(retention, Some([Some(old), Some(new)]) if new < old) {

@@ -30,10 +30,12 @@ impl<'a> Edit<'a> {
         if old == new {
             return None;
         }
+
         let mut edit = Self { name, specs: [old.own(Some(new))?, new.own(Some(old))?] };
         for spec in &mut edit.specs {
             normalize(spec, operator);
         }
+
         // A limit has no part in another policy, or in the change to or from one.
         if edit.both(Desired::snapshot_limit).contains(&None) {
             let [old, new] = &mut edit.specs;

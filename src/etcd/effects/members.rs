@@ -15,6 +15,7 @@ pub(super) fn find_leaving_sources(edit: &Edit<'_>, cluster: &Cluster<'_>, effec
         leaving_sources(cluster.sources.iter().copied(), listed.map(|member| member.name.as_str()))
     };
     let Some([old, new]) = edit.change(unlisted) else { return false };
+
     let left: HashSet<&str> = old.into_iter().collect();
     effects.leaving_sources =
         new.iter().copied().filter(|name| !left.contains(name)).map(str::to_owned).collect();
@@ -33,9 +34,11 @@ pub(crate) fn leaving_sources<'r, 'l>(
 /// Finds the changes of what members are registered with, and keep for good.
 pub(super) fn find_registered(edit: &Edit<'_>, effects: &mut Effects) {
     const WHY: &str = "members keep the peer URLs that they are registered with";
+
     if edit.changes(Desired::peer_port) {
         effects.add_ineffective(SERVER_PORT, WHY);
     }
+
     let [before, after] = edit.replicas();
     if edit.changes(|desired| advertised(desired, before.min(after))) {
         effects.add_ineffective("spec.etcd.additionalAdvertisePeerURLs", WHY);

@@ -29,26 +29,31 @@ pub(crate) fn effects(edit: &Edit<'_>, cluster: &Cluster<'_>) -> Effects {
     if cluster.has_members && 0 < after && after < before {
         effects.leaving_members = after..before;
     }
+
     let ends_sharing = members::find_leaving_sources(edit, cluster, &mut effects);
     let cluster = &Cluster { is_shared: cluster.is_shared && !ends_sharing, ..cluster.clone() };
     if cluster.operator == Operator::Warden {
         if ends_sharing {
             access::find_after_sources(edit, &mut effects);
         }
+
         pods::find(edit, cluster, &mut effects);
         members::find_registered(edit, &mut effects);
         access::find(edit, cluster, &mut effects);
         volumes::find(edit, &mut effects);
+
         if before == 0 && cluster.has_members {
             access::find_after_waking(edit, &mut effects);
         }
         pods::find_downgrade(edit, &mut effects);
     }
+
     backups::find(edit, cluster, &mut effects);
     if cluster.operator == Operator::Druid || before == 0 || after == 0 {
         effects.restart.clear();
         effects.resize.clear();
     }
+
     // A hibernated Etcd in Git shows no members, and still has its volumes, backups and clients.
     let is_kept = |effect| cluster.has_members || before == 0 && effect != Effect::Ineffective;
     effects.consequences.retain(|consequence| is_kept(consequence.effect));

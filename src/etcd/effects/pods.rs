@@ -25,11 +25,13 @@ pub(super) fn find(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects
         } else {
             continue;
         };
+
         let sizes = |desired: Desired<'_>, resizable| {
             let mut resources = json!(desired.resources(container));
             keep_sizes(&mut resources, resizable);
             resources
         };
+
         if !field.effects.contains(&Effect::Resize)
             || edit.changes(|desired| sizes(desired, false))
             || container == Container::Etcd && edit.changes(Desired::init_sizing)
@@ -39,6 +41,7 @@ pub(super) fn find(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects
             effects.resize.push(field.path);
         }
     }
+
     find_autoscaling(edit, effects);
     if !cluster.has_members && edit.changes(Desired::peer_port) {
         effects.add_restart(SERVER_PORT);
@@ -63,6 +66,7 @@ fn find_autoscaling(edit: &Edit<'_>, effects: &mut Effects) {
 
 pub(super) fn find_downgrade(edit: &Edit<'_>, effects: &mut Effects) {
     const BACKUPS: &str = "this Etcd can't restore the backups from before";
+
     let sentence = match edit.change(|desired| Minor::of_image(desired.spec.etcd.image.as_deref()?)) {
         Some([Some(old), Some(new)]) if new < old => {
             phrase!("etcd is downgraded from {} to {}: {}", plain(old), plain(new), BACKUPS)

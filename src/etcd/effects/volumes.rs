@@ -19,6 +19,7 @@ pub(super) fn find(edit: &Edit<'_>, effects: &mut Effects) {
         }
         return;
     }
+
     // Admission doesn't see the PVCs, which earlier specs and autoscaling have shaped.
     let (field, who) = match edit.change(Desired::storage_class) {
         Some([_, Some(_)]) => (CLASS, "every member on another storage class"),
@@ -37,6 +38,7 @@ pub(super) fn find(edit: &Edit<'_>, effects: &mut Effects) {
         }
         None => return,
     };
+
     effects.add(
         Effect::VolumesDeleted,
         field,

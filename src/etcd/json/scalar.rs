@@ -193,6 +193,7 @@ impl<'de> Decode<'de> for StringMap<'de> {
                 }
             }
         }
+
         Ok(Field::Set(Self(entries)))
     }
 }
@@ -203,6 +204,7 @@ pub(crate) struct Key<'a>(pub(crate) Cow<'a, str>);
 impl<'de> Deserialize<'de> for Key<'de> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         struct KeyVisitor;
+
         impl<'de> serde::de::Visitor<'de> for KeyVisitor {
             type Value = Key<'de>;
             fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {

@@ -153,6 +153,7 @@ pub(crate) fn property<T: Schema>(name: &'static str, documentation: &[&str], de
         documentation.iter().map(|line| line.trim()).filter(|line| !line.is_empty()).collect();
     let description = lines.join(" ");
     let Some(default) = default.first() else { return (name, described(T::schema(), &description)) };
+
     let mut schema = described(T::schema(), &format!("{description} Default: {default}."));
     if let Some(schema) = schema.as_object_mut() {
         schema.insert("default".to_owned(), default.clone());
@@ -183,6 +184,7 @@ pub(crate) fn compare<T: Schema<Owned: PartialEq>>(
     if old == new {
         return;
     }
+
     found.push(Changed { path: path.to_string(), effects });
     if let Some((old, new)) = old.zip(new) {
         T::find_changes([old, new], path, found);
@@ -276,6 +278,7 @@ mod generation {
         if std::env::var_os("BLESS").is_some() {
             std::fs::write(file, format!("{generated}\n")).unwrap();
         }
+
         let written: Value = serde_json::from_str(&std::fs::read_to_string(file).unwrap()).unwrap();
         assert!(written == generated, "{file}: run BLESS=1 tests/run schemas");
     }
@@ -289,6 +292,7 @@ mod generation {
         if let Some(schema) = schema.as_object_mut() {
             schema.remove("title");
         }
+
         complete(&mut schema);
         schema
     }

@@ -207,6 +207,7 @@ impl Schema for PeerTls {
             field.effects =
                 &[Effect::Ignored("members connect to each other with their serving certificate")];
         }
+
         fields.extend(declare::<bool>(
             ["skip_client_san_verification", "skipClientSANVerification"],
             &[Effect::OfParent],

@@ -236,6 +236,7 @@ mod tests {
         object.get().unwrap().wrong_types(&mut |path, wrong_type| {
             wrong.push(format!("{path}: {} is {}", wrong_type.shown, wrong_type.found));
         });
+
         assert_eq!(
             wrong,
             [

@@ -27,6 +27,7 @@ impl Before {
         if input.is_empty_pipe(&text) {
             return Err(EMPTY_PIPE.to_owned());
         }
+
         let (stored, linted) = lint.stored(Source::new(&input.name, text));
         if is_complete {
             let stored = if stored.is_from_cluster() { stored } else { stored.without_status() };
@@ -35,6 +36,7 @@ impl Before {
         if stored.is_empty() && !linted.unreadable {
             return Err(no_etcd(&linted));
         }
+
         Ok(Self::Same(Box::new(stored), linted))
     }
 
@@ -76,6 +78,7 @@ impl Before {
                     {
                         linted = lint.text(source(text), &stored.or(moved));
                     }
+
                     let matters = before.unreadable && !is_unchanged;
                     let before = matters.then(|| syntax_errors(before, linted.counts.creations, lint));
                     ((linted, keys), before)
@@ -126,5 +129,6 @@ fn syntax_errors(mut before: Linted, creations: usize, lint: &Lint) -> Linted {
             finding.level = Level::Warning;
         }
     }
+
     before
 }

@@ -71,6 +71,7 @@ pub(crate) fn validate(lint: &Lint, paths: &[PathBuf], inputs: &[Input], before:
         });
         ended.flatten().collect()
     });
+
     let bases = checked.iter().filter(|file| file.is_base).count();
     let changed_kustomizations = before.changed_kustomizations(inputs);
     let present: Option<Vec<&Vec<Key>>> = checked.iter().map(|file| file.present.as_ref()).collect();
@@ -86,6 +87,7 @@ pub(crate) fn validate(lint: &Lint, paths: &[PathBuf], inputs: &[Input], before:
 
 fn check_input(lint: &Lint, input: &Input, kustomizations: &Kustomizations, before: &Before) -> Checked {
     static LARGE: Mutex<()> = Mutex::new(());
+
     let _alone = input.is_large().then(|| LARGE.lock());
     let mut checked: Checked = match input.read() {
         // kustomize prints nothing once the last resource is gone.
@@ -101,6 +103,7 @@ fn check_input(lint: &Lint, input: &Input, kustomizations: &Kustomizations, befo
         Ok(text) => check_manifests(lint, input, text, kustomizations, before),
         Err(why) => lint.unreadable(&input.name, &why).into(),
     };
+
     // Only findings need the text.
     if checked.linted.report.findings.is_empty() {
         checked.linted.report.source = Source::new(&input.name, "");

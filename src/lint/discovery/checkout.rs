@@ -42,6 +42,7 @@ pub(super) fn git_in(folder: &Path) -> Command {
         command.env("GIT_DIR", repository).env("GIT_WORK_TREE", top);
         return command;
     }
+
     for variable in LOCATIONS {
         command.env_remove(variable);
     }

@@ -120,10 +120,12 @@ fn text(bytes: Vec<u8>) -> Result<String, String> {
     if bytes.len() as u64 > SIZE_MAX {
         return Err(too_large());
     }
+
     let text = manifest::decode(bytes)?;
     if memchr::memchr_iter(b'\n', text.as_bytes()).count() > LINES_MAX {
         return Err(format!("has more than {LINES_MAX} lines: split it into several files"));
     }
+
     // Decoding can make it longer.
     if text.len() as u64 > SIZE_MAX { Err(too_large()) } else { Ok(text) }
 }
@@ -155,6 +157,7 @@ fn in_folder(folder: &Path) -> Vec<Input> {
             Err(error) => Some(Input::failed(error.path().unwrap_or(folder), not_entered(&error))),
         })
         .collect();
+
     if found.is_empty() {
         let why = "contains no .yaml, .yml or .json file: nothing to lint";
         found.push(Input::failed(folder, why.to_owned()));

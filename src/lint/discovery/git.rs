@@ -65,12 +65,14 @@ impl Revision {
         if inputs.iter().any(Input::is_stdin) {
             return Err("--against compares files, and standard input is none: use --old".to_owned());
         }
+
         let (mut folders, mut roots) = (HashMap::new(), HashMap::new());
         let mut found: Vec<(PathBuf, Vec<PathBuf>)> = Vec::new();
         for path in inputs.iter().filter_map(Input::path) {
             let folder = folder_of(path);
             // A missing folder is reported when its files are read.
             let (Ok(real), Some(name)) = (folder.canonicalize(), path.file_name()) else { continue };
+
             let top = find_top(&real).unwrap_or_else(|| real.clone());
             let root = match roots.entry(top) {
                 Entry::Occupied(known) => known.into_mut(),
@@ -80,14 +82,17 @@ impl Revision {
                 found.push((root.clone(), Vec::new()));
                 found.len() - 1
             });
+
             let Ok(within) = real.strip_prefix(root) else {
                 return Err(unknown(revision, folder, NO_REPOSITORY));
             };
+
             if let Some((_, files)) = found.get_mut(index) {
                 files.push(within.join(name));
             }
             folders.insert(folder.to_owned(), (index, within.to_owned()));
         }
+
         let repositories = found.into_iter().map(|(root, files)| Repository::read(revision, root, files));
         Ok(Self { name: revision.to_owned(), repositories: repositories.collect::<Result<_, _>>()?, folders })
     }
@@ -114,6 +119,7 @@ impl Revision {
             .filter_map(|input| self.find(input))
             .map(|(repository, file)| repository.root.join(file))
             .collect();
+
         let mut found = Vec::new();
         for repository in &self.repositories {
             let (moved, mut left) = (repository.moved(lint), Vec::new());
@@ -126,6 +132,7 @@ impl Revision {
                     left.push((from, Removed::by_move(key, to)));
                 }
             }
+
             let is_within = |file: &Path, paths: &HashSet<PathBuf>| {
                 repository.root.join(file).ancestors().any(|path| paths.contains(path))
             };
@@ -133,6 +140,7 @@ impl Revision {
                 .iter()
                 .map(|(file, removed)| (*file, removed))
                 .filter(|(file, _)| is_within(file, &given));
+
             let removed =
                 moved.removed.iter().filter(|(file, _)| is_within(file, &given) || is_within(file, &gone));
             let patches = LazyCell::new(|| repository.former_patches());
@@ -145,6 +153,7 @@ impl Revision {
                 }
             }
         }
+
         found
     }
 
@@ -187,6 +196,7 @@ impl Revision {
         let (line, rest) = answer.split_at(end);
         let line = String::from_utf8_lossy(line).into_owned();
         let text = || rest.get(1..).and_then(|rest| rest.strip_suffix(b"\n")).unwrap_or_default();
+
         match line.split(' ').collect::<Vec<_>>().as_slice() {
             [_hash, "blob", size] if size.parse::<u64>().is_ok() => Ok(text().to_vec()),
             ["symlink", _size] => {
@@ -237,6 +247,7 @@ impl Repository {
     fn read(revision: &str, root: PathBuf, inputs: Vec<PathBuf>) -> Result<Self, String> {
         let commit = find_commit(revision, &root)?;
         let tree = git(&root, &["ls-tree", "-r", "-z", &commit]);
+
         // Only a submodule can lack the commit.
         let tree = tree.map_err(|_| unknown(&commit, &root, ""))?;
         let blobs: HashMap<&Path, (bool, &str)> = names(&tree).filter_map(listed).collect();
@@ -245,6 +256,7 @@ impl Repository {
         let differing = names(&differing).filter(|file| is_manifest(file) || inputs.contains(*file));
         let new = inputs.iter().map(PathBuf::as_path).filter(|file| !blobs.contains_key(file));
         let (mut changed, mut wanted, mut hashes) = (HashMap::new(), Vec::new(), String::new());
+
         for file in differing.chain(new) {
             if let Some((false, hash)) = blobs.get(file) {
                 wanted.push(file);
@@ -253,6 +265,7 @@ impl Repository {
                 changed.insert(file.to_owned(), Vec::new());
             }
         }
+
         let answer = git_with_input(&root, &["cat-file", "--batch"], &hashes)?;
         let mut contents = contents(&answer);
         for file in wanted {
@@ -262,6 +275,7 @@ impl Repository {
                 manifest::is_git_crypt(content).then(|| checked_out(&root, &commit, file)).flatten();
             changed.insert(file.to_owned(), decrypted.unwrap_or_else(|| content.to_vec()));
         }
+
         let known = blobs.into_iter().map(|(file, (is_link, _))| (file.to_owned(), is_link)).collect();
         Ok(Self { root, commit, known, changed, moved: OnceLock::new() })
     }
@@ -294,6 +308,7 @@ impl Repository {
             let present = Input::from_path(&self.root.join(file)).read();
             moves.add(file, &etcds(manifest::decode(former.clone())), &etcds(present));
         }
+
         moves.finish()
     }
 }
@@ -383,19 +398,23 @@ fn git_with_input(folder: &Path, arguments: &[impl AsRef<OsStr>], input: &str) -
     // `unknown` compares Git's messages, so they must be in English.
     command.args(arguments).env("LC_ALL", "C");
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+
     let cannot_run = |error: io::Error| format!("git can't be run: {error}");
     let mut child = command.spawn().map_err(cannot_run)?;
     let stdin = child.stdin.take();
+
     // Git answers while it reads, and stops reading when nothing takes its answers.
     let output = thread::scope(|scope| {
         // If Git ends without reading its input, it explains that on standard error.
         scope.spawn(|| stdin.map(|mut stdin| stdin.write_all(input.as_bytes())));
         child.wait_with_output()
     });
+
     let output = output.map_err(cannot_run)?;
     if output.status.success() {
         return Ok(output.stdout);
     }
+
     let message = String::from_utf8_lossy(&output.stderr);
     Err(message.trim().trim_start_matches("fatal: ").to_owned())
 }

@@ -9,6 +9,7 @@ pub(crate) fn is_template(path: &Path, text: &str) -> bool {
             && folder.parent().is_some_and(|chart| chart.join("Chart.yaml").is_file())
     };
     let is_below_chart = |path: &Path| path.ancestors().skip(1).any(in_chart);
+
     // A relative path may begin within the chart.
     text.contains("{{")
         && (is_below_chart(path) || path.canonicalize().is_ok_and(|real| is_below_chart(&real)))

@@ -41,9 +41,11 @@ impl Kustomization {
         let Some(root) = file.documents.first().map(|document| document.root(text)) else {
             return Self::default();
         };
+
         let entries = |lists: &[&str]| -> Vec<Part<'_>> {
             lists.iter().filter_map(|name| root.field(name)).flat_map(|list| list.items()).collect()
         };
+
         // An entry is a path, or an object with one.
         let path = |entry: &Part<'_>| resolve(entry.text().or_else(|| entry.text_of("path"))?);
         let patches = entries(&["patches", "patchesStrategicMerge", "patchesJson6902", "replacements"]);
@@ -88,12 +90,14 @@ impl Kustomizations {
         let read =
             folders.into_iter().filter_map(|folder| Kustomization::read(&folder).map(|read| (folder, read)));
         let by_folder: HashMap<PathBuf, Kustomization> = read.collect();
+
         let mut includers: HashMap<PathBuf, Vec<PathBuf>> = HashMap::new();
         for (folder, kustomization) in &by_folder {
             for included in kustomization.resources.iter().chain(&kustomization.components) {
                 includers.entry(included.clone()).or_default().push(folder.clone());
             }
         }
+
         Self {
             patches: by_folder.values().flat_map(Kustomization::patch_files).collect(),
             by_folder,
@@ -115,6 +119,7 @@ impl Kustomizations {
                 open.extend(self.includers.get(folder).into_iter().flatten());
             }
         }
+
         let overlays: Vec<&Kustomization> =
             folders.iter().filter_map(|folder| self.by_folder.get(*folder)).collect();
         let components = overlays.iter().flat_map(|overlay| &overlay.components);
@@ -156,6 +161,7 @@ pub(super) fn patches_in(file: &Path, text: &str) -> Vec<PathBuf> {
                 name => resolved.push(name),
             }
         }
+
         Some(resolved)
     };
     Kustomization::parse(text, resolve).patch_files().collect()

@@ -114,6 +114,7 @@ impl<'v> Search<'v> {
                     other.and_then(Value::as_array).is_some_and(|other| other.len() != items.len());
                 let other =
                     if is_resized && items.iter().all(Value::is_string) { Some(&Value::Null) } else { other };
+
                 for (index, item) in items.iter().enumerate() {
                     self.steps.push(Step::Index(index));
                     self.visit(item, other.map(|other| other.get(index).unwrap_or(&Value::Null)));
@@ -126,6 +127,7 @@ impl<'v> Search<'v> {
                     let other = other.and_then(|other| {
                         other.get(key).or_else(|| self.is_in_list().then_some(&Value::Null))
                     });
+
                     match placeholder::find(key) {
                         Some(placeholder) => self.add(placeholder, None, counterpart(field, other)),
                         None => self.visit(field, other),
@@ -162,6 +164,7 @@ impl<'v> Search<'v> {
             field.extend(if is_plain { [".", &name, ""] } else { ["[", &name, "]"] });
             steps.push(name);
         }
+
         let field = field.trim_start_matches('.').to_owned();
         self.found.push(Unknown { steps, field, placeholder, value, counterpart });
     }

@@ -31,6 +31,7 @@ impl<'v> Unknowns<'v> {
         if self.new.is_empty() && self.old.is_empty() {
             return;
         }
+
         self.add_hidden(found, as_new);
         let mut variables = Vec::new();
         found.all.retain(|finding| {
@@ -40,6 +41,7 @@ impl<'v> Unknowns<'v> {
             stands
         });
         found.all.extend(variables);
+
         // Most rules about changes say nothing if they can't read the former value.
         let changed =
             self.old.iter().filter(|old| old.counterpart == Counterpart::Different && old.is_setting());
@@ -53,6 +55,7 @@ impl<'v> Unknowns<'v> {
         if edits.is_empty() {
             return;
         }
+
         let is_known = |new: &Finding| {
             let is_tolerated = found.warnings().any(|kept| kept.id == new.id && kept.field == new.field);
             is_tolerated || found.all.contains(new)
@@ -76,6 +79,7 @@ impl<'v> Unknowns<'v> {
                 None => unknown.relation(path) == Relation::Covers,
             })
         };
+
         let is_at_field = |unknown: &Unknown<'_>| match unknown.relation(&finding.field) {
             Relation::Covers => !is_change || unknown.counterpart != Counterpart::Same,
             Relation::Within => is_change && unknown.counterpart == Counterpart::Different,
@@ -87,6 +91,7 @@ impl<'v> Unknowns<'v> {
         if let Some(new) = self.new.iter().find(is_cause) {
             return Some(own::variable_at(&new.field, own::not_replaced(new.placeholder)));
         }
+
         if is_change { self.old.iter().find(is_cause).map(former) } else { None }
     }
 

@@ -81,6 +81,7 @@ impl Access {
         let name = &self.settings.configuration;
         let target = Target::of_cluster("get", kind.resource, name);
         let Some(found) = target.clone().call(self.api(kind).get_opt(name)).await? else { return Ok(None) };
+
         match another_service(&found, &self.settings) {
             Some(service) => Err(target.odd(format!(
                 "it belongs to another installation, whose Service is {service}: remove that one, or give this one a name of its \
@@ -126,6 +127,7 @@ impl Access {
             uid: Some(uid.to_owned()),
             ..ObjectReference::default()
         };
+
         let event = Event {
             type_: EventType::Warning,
             reason: "CABundleOverwritten".to_owned(),
@@ -133,15 +135,18 @@ impl Access {
             action: "RepairCABundle".to_owned(),
             secondary: None,
         };
+
         let target = Target {
             verb: "create",
             resource: "events.events.k8s.io",
             namespace: Some("default".to_owned()),
             name: None,
         };
+
         // A new recorder for each event: a shared one only counts further events about the same object and drops their
         // notes, which may name another field manager.
         let recorder = Recorder::new(self.client.clone(), self.reporter.clone());
+
         // The caller has logged the note, too.
         if let Err(error) = target.call(recorder.publish(&event, &about)).await {
             tracing::warn!(error = %causes(&error), "event not written");

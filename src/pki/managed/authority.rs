@@ -60,12 +60,14 @@ impl Certificate {
 
     pub(super) fn pem(&self) -> String {
         use base64::Engine as _;
+
         let text = base64::engine::general_purpose::STANDARD.encode(&self.der);
         let mut pem = String::from("-----BEGIN CERTIFICATE-----\n");
         for line in text.as_bytes().chunks(64) {
             pem.push_str(&String::from_utf8_lossy(line));
             pem.push('\n');
         }
+
         pem.push_str("-----END CERTIFICATE-----\n");
         pem
     }
@@ -89,6 +91,7 @@ impl Authority {
         if !certificate.is_ca_named(MANAGED_CA_NAME) {
             return Err(Fault::Foreign);
         }
+
         let pair = Zeroizing::new(KeyPair::from_pem(&key).map_err(|_| Fault::NoKey)?);
         if !inspect::has_key(&certificate.der, &pair) {
             return Err(Fault::OtherKey);
@@ -191,6 +194,7 @@ mod tests {
             Authority::make(SystemTime::now(), DAY).unwrap(),
         );
         let foreign = rcgen::generate_simple_self_signed(["elsewhere".to_owned()]).unwrap();
+
         let (foreign, foreign_key) = (foreign.cert.pem(), foreign.signing_key.serialize_pem());
         for (pem, key, fault) in [
             ("", ca.key.as_str(), Fault::NoCertificate),
@@ -202,6 +206,7 @@ mod tests {
             let read = Authority::read(pem, Zeroizing::new(key.to_owned()));
             assert_eq!(read.unwrap_err(), fault);
         }
+
         assert!(Authority::read(&ca.pem, ca.key.clone()).is_ok());
     }
 

@@ -70,6 +70,7 @@ impl Hooks {
             let bundle = STANDARD.decode(text("/clientConfig/caBundle")).unwrap_or_default();
             (text("/name").to_owned(), bundle)
         });
+
         Self {
             uid: object.metadata.uid.unwrap_or_default(),
             bundles: bundles.collect(),
@@ -111,6 +112,7 @@ impl Hooks {
             .iter()
             .map(|(name, _)| json!({"name": name, "clientConfig": {"caBundle": bundle}}))
             .collect();
+
         json!({
             "apiVersion": Kind::api_version(),
             "kind": kind.name,
@@ -191,6 +193,7 @@ mod tests {
                 "fieldsV1": {"f:webhooks": {"k:{\"name\":\"x\"}": {"f:clientConfig": {field: {}}}}}
             })
         };
+
         let mut object = configuration(&["a"]);
         object["metadata"]["managedFields"] = json!([
             entry("argocd", "Apply", "2026-01-01T00:00:00Z", "f:caBundle"),
@@ -198,6 +201,7 @@ mod tests {
             entry("helm", "Update", "2026-01-04T00:00:00Z", "f:service"),
             entry(FIELD_MANAGER, "Apply", "2026-01-05T00:00:00Z", "f:caBundle"),
         ]);
+
         assert_eq!(hooks(&object).writer().unwrap(), "field manager \"kubectl-edit\" (Update)");
         assert_eq!(hooks(&configuration(&["a"])).writer(), None);
     }

@@ -65,6 +65,7 @@ impl Keeper {
                 }
                 () = sleep(wait) => {}
             }
+
             let round = tokio::select! {
                 biased;
                 () = over.cancelled() => break,
@@ -73,6 +74,7 @@ impl Keeper {
             wait = self.wait_after(&round, &term, &mut backoff);
             self.status.set_fault(Part::Keeper, round.err().map(|problem| problem.to_string()));
         }
+
         // Another replica is responsible now.
         self.status.set_fault(Part::Keeper, None);
         self.status.set_fault(Part::Watch, None);
@@ -104,6 +106,7 @@ impl Keeper {
         if self.write(step, &authorities, metadata).await? {
             return Ok(true);
         }
+
         let kept = self.keep_bundles(&authorities.bundle(), &mut hooks, term).await;
         term.update(authorities.next.as_ref(), &hooks);
         kept?;
@@ -138,10 +141,12 @@ impl Keeper {
             Step::Promote => "the new CA signs from now on",
             Step::Forget(_) => "a CA has expired, and is trusted no more",
         };
+
         let promotes = step == Step::Promote;
         let Some(written) = step.applied(authorities, || Authority::make(SystemTime::now(), life))? else {
             return Ok(false);
         };
+
         self.access.write(&written, metadata).await?;
         self.status.metrics.rotations.inc_by(u64::from(promotes));
         tracing::info!(secret = %self.access.settings.secret, "{event}");
@@ -164,6 +169,7 @@ impl Keeper {
                 kept = kept.and(repaired);
             }
         }
+
         kept
     }
 
@@ -179,6 +185,7 @@ impl Keeper {
         else {
             return Ok(());
         };
+
         let now = Instant::now();
         let overwritten = applied.as_ref().is_some_and(|applied| *applied != found.fingerprint());
         if overwritten && repairs.due(now) > now {
@@ -186,6 +193,7 @@ impl Keeper {
             term.due = Some(term.due.map_or(due, |other| other.min(due)));
             return Err(Problem::Blocked(self.describe_conflict(kind, found)));
         }
+
         let after = self.access.apply(kind, found, bundle).await?;
         if overwritten {
             self.status.metrics.repairs.inc();
@@ -196,6 +204,7 @@ impl Keeper {
         } else {
             tracing::info!(kind = kind.name, name = %self.access.settings.configuration, "CA bundle applied");
         }
+
         *applied = Some(after.fingerprint());
         *found = after;
         Ok(())
@@ -234,6 +243,7 @@ impl Term {
         let trusted =
             next.is_some_and(|next| hooks.iter().flatten().all(|hooks| hooks.trust(&next.certificate)));
         self.trusted_since = trusted.then(|| self.trusted_since.unwrap_or_else(Instant::now));
+
         // If the configuration is created again, its missing bundle must not be reported as overwritten.
         for (applied, hooks) in self.applied.iter_mut().zip(hooks) {
             if hooks.is_none() {

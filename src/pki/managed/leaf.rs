@@ -55,6 +55,7 @@ impl<F: FnMut(Leaf) + Send> Leaves<F> {
             self.status.set_fault(Part::Leaf, fault);
             stop.run_until_cancelled(sleep(wait)).await;
         }
+
         Ok(())
     }
 
@@ -75,11 +76,13 @@ impl<F: FnMut(Leaf) + Send> Leaves<F> {
                 }
             }));
         };
+
         let hooks = self.access.both().await;
         let due = due(self.served.as_ref(), &current.certificate, now);
         if due != Due::Keep {
             self.sign(&current, due, hooks.as_ref().ok(), now)?;
         }
+
         let hooks = hooks?;
         self.check_trust(&current.certificate, &hooks)?;
         self.trusted = true;
@@ -101,6 +104,7 @@ impl<F: FnMut(Leaf) + Send> Leaves<F> {
                 "the CA has expired: the replica with the lease creates a new one".to_owned(),
             ));
         }
+
         let serves_valid = self.served.as_ref().is_some_and(|(validity, _)| !validity.has_expired(now));
         let distrusted = hooks.is_none_or(|hooks| distrusting(hooks, &current.certificate).is_some());
         if due == Due::Replace && serves_valid && distrusted {
@@ -109,6 +113,7 @@ impl<F: FnMut(Leaf) + Send> Leaves<F> {
                     .to_owned(),
             ));
         }
+
         let settings = &self.access.settings;
         let name = format!("{}.{}.svc", settings.service, settings.namespace);
         let leaf = current.sign(&name, now, settings.leaf_life)?;
@@ -162,6 +167,7 @@ mod tests {
         let other = Authority::make(made, life * 9).unwrap().certificate;
         let leaf = ca.sign("warden.shop.svc", made, life).unwrap();
         let served = (leaf.validity, ca.certificate.clone());
+
         assert_eq!(due(None, &ca.certificate, made), Due::Renew);
         for (second, expected) in
             [(0, Due::Keep), (5999, Due::Keep), (6000, Due::Renew), (99_999, Due::Renew)]
@@ -169,6 +175,7 @@ mod tests {
             let now = made + Duration::from_secs(second);
             assert_eq!(due(Some(&served), &ca.certificate, now), expected, "{second}");
         }
+
         assert_eq!(due(Some(&served), &ca.certificate, made - Duration::from_secs(3601)), Due::Renew);
         assert_eq!(due(Some(&served), &other, made), Due::Replace);
     }

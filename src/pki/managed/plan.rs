@@ -178,10 +178,12 @@ mod tests {
         let announced =
             Step::Announce(vec![]).applied(&only(&first), || Ok(second.clone())).unwrap().unwrap();
         assert_eq!((&announced.current, &announced.next), (&Some(first.clone()), &Some(second.clone())));
+
         let promoted = Step::Promote.applied(&announced, || panic!("makes one")).unwrap().unwrap();
         assert_eq!((&promoted.current, &promoted.next), (&Some(second), &None));
         assert_eq!(promoted.previous, std::slice::from_ref(&first.certificate));
         assert_eq!(step(&promoted, &[], false, 900), Step::Keep);
+
         let Step::Forget(left) = step(&promoted, &[], false, 901) else { panic!("keeps an expired CA") };
         let forgotten = Step::Forget(left).applied(&promoted, || panic!("makes one")).unwrap().unwrap();
         assert_eq!(forgotten.previous, []);

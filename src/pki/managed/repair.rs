@@ -50,6 +50,7 @@ mod tests {
             now = due.max(now);
             assert_eq!(repairs.repaired(now), wait > 0);
         }
+
         now += WINDOW;
         assert_eq!(repairs.due(now), now, "a fight is forgotten");
     }

@@ -68,6 +68,7 @@ impl Found {
         for value in data.values_mut() {
             value.0.zeroize();
         }
+
         let mut metadata = secret.metadata;
         metadata.managed_fields = None;
         let authorities = read.map_err(|(field, fault)| NotOurs {
@@ -88,6 +89,7 @@ fn read(data: &Data) -> Result<Authorities, (String, String)> {
     if let Some((field, _)) = others.peek().filter(|_| !data.contains_key(CURRENT.0)) {
         return Err(((*field).clone(), "is nothing that etcd-warden wrote".to_owned()));
     }
+
     let later = others.map(|(field, value)| (field.clone(), Zeroizing::new(value.0.clone()))).collect();
     Ok(Authorities {
         later: Later(later),
@@ -132,14 +134,17 @@ impl Authorities {
             data.insert(certificate.to_owned(), ByteString(authority.pem.clone().into_bytes()));
             data.insert(key.to_owned(), ByteString(authority.key.as_bytes().to_vec()));
         }
+
         if !self.previous.is_empty() {
             let bundle: String = self.previous.iter().map(Certificate::pem).collect();
             data.insert(PREVIOUS.to_owned(), ByteString(bundle.into_bytes()));
         }
+
         data.extend(self.later.0.iter().map(|(field, value)| (field.clone(), ByteString(value.to_vec()))));
         let mut metadata = metadata.unwrap_or_default();
         metadata.name = Some(name.to_owned());
         metadata.namespace = Some(namespace.to_owned());
+
         let labels = metadata.labels.get_or_insert_default();
         labels.entry("app.kubernetes.io/managed-by".to_owned()).or_insert_with(|| "etcd-warden".to_owned());
         Secret { metadata, data: Some(data), type_: Some("Opaque".to_owned()), ..Secret::default() }
@@ -183,6 +188,7 @@ mod tests {
             annotations: Some([("tracked-by".to_owned(), "somebody".to_owned())].into()),
             ..ObjectMeta::default()
         };
+
         let secret = authorities.secret("ns", "ca", Some(metadata.clone()));
         let found = Found::from_secret(secret).unwrap();
         let kept = found.metadata.unwrap();
@@ -204,10 +210,12 @@ mod tests {
             let secret = full().secret("etcd-warden", "etcd-warden-ca", None);
             fs::write(&own, serde_json::to_string_pretty(&secret).unwrap() + "\n").unwrap();
         }
+
         let releases =
             fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path().join("ca-secret.json"));
         let files: Vec<_> = releases.filter(|file| file.exists()).collect();
         assert!(!files.is_empty());
+
         for file in files {
             let secret: Secret = serde_json::from_str(&fs::read_to_string(&file).unwrap()).unwrap();
             let Authorities { current, next, previous, later } =
@@ -227,6 +235,7 @@ mod tests {
         let authorities = full();
         let held = Certificate::all(authorities.bundle().as_bytes());
         assert_eq!(held.len(), 4);
+
         let promoted = Authorities {
             current: authorities.next.clone(),
             next: authorities.current.clone(),
@@ -254,6 +263,7 @@ mod tests {
             }),
             ("profile is nothing that etcd-warden wrote", |data| data.retain(|field, _| field == "profile")),
         ];
+
         for (expected, spoil) in spoils {
             let mut secret = full().secret("ns", "ca", None);
             spoil(secret.data.as_mut().unwrap());

@@ -39,6 +39,7 @@ impl Metrics {
             "Repairs of a caBundle that another client had overwritten",
             self.repairs.clone(),
         );
+
         registry.register(
             "etcd_warden_ca_errors",
             "Failed attempts to renew the certificate, the CA or caBundle",
@@ -118,6 +119,7 @@ impl Status {
             None if known.is_some() => tracing::info!(?part, "certificates are well again"),
             None => {}
         }
+
         inner.faults.extend(fault.map(|fault| (part, fault)));
     }
 
@@ -137,9 +139,11 @@ mod tests {
         assert!(matches!(status.state(), State::Waiting(_)));
         status.set_fault(Part::Leaf, Some("no CA".to_owned()));
         assert_eq!(status.state(), State::Waiting("no CA".to_owned()));
+
         status.set_fault(Part::Leaf, None);
         status.is_trusted();
         assert_eq!(status.state(), State::Good);
+
         status.set_fault(Part::Keeper, Some("no permission".to_owned()));
         status.set_fault(Part::Keeper, Some("no answer".to_owned()));
         assert_eq!(status.state(), State::Degraded("no answer".to_owned()));

@@ -62,6 +62,7 @@ impl<'a> Page<'a> {
                 continue;
             }
             let Some(section) = sections.last_mut() else { continue };
+
             if let Some(info) = line.strip_prefix("```") {
                 let code = lines.by_ref().take_while(|line| *line != "```");
                 let text = code.fold(String::new(), |text, line| text + line + "\n");
@@ -70,6 +71,7 @@ impl<'a> Page<'a> {
                 section.add_text(line);
             }
         }
+
         sections.iter_mut().for_each(Section::remove_empty_paragraphs);
         Self { sections }
     }
@@ -144,6 +146,7 @@ mod tests {
         let titles: Vec<&str> = page.sections.iter().map(|section| section.title).collect();
         assert_eq!(titles, ["ports", "Why", "Related"]);
         assert_eq!(page.sections[0].blocks, [Block::Paragraph("One paragraph.".to_owned())]);
+
         let why = page.section("Why").unwrap();
         assert_eq!(why.blocks[0], Block::Item("an entry of a list".to_owned()));
         assert_eq!(why.prose(), "- an entry of a list\n\n- another\n\nText:");

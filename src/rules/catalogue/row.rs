@@ -102,6 +102,7 @@ impl Rule {
                 }
             }
         }
+
         if self.scale {
             names.push("UPDATE scale");
         }

@@ -65,12 +65,14 @@ fn check_divisor(divisor: &Node<'_, '_>, is_cpu: bool) -> Option<Finding> {
         Quantity::read(known) == Quantity::of_json(divisor.value)
             && known.ends_with('i') == divisor.text().ends_with('i')
     };
+
     if divisors.iter().chain(&["0"]).any(is_spelling_of) {
         return None;
     }
     if divisor.value.is_string() {
         return divisor.check_word(divisors);
     }
+
     let draft = divisor.outside(&(1..=1))?.because("is no unit");
     Some(draft.fix(phrase!(
         "write one such as {} or {}",

@@ -38,6 +38,7 @@ pub(in crate::rules) fn check_member_name(
         let fix = phrase!("write which member the URLs belong to, such as {}", value(quote(&first)));
         return Some(required(field).fix(fix).reads(&[NAME]));
     }
+
     let own = own?;
     let name = name.text()?;
     let Some(ordinal) = own.ordinal(name) else {
@@ -47,10 +48,12 @@ pub(in crate::rules) fn check_member_name(
             invalid(field, name).because(problem).fix("write one of these names, or remove the entry");
         return Some(finding.with(own).about(MEMBER_NAME_PREFIX).reads(&[NAME]));
     };
+
     let replicas = view.replicas().unwrap_or(0);
     if replicas <= 0 || ordinal < replicas.unsigned_abs() {
         return None;
     }
+
     let problem = phrase!(
         "is beyond the last member: with {} replicas that is {}-{}",
         replicas,

@@ -25,6 +25,7 @@ pub(in crate::rules) fn check_requirement(
     let values = requirement.field("values");
     report.add(check_label_key(&requirement.field("key")));
     report.add(operator.check_word(operators));
+
     match operator.text() {
         "In" | "NotIn" if values.len() == 0 => {
             report.add(values.forbidden().because("this operator needs values").fix("write at least one"));
@@ -36,6 +37,7 @@ pub(in crate::rules) fn check_requirement(
         "Gt" | "Lt" => check_comparison(&values, report),
         _ => {}
     }
+
     for value in values.items() {
         report.add(check_label_value(&value));
     }

@@ -34,6 +34,7 @@ fn fix_type(path: &Path<'_>, wrong: &Wrong) -> Phrase {
     {
         return phrase!("write {}", value(quote(&format!("{thousandths}m"))));
     }
+
     let needs_number = [Int32::EXPECTED, Int64::EXPECTED].contains(&wrong.expected);
     if needs_number && let Some(number) = number_in_quotes(&wrong.shown) {
         return phrase!("write {}, without quotes", value(bare(number)));
@@ -77,6 +78,7 @@ fn fix_unknown_field(name: &str, known: &[(&'static str, Shape)]) -> Phrase {
     };
     let parents: Vec<&'static str> =
         known.iter().filter(|(_, shape)| has_field(shape)).map(|(parent, _)| *parent).collect();
+
     let meant = nearest(name, known.iter().map(|(known, _)| *known));
     match (parents.as_slice(), meant) {
         ([parent], _) => phrase!("write it below {}", *parent),

@@ -38,6 +38,7 @@ pub(in crate::rules) fn check_syntax(
     for url in urls {
         let Err(fault) = &url.read else { continue };
         let mut mistake = fault.explain(usual_port);
+
         // A URL that lacks only its port can be parsed.
         match Address::read(url.text) {
             Ok(address) if address.unreachable().is_some() => {
@@ -51,6 +52,7 @@ pub(in crate::rules) fn check_syntax(
             }
             _ => {}
         }
+
         report.add(invalid(&url.place, url.text).explain(mistake));
     }
 }
@@ -68,6 +70,7 @@ pub(in crate::rules) fn check_scheme(
     } else {
         &[PEER_TLS, ISSUED, PEER_AUTO_TLS]
     };
+
     for url in urls {
         let Some(address) = url.address().filter(|address| address.https != has_tls) else { continue };
         let problem = if has_tls {
@@ -75,6 +78,7 @@ pub(in crate::rules) fn check_scheme(
         } else {
             phrase!("{} is not set, so etcd connects without TLS", tls.field())
         };
+
         let mut matching = address.clone();
         matching.https = has_tls;
         let advised = match address.unreachable() {
@@ -82,6 +86,7 @@ pub(in crate::rules) fn check_scheme(
             Some(_) if has_tls => "https".into(),
             Some(_) => "http".into(),
         };
+
         let fix = fix_scheme(advised, kind, has_tls, tls.field());
         let finding = invalid(&url.place, url.text).because(problem).fix(fix);
         report.add(finding.with(has_tls).about(tls.field()).reads(reads));
@@ -109,6 +114,7 @@ pub(in crate::rules) fn check_unique<P: Display>(
     if urls.len() < 2 {
         return;
     }
+
     let mut seen: HashMap<Place<'_>, &UrlAt<'_, P>> = map_with_capacity(urls.len());
     for url in urls {
         let Some(address) = url.address() else { continue };
@@ -116,6 +122,7 @@ pub(in crate::rules) fn check_unique<P: Display>(
             seen.insert(address.place(), url);
             continue;
         };
+
         let fix = match kind {
             _ if is_same_list(&first.place, &url.place) => "remove one of the two",
             Urls::SourcePeers => "write the peer URLs that each member has (etcdctl member list)",

@@ -39,6 +39,7 @@ fn add(path: &str, error: &ValidationError, report: &mut Report) {
     // `etcd::checks` writes every code as a literal. Any other code wouldn't be a rule's id, and the fixtures would
     // fail.
     let Cow::Borrowed(rule) = error.code else { return };
+
     let value = error.params.get("value").unwrap_or(&Value::Null);
     let shown = match value {
         Value::String(text) => quote(text),

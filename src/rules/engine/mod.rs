@@ -120,6 +120,7 @@ fn run_catalogue(
             found
         }
     };
+
     found.all.extend(more_warnings);
     if !levels.is_default() {
         let standing = match *request {
@@ -128,6 +129,7 @@ fn run_catalogue(
         };
         warnings::apply_levels(&mut found, levels, &standing);
     }
+
     found.sort();
     found
 }

@@ -66,6 +66,7 @@ fn check_new_object(change: &Change<'_>) -> Findings {
     if change.waives_object_rules() {
         return Findings::default();
     }
+
     let report = check_object(change.new, change.settings, Report::at(change.levels));
     if report.is_empty() || change.old_report().is_empty() {
         return report.found;
@@ -104,6 +105,7 @@ pub(super) fn check_scale(change: &Change<'_>, mut report: Report) -> Findings {
             }
         }
     }
+
     fixes::adapt(&mut report.found, change);
     report.found
 }

@@ -46,6 +46,7 @@ pub(super) fn of_update(change: &Change<'_>) -> Vec<Finding> {
         let before: HashSet<_> = before.iter().map(statement).collect();
         found.retain(|new| !before.contains(&statement(new)));
     }
+
     found.extend(of_change(change));
     found
 }

@@ -48,14 +48,17 @@ pub(in crate::rules) fn fingerprint(value: &dyn Debug) -> u64 {
 /// Hashes a text after an earlier hash, without storing the text.
 fn hash_text(earlier: u64, text: impl Display) -> u64 {
     struct Digest(DefaultHasher);
+
     impl Write for Digest {
         fn write_str(&mut self, text: &str) -> fmt::Result {
             self.0.write(text.as_bytes());
             Ok(())
         }
     }
+
     let mut digest = Digest(DefaultHasher::new());
     digest.0.write_u64(earlier);
+
     // Writing to a hasher can't fail.
     let _ = write!(digest, "{text}");
     digest.0.finish()
@@ -73,6 +76,7 @@ fn without_indices(field: &str) -> String {
             _ => return out + "[" + after,
         }
     }
+
     out + rest
 }
 

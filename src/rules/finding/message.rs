@@ -55,9 +55,11 @@ impl Finding {
             let separator = if self.problem.is_empty() { ": " } else { "; " };
             text.extend([separator, self.fix.as_str()]);
         }
+
         if text.len() > max || !is_plain(&text) {
             let (start_and_problem, fix) = text.split_at(problem_bytes);
             let (start, problem) = start_and_problem.split_at(start_bytes);
+
             // In a warning, the field has to stand for the value, so that the problem stays readable.
             let is_long_warning = max < WARNING_MAX
                 && !self.is_plain_warning()
@@ -68,6 +70,7 @@ impl Finding {
             let shorten = if is_long_warning { first_words } else { shortened };
             text = fit(&escaped(start), &escaped(problem), &escaped(fix), max, shorten);
         }
+
         text.extend([" [", self.id, "]"]);
         text
     }
@@ -82,12 +85,14 @@ impl Finding {
             }
             return text + self.problem.as_str();
         }
+
         if self.origin == Origin::Ratcheted {
             text.push_str(KEPT);
         }
         if let Some(field) = &self.found_at {
             text.extend(["the Etcd's ", field, ": "]);
         }
+
         text.push_str(self.cause.prefix());
         // The message of a raised warning has Kubernetes' form of `Forbidden`, which shows no value.
         if self.origin != Origin::Warning && !self.value.is_empty() {
@@ -99,6 +104,7 @@ impl Finding {
         if self.origin == Origin::Warning {
             text.push_str(RAISED);
         }
+
         text
     }
 }

@@ -73,6 +73,7 @@ impl Report {
         if finding.level == Level::Off {
             return;
         }
+
         let identity = finding.identity.hash_with(finding.id, &finding.field);
         self.identities.push(identity);
         if let Some(remaining @ 1..) = self.before.get_mut(&identity) {
@@ -80,6 +81,7 @@ impl Report {
             finding.origin = Origin::Ratcheted;
             finding.level = Level::Warn;
         }
+
         let count = self.counts.entry(finding.class()).or_default();
         *count += 1;
         if *count <= KEPT_MAX {
@@ -152,6 +154,7 @@ mod tests {
         };
         let mut old = Report::default();
         fill(&mut old);
+
         assert_eq!((counts(&old).1, old.found.left_out), (KEPT_MAX, 10));
         let mut new = Report::ratcheting(&old);
         fill(&mut new);

@@ -113,6 +113,7 @@ impl<'a> Change<'a> {
         if !status.bootstrapped() || status.sources_left() {
             return Vec::new();
         }
+
         let recorded = status.bootstrap_with_existing_cluster.get().map(|record| &record.members);
         let members = recorded.or_else(|| Some(&self.old.bootstrap()?.members));
         members.into_iter().flat_map(items).filter_map(|(_, member)| member.name.text()).collect()

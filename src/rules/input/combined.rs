@@ -42,6 +42,7 @@ impl Combined {
         if record.is_none() && view.is_joining() {
             return None;
         }
+
         let is_source = |voter: &Field<Text<'_>>| {
             let mut recorded = record.into_iter().flat_map(|record| items(&record.members));
             recorded.any(|(_, member)| member.name.text() == voter.text())
@@ -52,12 +53,14 @@ impl Combined {
             None if have_left => 0,
             None => record.and_then(|record| record.members.get()).map_or(0, Vec::len),
         };
+
         let others = match status.other_voters.get() {
             Some(voters) if !voters.iter().all(is_source) => Others::Joiners,
             _ if status.other_voters.is_absent() && view.bootstrap().is_none() => Others::PerhapsRemoved,
             _ => Others::Joined,
         };
         let replicas = usize::try_from(view.replicas().unwrap_or(0)).unwrap_or(0);
+
         // After a scale-in or a hibernation, members keep their votes until they have left the cluster.
         let targets = replicas.max(status.member_count());
         (sources > 0).then_some(Self { sources, targets, others })

@@ -16,6 +16,7 @@ impl OwnNames<'_> {
         if self.name.is_empty() || !host.contains(self.name) {
             return false;
         }
+
         let labels: Vec<&str> = host.split('.').collect();
         (0..labels.len()).any(|at| {
             let service = labels.get(at).and_then(|label| label.strip_prefix(self.name));
@@ -54,6 +55,7 @@ mod tests {
         ] {
             assert!(own.contains(host), "{host}");
         }
+
         for host in [
             "c2",
             "c1-peer",

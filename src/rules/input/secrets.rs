@@ -18,14 +18,17 @@ pub(in crate::rules) fn secret_references<'a>(view: &View<'a>) -> Vec<Reference<
         add_tls(&mut found, CLIENT_TLS, &etcd.client_url_tls, Some("the client certificate of the members"));
         add_tls(&mut found, PEER_TLS, &etcd.peer_url_tls, None);
     }
+
     if let Some(backup) = view.backup() {
         add_tls(&mut found, "spec.backup.tls", &backup.tls, None);
     }
+
     let mut add_if_set = |path: &str, field: &'a Field<SecretRef<'a>>, holds| {
         if field.is_set() {
             found.push(Reference { path: path.to_owned(), field, holds: Some(holds) });
         }
     };
+
     if let Some(etcd) = view.config() {
         add_if_set("spec.etcd.authSecretRef", &etcd.auth_secret_ref, "the password of root");
     }

@@ -55,9 +55,11 @@ impl<'a> View<'a> {
             Port::Peers => &config.peer_url_tls,
             Port::Clients => &config.client_url_tls,
         });
+
         if own.is_wrong() {
             return TlsUse { port, is_on: None, source: None };
         }
+
         let source = TlsSource::choose(|source| match source {
             TlsSource::Own => own.is_set(),
             TlsSource::Automatic => security.is_some_and(|security| is_automatic(security, port)),

@@ -18,11 +18,13 @@ pub(in crate::rules) fn members_edit(change: &Change<'_>) -> Option<Phrase> {
             new_names.len()
         ));
     }
+
     for (old, new) in old_names.iter().zip(&new_names) {
         if old != new {
             return Some(phrase!("{} would become {}", show_name(*old), show_name(*new)));
         }
     }
+
     let old_urls = change.old.urls_by_member();
     let new_urls = change.new.urls_by_member();
     for (member, name) in new_names.iter().enumerate() {
@@ -32,6 +34,7 @@ pub(in crate::rules) fn members_edit(change: &Change<'_>) -> Option<Phrase> {
             return Some(phrase!("peer URLs of {}: {}", show_name(*name), edit));
         }
     }
+
     None
 }
 
@@ -56,6 +59,7 @@ pub(in crate::rules) fn advertised_edit(change: &Change<'_>) -> Option<Phrase> {
     let new = change.new.urls_by_name();
     let mut names: Vec<&str> = old.keys().chain(new.keys()).copied().collect();
     names.sort_unstable();
+
     names.into_iter().find_map(|name| match (old.get(name), new.get(name)) {
         (Some(old), Some(new)) => Some(phrase!("URLs of {}: {}", quote(name), urls_edit(old, new)?)),
         (None, _) => Some(phrase!("URLs of {} would be added", quote(name))),

@@ -103,9 +103,11 @@ impl<'a> View<'a> {
             advertised_urls: Vec::new(),
             backup_place_of: None,
         };
+
         if let Some(bootstrap) = view.bootstrap() {
             view.read_bootstrap(bootstrap);
         }
+
         view.read_advertised();
         view
     }
@@ -119,6 +121,7 @@ impl<'a> View<'a> {
                 |url| Address::with_underscores(url, Address::with_port),
             )
         };
+
         self.peer_urls = self.members.iter().flat_map(peers_of).collect();
         let read_endpoint = |url: &str| Address::with_underscores(url, Address::read);
         self.client_endpoints = urls(&bootstrap.client_endpoints, UrlPlace::Client, read_endpoint).collect();
@@ -251,6 +254,7 @@ impl<'a> View<'a> {
         let entries: HashMap<usize, &str> = items(&config.additional_advertise_peer_urls)
             .filter_map(|(index, entry)| Some((index, entry.member_name.text()?)))
             .collect();
+
         let mut named: HashMap<&str, Vec<&UrlAt<'a>>> =
             entries.values().map(|name| (*name, Vec::new())).collect();
         for url in &self.advertised_urls {

@@ -13,6 +13,7 @@ pub(super) fn find_suspect_end(text: &str, is_url_field: bool) -> Option<usize> 
     if !is_url_field && !may_have_url(text) || is_plain_url(text) {
         return None;
     }
+
     let is_prose = !is_url_field && !text.split_whitespace().next()?.contains("://");
     let mut start = 0;
     let mut is_first = true;
@@ -22,9 +23,11 @@ pub(super) fn find_suspect_end(text: &str, is_url_field: bool) -> Option<usize> 
         if !is_empty_or_mark(word) && (is_stray || is_suspect(word, is_url_field)) {
             return Some(start + if is_stray { 0 } else { harmless_bytes(word) });
         }
+
         is_first &= word.is_empty();
         start += piece.len();
     }
+
     None
 }
 
@@ -60,6 +63,7 @@ fn is_suspect(word: &str, is_url_field: bool) -> bool {
     if word.split_once(&user).is_some_and(|(_, rest)| !has_domain_or_port(rest)) {
         return true;
     }
+
     let word = word.replace(&user, "").replace(REMOVED, "");
     let lower_case = word.to_ascii_lowercase();
     if ["password=", "passwd=", "pass=", "pwd=", "%3a%2f%2f"].iter().any(|label| lower_case.contains(label)) {
@@ -70,6 +74,7 @@ fn is_suspect(word: &str, is_url_field: bool) -> bool {
         let is_labelled = names_credential(&word) && (word.contains('=') || word.ends_with(':'));
         return is_flag || is_labelled || has_odd_colon(&word) || (is_url_field && has_odd_sign(&word));
     };
+
     // The path of a link can have any character.
     let checked =
         if is_url_field { rest } else { rest.split('/').find(|part| !part.is_empty()).unwrap_or_default() };
@@ -110,6 +115,7 @@ fn harmless_bytes(word: &str) -> usize {
     if !scheme.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
         return 0;
     }
+
     let suspect = match rest.split_once(':') {
         Some((host, port)) if host.contains('.') && host.chars().all(is_of_host) && !has_odd_sign(port) => {
             port

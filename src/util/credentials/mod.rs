@@ -82,6 +82,7 @@ impl Credentials {
             self.secrets.push((place.topic(), secret.to_owned()));
             text.to_mut().replace_range(start.., mark);
         }
+
         let secrets = urls::find_in_value(text);
         let mut clean =
             if secrets.is_empty() { Cow::from(&**text) } else { urls::replaced(text, &secrets, mark).into() };
@@ -90,6 +91,7 @@ impl Credentials {
             self.suspects.push(suspect.replace(mark, ""));
             clean.to_mut().push_str(mark);
         }
+
         let Cow::Owned(clean) = clean else { return };
         // Older logs have kept links without a scheme, whose queries consist of ordinary words.
         if text.contains("://") || text.contains('@') {
@@ -99,6 +101,7 @@ impl Credentials {
                 self.secrets.push(("", password.to_owned()));
             }
         }
+
         for show in [quote, |text: &str| bare(text)] {
             self.urls.entry(show(text).quoted_text()).or_insert_with(|| show(&clean).quoted_text());
         }
@@ -196,6 +199,7 @@ mod tests {
             "env": [{"name": "A", "value": "(removed)"}, {"name": "B=(removed)"}],
             "urls": ["https://(removed)@host:1/path?(removed)", "(removed)@host:1", {"https://(removed)@a.io": 1}],
         });
+
         assert_eq!(cleaned(manifest), expected);
         let (mut again, mut found) = (Tree::from_value(&expected), Credentials::default());
         found.remove_from_manifest(&mut again);

@@ -35,6 +35,7 @@ impl SecretWords {
             }
             is_quoted ^= !part.ends_with("\\\"");
         }
+
         clean
     }
 
@@ -46,6 +47,7 @@ impl SecretWords {
         if !self.if_quoted.is_empty() {
             *message = self.without_quoted_words(message);
         }
+
         let (sentence, id) = message.split_at(message.rfind(" [").unwrap_or(message.len()));
         let is_about = |topic: &str| field.contains(topic) || sentence.contains(topic);
         let known: Vec<_> = self.by_topic.iter().filter(|(topic, _)| is_about(topic)).collect();
@@ -78,8 +80,10 @@ fn without_words(text: &str, is_secret: impl Fn(&str) -> bool) -> String {
             (true, false) => clean.extend([gap, REMOVED]),
             (false, _) => clean.extend([gap, word]),
         }
+
         (rest, follows_secret) = (after, is_removed);
     }
+
     clean + rest
 }
 

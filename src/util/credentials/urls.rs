@@ -22,6 +22,7 @@ pub(super) fn find_in_value(text: &str) -> Vec<Range<usize>> {
     if !may_have_credentials(text) {
         return Vec::new();
     }
+
     let start = text.find("://").map_or(0, |at| at + "://".len());
     let (scheme, rest) = text.split_at(start);
     let has_password = rest.split(char::is_whitespace).next().is_some_and(|first| {
@@ -49,6 +50,7 @@ fn find_in_text(text: &str) -> Vec<Range<usize>> {
         found.extend(find_after_scheme(url, start));
         end = start + url.len();
     }
+
     found
 }
 
@@ -61,6 +63,7 @@ fn find_after_scheme(url: &str, start: usize) -> Vec<Range<usize>> {
         (Some(at), Some(query)) if query < at => [Some(0..url.len()), None],
         (at, query) => [at.map(|at| 0..at), query.map(|query| query + 1..url.len())],
     };
+
     let is_secret =
         |part: &Range<usize>| url.get(part.clone()).is_some_and(|it| !it.is_empty() && !is_mark(it));
     parts.into_iter().flatten().filter(is_secret).map(|part| start + part.start..start + part.end).collect()

@@ -93,10 +93,12 @@ impl Client {
                 let mut put =
                     self.etcdctl(endpoint, &format!("--dial-timeout=1s --command-timeout=1s put {key} x"));
                 acknowledged.extend(put.output().unwrap().status.success().then_some(key));
+
                 if stopped.recv_timeout(Duration::from_secs(2)) != Err(RecvTimeoutError::Timeout) {
                     break;
                 }
             }
+
             acknowledged
         };
         (stop, spawn(write))

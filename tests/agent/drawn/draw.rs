@@ -79,6 +79,7 @@ impl Draw {
             }
             seed => return Self::random(seed.parse().unwrap()),
         };
+
         Self {
             minor: "3.6",
             first_minor: "3.6",
@@ -111,6 +112,7 @@ impl Draw {
             3 | 4 if minor < "3.6" => Some(Flaw::DeletedV2Keys),
             _ => None,
         };
+
         let can_upgrade = members > 1 && !matches!(flaw, Some(Flaw::V2Keys | Flaw::DeletedV2Keys));
         let mut draw = Self {
             minor,
@@ -131,6 +133,7 @@ impl Draw {
             is_cancelled: random.u8(..3) == 0,
             strain: Strain::draw(random, members > 2 && flaw.is_none()),
         };
+
         draw.sends_snapshot |= draw.strain.would_fill_quota();
         // The firewall's rules are for IPv4.
         if draw.host.starts_with('[') && (draw.strain.has_link() || draw.strain.drops_packets) {
@@ -169,6 +172,7 @@ impl Draw {
         if self.strain.outruns_learner && message.contains("the link may be too slow") {
             return true;
         }
+
         match self.flaw {
             None => false,
             Some(Flaw::V2Keys | Flaw::DeletedV2Keys) => message.contains("keys of the v2 API"),

@@ -38,6 +38,7 @@ async fn any_source_moves_whole_or_its_flaw_is_named() {
     if let Ok(seed) = env::var(INSIDE) {
         return println!("outcome: {}", migrate(Draw::new(&seed)).await);
     }
+
     let seeds: Vec<String> = if let Ok(list) = env::var("ETCD_WARDEN_DRAWS") {
         list.split(',').map(str::to_owned).collect()
     } else {
@@ -47,6 +48,7 @@ async fn any_source_moves_whole_or_its_flaw_is_named() {
             .chain(NAMED.map(str::to_owned))
             .collect()
     };
+
     Lasting::build();
     let queue = Mutex::new(seeds.into_iter());
     let work = || {
@@ -65,6 +67,7 @@ fn passes(seed: &str) -> bool {
         "--nocapture",
         "any_source_moves",
     ]);
+
     let output = command.gid(strain::TEST_GROUP).env(INSIDE, seed).output().unwrap();
     let said = String::from_utf8_lossy(&[output.stderr, output.stdout].concat()).into_owned();
     let outcome = said.lines().find_map(|line| Some(line.split_once("outcome: ")?.1));
@@ -155,6 +158,7 @@ impl Site {
             notes.answered + failed as u64,
             notes.pause
         );
+
         assert_eq!(notes.lost, [""; 0], "clients have lost something{summary}: {:?}", notes.failed.last());
         assert_eq!(self.client.run(endpoint, "alarm list"), "", "an alarm is raised{summary}");
         summary
@@ -194,9 +198,11 @@ impl Site {
         command
             .arg(format!("--replicas={}", self.draw.replicas))
             .args(self.client.flags.iter().filter(is_needed));
+
         if self.draw.flaw == Some(Flaw::DeletedV2Keys) && self.draw.minor == "3.5" {
             command.arg("--image=etcd:v3.6.16");
         }
+
         let output = command.output().unwrap();
         let notes = String::from_utf8(output.stderr).unwrap();
         if !output.status.success() {
@@ -207,6 +213,7 @@ impl Site {
         {
             return self.import(&self.client_urls().join(","));
         }
+
         let manifest: Value = serde_saphyr::from_slice(&output.stdout).unwrap();
         self.configure(&manifest["spec"]);
         self.create_secrets(&notes);
@@ -219,6 +226,7 @@ impl Site {
         let text = |field: &str| spec["etcd"][field].as_str().unwrap();
         shop.etcd = etcd(&text("image").split_once(":v").unwrap().1[..3]);
         shop.config.etcd.quota_bytes = text("quota").trim_end_matches("Gi").parse::<u64>().unwrap() << 30;
+
         let endpoints = &mut shop.config.endpoints;
         for (port, scheme, flag) in [
             ("peer", &mut endpoints.peer_scheme, "--auto-tls=peers"),
@@ -230,6 +238,7 @@ impl Site {
                 *scheme = Scheme::Https;
             }
         }
+
         shop.password_secret = spec["etcd"]["authSecretRef"].is_object().then_some("main-password");
         let source = &spec["etcd"]["bootstrapWithExistingCluster"];
         let member = |it: &Value| {
@@ -251,12 +260,15 @@ impl Site {
             else {
                 continue;
             };
+
             let named = note.split([' ', ',']).filter(|word| word.contains(".svc"));
             let mut hosts: Vec<String> = named.map(str::to_owned).collect();
+
             // On one machine, members see each other as through NAT.
             if note.contains("add the addresses that it sees") {
                 hosts.extend(self.callers());
             }
+
             self.authority.issue(hosts, &within(&self.shop, files.server), false);
             fs::create_dir_all(within(&self.shop, files.ca)).unwrap();
             trust(&self.shop, &files, &[&self.authority]);
@@ -272,6 +284,7 @@ impl Site {
                 ordinals.clone().filter_map(|ordinal| Some(self.shop.report(ordinal)?.waiting?.message));
             messages.find(|message| self.draw.is_explained_by(message))
         };
+
         let found = std::cell::OnceCell::new();
         for ordinal in ordinals.clone() {
             let has_ended = |report: &Report| {
@@ -279,10 +292,12 @@ impl Site {
                     || report.role.is_some_and(|role| role != Role::Learner)
             };
             self.shop.until(ordinal, "voted, or named the flaw", has_ended).await;
+
             if let Some(cause) = found.get() {
                 return Err(cause.clone());
             }
         }
+
         let cluster = self.shop.until_voter(0).await.cluster.unwrap();
         self.shop.api.put_map(&ClusterRecord::name("main"), &ClusterRecord { cluster }.data());
         let source = self.shop.config.source.take().unwrap();
@@ -311,6 +326,7 @@ impl Site {
             );
             self.shop.until(ordinal, "left", |report| report.left).await;
         }
+
         self.assert_source_writes();
         assert_eq!(self.client.members(&self.draw.client_url(1)).len(), usize::from(self.draw.members));
     }

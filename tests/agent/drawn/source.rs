@@ -37,6 +37,7 @@ impl Site {
             ip(&format!("address add {} dev lo", without_brackets(&draw.address(number))));
             writeln!(shop.more_hosts, "10.9.0.{number} node{number}.example.org shop_etcd_{number}").unwrap();
         }
+
         let client = Client { hosts: shop.hosts_of_source(), flags: Vec::new() };
         shop.user = Some(PODS_GROUP);
         shop.patience = 5 * SOON;
@@ -44,10 +45,12 @@ impl Site {
         let disks = (0..cold_members).map(|at| SlowDisk::new(&at.to_string())).collect();
         let mut site = Self { draw, shop, authority: Authority::new("company"), client, disks };
         site.create_certificate();
+
         // etcd takes odd names only when it restarts.
         for number in site.numbers() {
             site.start(number, &format!("first-{number}"), site.draw.minor);
         }
+
         site.fill();
         site.restart(site.draw.flaw == Some(Flaw::Diverged));
         site
@@ -67,9 +70,11 @@ impl Site {
         let mut command = self.client.command(lasting::PROGRAM);
         command.args(&self.client.flags).arg(format!("--value-bytes={}", strain.value_bytes));
         command.arg(format!("--rate={}", strain.writes_per_second.div_ceil(self.draw.members.into())));
+
         if strain.would_fill_quota() {
             command.arg(format!("--overwrite={}", 60 * strain.megabytes));
         }
+
         // A compaction reads the whole database, which would warm it.
         let compaction = if strain.would_fill_quota() { "--compact=5s" } else { "--compact=20s" };
         command.args(strain.reads_per_second.is_none().then_some(compaction));
@@ -127,6 +132,7 @@ impl Site {
             cluster
                 .extend(self.peer_urls(&draw.host(other)).iter().map(|url| format!("first-{other}={url}")));
         }
+
         let advertised_port = if draw.hides_client_port { 2399 } else { 2379 };
         let mut command = self.client.command(etcd(minor).join("etcd"));
         command.arg("--data-dir").arg(self.shop.data_path(Node::Source(number)));
@@ -136,10 +142,12 @@ impl Site {
         command.args(["--listen-client-urls", &draw.client_tls.url(&draw.address(number), 2379)]);
         command.args(["--advertise-client-urls", &draw.client_tls.url(&draw.host(number), advertised_port)]);
         command.arg(format!("--quota-backend-bytes={}", draw.quota));
+
         // This saves CPU time. Only pages that were written back can leave the cache.
         command.args(self.disks.is_empty().then_some("--unsafe-no-fsync"));
         command.args(draw.has_large_requests.then_some("--max-request-bytes=8388608"));
         command.args(matches!(draw.flaw, Some(Flaw::V2Keys | Flaw::DeletedV2Keys)).then_some("--enable-v2"));
+
         // After a restart, the log begins at the last snapshot.
         command.args((draw.sends_snapshot && name.starts_with("first")).then_some("--snapshot-count=5"));
         for (tls, port) in [(draw.client_tls, ""), (draw.peer_tls, "peer-")] {
@@ -154,6 +162,7 @@ impl Site {
                     .args([file("trusted-ca", "ca.crt"), format!("--{port}client-cert-auth")]),
             };
         }
+
         let log = fs::File::create(self.file(&format!("log-source-{number}"))).unwrap();
         let process = command.stdout(Stdio::null()).stderr(log).spawn().unwrap();
         if let Some(disk) = self.disks.get(usize::from(number - 1)) {
@@ -168,6 +177,7 @@ impl Site {
         run(&format!("put kept/plain {VALUE}"));
         let lease = run("lease grant 9000");
         run(&format!("put kept/leased x --lease={}", lease.split(' ').nth(1).unwrap()));
+
         if self.draw.has_large_requests {
             fs::write(self.file("large"), "x".repeat(1_800_000)).unwrap();
             let large = fs::File::open(self.file("large")).unwrap();
@@ -175,17 +185,20 @@ impl Site {
                 self.client.etcdctl(&endpoint, "put kept/large").stdin(large).status().unwrap().success()
             );
         }
+
         let methods: &[&str] = match self.draw.flaw {
             Some(Flaw::V2Keys) => &["-XPUT"],
             Some(Flaw::DeletedV2Keys) => &["-XPUT", "-XDELETE"],
             _ => &[],
         };
+
         for method in methods {
             let mut curl = self.client.command("curl");
             curl.args(["-fsSkg", method, &format!("{endpoint}/v2/keys/old?value=1")]);
             curl.arg("--cert").arg(self.file("tls.crt")).arg("--key").arg(self.file("tls.key"));
             assert!(curl.status().unwrap().success());
         }
+
         run("user add application:other");
         self.connect_clients().grow(self.draw.strain.megabytes);
         if self.draw.has_password {
@@ -203,22 +216,26 @@ impl Site {
             self.client.run(&self.draw.client_url(number), "get kept/plain");
             self.client.run(&self.draw.client_url(number), "defrag --command-timeout=60s");
         }
+
         if let Some(room) = self.draw.strain.room_mebibytes {
             self.draw.quota = self.status(1)["dbSize"].as_u64().unwrap() + (room << 20);
         }
         for number in self.numbers() {
             self.shop.stop_source(number);
         }
+
         if diverges {
             let path = self.shop.data_path(Node::Source(self.draw.members)).join("member/snap/db");
             let mut database = fs::read(&path).unwrap();
             let places: Vec<usize> = memchr::memmem::find_iter(&database, VALUE).collect();
             assert!(!places.is_empty());
+
             for place in places {
                 database[place] = b'V';
             }
             fs::write(path, database).unwrap();
         }
+
         for number in self.numbers() {
             let minor = if number == 1 { self.draw.first_minor } else { self.draw.minor };
             self.start(number, &self.draw.name(number), minor);

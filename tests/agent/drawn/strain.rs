@@ -64,9 +64,11 @@ impl Strain {
             6 => Self { writes_per_second: 200, ..Self::NONE },
             _ => Self::NONE,
         };
+
         if random.u8(..3) == 0 {
             strain.round_trip = Duration::from_millis(80);
         }
+
         strain.drops_packets = may_drop && random.u8(..3) == 0;
         strain
     }

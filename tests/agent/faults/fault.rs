@@ -116,6 +116,7 @@ impl Active {
             Fault::FullSource => WITH_DISK,
             _ => leader,
         };
+
         let node = Node::Source(source);
         match fault {
             Fault::SlowFollower => shop.network.delay_raft(node, SLOW),
@@ -139,6 +140,7 @@ impl Active {
             }
             Fault::SilentApiServer => shop.api.set_away(true),
         }
+
         if shop.is_started(0) && (fault != Fault::StoppedMember || shop.has_etcd(0)) {
             shop.signal_agent(0, Signal::CONT);
         }

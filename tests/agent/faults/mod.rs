@@ -70,12 +70,14 @@ fn cells() -> Vec<Cell> {
                     Some(words) => words.split(' ').all(|word| cell.name().contains(word)),
                     None => is_long() || (step.is_some() && (row + column + slice) % SLICES == number),
                 };
+
                 if is_asked_for && (step.is_some() || fault.is_of_source()) {
                     cells.push(cell);
                 }
             }
         }
     }
+
     cells
 }
 
@@ -116,6 +118,7 @@ fn a_fault_at_any_step_of_a_join_loses_nothing_and_nobody() {
     let done = in_lanes(&cells, run);
     let failed: Vec<&String> = done.iter().filter_map(|(_, result)| result.as_ref().err()).collect();
     print(&done);
+
     assert!(failed.is_empty(), "{} of {} failed: {failed:#?}", failed.len(), cells.len());
     assert!(!cells.is_empty(), "no fault has such a name");
 }
@@ -141,6 +144,7 @@ fn print(done: &[(Cell, Result<Outcome, String>)]) {
         row.longest_gap = row.longest_gap.max(clients.longest_gap);
         row.waits.extend(waits.iter().cloned());
     }
+
     println!("{} of {} passed", done.iter().filter(|(_, outcome)| outcome.is_ok()).count(), done.len());
     for ((fault, joins), Row { times, writes, longest_gap, waits }) in rows {
         let what = if joins { "while a member joins" } else { "without a join" };

@@ -36,6 +36,7 @@ impl Round {
         let (step, fault) = self.first;
         let faults: Vec<Fault> = self.then.iter().copied().chain([fault]).collect();
         let mut trial = Trial::prepare(self.minor, &faults).await;
+
         // If the step is over before the fault can hit it, there is no first fault.
         trial.join_with(step, fault).await;
         for fault in self.then {
@@ -54,6 +55,7 @@ fn faults_in_a_row_lose_nothing_and_nobody() {
     let deadline = Instant::now() + Duration::from_mins(minutes.unwrap_or_default());
     let mut seed = given("SEED").unwrap_or_else(seed);
     let (mut rounds, mut writes) = (0, 0);
+
     loop {
         let seeds: Vec<u64> = (seed..).take(LANES).collect();
         println!("SEED={seed}");
@@ -61,9 +63,11 @@ fn faults_in_a_row_lose_nothing_and_nobody() {
             let round = Round::new(*seed);
             alone(format!("SEED={seed} {round:?}"), round.run())
         });
+
         for result in done {
             writes += result.unwrap_or_else(|failed| panic!("failed: {failed}"));
         }
+
         (seed, rounds) = (seed + LANES as u64, rounds + LANES);
         println!("{rounds} rounds of {FAULTS} faults, {writes} acknowledged writes: none was lost");
         if Instant::now() >= deadline {

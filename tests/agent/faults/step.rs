@@ -82,9 +82,11 @@ impl Shop {
                 }
                 self.signal_agent(ordinal, Signal::CONT);
             }
+
             if reached > Some(step) {
                 return false;
             }
+
             assert!(Instant::now() < deadline, "main-{ordinal} never got to {step:?}: {reached:?}");
             // Short, since some steps are over in milliseconds.
             tokio::time::sleep(Duration::from_millis(1)).await;

@@ -43,6 +43,7 @@ impl Trial {
             (shop.config.endpoints.peer_scheme, shop.config.endpoints.client_scheme) =
                 (Scheme::Https, Scheme::Https);
         }
+
         shop.connect(3).await;
         let authorities = faults.iter().any(|fault| fault.needs_tls()).then(|| Authorities::mounted(&shop));
         for (fault, node) in [(Fault::FullVolume, JOINS), (Fault::FullSource, Node::Source(3))] {
@@ -50,6 +51,7 @@ impl Trial {
                 shop.give_disk(node);
             }
         }
+
         shop.source(3, &binary).await;
         let source = (1..=3).map(|number| shop.source_id(number)).collect();
         let writer = Writer::to_source(&shop, 3);
@@ -74,15 +76,18 @@ impl Trial {
         let (before, known) = (self.writer.acknowledged(), self.shop.api.reports("main-0").len());
         let active = Active::begin(fault, &mut self.shop, self.authorities.as_ref()).await;
         let deadline = Instant::now() + SOON;
+
         while self.writer.acknowledged() < before + WRITES {
             assert!(Instant::now() < deadline, "{fault:?} cost the quorum of the source");
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
+
         // A stopped member can't report, and neither can one without an API server.
         if self.shop.is_started(0) && !matches!(fault, Fault::StoppedMember | Fault::SilentApiServer) {
             let says_why = |report: &etcd_warden::member::Report| votes(report) || report.waiting.is_some();
             self.shop.until(0, "said what it waits for", says_why).await;
         }
+
         let reports = self.shop.api.reports("main-0").split_off(known);
         self.waits
             .extend(reports.into_iter().filter_map(|report| Some(format!("{:?}", report.waiting?.why))));
@@ -105,6 +110,7 @@ impl Trial {
         let Self { shop, writer, source, waits, .. } = self;
         let all = ["main-0", "source-1", "source-2", "source-3"].map(str::to_owned).to_vec();
         assert_eq!(shop.members(&shop.client_url(0)), (all, Vec::new()));
+
         let ids: Vec<String> = (1..=3).map(|number| shop.source_id(number)).collect();
         assert_eq!(ids, source, "a member of the source was replaced");
         let endpoints = [shop.client_url(0), shop.source_url(1), shop.source_url(2), shop.source_url(3)];
@@ -129,6 +135,7 @@ impl Shop {
             let output = String::from_utf8(output.stdout).unwrap();
             let hashes: Vec<serde_json::Value> = serde_json::from_str(&output).unwrap_or_default();
             let hash = |one: &serde_json::Value| one["HashKV"]["hash"].as_u64();
+
             let first = hashes.first().and_then(hash);
             if first.is_some()
                 && hashes.len() == endpoints.len()
@@ -136,6 +143,7 @@ impl Shop {
             {
                 return;
             }
+
             assert!(Instant::now() < deadline, "the members have different data: {output}");
             tokio::time::sleep(Duration::from_millis(100)).await;
         }

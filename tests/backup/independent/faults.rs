@@ -60,9 +60,11 @@ impl World {
             cluster,
             dice,
         };
+
         if world.dice.one_in(3) {
             world.rotate_key(true);
         }
+
         world.write(4);
         let backed_up = if world.dice.one_in(2) { world.cluster.count() } else { 1 };
         (0..backed_up).for_each(|member| world.start_backup(member));
@@ -93,6 +95,7 @@ impl World {
             "--period",
             ["1s", "3s"][self.dice.below(2)],
         ]);
+
         if self.dice.one_in(4) {
             flags.extend(["--keep", "2", "--keep-log", "8s"]);
         }
@@ -158,10 +161,12 @@ impl World {
             14 if self.dice.one_in(2) => ("object damaged", |world, _| world.damage()),
             _ => ("authentication on", |world, _| world.record.enable_authentication()),
         };
+
         self.note(name);
         self.tally.count(format!("phase: {name}"));
         fault(self, tenths);
         self.write_for(8);
+
         if self.saved.is_none() || self.dice.one_in(4) {
             self.save();
         }
@@ -210,12 +215,14 @@ impl World {
         until("the others have a leader", || number::<u64>(&self.record.client.status()["leader"]) != id);
         self.write_for(tenths);
         self.record.client.address = self.cluster.client(0);
+
         if goes_on_alone {
             let since = Timestamp::now();
             self.cluster.force_new_cluster();
             self.backups.truncate(1);
             self.record.branch(since);
         }
+
         self.cluster.reconnect();
         self.record.client.status();
     }
@@ -226,6 +233,7 @@ impl World {
         self.cluster.rewind(&saved);
         self.record.branch(since);
         self.is_rewound_as_other |= self.record.client.status()["header"]["cluster_id"] != former;
+
         // The new history soon has more entries than the old one.
         if self.dice.one_in(2) {
             self.record.burst();
@@ -239,6 +247,7 @@ impl World {
         let time = self.dice.pick(&self.record.steps).unwrap().acknowledged.to_string();
         let restore =
             ["restore", store.to_str().unwrap(), &data, "--name=m0", "--initial-advertise-peer-urls", &peer];
+
         let restore = [&restore[..], &keys.iter().map(String::as_str).collect::<Vec<_>>()].concat();
         if ![&["--at", &time][..], &[]]
             .iter()
@@ -246,10 +255,12 @@ impl World {
         {
             return;
         }
+
         let highest = self.record.steps.iter().map(|step| step.state.revision).max().unwrap();
         self.cluster.recover_in_place(Path::new(&data));
         self.backups.truncate(1);
         self.record.branch(since);
+
         let revision = self.record.last().state.revision;
         if revision <= highest {
             self.tally
@@ -273,11 +284,13 @@ impl World {
     fn damage(&mut self) {
         let all = files(&self.s3.directory());
         let (Some(path), Some(other)) = (self.dice.pick(&all), self.dice.pick(&all)) else { return };
+
         // It may have expired just now.
         let mut content = fs::read(path).unwrap_or_default();
         let (at, kind) = (self.dice.below(content.len()), self.dice.below(4));
         self.is_damaged = true;
         self.note(&format!("damage {kind} at {at} of {}", path.display()));
+
         match kind {
             0 => content.truncate(at),
             1 if !content.is_empty() => content[at] ^= 1,
@@ -294,6 +307,7 @@ impl World {
             self.note("orderly end");
             self.record.client.insist("/v3/kv/range", &json!({"key": "AA=="}));
             let backups: Vec<Backup> = self.backups.drain(..).flatten().collect();
+
             // One that is interrupted, or has just started, may have nothing to upload yet.
             let is_uploading = |backup: &Backup| {
                 let log = backup.log();
@@ -302,6 +316,7 @@ impl World {
                     .rfind(|line| line.contains("uploads the log") || line.contains("interrupted"));
                 last.is_some_and(|line| line.contains("uploads the log"))
             };
+
             let before: Vec<(bool, usize)> =
                 backups.iter().map(|backup| (is_uploading(backup), backup.log().len())).collect();
             backups.iter().for_each(Backup::terminate);
@@ -311,6 +326,7 @@ impl World {
                     was_uploading && backup.log()[length..].contains("everything is uploaded");
             }
         }
+
         self.backups.clear();
         (0..self.cluster.count()).for_each(|member| self.cluster.kill(member));
         if self.dice.one_in(4) {

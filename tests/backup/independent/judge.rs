@@ -79,6 +79,7 @@ impl World {
         } else {
             vec![directory.to_str().unwrap()]
         };
+
         run(
             &self.cluster,
             &[&[name], &store[..], arguments, &keys.iter().map(String::as_str).collect::<Vec<_>>()].concat(),
@@ -111,16 +112,19 @@ impl World {
                 Err(String::from_utf8_lossy(&output.stderr).into_owned())
             }
         };
+
         let mut result = verify(self, &[]);
         let is_whole = result.is_ok();
         if let Some(choices) = result.as_ref().err().and_then(|refusal| self.clusters_to_choose(refusal)) {
             result = choices.iter().try_for_each(|choice| verify(self, choice));
         }
+
         self.tally.count(match (&result, self.is_damaged) {
             (Ok(()), false) => "verify: passes a sound store",
             (Ok(()), true) => "verify: passes after damage",
             (Err(_), _) => "verify: fails",
         });
+
         if let (Err(said), false) = (result, self.is_damaged) {
             self.tally.wrong.push(format!("verify fails for a sound store: {said}"));
         }
@@ -176,6 +180,7 @@ impl World {
                 let is_new = place > 0
                     && steps[place - 1].state.revision < state.revision
                     && steps[place - 1].branch == steps[place].branch;
+
                 (
                     "revision",
                     vec![format!("--revision={}", state.revision)],
@@ -183,6 +188,7 @@ impl World {
                 )
             }
         };
+
         self.tally.count(if is_offered { "moments: offered by list" } else { "moments: others" });
         let mut result = self.recover_moment(&flags);
         if let (Wanted::Latest, Err(refusal)) = (wanted, &result)
@@ -191,6 +197,7 @@ impl World {
             self.tally.count("asked to choose a cluster first");
             result = self.recover_moment(&newest);
         }
+
         if let Err(refusal) = &result
             && refusal.contains("in several timelines")
         {
@@ -200,6 +207,7 @@ impl World {
                 Wanted::Time(time) => time,
                 Wanted::Latest => Timestamp::MAX,
             };
+
             let choices = refusal.lines().filter_map(|line| line.split_once('(')).filter(|(_, period)| {
                 let (from, until) = period.trim_end_matches(')').split_once(" to ").unwrap();
                 from.parse::<Timestamp>().unwrap() <= meant && meant <= until.parse().unwrap()
@@ -210,6 +218,7 @@ impl World {
                 result = self.recover_moment(&[flags.clone(), choice.clone()].concat());
             }
         }
+
         let verdict = match result {
             Ok(found) => self.judge_state(wanted, &found, is_offered).map(|how| format!("{how}: by {kind}")),
             Err(refusal) if is_offered && is_promised => Err(format!("list offers it, but: {refusal}")),
@@ -220,6 +229,7 @@ impl World {
                 _ => Err(format!("the refusal names no true cause: {refusal}")),
             },
         };
+
         match verdict {
             Ok(what) => self.tally.count(what),
             Err(what) => self.tally.wrong.push(format!("{wanted:?} {flags:?}: {what}")),
@@ -244,12 +254,14 @@ impl World {
                 steps.iter().filter(is_same).any(|step| step.state == *state)
             }
         };
+
         let is_of_other_branch = match *wanted {
             Wanted::Index(place, _) | Wanted::Revision(place) => {
                 steps.iter().any(|step| step.branch != steps[place].branch && step.state == *state)
             }
             Wanted::Latest | Wanted::Time(_) => false,
         };
+
         match (is_wanted, is_of_printed_time) {
             (true, true) => Ok("exact"),
             // The store has this number only in another history, and the printed time shows which.
@@ -282,10 +294,12 @@ impl World {
             assert!(!data.exists(), "a failed recovery leaves its target");
             return Err(String::from_utf8_lossy(&output.stderr).into_owned());
         }
+
         let said = String::from_utf8_lossy(&output.stdout);
         let time = said.lines().find_map(|line| line.trim().strip_prefix("time"));
         let printed = time.map_or_else(|| (Timestamp::UNIX_EPOCH, Timestamp::now()), parse_period);
         self.cluster.inspect(&data);
+
         let state = Client::new(self.cluster.client(0)).read();
         self.cluster.kill(0);
         let _ = fs::remove_dir_all(data);

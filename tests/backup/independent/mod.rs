@@ -45,11 +45,13 @@ fn run_history(seed: u64) -> Tally {
     for _ in 0..PHASES {
         world.run_phase();
     }
+
     world.end();
     world.judge(RECOVERIES);
     if !world.tally.wrong.is_empty() {
         println!("history {seed}, etcd {minor}:\n{}", world.describe());
     }
+
     let wrong = world.tally.wrong.iter().map(|what| format!("history {seed}: {what}")).collect();
     Tally { counts: std::mem::take(&mut world.tally.counts), wrong }
 }
@@ -69,6 +71,7 @@ fn recovery_is_exact_or_names_its_cause() {
                 wrong: vec![format!("history {seed} has panicked")],
                 ..Tally::default()
             });
+
             println!("history {seed}: {} wrong", tally.wrong.len());
             let mut total = total.lock().unwrap();
             total.wrong.extend(tally.wrong);
@@ -77,11 +80,13 @@ fn recovery_is_exact_or_names_its_cause() {
             }
         }
     };
+
     std::thread::scope(|scope| (0..AT_ONCE).for_each(|_| drop(scope.spawn(work))));
     let Tally { counts, wrong } = total.into_inner().unwrap();
     for (what, count) in &counts {
         println!("{count:6}  {what}");
     }
+
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
     assert!(counts.keys().any(|what| what.starts_with("exact")), "nothing was recovered");
 }

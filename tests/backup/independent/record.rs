@@ -74,6 +74,7 @@ impl Record {
         state.revision = state.revision.max(revision(answer));
         change(&mut state);
         let branch = self.last().branch;
+
         self.steps.push(Step {
             sent,
             acknowledged,
@@ -127,6 +128,7 @@ impl Record {
                     "compare": [{"key": key, "target": "MOD", "result": "EQUAL", "mod_revision": expected}],
                     "success": [{"request_put": {"key": key, "value": value}}, {"request_delete_range": {"key": "Lw=="}}],
                 });
+
                 self.write("/v3/kv/txn", &txn, |state, answer| {
                     if answer["succeeded"] == true {
                         state.keys.insert(key.clone(), (value.clone(), 0, revision(answer)));
@@ -156,6 +158,7 @@ impl Record {
                     .ask("/v3/kv/compaction", &json!({"revision": self.last().state.revision - 3}));
             }
         }
+
         if dice.one_in(2) {
             self.note_index();
         }
@@ -189,12 +192,14 @@ impl Record {
             };
             (0..20).map(put).collect::<Option<Vec<_>>>()
         };
+
         let written: Option<Vec<_>> = std::thread::scope(|scope| {
             let client = &self.client;
             let writers: Vec<_> =
                 (0..4).map(|writer| scope.spawn(move || write(writer, client.clone()))).collect();
             writers.into_iter().map(|writer| writer.join().unwrap()).collect()
         });
+
         let Some(mut written) = written.map(|written| written.concat()) else { return self.resolve(began) };
         written.sort_by_key(|(_, answer, ..)| revision(answer));
         for (times, answer, key, value) in written {

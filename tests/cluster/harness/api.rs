@@ -106,6 +106,7 @@ impl Api {
                 request = request.header("Impersonate-Group", group);
             }
         }
+
         let request = request.body(Body::from(body.into_bytes())).map_err(kube::Error::HttpError)?;
         self.runtime.block_on(async {
             let response = self.client.send(request).await?;

@@ -78,6 +78,7 @@ pub fn mark(logs: &Path) -> Mark {
 pub fn writes_since(logs: &Path, mark: Mark) -> Vec<Write> {
     let log = log(logs);
     let new = &log[mark.0..];
+
     // The last line may be half written, by another request.
     let whole = new.rfind('\n').map_or("", |end| &new[..end]);
     whole

@@ -66,6 +66,7 @@ impl Bed {
         if options.two_nodes {
             command.args(["--nodes", "2"]);
         }
+
         command.args(options.slow_dns.then_some("--slow-dns"));
         if options.control_plane {
             command.arg("--control-plane");
@@ -73,12 +74,15 @@ impl Bed {
         for flag in &options.apiserver_flags {
             command.args(["--apiserver-flag", flag]);
         }
+
         let mut child =
             command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+
         // `wait_with_output` would close it.
         let lifeline = child.stdin.take();
         let output = child.wait_with_output().unwrap();
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+
         let number = String::from_utf8(output.stdout).unwrap().trim().to_owned();
         let folder = Path::new(FOLDER).join(&number);
         Self {

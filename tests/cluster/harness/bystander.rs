@@ -56,6 +56,7 @@ impl Bystander {
                 Err(tally.last_failure.clone())
             }
         });
+
         let Tally { answered, rejected, .. } = std::mem::take(&mut *self.0.lock().unwrap());
         println!("{state}: {} of {answered} foreign requests rejected", rejected.len());
         assert!(rejected.is_empty(), "{state}: {rejected:#?}");
@@ -73,6 +74,7 @@ fn create_workload(api: &Api, namespace: &str) {
         api.post(&format!("/api/v1/namespaces/{namespace}/serviceaccounts"), &json!({"metadata": metadata}))
             .is_ok()
     });
+
     let template = json!({"metadata": {"labels": {"app": NAME}}, "spec": pod_spec()});
     let spec = json!({"selector": {"matchLabels": {"app": NAME}}, "template": template});
     let set = json!({"metadata": metadata, "spec": spec});
@@ -96,6 +98,7 @@ fn list_requests(namespace: &str, round: u32) -> Vec<Request> {
         object["metadata"] = json!({"name": name});
         requests.push(("POST", all, object));
         requests.push(("PATCH", one.clone(), json!({"metadata": {"labels": {"team": "web"}}})));
+
         if resource == "pods" {
             let binding = json!({"metadata": {"name": name}, "target": {"name": "elsewhere"}});
             requests.push(("POST", format!("{one}/binding"), binding));
@@ -119,9 +122,11 @@ fn send(api: &Api, requests: impl Iterator<Item = Request>, tally: &Mutex<Tally>
         let Ok(answer) = api.try_request(method, &path, Some((&body, content)), &Value::Null) else { return };
         let mut tally = tally.lock().unwrap();
         tally.answered += 1;
+
         if answer.is_ok() {
             continue;
         }
+
         is_complete = false;
         let failure = format!("{method} {path}: {}", answer.message());
         if failure.contains("etcd-warden") || failure.contains("PodSecurity") {
@@ -129,5 +134,6 @@ fn send(api: &Api, requests: impl Iterator<Item = Request>, tally: &Mutex<Tally>
         }
         tally.last_failure = failure;
     }
+
     tally.lock().unwrap().rounds += usize::from(is_complete);
 }

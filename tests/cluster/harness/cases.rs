@@ -34,6 +34,7 @@ impl Case {
     pub fn all() -> Vec<Self> {
         let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures");
         let sent = |path: &PathBuf| !UNSENT.iter().any(|folder| path.ends_with(folder));
+
         // `STORED.json` has other Etcds that would have to be there.
         let is_alone = |path: &PathBuf| !path.join("HOOK").exists() && !path.join("STORED.json").exists();
         let validated = |path: &PathBuf| path.is_dir() && is_alone(path) && sent(path);
@@ -47,10 +48,12 @@ impl Case {
         let folder = file.parent()?;
         let review: Value = serde_json::from_str(&fs::read_to_string(file).ok()?).ok()?;
         let request = &review["request"];
+
         let (resource, version) = (&request["resource"]["resource"], &request["resource"]["version"]);
         if resource != "etcds" || version != "v1alpha1" || review["apiVersion"] != "admission.k8s.io/v1" {
             return None;
         }
+
         let (object, old) = (request["object"].clone(), request["oldObject"].clone());
         let operation = request["operation"].as_str()?.to_owned();
         let has_objects = match operation.as_str() {
@@ -59,6 +62,7 @@ impl Case {
             "DELETE" => old["metadata"].is_object(),
             _ => false,
         };
+
         let subresource = request["subResource"].as_str().unwrap_or_default();
         let subresource = if subresource.is_empty() { String::new() } else { format!("/{subresource}") };
         has_objects.then(|| Self {
@@ -99,6 +103,7 @@ impl Case {
                 "spec": {"labels": {}, "etcd": {}, "backup": {}, "replicas": self.old["spec"]["replicas"]},
             });
         }
+
         stored["metadata"]["namespace"] = json!(self.namespace);
         stored["metadata"]["name"] = json!(self.object_name);
         stored
@@ -130,6 +135,7 @@ pub fn with_blocks(object: &Value) -> Value {
             }
         }
     }
+
     object
 }
 
@@ -158,5 +164,6 @@ pub(super) fn without_what_the_server_fills_in(object: &Value) -> Value {
     ] {
         object["metadata"].as_object_mut().unwrap().remove(field);
     }
+
     object
 }

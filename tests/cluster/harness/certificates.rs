@@ -51,6 +51,7 @@ pub fn until_mounted(shop: &Namespace<'_>, pod: &str, path: &str, content: &str)
         if found == content {
             return Ok(());
         }
+
         attempts += 1;
         let annotation = format!("scenarios/looked-after={attempts}");
         shop.kubectl(&["annotate", "--overwrite", "pod", pod, &annotation]).attempt()?;

@@ -51,6 +51,7 @@ impl Chart {
         let mut shell = Command::new("bash");
         shell.args(["-o", "pipefail", "-c", &format!(r#"{archive} | tar -x -C "$0""#)]).arg(folder.path());
         Output::run(shell.current_dir(env!("CARGO_MANIFEST_DIR")), "").ok();
+
         let [helm, kubectl] = ["helm", "kubectl"].map(|tool| {
             let program = Output::run(&mut script(&["tool", tool]), "").ok();
             program.rsplit_once('/').unwrap().0.to_owned()
@@ -114,6 +115,7 @@ pub fn kustomized(folder: &str, components: &[&str]) -> String {
     // kustomize accepts relative paths only.
     let manifests = concat!(env!("CARGO_MANIFEST_DIR"), "/manifests");
     std::os::unix::fs::symlink(manifests, root.path().join("manifests")).unwrap();
+
     let own = root.path().join("own");
     fs::create_dir(&own).unwrap();
     let components: Vec<String> =

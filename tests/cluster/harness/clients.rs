@@ -47,6 +47,7 @@ impl Clients {
             "env": [{"name": "GRPC_GO_LOG_SEVERITY_LEVEL", "value": "warning"}],
             "resources": {"requests": {"cpu": "100m"}}, "volumeMounts": [{"name": "binding", "mountPath": "/etcd"}],
         });
+
         let volume =
             json!({"name": "binding", "secret": {"secretName": format!("{etcd}-binding"), "optional": true}});
         let spec = json!({"restartPolicy": "Never", "containers": [container], "volumes": [volume]});
@@ -55,6 +56,7 @@ impl Clients {
                 .to_string(),
         );
         shop.ready("pod/clients");
+
         let clients =
             Self { address: shop.kubectl(&["get", "pod/clients", "--output=jsonpath={.status.podIP}"]).ok() };
         clients.until_served();

@@ -84,6 +84,7 @@ impl<'a> Etcd<'a> {
             "metadata": {"name": name, "namespace": shop.name}, "spec": spec,
         });
         etcd.api.post(&etcd.path("etcds", ""), &object).ok();
+
         if spec["etcd"]["clientUrlTls"].is_object() || spec["security"]["tls"].is_object() {
             let flags = [("cacert", "ca/ca.crt"), ("cert", "client/tls.crt"), ("key", "client/tls.key")];
             let flags = flags.map(|(flag, file)| format!("--{flag}=/var/etcd/ssl/{file}"));
@@ -172,6 +173,7 @@ impl<'a> Etcd<'a> {
         for ordinal in ordinals {
             self.api.delete(&self.path("pods", &self.pod_name(*ordinal))).ok();
         }
+
         for (ordinal, before) in ordinals.iter().zip(before) {
             eventually(SOON, "another pod takes its place", || {
                 let pod = self.pod(*ordinal);
@@ -289,6 +291,7 @@ impl<'a> Etcd<'a> {
             let object = self.object();
             if object.is_null() { Ok(()) } else { Err(object["status"]["conditions"].to_string()) }
         });
+
         let kinds =
             "statefulsets,pods,services,configmaps,serviceaccounts,roles,rolebindings,poddisruptionbudgets";
         let label = format!("--selector=app.kubernetes.io/part-of={}", self.name);
@@ -393,6 +396,7 @@ pub(super) fn parse_members(answer: &str) -> (u64, Vec<Listed>) {
         id: member["ID"].as_u64().unwrap(),
         is_learner: member["isLearner"] == true,
     });
+
     let mut members: Vec<Listed> = members.collect();
     members.sort();
     (cluster, members)

@@ -69,6 +69,7 @@ impl Installed {
             objects(&kustomized("examples/namespaces", &[]).replace("billing,shop", &namespaces.join(",")));
         example.remove("RoleBinding/billing/etcd-warden-controller");
         let mut binding = example.remove("RoleBinding/shop/etcd-warden-controller").unwrap();
+
         let mut items = Vec::new();
         for name in namespaces {
             binding["metadata"]["namespace"] = json!(name);
@@ -77,6 +78,7 @@ impl Installed {
                 binding.clone(),
             ]);
         }
+
         items.extend(example.into_values());
         self.bed.apply(&json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string());
         self.kubectl(&["rollout", "status", "deployment/etcd-warden-controller", "--timeout=2m"]).ok();
@@ -94,6 +96,7 @@ impl Installed {
             "--namespace",
             namespace,
         ];
+
         ask.extend(action.split(' '));
         let answer = self.bed.kubectl(&ask);
         assert!(["yes\n", "no\n"].contains(&answer.stdout.as_str()), "{}", answer.stderr);
@@ -183,6 +186,7 @@ impl Installed {
         broken["spec"]["etcd"].as_object_mut().unwrap().remove("bootstrapWithExistingCluster");
         let broken = broken.to_string();
         let create = ["--namespace=default", "create", "--dry-run=server", "--filename", "-"];
+
         eventually(ROLLOUT, "the server validates", || {
             let stderr = self.bed.kubectl_with(&create, &broken).stderr;
             if stderr.contains("[labels]") { Ok(()) } else { Err(stderr) }

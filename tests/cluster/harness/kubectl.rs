@@ -21,10 +21,12 @@ impl Output {
         let mut child = command.spawn().unwrap_or_else(|error| panic!("{description}: {error}"));
         let mut stdin = child.stdin.take().unwrap();
         let input = input.to_owned();
+
         // A command that doesn't read its input may have closed the pipe already.
         let writer = std::thread::spawn(move || drop(stdin.write_all(input.as_bytes())));
         let output = child.wait_with_output().unwrap();
         writer.join().unwrap();
+
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
         Self {
             command: description,

@@ -118,6 +118,7 @@ impl fmt::Display for Report {
             "{created} created and {rejected} rejected as they should be, in {took:.1?} ({pace}/s, slowest {slowest:.2?}); {} failed",
             failed.len()
         )?;
+
         for (began, message) in failed.iter().take(10) {
             write!(formatter, "\n  after {began:.1?}: {message}")?;
         }
@@ -129,6 +130,7 @@ async fn run(client: Client, namespace: &str, pace: Duration, stop: Cancellation
     let path = format!("/apis/druid.gardener.cloud/v1alpha1/namespaces/{namespace}/etcds");
     let (mut report, mut under_way) = (Report { pace, ..Report::default() }, JoinSet::new());
     let (mut clock, start) = (interval(pace), Instant::now());
+
     // After a pause in which the machine was busy, the missed creations follow at once.
     clock.set_missed_tick_behavior(MissedTickBehavior::Burst);
     for number in 0..MOST {
@@ -138,10 +140,12 @@ async fn run(client: Client, namespace: &str, pace: Duration, stop: Cancellation
             _ = clock.tick() => {}
         }
         under_way.spawn(creation(client.clone(), path.clone(), number, start));
+
         while let Some(done) = under_way.try_join_next() {
             report.count(done.unwrap());
         }
     }
+
     report.took = start.elapsed();
     while let Some(done) = under_way.join_next().await {
         report.count(done.unwrap());

@@ -77,6 +77,7 @@ impl<'a> Shell<'a> {
             }
             "#,
         );
+
         write!(script, "{}", commands.replace("shop", &self.shop.name).replace("=15m", "=5m")).unwrap();
         let mut command = Command::new("unshare");
         command

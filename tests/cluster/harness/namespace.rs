@@ -129,6 +129,7 @@ pub(super) fn print(bed: &Bed, name: &str) {
     let pods = kubectl(&["get", "pods", "--output", "name"]).stdout;
     let section = |title: &str, text: &str| eprintln!("== {title} of {}\n{}", name, text.trim_end());
     section("objects", &kubectl(&["get", objects, "--output", "yaml"]).stdout);
+
     // There may be thousands of Etcds; the first lines are enough.
     let first: Vec<&str> = etcds.stdout.lines().take(500).collect();
     section("Etcds", &first.join("\n"));
@@ -137,5 +138,6 @@ pub(super) fn print(bed: &Bed, name: &str) {
         section(&format!("logs of {pod}"), &kubectl(&logs).stdout);
         section(&format!("earlier logs of {pod}"), &kubectl(&[&logs[..], &["--previous"]].concat()).stdout);
     }
+
     section("events", &kubectl(&["get", "events", "--sort-by=.lastTimestamp"]).stdout);
 }

@@ -48,6 +48,7 @@ impl<'a> Source<'a> {
             discovery: Vec::new(),
         }
         .create(image);
+
         source.publish();
         source.until_ready();
         source
@@ -76,6 +77,7 @@ impl<'a> Source<'a> {
             discovery: Vec::new(),
         }
         .create(image);
+
         source.publish();
         source.until_ready();
         source
@@ -164,12 +166,14 @@ impl<'a> Source<'a> {
             format!("--peer-auto-tls={}", self.has_auto_tls),
             format!("--initial-advertise-peer-urls={url}"),
         ];
+
         arguments.extend(self.discovery.iter().cloned());
         arguments.extend(
             self.discovery
                 .is_empty()
                 .then(|| format!("--initial-cluster={}", all.collect::<Vec<_>>().join(","))),
         );
+
         let service = r#"while sleep 1; do [ -e /tmp/stop ] || { etcd "$@" & echo $! >/tmp/pid; wait; rm /tmp/pid; }; done"#;
         let command = if self.is_on_machines { vec!["sh", "-c", service, "sh"] } else { vec!["etcd"] };
         json!({
@@ -249,6 +253,7 @@ impl<'a> Source<'a> {
         let arguments = (0..self.size).map(|ordinal| {
             Value::from(self.shop.exec(&self.member(ordinal), &["cat", "/proc/1/cmdline"]).ok())
         });
+
         let mut objects = list["items"].as_array().unwrap().clone();
         for object in &mut objects {
             object["status"] = Value::Null;
@@ -258,6 +263,7 @@ impl<'a> Source<'a> {
             written.retain(|write| write["manager"] != "kubelet" || write["subresource"] != "status");
             assert!(!written.is_empty());
         }
+
         objects.into_iter().chain(arguments).collect()
     }
 

@@ -31,6 +31,7 @@ impl Strict {
             api.merge(&path, &json!({"status": {"capacity": {SLOT: "99"}, "allocatable": {SLOT: "99"}}}))
                 .ok();
         }
+
         let defaults = json!({"type": "Container", "default": {"cpu": "2", "memory": "900Mi"}, "defaultRequest": {"cpu": "1m", "memory": "1Mi"}});
         let quota =
             |members: u64| json!({"hard": {format!("requests.{SLOT}"): members, "limits.memory": "64Gi"}});
@@ -40,6 +41,7 @@ impl Strict {
                     .to_string(),
             );
         }
+
         let (webhook, (sender, end), name) = (serve(shop), channel(), shop.name.clone());
         std::thread::spawn(move || {
             while end.recv_timeout(Duration::from_millis(500)) == Err(RecvTimeoutError::Timeout) {
@@ -52,6 +54,7 @@ impl Strict {
                         .filter_map(|it| it["spec"]["replicas"].as_u64())
                         .sum::<u64>()
                 };
+
                 let members =
                     sum("apps/v1", "statefulsets").max(sum("druid.gardener.cloud/v1alpha1", "etcds"));
                 api.merge(
@@ -80,6 +83,7 @@ fn serve(shop: &Namespace<'_>) -> Runtime {
     let (pair, listener) =
         (authority.sign_host(&shop.bed.host()), TcpListener::bind((shop.bed.host(), 0)).unwrap());
     listener.set_nonblocking(true).unwrap();
+
     let webhook = json!({
         "name": "strict.example.com", "sideEffects": "None", "admissionReviewVersions": ["v1"],
         "clientConfig": {"url": format!("https://{}/", listener.local_addr().unwrap()), "caBundle": BASE64_STANDARD.encode(&authority.pem)},
@@ -90,6 +94,7 @@ fn serve(shop: &Namespace<'_>) -> Runtime {
             {"apiGroups": ["apps"], "apiVersions": ["v1"], "operations": ["CREATE", "UPDATE"], "resources": ["statefulsets"]},
         ],
     });
+
     runtime.spawn(async move {
         let tls = RustlsConfig::from_pem(pair.chain.into(), pair.key.into()).await.unwrap();
         let routes = axum::Router::new().route(
@@ -98,6 +103,7 @@ fn serve(shop: &Namespace<'_>) -> Runtime {
         );
         axum_server::from_tcp_rustls(listener, tls).unwrap().serve(routes.into_make_service()).await.unwrap();
     });
+
     let (kind, metadata) = ("MutatingWebhookConfiguration", json!({"name": format!("strict-{}", shop.name)}));
     shop.bed.apply(&json!({"apiVersion": "admissionregistration.k8s.io/v1", "kind": kind, "metadata": metadata, "webhooks": [webhook]}).to_string());
     runtime
@@ -121,6 +127,7 @@ fn answer(review: &str) -> String {
             .replace(r#""cpu":"1m""#, r#""cpu":"2m""#);
         spec = serde_json::from_str(&text).unwrap();
     }
+
     let patch =
         BASE64_STANDARD.encode(json!([{"op": "replace", "path": "/spec", "value": spec}]).to_string());
     let response = json!({"uid": request["uid"], "allowed": true, "patchType": "JSONPatch", "patch": patch});

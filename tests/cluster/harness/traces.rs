@@ -82,6 +82,7 @@ fn processes(bed: u32, control_groups: &[PathBuf]) -> Vec<String> {
             || arguments.contains(&format!("/lib/supervise {bed} "))
             || arguments.contains(&format!("/lib/inside {bed} "))
     });
+
     let mut found: Vec<String> = inside.chain(outside).collect();
     found.sort();
     found.dedup();

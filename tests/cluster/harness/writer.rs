@@ -109,6 +109,7 @@ impl<'a> Writer<'a> {
             ("PATH", "/tmp/bin:/usr/local/bin:/usr/bin:/bin"),
         ]
         .map(|(name, value)| json!({"name": name, "value": value}));
+
         let script =
             format!("mkdir /tmp/bin; echo \"$BOUND\" >/tmp/bin/etcdctl; chmod +x /tmp/bin/etcdctl{SCRIPT}");
         Self::run(
@@ -135,6 +136,7 @@ impl<'a> Writer<'a> {
             .iter()
             .map(|(name, secret)| json!({"name": name, "secret": {"secretName": secret, "optional": true}}))
             .collect();
+
         let mounts: Vec<Value> =
             secret.iter().map(|(name, _)| json!({"name": name, "mountPath": format!("/{name}")})).collect();
         let pod = json!({
@@ -148,6 +150,7 @@ impl<'a> Writer<'a> {
                 "volumes": volumes,
             },
         });
+
         shop.apply(&pod.to_string());
         shop.ready("pod/writer");
         let writer = Self { shop };
@@ -169,11 +172,13 @@ impl<'a> Writer<'a> {
             let [kind, register, value, begin, end] = line.split(' ').collect::<Vec<_>>()[..] else {
                 panic!("{line:?} is no operation")
             };
+
             let value = value.parse().unwrap();
             let end = (end != "-").then(|| time(end) + TICK);
             let value = (value > 0).then_some(value);
             (register.to_owned(), Operation { value, is_write: kind == "write", begin: time(begin), end })
         };
+
         // The last line may still be written.
         seen.split_inclusive('\n').filter_map(|line| line.strip_suffix('\n')).map(read).collect()
     }
@@ -224,10 +229,12 @@ impl<'a> Writer<'a> {
         eventually(SOON, "the writer has ended", || {
             self.shop.exec("writer", &["cat", "/tmp/ended"]).attempt()
         });
+
         let mut registers: BTreeMap<String, Vec<Operation>> = BTreeMap::new();
         for (register, operation) in self.seen() {
             registers.entry(register).or_default().push(operation);
         }
+
         for (register, operations) in registers {
             assert_eq!(
                 history::fault(&operations),
@@ -235,6 +242,7 @@ impl<'a> Writer<'a> {
                 "what clients saw of {register} is not linearizable"
             );
         }
+
         let acknowledged: BTreeSet<u32> = self.acknowledged().into_iter().map(|(_, value)| value).collect();
         let there = eventually(SOON, "what was written is read", || {
             read(&["get", "written/", "--prefix", "--keys-only"])
@@ -243,6 +251,7 @@ impl<'a> Writer<'a> {
             there.lines().filter_map(|line| line.strip_prefix("written/")?.parse().ok()).collect();
         let lost: Vec<_> = acknowledged.difference(&there).collect();
         assert!(lost.is_empty(), "acknowledged and lost: {lost:?}");
+
         (acknowledged.len(), self.file("rejected"))
     }
 

@@ -44,6 +44,7 @@ fn create_protected<'a>(shop: &'a Namespace<'a>, replicas: u32) -> Etcd<'a> {
         "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "64Mi"}}},
     });
     shop.apply(&claim.to_string());
+
     let mut spec = secure(replicas, IMAGE_3_6);
     spec["etcd"]["authSecretRef"] = json!({"name": "own-root"});
     let main = Etcd::create(shop, "main", &spec);
@@ -69,6 +70,7 @@ fn restart_and_insist_on_deleting(shop: &Namespace<'_>, further: &[&str]) {
         shop.kubectl(&["scale", "statefulset/main", "--replicas=0"]).rejected();
         let output = shop.kubectl(&[&delete[..], &objects].concat());
         assert_eq!(output.stdout, "");
+
         had_gap |= output.stderr.contains("failed to configure");
         if output.stderr.matches("the Etcd main").count() == objects.len() {
             Ok(())

@@ -49,12 +49,14 @@ impl<'a> Patroni<'a> {
                 "authentication": {"superuser": {"username": "postgres"}, "replication": {"username": "replicator"}},
             },
         });
+
         let script = format!(
             "mkdir patroni python; echo '{config}' >patroni/base.yml; {}
             chown -R postgres .; mount --bind {}/target/patroni python; PATH=$PATH$(printf :%s /usr/lib/postgresql/*/bin)
             setpriv --reuid postgres --regid postgres --clear-groups python/bin/python -m patroni patroni & wait",
             block(Self::RECIPE, "sh").replace("/etc/patroni", "patroni"), env!("CARGO_MANIFEST_DIR")
         );
+
         let patroni = Self { process: start(&files, &script), files, address };
         eventually(SOON, "Patroni leads", || {
             patroni.ask("GET", "primary").attempt().map_err(|_| patroni.process.said())
@@ -91,6 +93,7 @@ impl<'a> Patroni<'a> {
         eventually(SOON, "Patroni renews its lock", || {
             (renewals() > before).then_some(()).ok_or_else(|| self.process.said())
         });
+
         assert!(!self.process.said().to_lowercase().contains("demot"), "{}", self.process.said());
         serde_json::from_str::<Value>(&self.ask("GET", "primary").ok()).unwrap()["postmaster_start_time"]
             .take()
@@ -121,6 +124,7 @@ impl<'a> ApiServer<'a> {
             block("Connect kube-apiserver", "sh").trim_end(),
             shop.bed.host()
         );
+
         let server = Self { process: start(&files, &script), files, request };
         server.count();
         server
@@ -168,12 +172,14 @@ fn patroni_and_kube_apiserver_outlive_maintenance_and_a_move() {
         if change == "defragment" {
             clients.fragment(&old, 100);
         }
+
         maintain(&old, change);
         let notes = clients.take_notes();
         println!(
             "{change}: kube-apiserver's requests so far, succeeded and failed: {:?}; Go: {notes:?}",
             first.count()
         );
+
         assert!(notes.iter().all(|client| client.lost.is_empty() && client.elections == 1));
         assert_eq!(patroni.primary_since(), since);
     }

@@ -68,6 +68,7 @@ fn restarts(main: &Etcd<'_>, cause: impl FnOnce()) {
     let label = "--selector=app.kubernetes.io/part-of=main";
     let watch = Follow::start(main.shop, &["get", "pods", "--watch", label, READINESS]);
     eventually(SOON, "pods are watched", || watch.said().contains("main-2@"));
+
     let logs =
         PODS.map(|pod| (pod, Follow::start(main.shop, &["logs", "--follow", pod, "--container=etcd"])));
     let before: Vec<Value> = (0..3).map(|ordinal| main.pod_uid(ordinal)).collect();
@@ -81,11 +82,14 @@ fn restarts(main: &Etcd<'_>, cause: impl FnOnce()) {
         if (0..3).all(is_another) { Ok(()) } else { Err(format!("{condition:?}")) }
     });
     main.until_ready();
+
     let order = one_at_a_time(&watch.said());
     assert_eq!(order.iter().collect::<BTreeSet<_>>().len(), 3, "{order:?}");
     assert_eq!(order.len(), 3, "none is restarted twice: {order:?}");
+
     let leading = |(_, log): &&(&str, Follow)| log.said().contains("handed leadership over");
     let handed_over: Vec<&str> = logs.iter().filter(leading).map(|(pod, _)| *pod).collect();
+
     // On a busy machine, the members may meanwhile have elected a leader that had restarted already.
     let elections = raft_term(main) - term;
     let is_last = handed_over == order[2..] || (handed_over.is_empty() && elections > 1);
@@ -112,6 +116,7 @@ fn one_at_a_time(watch: &str) -> Vec<String> {
         away.insert(pod, !deleted.is_empty() || ready != "True");
         assert!(away.values().filter(|away| **away).count() <= 1, "{away:?} in {watch}");
     }
+
     order
 }
 

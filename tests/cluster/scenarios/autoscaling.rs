@@ -39,6 +39,7 @@ fn ten_times_the_first_quota_is_written_without_a_rejection() {
             std::thread::sleep(Duration::from_millis(200));
             continue;
         }
+
         let put = shop
             .exec("writer", &["sh", "-c", &format!("head -c 65536 /dev/zero | etcdctl put fill/{written}")]);
         assert!(

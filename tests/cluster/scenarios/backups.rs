@@ -52,6 +52,7 @@ fn documented(shop: &Namespace<'_>, address: &str) -> Vec<String> {
         ("stringData:", format!("stringData:\n  endpoint: {address}")),
         ("gcr.io/etcd-development/etcd:v3.6.16", IMAGE_3_6.to_owned()),
     ];
+
     let adapted = |block: &str| {
         changes.iter().fold(block.to_owned(), |text, (from, to)| {
             assert!(page.contains(from), "{from}");
@@ -87,6 +88,7 @@ fn snapshots_are_taken_on_request(shop: &Namespace<'_>, main: &Etcd<'_>, task: &
     let changes = task.replace("main-snapshot", "main-changes").replace("type: full", "type: delta");
     shop.apply(&format!("{changes}  ttlSecondsAfterFinished: 1\n"));
     shop.apply(&task.replace("main-snapshot", "other-snapshot").replace("etcdName: main", "etcdName: other"));
+
     let state = |name: &str| {
         let columns = "--output=jsonpath={.status.state}: {.status.lastOperation.description}";
         shop.kubectl(&["get", "etcdopstask", name, columns]).attempt()
@@ -96,12 +98,14 @@ fn snapshots_are_taken_on_request(shop: &Namespace<'_>, main: &Etcd<'_>, task: &
             state(name).and_then(|state| if state.contains(expected) { Ok(()) } else { Err(state) })
         });
     };
+
     until("main-snapshot", "Succeeded: main-");
     assert!(
         state("main-snapshot").is_ok_and(|state| state.contains("v2/Full-")),
         "{:?}",
         state("main-snapshot")
     );
+
     until("other-snapshot", "Rejected: spec.etcdName: ");
     eventually(SOON, "the task about changes was carried out, and is deleted", || {
         match state("main-changes") {
@@ -123,9 +127,11 @@ fn snapshot_is_taken_before_the_members_hibernate(shop: &Namespace<'_>, main: &E
         let pods = shop.kubectl(&["get", "pods", "--selector=app.kubernetes.io/part-of=main"]).attempt()?;
         if pods.is_empty() { Ok(()) } else { Err(pods) }
     });
+
     let tasks = shop.kubectl(&["get", "etcdopstasks", "--no-headers"]).ok();
     let before = tasks.lines().find(|line| line.starts_with("main-before-hibernation-"));
     assert!(before.is_some_and(|line| line.contains("Succeeded") && line.contains("v2/Full-")), "{tasks}");
+
     main.change(&json!({"replicas": 3}));
     main.until_ready();
 }
@@ -205,6 +211,7 @@ fn cluster_is_recovered_from_its_backup_and_goes_back_in_time() {
         let log = ["backup", "log", "main", "--namespace", &shop.name, "--around", "1m", "--within", "5m"];
         let log = Output::run(&mut without_proxy(main.program(&log)), "").attempt()?;
         let request = log.lines().find(|line| line.contains("delete"));
+
         // The former cluster's backups have that index, too. The newest cluster comes last.
         let cluster = log.lines().rev().find_map(|line| line.strip_prefix("Cluster ")?.split(',').next());
         let index = request.and_then(|line| line.split(' ').next());
@@ -244,6 +251,7 @@ fn restore_under_gitops(main: &Etcd<'_>, manifest: &Value, moment: &[&str]) {
     let mut lines = BufReader::new(command.stdout.take().unwrap()).lines().map(Result::unwrap);
     assert!(lines.any(|line| line.contains("goes back to the moment before request")));
     assert!(lines.any(|line| line.starts_with("EtcdOpsTask ")));
+
     command.kill().unwrap();
     command.wait().unwrap();
     let deadline = Instant::now() + 2 * SOON;
@@ -256,6 +264,7 @@ fn restore_under_gitops(main: &Etcd<'_>, manifest: &Value, moment: &[&str]) {
         }
         std::thread::sleep(Duration::from_secs(1));
     };
+
     assert_eq!(operation["state"], "Succeeded", "{operation}");
     assert_eq!(lasting(), before);
     let mounts = main.pod(1)["spec"]["containers"][0]["volumeMounts"].to_string();
@@ -267,12 +276,14 @@ fn restore_under_gitops(main: &Etcd<'_>, manifest: &Value, moment: &[&str]) {
 fn sudden_loss_of_all_volumes_costs_a_few_seconds() {
     /// Of the uploads, and how long a member may need for one.
     const PERIOD: Duration = Duration::from_secs(5 + 5);
+
     let installed = Installed::with_controller();
     let shop = installed.namespace();
     let wanted = backed_up(&shop);
     let main = Etcd::create(&shop, "main", &wanted);
     main.until_ready();
     main.until("BackupReady", "True", "every second from ");
+
     let writer = Writer::for_etcd(&main, 1);
     writer.until_more_than(99);
     std::thread::scope(|threads| {
@@ -287,10 +298,12 @@ fn sudden_loss_of_all_volumes_costs_a_few_seconds() {
             });
         }
     });
+
     let acknowledged = writer.abandon();
     main.delete();
     main.until_gone();
     shop.kubectl(&["delete", "pvc", "--selector=app.kubernetes.io/part-of=main"]).ok();
+
     let mut manifest = json!({
         "apiVersion": "druid.gardener.cloud/v1alpha1", "kind": "Etcd",
         "metadata": {"name": "main", "annotations": {"etcd-warden.dev/restore": "latest"}},
@@ -298,10 +311,12 @@ fn sudden_loss_of_all_volumes_costs_a_few_seconds() {
     manifest["spec"] = wanted;
     shop.apply(&manifest.to_string());
     main.until_ready();
+
     let keys = main.etcdctl(0, &["get", "written/", "--prefix", "--keys-only"]).ok();
     let is_there = |write: u32| keys.lines().any(|line| line == format!("written/{write}"));
     let there = acknowledged.iter().take_while(|(_, write)| is_there(*write)).count();
     assert!(!acknowledged[there..].iter().any(|(_, write)| is_there(*write)), "a gap: {keys}");
+
     let missing = acknowledged.last().unwrap().0.saturating_sub(acknowledged[there - 1].0);
     println!("of {} writes, those of the last {missing:.1?} are missing", acknowledged.len());
     assert!(missing <= PERIOD, "{missing:?}");
@@ -361,11 +376,13 @@ fn a_scheduled_verification_shows_a_damaged_backup() {
     let shop = installed.namespace();
     let mut wanted = backed_up(&shop);
     wanted["replicas"] = json!(1);
+
     let main = Etcd::create(&shop, "main", &wanted);
     main.until("BackupReady", "True", "every second from ");
     let damage = "for file in /data/backups/shop/main/v2/Full-*; do printf damaged | dd of=$file bs=1 seek=99 conv=notrunc; done";
     shop.exec("s3", &["sh", "-c", damage]).ok();
     main.change(&json!({"backup": {"verificationSchedule": "* * * * *"}}));
+
     let mut looks = 0;
     let message = eventually(2 * SOON, "a run has failed", || {
         // An idle Etcd is reconciled only every ten minutes.
@@ -374,6 +391,7 @@ fn a_scheduled_verification_shows_a_damaged_backup() {
         let (status, message) = main.condition("BackupVerified");
         (status == "False").then_some(message)
     });
+
     let command: Vec<&str> = message.split_once("kubectl ").unwrap().1.split(' ').collect();
     eventually(SOON, "its log says why", || shop.kubectl(&command).stdout.contains("is damaged"));
     main.change(&json!({"backup": {"verificationSchedule": null}}));

@@ -55,6 +55,7 @@ fn an_api_server_that_was_away_has_forgotten_nothing() {
     bed.stop("kube-apiserver");
     shop.kubectl(&["get", "configmap", "color"]).rejected();
     bed.start_again("kube-apiserver");
+
     let color = eventually(Duration::from_secs(30), "the API server answers again", || {
         shop.kubectl(&["get", "configmap", "color", "--output=jsonpath={.data.color}"]).attempt()
     });
@@ -82,10 +83,12 @@ fn the_bed_of_a_killed_supervisor_ends_and_its_rest_is_swept_up() {
 fn a_killed_test_leaves_nothing() {
     /// Set for the copy of this test that is killed.
     const VICTIM: &str = "HOLD_A_BED";
+
     if std::env::var_os(VICTIM).is_some() {
         hold_a_bed_until_killed();
         panic!("the test wasn't killed");
     }
+
     let mut test = Command::new(std::env::current_exe().unwrap())
         .args(["--exact", "scenarios::beds::a_killed_test_leaves_nothing", "--ignored", "--nocapture"])
         .env(VICTIM, "1")
@@ -93,9 +96,11 @@ fn a_killed_test_leaves_nothing() {
         .stdout(Stdio::piped())
         .spawn()
         .unwrap();
+
     let output = BufReader::new(test.stdout.take().unwrap()).lines().map_while(Result::ok);
     let number = output.into_iter().find_map(|line| line.strip_prefix("holding bed ")?.parse().ok()).unwrap();
     assert_up(&Traces::for_bed(number));
+
     // SIGKILL: nothing in the process can clean up.
     test.kill().unwrap();
     test.wait().unwrap();
@@ -108,6 +113,7 @@ fn hold_a_bed_until_killed() {
     shop.apply(include_str!("../manifests/web.yaml"));
     shop.ready("pod/web");
     println!("\nholding bed {}", bed.number);
+
     // The other end closes when the test that has started this one is killed in turn.
     let _ = std::io::stdin().read(&mut [0]);
 }

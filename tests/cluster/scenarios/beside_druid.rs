@@ -42,6 +42,7 @@ fn etcd_druid_s_examples_are_accepted_and_its_controller_is_let_write() {
         );
         let controller = Controller { api: &api, path };
         controller.reconcile();
+
         // The server rejects a controller's write that breaks a rule, like any other client's.
         let shrunk = controller.patch("", &json!({"spec": {"replicas": -1}}));
         assert!(!shrunk.is_ok(), "{shrunk:?}");
@@ -84,10 +85,12 @@ impl Controller<'_> {
             let object = json!({"apiVersion": "druid.gardener.cloud/v1alpha1", "kind": "Etcd",
                 "metadata": {"name": self.path.rsplit('/').next()}, "status": status});
             self.apply("/status", &object).ok();
+
             let operation =
                 json!({"metadata": {"annotations": {"druid.gardener.cloud/operation": round.to_string()}}});
             self.patch("", &operation).ok();
         }
+
         let stored = self.send("GET", "", None).ok();
         assert_eq!(stored["status"]["observedGeneration"], json!(ROUNDS - 1));
         assert_eq!(stored["metadata"]["finalizers"], json!([FINALIZER]));

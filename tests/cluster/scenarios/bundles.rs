@@ -86,15 +86,18 @@ fn deleted_and_installed_again(installed: &Installed) {
     for kind in [VALIDATING, MUTATING] {
         installed.bed.kubectl(&["delete", kind, "etcd-warden"]).ok();
     }
+
     let pods = installed.pods();
     eventually(SOON, "a server says that it is missed", || {
         let output = verbose(installed, &pods).join("\n");
         let missed = output.contains("WebhookConfiguration \"etcd-warden\" is not there");
         if missed { Ok(()) } else { Err(output) }
     });
+
     for pod in &pods {
         installed.probe(pod, "/readyz").ok();
     }
+
     let before = events(installed).lines().count();
     installed.apply_again();
     installed.validates();
@@ -114,6 +117,7 @@ fn verbose(installed: &Installed, pods: &[String]) -> Vec<String> {
 fn a_fight(installed: &Installed) {
     let good = bundle(installed, MUTATING);
     let mut took = Vec::new();
+
     // The server repairs a bundle three times at once within ten minutes. One of these may be used up already. The next
     // repair waits for five seconds.
     while took.iter().all(|took| *took < Duration::from_secs(3)) {
@@ -121,6 +125,7 @@ fn a_fight(installed: &Installed) {
         overwrite(installed, MUTATING, "some-gitops-tool");
         took.push(fixed(installed, MUTATING, &good, SOON));
     }
+
     writeln!(std::io::stderr(), "a fight over caBundle: put right after {took:.1?}").unwrap();
     an_event_says(installed, &["MutatingWebhook", "\"some-gitops-tool\"", "again and again"]);
     overwrite(installed, MUTATING, "some-gitops-tool");
@@ -138,6 +143,7 @@ fn without_the_right_to_patch(installed: &Installed) {
     let role = ["patch", "clusterrole", "etcd-warden-certificates", "--type=json", "--patch"];
     installed.bed.kubectl(&[&role[..], &[&verbs.to_string()]].concat()).ok();
     let good = bundle(installed, VALIDATING);
+
     // The bundle keeps the old CA, so that the API server can still call the webhook.
     let both = BASE64_STANDARD.encode(
         [BASE64_STANDARD.decode(&good).unwrap(), Authority::new("another").pem.into_bytes()].concat(),
@@ -145,6 +151,7 @@ fn without_the_right_to_patch(installed: &Installed) {
     let patch =
         json!([{"op": "replace", "path": "/webhooks/0/clientConfig/caBundle", "value": both}]).to_string();
     installed.bed.kubectl(&["patch", VALIDATING, "etcd-warden", "--type=json", "--patch", &patch]).ok();
+
     let parts = ["patch", "validatingwebhookconfigurations.admissionregistration.k8s.io", "\"etcd-warden\""];
     eventually(SOON, "readiness and log name verb, resource and name", || {
         let (readiness, logs) = (verbose(installed, &installed.pods()).join("\n"), installed.logs());
@@ -153,9 +160,11 @@ fn without_the_right_to_patch(installed: &Installed) {
         };
         if named(&readiness) && named(&logs) { Ok(()) } else { Err(readiness) }
     });
+
     for pod in installed.pods() {
         installed.probe(&pod, "/readyz").ok();
     }
+
     installed.rejects();
     installed.apply_again();
     fixed(installed, VALIDATING, &good, SOON);

@@ -18,6 +18,7 @@ fn changes() -> Value {
     let rule =
         json!({"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["secrets"]});
     let owner = json!({"apiVersion": "v1", "kind": "Namespace", "name": "gone", "uid": "1"});
+
     json!({
         "": {"apiVersion": "fixed", "kind": "fixed", "metadata": "below", "webhooks": {"webhooks": null}},
         "/metadata": {
@@ -63,6 +64,7 @@ fn every_other_field_is_rejected(api: &Api, kind: &str) {
     let document = api.get(&format!("/openapi/v3/{GROUP}")).ok();
     let address = format!("/{GROUP}/{}webhookconfigurations/etcd-warden", kind.to_lowercase());
     let stored = api.get(&address).ok();
+
     // RBAC would reject the verb, and so hide the policy.
     let server =
         json!({"username": "system:serviceaccount:etcd-warden:etcd-warden", "groups": ["system:masters"]});
@@ -70,6 +72,7 @@ fn every_other_field_is_rejected(api: &Api, kind: &str) {
         api.request("PUT", &format!("{address}?dryRun=All"), Some((object, Content::Object)), user)
     };
     let changes = changes();
+
     for (parent, schema) in [
         ("", format!("{kind}WebhookConfiguration")),
         ("/metadata", "ObjectMeta".to_owned()),
@@ -83,6 +86,7 @@ fn every_other_field_is_rejected(api: &Api, kind: &str) {
                 Value::Array(patches) => patches.clone(),
                 patch => vec![patch.clone()],
             };
+
             let mut objects = patches.iter().map(|patch| {
                 let mut object = stored.clone();
                 json_patch::merge(object.pointer_mut(parent).unwrap(), patch);
@@ -90,6 +94,7 @@ fn every_other_field_is_rejected(api: &Api, kind: &str) {
             });
             let edited = objects.find(|object| *object != stored).unwrap();
             put(&edited, &Value::Null).ok();
+
             eventually(Duration::from_secs(10), &format!("{parent}/{field} is rejected"), || {
                 let answer = put(&edited, &server);
                 if answer.message().contains("changes only clientConfig.caBundle") {
@@ -111,9 +116,11 @@ fn server_rotates_its_ca_and_changes_nothing_else() {
         installed.apply("crd");
         installed.apply_again();
         installed.set(&SETTLES_SOON);
+
         for kind in ["Mutating", "Validating"] {
             every_other_field_is_rejected(&installed.bed.api(), kind);
         }
+
         a_new_ca(&installed);
         installed.rejects();
     }

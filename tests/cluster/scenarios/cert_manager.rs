@@ -53,10 +53,12 @@ fn change_source(main: &Etcd<'_>, issuer: &Value) {
         value(shop, "main-binding", "tls.crt") != certificate
     });
     refresh_writer(shop);
+
     let new = Application::with(shop, "main-binding");
     for application in [&former, &new] {
         application.etcdctl(CERTIFICATE, "put during overlap").ok();
     }
+
     overlap("=0s");
     settle(main);
     overlap("-");

@@ -30,6 +30,7 @@ fn upgrade(installed: &Installed, chart: &Chart, values: &Value) -> String {
     let arguments: Vec<String> = all.chain(["--wait".to_owned()]).collect();
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
     let revision = || installed.kubectl(&["get", "secrets", "--selector=owner=helm", "--output=name"]).ok();
+
     for _ in 0..3 {
         let before = revision();
         let refusal = match chart.apply(&installed.bed, "upgrade", &arguments).attempt() {
@@ -39,12 +40,14 @@ fn upgrade(installed: &Installed, chart: &Chart, values: &Value) -> String {
             }
             Err(refusal) => refusal,
         };
+
         assert!(refusal.contains("repeat this upgrade"), "{refusal}");
         assert_eq!(revision(), before, "{refusal}");
         for command in refusal.lines().filter(|line| line.starts_with("  ")) {
             chart.run(&format!("cd target; {command}"), Some(&installed.bed)).ok();
         }
     }
+
     panic!("the chart keeps refusing {values}");
 }
 
@@ -57,6 +60,7 @@ fn change_in_every_direction(chart: &Chart, helm: &str) {
         authority.sign_host("etcd-warden.etcd-warden.svc").write(directory.path(), "own");
     let pair = ["--cert", certificate.to_str().unwrap(), "--key", key.to_str().unwrap()];
     installed.kubectl(&[&["create", "secret", "tls", "own"], &pair[..]].concat()).ok();
+
     let values = json!({
         "self-managed": {"server": {"flags": {"ca-settle-time": "3s"}}},
         "cert-manager": {"certManager": true},
@@ -65,21 +69,25 @@ fn change_in_every_direction(chart: &Chart, helm: &str) {
             "volumes": [{"name": "own", "secret": {"secretName": "own"}}],
             "volumeMounts": [{"name": "own", "mountPath": "/own"}]}},
     });
+
     for source in ["files", "cert-manager", "self-managed", "cert-manager", "files", "self-managed"] {
         let shop = installed.namespace();
         let load = Load::paced(&shop, PACE);
         let notes = upgrade(&installed, chart, &values[source]);
         assert_eq!(notes.contains("NEXT STEP"), source != "self-managed", "{notes}");
+
         // The second one is like any later upgrade.
         for _ in 0..2 {
             assert!(!upgrade(&installed, chart, &values[source]).contains("NEXT STEP"));
         }
+
         load.ended().said(&format!("{helm} changes to {source}")).nothing_failed();
         for kind in ["validatingwebhookconfiguration", "mutatingwebhookconfiguration"] {
             let configuration = installed.registration(kind);
             let is_injected =
                 configuration["metadata"]["annotations"]["cert-manager.io/inject-ca-from"].is_string();
             assert_eq!(is_injected, source == "cert-manager");
+
             for webhook in configuration["webhooks"].as_array().unwrap() {
                 let bundle =
                     BASE64_STANDARD.decode(webhook["clientConfig"]["caBundle"].as_str().unwrap()).unwrap();
@@ -109,6 +117,7 @@ fn host_network_survives_a_rollout_on_two_nodes() {
     let installed = install(&chart, &Options { two_nodes: true, ..Options::default() });
     let shop = installed.namespace();
     let load = Load::paced(&shop, PACE);
+
     for round in [1, 2] {
         upgrade(
             &installed,
@@ -116,6 +125,7 @@ fn host_network_survives_a_rollout_on_two_nodes() {
             &json!({"hostNetwork": true, "server": {"podAnnotations": {"round": round}}}),
         );
     }
+
     load.ended().said("two rollouts in the nodes' network").nothing_failed();
     assert_eq!(
         installed.kubectl(&["get", "pods", "--output=jsonpath={.items[*].spec.hostNetwork}"]).ok(),

@@ -72,6 +72,7 @@ fn chart_has_the_same_objects_as_the_manifests() {
     ] {
         let mut made = rendered(&chart, values);
         let mut expected = sorted(objects(&kustomized(folder, components)));
+
         // Helm creates the namespace, and brings the definition, which it never deletes.
         assert!(expected.remove("Namespace//etcd-warden").is_some());
         for name in ["etcds", "etcdopstasks"] {
@@ -81,11 +82,13 @@ fn chart_has_the_same_objects_as_the_manifests() {
                 assert_eq!(definition["metadata"]["annotations"], json!({"helm.sh/resource-policy": "keep"}));
             }
         }
+
         for (name, object) in &expected {
             assert_eq!(made.get(name), Some(object), "{values:?}: {name}");
         }
         assert_eq!(made.len(), expected.len(), "{values:?}: {:?}", made.keys());
     }
+
     values_change_what_they_say(&chart);
     alerts_and_rejections_link_to_the_documentation(&chart);
     every_name_contains_the_releases_namespace(&chart);
@@ -106,15 +109,18 @@ fn values_change_what_they_say(chart: &Chart) {
             "controller.flags.volume-types=csi",
         ],
     );
+
     let (server, controller) = (&made[SERVER], &made[CONTROLLER]);
     assert_eq!(server["spec"]["replicas"], 3);
     assert_eq!(variables(server)["ETCD_WARDEN_ALLOWED_IMAGES"], "registry.example/");
     assert_eq!(variables(controller)["ETCD_WARDEN_LOG_LEVEL"], "debug");
     assert_eq!(variables(controller)["ETCD_WARDEN_AGENT_IMAGE"], "registry.example/etcd-warden:1");
     assert_eq!(variables(controller)["ETCD_WARDEN_ETCD_IMAGE"], "registry.example/etcd:3.7");
+
     let pod = &server["spec"]["template"]["spec"];
     assert_eq!(pod["nodeSelector"], json!({"zone": "a"}));
     assert_eq!(pod["serviceAccountName"], "etcd-warden", "other fields of the pod stay");
+
     for deployment in [server, controller] {
         assert_eq!(variables(deployment)["ETCD_WARDEN_VOLUME_TYPES"], "csi");
         let pod = &deployment["spec"]["template"]["spec"];
@@ -141,10 +147,12 @@ fn every_name_contains_the_releases_namespace(chart: &Chart) {
         let namespace = &object["metadata"]["namespace"];
         assert!(namespace.is_null() || namespace == "guard" || namespace == "default", "{name}: {namespace}");
     }
+
     for part in ["serviceaccount:guard:etcd-warden-controller", "etcd-warden.guard.svc", "guard/etcd-warden"]
     {
         assert!(text.contains(part), "{part} is missing");
     }
+
     for part in ["serviceaccount:etcd-warden:", "etcd-warden.etcd-warden", "namespace: etcd-warden"] {
         let found = text.lines().find(|line| line.contains(part));
         assert_eq!(found, None, "{part}");
@@ -183,10 +191,12 @@ fn values_take_effect() {
         let account = &made[&format!("ServiceAccount/etcd-warden/{account}")];
         assert_eq!(account["metadata"]["annotations"], json!({"example.com/role": "warden"}));
     }
+
     values_reach_the_other_objects(&chart);
     let page = include_str!("../../../docs/install-settings.md");
     let examples: Vec<&str> = page.split("```yaml\n").filter(|rest| rest.starts_with("server:")).collect();
     assert_eq!(examples.len(), 2);
+
     for example in examples {
         chart.template_with(example.split("```").next().unwrap()).ok();
     }
@@ -199,19 +209,23 @@ fn values_reach_the_pod(template: &Value) {
     assert_eq!(metadata["labels"]["app.kubernetes.io/name"], "etcd-warden");
     assert_eq!(pod["priorityClassName"], Value::Null);
     assert_eq!(pod["volumes"], json!([{"name": "extra", "emptyDir": {}}]));
+
     let container = &pod["containers"][0];
     assert_eq!(container["volumeMounts"], json!([{"name": "extra", "mountPath": "/extra"}]));
     assert_eq!(container["resources"], json!({"requests": {"memory": "64Mi"}, "limits": {"memory": "1Gi"}}));
+
     let ports = container["ports"].as_array().unwrap();
     assert!(ports.contains(&json!({"name": "probes", "containerPort": 8081})), "{ports:?}");
     let position = |variable: Value| {
         let position = container["env"].as_array().unwrap().iter().position(|other| *other == variable);
         position.unwrap_or_else(|| panic!("no {variable} in {}", container["env"]))
     };
+
     let level =
         position(json!({"name": "LEVEL", "valueFrom": {"configMapKeyRef": {"name": "a", "key": "b"}}}));
     let flag = position(json!({"name": "ETCD_WARDEN_LOG_LEVEL", "value": "$(LEVEL)"}));
     assert!(level < flag, "Kubernetes only expands earlier variables");
+
     position(
         json!({"name": "ETCD_WARDEN_LOG_FORMAT", "valueFrom": {"secretKeyRef": {"name": "c", "key": "d"}}}),
     );
@@ -278,6 +292,7 @@ fn flags_become_variables_that_the_program_accepts() {
                 let found = variables.get(format!("ETCD_WARDEN_{name}").as_str());
                 assert_eq!(found.copied().unwrap_or(&Value::Null), &value, "{values}: {name}");
             }
+
             // The program checks the log filter last, before it opens anything.
             let mut program = Command::new(env!("CARGO_BIN_EXE_etcd-warden"));
             program.args([&command, "--kubeconfig=no-such-file", "--log-level=["]).env_clear();

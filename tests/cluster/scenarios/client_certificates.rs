@@ -23,6 +23,7 @@ fn presenting(pair: &Pair, folder: &Path) -> String {
             "kubeConfigFile": kubeconfig,
         }})
     };
+
     let configuration = json!({
         "apiVersion": "apiserver.config.k8s.io/v1",
         "kind": "AdmissionConfiguration",
@@ -45,6 +46,7 @@ fn an_api_server_with_a_certificate_gets_in_where_one_is_asked_for() {
     let admission = presenting(&clients.sign("kube-apiserver"), folder.path());
     let clients_ca = folder.path().join("clients.crt");
     fs::write(&clients_ca, &clients.pem).unwrap();
+
     let options = Options {
         control_plane: true,
         apiserver_flags: vec![format!("--admission-control-config-file={admission}")],
@@ -52,6 +54,7 @@ fn an_api_server_with_a_certificate_gets_in_where_one_is_asked_for() {
     };
     let bed = Bed::with_options(&options);
     bed.install_etcd_crd();
+
     let shop = bed.namespace();
     let arguments = ["--client-ca", clients_ca.to_str().unwrap(), "--client-names", "kube-apiserver"];
     let warden = Warden::with_both_webhooks(&shop, &arguments);
@@ -68,8 +71,10 @@ fn an_api_server_without_a_certificate_is_told_so_by_its_user() {
     let folder = tempfile::tempdir().unwrap();
     let clients_ca = folder.path().join("clients.crt");
     fs::write(&clients_ca, Authority::new("clients").pem).unwrap();
+
     let warden = Warden::registered(&shop, &["--client-ca", clients_ca.to_str().unwrap()]);
     let sound = fixture("bootstrap-members/accepted-one-member.json");
+
     // With TLS 1.3 the server may end the connection before its client has read why.
     eventually(SOON, "the error names the reason", || {
         let stderr = warden.create_until_called(&sound);

@@ -49,10 +49,12 @@ fn whose_url_a_source_member_holds(shop: &Namespace<'_>, source: &Source<'_>, sp
     let advertise =
         |urls: &str| source.etcdctl(0, &["member", "update", &id, &format!("--peer-urls={urls}")]);
     advertise(&format!("{own},{taken}"));
+
     let c3 = Etcd::create(shop, "c3", spec);
     let remedy = format!("etcdctl member update {id}");
     c3.until_held_up(&[&format!("its peer URL {taken} is that of src-0 ({id}"), &remedy, "[Collision]"]);
     assert_eq!(source.members(), before);
+
     advertise(own);
     c3.until_joined();
     assert_eq!(c3.voters(0), ["c3-0", "src-0"]);
@@ -69,6 +71,7 @@ fn two_of_one_name<'a>(shops: [&'a Namespace<'a>; 2], spec: &Value) -> [Etcd<'a>
                 Ok(is_one)
             }
         });
+
     let both = if is_one { [one, other] } else { [other, one] };
     both[0].until_ready();
     both

@@ -28,9 +28,11 @@ fn every_component_works_with_every_base() {
                 base == "standalone",
                 "{variables}"
             );
+
             let warns = components.contains(&"warn-only");
             assert_eq!(variables.contains("ETCD_WARDEN_ENFORCEMENT"), warns, "{variables}");
             assert!(!objects.keys().any(|name| name.starts_with("CustomResourceDefinition/")));
+
             // Argo CD would skip a Lease, and kubectl would race the pods that create it.
             assert!(!objects.keys().any(|name| name.starts_with("Lease/")));
         }

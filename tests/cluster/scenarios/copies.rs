@@ -17,28 +17,34 @@ fn rescue_without_finalizer(is_created_again: bool) {
     let writer = Writer::for_etcd(&main, 1);
     let pod = main.pod_uid(0);
     let backup = without_volumes(&back_up(&shop));
+
     // A CSI driver deletes no volume that is attached, but the bed's provisioner would.
     let volume = shop.kubectl(&["get", "pvc", "--output=jsonpath={.items[0].spec.volumeName}"]).ok();
     shop.kubectl(&["patch", "pv", &volume, r#"--patch={"spec":{"persistentVolumeReclaimPolicy":"Retain"}}"#])
         .ok();
     shop.kubectl(&["delete", "pvc", &main.claim(0), "--wait=false"]).ok();
+
     let claim = main.claim(0);
     let drop_finalizer = |flags: &[&str]| {
         shop.kubectl(
             &[&["patch", "pvc", &claim, r#"--patch={"metadata":{"finalizers":null}}"#], flags].concat(),
         )
     };
+
     eventually(SOON, "the policy keeps the finalizer", || {
         drop_finalizer(&["--dry-run=server"]).stderr.contains("etcd-warden rescue-volumes main")
     });
+
     // A person can be faster than the status, which the policy reads.
     drop_finalizer(&["--as=system:kube-controller-manager", "--as-group=system:masters"]).ok();
     if is_created_again {
         restore(&shop, &backup[..1]);
     }
+
     main.change(&json!({"etcd": {"snapshotCount": 5000}}));
     main.until("AllMembersUpdated", "False", "etcd-warden rescue-volumes main");
     assert_eq!(main.pod_uid(0), pod);
+
     command(&main, "rescue-volumes", &["--timeout=4m"]).ok();
     main.until_ready();
     main.replace_pods(&[0]);
@@ -67,6 +73,7 @@ fn scale_in_waits_for_the_rescue_of_the_remaining_member() {
     shop.kubectl(&["delete", "pvc", &main.claim(0), "--wait=false"]).ok();
     main.change(&json!({"replicas": 1}));
     main.until("ScaleOperationComplete", "False", "etcd-warden rescue-volumes main");
+
     assert_eq!(main.voters(0).len(), 3);
     command(&main, "rescue-volumes", &["--timeout=4m"]).ok();
     main.until_ready();
@@ -83,6 +90,7 @@ fn retention_policy_is_put_back_without_the_policy() {
     let main = Etcd::create(&shop, "main", &spec(1, IMAGE_3_6));
     main.until_ready();
     main.etcdctl(0, &["put", "color", "red"]).ok();
+
     let patch = json!({"spec": {"persistentVolumeClaimRetentionPolicy": {"whenScaled": "Delete"}}});
     shop.kubectl(&["patch", "statefulset", "main", "--patch", &patch.to_string()]).ok();
     main.change(&json!({"replicas": 0}));
@@ -103,6 +111,7 @@ fn needed_vote_stays_although_its_report_is_missing() {
     eventually(SOON, "the source knows who has joined it", || {
         old.object()["status"]["otherVoters"][2].is_string()
     });
+
     let signal = |name: &str| main.script(2, &format!("kill -{name} $(busybox pidof etcd)")).ok();
     signal("STOP");
     main.until("AllMembersReady", "False", "main-2");

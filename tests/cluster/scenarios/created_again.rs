@@ -69,6 +69,7 @@ fn too_few_replicas_are_named_with_the_number_to_write() {
         main.object()["status"]["readyReplicas"].as_u64() > Some(3)
     });
     create_again(&main, &spec(1, IMAGE_3_6));
+
     let message = main.until("AllMembersReady", "False", "its data lists the voters main-0, main-1, main-2");
     let replicas: u32 = message.split_once("set spec.replicas to ").unwrap().1[..1].parse().unwrap();
     main.change(&json!({"replicas": replicas}));
@@ -93,6 +94,7 @@ fn an_empty_cluster_over_the_backups_of_a_restored_one_is_never_green() {
     main.until("BackupReady", "True", "");
     shop.kubectl(&["delete", "pvc", &main.claim(0), "--wait=false"]).ok();
     create_again(&main, &wanted);
+
     eventually(ROLLOUTS, "the other backups are named", || {
         let (status, message) = main.condition("BackupReady");
         assert_ne!(status, "True", "{message}");

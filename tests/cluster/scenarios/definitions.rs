@@ -29,6 +29,7 @@ fn is_alive(api: &Api, path: &str) {
         api.merge(path, &json!({"spec": {"replicas": replicas + 2}})),
         api.merge(&format!("{path}/status"), &json!({"status": {"ready": true}})),
     ];
+
     for answer in answers {
         assert!(answer.is_ok(), "{path}: {}", answer.message());
     }
@@ -53,6 +54,7 @@ fn what_is_stored_lives_on_under_a_newer_definition() {
     let api = bed.api();
     let old = fs::read_to_string(file).unwrap();
     install(&bed, &old);
+
     let collection = format!("{ETCDS}/v1alpha1/namespaces/default/etcds");
     let bare: Value = json!({
         "apiVersion": "druid.gardener.cloud/v1alpha1", "kind": "Etcd", "metadata": {"name": "bare"},
@@ -62,12 +64,14 @@ fn what_is_stored_lives_on_under_a_newer_definition() {
         let answer = api.post(&collection, &bare);
         answer.is_ok().then_some(()).ok_or_else(|| answer.message().to_owned())
     });
+
     let path = format!("{collection}/bare");
     for strength in ["structural", "full"] {
         install(&bed, &definition(strength));
         serves_defaults(&api, &path);
         is_alive(&api, &path);
     }
+
     // A rollback loses nothing that etcd-druid's definition knows.
     install(&bed, &old);
     eventually(Duration::from_secs(20), "the old definition is served", || {
@@ -84,6 +88,7 @@ fn etcd_druids_examples_apply_unchanged() {
     let examples = druid.join("examples");
     let bed = Bed::control_plane("1.36");
     install(&bed, &definition("full"));
+
     let files: Vec<PathBuf> = fs::read_dir(examples).unwrap().map(|entry| entry.unwrap().path()).collect();
     assert!(files.len() >= 4, "{files:?}");
     for file in files {

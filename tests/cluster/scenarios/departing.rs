@@ -22,6 +22,7 @@ fn scale(etcd: &Etcd<'_>, replicas: usize) -> Vec<Listed> {
         let is_done = is_observed && status["replicas"] == replicas && status["readyReplicas"] == replicas;
         if is_done && etcd.condition(SCALED).0 == "True" { Ok(()) } else { Err(status.to_string()) }
     });
+
     let members = etcd.members(0).1;
     assert_eq!(members.len(), replicas, "{members:?}");
     members

@@ -21,6 +21,7 @@ fn clients_find_members_by_dns_with_and_without_tls() {
             certificates::secrets(&shop, "main", &authority);
             wanted = certificates::with_tls(wanted);
         }
+
         let main = Etcd::create(&shop, "main", &wanted);
         main.until_ready();
         let domain = format!("--discovery-srv=main-members.{}.svc.cluster.local", shop.name);
@@ -44,6 +45,7 @@ fn etcd_is_the_discovery_service_of_another_cluster() {
     let main = Etcd::create(&shop, "main", &spec(1, IMAGE_3_6));
     main.until_ready();
     main.etcdctl(0, &["put", "/_etcd/registry/new-cluster/_config/size", "3"]).ok();
+
     let pod = |name: &str| {
         let etcd = format!(
             "exec etcd --name={name} --data-dir=/tmp/data --listen-peer-urls=http://0.0.0.0:2380 \
@@ -51,6 +53,7 @@ fn etcd_is_the_discovery_service_of_another_cluster() {
              --initial-advertise-peer-urls=http://$IP:2380 --discovery-token=new-cluster \
              --discovery-endpoints=http://main-client:2379"
         );
+
         let address = json!({"name": "IP", "valueFrom": {"fieldRef": {"fieldPath": "status.podIP"}}});
         json!({
             "apiVersion": "v1", "kind": "Pod", "metadata": {"name": name},
@@ -59,6 +62,7 @@ fn etcd_is_the_discovery_service_of_another_cluster() {
             }]},
         })
     };
+
     let items: Vec<Value> = ["one", "two", "three"].map(pod).into();
     shop.apply(&json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string());
     let listed = eventually(SOON, "the new cluster has a quorum", || {

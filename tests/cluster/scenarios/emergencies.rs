@@ -79,6 +79,7 @@ fn deleted_prefix_and_full_database_are_repaired() {
         until_metric(installed, &format!("etcd_warden_etcd_problem{{{labels},problem=\"not_writable\"}} 1"));
         assert!(follow(&main, Shell::block("First steps", 0)).contains("docs/database-full.md"));
         assert!(follow(&main, Shell::block("The database is full", 0)).contains("/cache/"));
+
         follow(&main, Shell::block("The database is full", remedy));
         etcdctl(&main, &["put", "/orders/18", "new"]).ok();
         main.until_ready();
@@ -127,6 +128,7 @@ fn change_is_made_while_the_webhook_is_down() {
     let shop = installed.namespace();
     let main = Etcd::create(&shop, "main", &secure(1, IMAGE_3_6));
     main.until_ready();
+
     let until_calls_fail = || {
         let change = ["annotate", "etcd/main", "try=1", "--dry-run=server"];
         eventually(SOON, "calls fail", || shop.kubectl(&change).stderr.contains("failed calling webhook"));
@@ -138,6 +140,7 @@ fn change_is_made_while_the_webhook_is_down() {
         shop.kubectl(&["scale", "etcd/main", "--replicas=2"]).attempt()
     });
     main.until_ready();
+
     assert_eq!(main.voters(0).len(), 2);
     follow(&main, Shell::block("The webhook is down", 1));
     until_calls_fail();
@@ -152,6 +155,7 @@ fn secret_values(main: &Etcd<'_>) -> Vec<String> {
     let files =
         all["items"].as_array().unwrap().iter().flat_map(|secret| secret["data"].as_object().unwrap());
     let secret = files.filter(|(name, _)| *name == "password" || name.to_lowercase().ends_with("key"));
+
     secret
         .flat_map(|(_, value)| {
             let text = String::from_utf8(BASE64_STANDARD.decode(value.as_str().unwrap()).unwrap()).unwrap();

@@ -81,6 +81,7 @@ fn deletion_on_a_dead_node_names_the_way_out() {
     installed.apply_again();
     installed.validates();
     installed.kubectl(&["uncordon", "node-2"]).ok();
+
     let shop = installed.namespace();
     let mut wanted = spec(1, IMAGE_3_6);
     wanted["schedulingConstraints"] = json!({"nodeSelector": {"kubernetes.io/hostname": "node-2"}});
@@ -88,6 +89,7 @@ fn deletion_on_a_dead_node_names_the_way_out() {
     main.until_ready();
     installed.bed.stop("kubelet-2");
     main.delete();
+
     let advice = main.until_within(2 * SOON, "Stalled", "True", "kubectl taint");
     Shell::new(&shop, IMAGE_3_6).run(&advice[advice.find("kubectl taint").unwrap()..]).ok();
     main.until_gone();

@@ -80,6 +80,7 @@ fn claim_with_foreign_data(shop: &Namespace<'_>, etcd: &str) -> String {
             },
         },
     ]);
+
     shop.apply(&json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string());
     let list = eventually(SOON, "the other cluster answers", || {
         shop.exec("stranger", &["etcdctl", "member", "list", "--write-out=json"]).attempt()
@@ -99,6 +100,7 @@ fn waits_for_a_stale_learner<'a>(
     let with_it = source.members();
     let late = create("late", &source.bootstrap());
     late.until_held_up(&["is a learner", "etcdctl member remove", "[OtherLearner]"]);
+
     assert_eq!(source.members(), with_it, "it is left alone");
     late
 }

@@ -32,12 +32,14 @@ impl Rejected {
         let answer = read(path.with_extension("answer.json"))?;
         let its_own = review["request"]["namespace"].as_str()?;
         let causes = answer["response"]["status"]["details"]["causes"].as_array()?;
+
         // Addresses of the Etcd's own Services contain the namespace, and so do messages.
         let moved = |text: String| {
             let text = text.replace(&format!(".{its_own}"), &format!(".{namespace}"));
             text.replace(&format!("\"{its_own}\""), &format!("\"{namespace}\""))
         };
         let is_created = review["request"]["operation"] == "CREATE" && name != BOUND_TO_ITS_NAMESPACE;
+
         is_created.then(|| Self {
             object: moved(fixture(&format!("{name}.json")).to_string()).parse().unwrap(),
             violations: causes.iter().map(violation).map(moved).collect(),
@@ -60,6 +62,7 @@ fn rejected_creations(namespace: &str) -> Vec<Vec<Rejected>> {
         paths.sort();
         paths.into_iter()
     };
+
     let is_default = |path: &PathBuf| {
         path.is_dir() && !["HOOK", "FLAGS", "STORED.json"].iter().any(|file| path.join(file).exists())
     };
@@ -83,6 +86,7 @@ fn every_violation_of_a_rejected_creation_reaches_the_user() {
     let warden = Warden::validating(&shop, &[]);
     let folders = rejected_creations(&shop.name);
     assert!(folders.len() > 30, "{} rules", folders.len());
+
     let of_each = if is_long() { usize::MAX } else { 1 };
     let kept_back = folders.iter().flat_map(|folder| folder.iter().take(of_each)).filter_map(|rejected| {
         let output = warden.create(&rejected.object, &["--dry-run=server"]);

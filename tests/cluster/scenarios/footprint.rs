@@ -40,6 +40,7 @@ fn installations_intercept_what_the_manual_says() {
             let added = &resources - &list_resources(&smaller, is_foreign);
             Vec::from_iter(added).join(", ")
         });
+
         let row = format!("| `{folder}` | {own} | {foreign} |");
         assert!(manual.contains(&row), "docs/footprint.md lacks {row}");
         smaller = rules;

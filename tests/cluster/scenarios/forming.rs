@@ -104,14 +104,17 @@ fn an_image_without_etcd_is_corrected_though_a_member_is_down_by_it() {
         etcd.until_ready();
         etcd.etcdctl(0, &["put", "color", "blue"]).ok();
     }
+
     let formed = all.each_ref().map(|etcd| etcd.members(0));
     for etcd in &all {
         etcd.change(&json!({"etcd": {"image": IMAGE_WITHOUT}}));
         etcd.until("AllMembersReady", "False", "the image has no etcd in its PATH");
     }
+
     for etcd in &all {
         etcd.change(&json!({"etcd": {"image": IMAGE_3_6}}));
     }
+
     for (etcd, formed) in all.iter().zip(formed) {
         etcd.until_ready();
         assert_eq!(etcd.members(0), formed);
@@ -204,6 +207,7 @@ fn etcds_at_rest_cost_no_write() {
     let shop = installed.namespace();
     let (count, rest) =
         if crate::harness::is_long() { (200, Duration::from_mins(5)) } else { (10, Duration::from_secs(20)) };
+
     let etcds: Vec<_> = (0..count)
         .map(|number| Etcd::create(&shop, &format!("rests-{number}"), &secure(0, IMAGE_3_6)))
         .collect();
@@ -213,10 +217,12 @@ fn etcds_at_rest_cost_no_write() {
             if status["observedGeneration"] == 1 { Ok(()) } else { Err(status.to_string()) }
         });
     }
+
     let here = |mark| {
         let writes = installed.bed.writes_since(mark).into_iter();
         writes.filter(|write| write.namespace() == shop.name).collect::<Vec<_>>()
     };
+
     // The controller creates the objects in one reconciliation. Its last status writes may still be on their way.
     let mark = eventually(SOON, "the last write is over", || {
         let mark = installed.bed.mark();
@@ -224,6 +230,7 @@ fn etcds_at_rest_cost_no_write() {
         let writes = here(mark);
         if writes.is_empty() { Ok(mark) } else { Err(format!("{writes:?}")) }
     });
+
     std::thread::sleep(rest);
     let writes = here(mark);
     assert!(writes.is_empty(), "{writes:#?}");

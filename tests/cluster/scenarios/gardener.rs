@@ -145,8 +145,10 @@ impl Gardenlet<'_> {
         for spec in [json!({}), available, json!({"replicas": 0}), json!({}), json!({"replicas": 3})] {
             self.deploy(json!({"spec": spec})).ok();
         }
+
         // The rotation of the peers' CA replaces all annotations.
         self.deploy(json!({"metadata": {"annotations": {PROTECTION: null}}, "spec": {"etcd": peers("ca-etcd-peer-bundle-2")}})).ok();
+
         // Repaired, these change nothing, so the API server doesn't call /validate.
         for mode in ["--dry-run=server", "--dry-run=none"] {
             let stored =

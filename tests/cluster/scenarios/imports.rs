@@ -101,8 +101,10 @@ fn kube_apiserver_keeps_answering_while_its_etcd_moves() {
                     Err(error) => failed.push(error),
                 }
             }
+
             (written, failed)
         });
+
         shell.follow("Move any cluster", 0);
         shop.kubectl(&["set", "selector", "service", "etcd", "app.kubernetes.io/part-of=main"]).ok();
         shell.follow("Move any cluster", 1);

@@ -20,6 +20,7 @@ fn clusters_are_formed_and_joined_in_a_row() {
     let (formings, joins, lanes) = if is_long() { (1000, 300, 4) } else { (4, 2, 2) };
     let lanes = given("LANES", lanes);
     let is_over = AtomicBool::new(false);
+
     thread::scope(|scope| {
         let _busy = Busy::start(scope, &is_over);
         let formed = in_lanes("formed", given("FORMINGS", formings), lanes, |number| {
@@ -27,6 +28,7 @@ fn clusters_are_formed_and_joined_in_a_row() {
             [timed(|| Etcd::create(&shop, &format!("main-{number}"), &spec(3, IMAGE_3_6)).until_ready())]
         });
         report("formed", formed.into_iter().map(|[formed]| formed));
+
         let joined = in_lanes("joined", given("JOINS", joins), lanes, |number| {
             let shop = installed.namespace();
             let source = Source::serving(&shop, "src", 1, IMAGE_3_6);
@@ -34,6 +36,7 @@ fn clusters_are_formed_and_joined_in_a_row() {
                 Etcd::create(&shop, &format!("c2-{number}"), &joining(2, IMAGE_3_6, &source.bootstrap()));
             let joined = timed(|| etcd.until_joined());
             etcd.delete();
+
             let left = timed(|| etcd.until_gone());
             assert_eq!(source.voters(), ["src-0"]);
             [joined, left]
@@ -89,12 +92,14 @@ fn in_lanes<const N: usize>(
             if number >= times {
                 return done;
             }
+
             done.push(once(number));
             if number % 50 == 49 {
                 println!("{what}: {} after {:.0?}", number + 1, start.elapsed());
             }
         }
     };
+
     thread::scope(|scope| {
         let lanes: Vec<_> = (0..lanes).map(|_| scope.spawn(lane)).collect();
         lanes.into_iter().flat_map(|lane| lane.join().unwrap()).collect()

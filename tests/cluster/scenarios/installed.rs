@@ -101,6 +101,7 @@ fn stays(installed: &Installed, apply: impl FnOnce()) {
         let registration = installed.registration("validatingwebhookconfiguration");
         (secret, registration["webhooks"].clone())
     };
+
     let before = filled_in();
     assert!(before.0.contains("ca.key"), "the CA's Secret is empty");
     apply();
@@ -177,6 +178,7 @@ fn the_two_tokens_open_nothing_else(installed: &Installed) {
         for path in needed {
             thief.get(path).ok();
         }
+
         // RBAC can't limit the controller to the Secrets of Etcds.
         let of_the_other = NEEDED
             .iter()
@@ -263,6 +265,7 @@ fn upgrade_with_helm(installed: &Installed, chart: &Chart, arguments: &str) {
     let before = images(installed);
     assert!(before.contains(OLD_IMAGE), "{before}");
     assert!(!before.contains(NEW_IMAGE), "{before}");
+
     stays(installed, || {
         follow(installed, chart, "Upgrade with Helm", NEW_IMAGE, arguments).ok();
     });
@@ -282,6 +285,7 @@ fn with_helm(installed: &Installed, chart: &Chart) {
     follow(installed, chart, "Settings with Helm", OLD_IMAGE, "--set warnOnly=false").ok();
     upgrade_with_helm(installed, chart, "");
     servers_listen_on_10250(installed);
+
     eventually(SOON, "a server has written the rejection to its audit log", || {
         let list =
             |pod: &String| installed.kubectl(&["exec", pod, "--", "/etcd-warden", "audit", "list"]).stdout;
@@ -357,6 +361,7 @@ fn go_back_from_a_limited_controller(installed: &Installed, chart: &Chart) {
     follow(installed, chart, "Upgrade with Helm", OLD_IMAGE, "--set namespaces=null").ok();
     until_all_have_image(installed, OLD_IMAGE);
     installed.validates();
+
     let shop = installed.namespace();
     let main = Etcd::create(&shop, "main", &spec(1, IMAGE_3_6));
     main.until_ready();
@@ -404,12 +409,14 @@ fn manifests_and_chart_of_e4811943_can_be_upgraded() {
 fn mounted_client_ca_shuts_out_other_clients() {
     let chart = Chart::package();
     let installed = Installed::start_with_helm(&chart, &["--set=server.replicas=1"]);
+
     // Any CA will do, as this API server has no client certificate.
     let values = json!({
         "flags": {"client-ca": "/client-ca/ca.crt"},
         "volumes": [{"name": "client-ca", "configMap": {"name": "kube-root-ca.crt"}}],
         "volumeMounts": [{"name": "client-ca", "mountPath": "/client-ca"}],
     });
+
     let values = format!("--set-json=server={values}");
     chart.apply(&installed.bed, "upgrade", &["--reset-then-reuse-values", "--wait", &values]).ok();
     let etcd = fixture("bootstrap-members/accepted-one-member.json").to_string();
@@ -426,6 +433,7 @@ fn servers_first_and_then_their_registration(installed: &Installed, shop: &Names
     installed.kubectl(&["delete", "deployment", "etcd-warden", "--cascade=foreground"]).ok();
     let stderr = shop.kubectl(&["delete", "etcd", "sound"]).rejected();
     assert!(stderr.contains("failed calling webhook \"validate.etcd-warden.dev\""), "{stderr}");
+
     follow(installed, &chart, "Uninstall with Helm", NEW_IMAGE, "").ok();
     nothing_calls_us(&installed.bed);
     writes_pass(shop);
@@ -438,14 +446,17 @@ fn the_namespace_first_with_an_etcd_in_it(installed: &Installed, shop: &Namespac
     installed.validates();
     let mut etcd = fixture("bootstrap-members/accepted-one-member.json");
     etcd["metadata"]["name"] = json!("misplaced");
+
     let create = ["--namespace", HOME, "create", "--filename", "-"];
     installed.bed.kubectl_with(&create, &etcd.to_string()).ok();
     installed.bed.kubectl(&["delete", "namespace", HOME, "--wait=false"]).ok();
     eventually(REMOVED, "the servers are gone", || installed.pods().is_empty());
+
     // An Etcd that the controller has run keeps its finalizer until a controller or this patch removes it. Without the
     // webhook configurations, no server has to allow the patch.
     let registrations = "validatingwebhookconfiguration,mutatingwebhookconfiguration";
     installed.kubectl(&["delete", registrations, "etcd-warden"]).ok();
+
     let free = r#"--patch={"metadata":{"finalizers":null}}"#;
     eventually(SOON, "the Etcd is freed", || {
         let freed = installed.kubectl(&["patch", "etcd", "misplaced", "--type=merge", free]);

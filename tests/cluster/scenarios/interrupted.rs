@@ -40,6 +40,7 @@ impl Victim {
             dice.shuffle(&mut ways);
             order.extend(ways);
         }
+
         for ordinal in 0..3 {
             order.insert(dice.below(order.len() + 1), Self::Source(ordinal));
         }
@@ -87,13 +88,16 @@ fn kill_at_random(c2: &Etcd<'_>, seed: u64) -> String {
     for victim in Victim::all(&mut dice) {
         victim.until_at_stake(c2);
         let pause = u64::try_from(dice.below(PAUSE_MAX)).unwrap();
+
         // The test is about this moment; there is nothing to wait for.
         std::thread::sleep(Duration::from_millis(pause));
+
         // A process or pod that doesn't exist at this moment can't be killed.
         let how = if victim.kill(c2.shop).status.success() { "killed" } else { "missed" };
         let when = if c2.has_joined() { ", after the join" } else { "" };
         hits.push(format!("{how} {victim} {pause} ms later{when}"));
     }
+
     hits.join("; ")
 }
 
@@ -143,12 +147,14 @@ pub(super) fn while_killing(
                 if ended.recv_timeout(Duration::from_millis(pause)) != Err(RecvTimeoutError::Timeout) {
                     return kills.join(", ");
                 }
+
                 let ordinal = u32::try_from(dice.below(4)).unwrap();
                 if ordinal == 3 {
                     installed.kill_controllers();
                     kills.push("the controllers".to_owned());
                     continue;
                 }
+
                 let pod = etcd.pod_name(ordinal);
                 let killed = if dice.below(2) == 0 {
                     etcd.shop.kill(&pod, "etcd")
@@ -158,6 +164,7 @@ pub(super) fn while_killing(
                 kills.extend(killed.status.success().then_some(pod));
             }
         });
+
         change();
         drop(end);
         killer.join().unwrap()
@@ -185,6 +192,7 @@ fn changes_of_a_running_cluster_outlive_random_kills_and_lose_nothing() {
     let mut wanted = joining(3, IMAGE_3_6, &source.bootstrap());
     wanted["storageClass"] = growing_volumes(&shop, 3, 192).into();
     wanted["storageCapacity"] = "192Mi".into();
+
     let c2 = Etcd::create(&shop, "c2", &wanted);
     c2.until_joined();
     let writer = Writer::start_clients(&shop, "http://c2-client:2379", None, 2);
@@ -201,15 +209,18 @@ fn changes_of_a_running_cluster_outlive_random_kills_and_lose_nothing() {
         until_in_the_end(&c2, "ScaleOperationComplete");
     });
     c2.until_ready();
+
     assert_eq!(c2.voters(0), ["c2-0"]);
     // The member's own report ends with its pod, which may have been killed since.
     let defragmentation = eventually(IN_THE_END, "the defragmentation has succeeded", || {
         let operation = c2.object()["status"]["operations"][0].take();
         if operation["state"] == "Succeeded" { Ok(operation) } else { Err(operation.to_string()) }
     });
+
     assert_eq!(defragmentation["id"], format!("request of {requested}"));
     let mut results = defragmentation["results"].as_array().unwrap().iter();
     assert!(results.any(|it| it["member"] == "c2-0" && it["failed"] == false), "{defragmentation}");
+
     writer.until_more_than(30);
     writer.nothing_is_lost_by(&c2, 0);
 }

@@ -112,6 +112,7 @@ fn over_tls_a_newer_minor_joins_an_etcd_of_another_namespace() {
     let authority = Authority::new("etcd's CA");
     secrets(&old, "main", &authority);
     secrets(&new, "c2", &authority);
+
     let main = Etcd::create(&old, "main", &with_tls(spec(1, IMAGE_3_5)));
     main.until_ready();
     let writer = Writer::start(&old, "https://main-client:2379", Some("client"));
@@ -119,12 +120,15 @@ fn over_tls_a_newer_minor_joins_an_etcd_of_another_namespace() {
         "members": [{"name": "main-0", "peerUrls": [format!("https://main-0.main-peer.{}.svc:2380", old.name)]}],
         "clientEndpoints": [format!("https://main-client.{}.svc:2379", old.name)],
     });
+
     let c2 = Etcd::create(&new, "c2", &with_tls(joining(2, IMAGE_3_6, &bootstrap)));
     c2.until_joined();
     assert_eq!(c2.voters(1), ["c2-0", "c2-1", "main-0"]);
     assert_eq!(c2.members(0), main.members(0));
+
     writer.until_more_than(10);
     writer.nothing_is_lost_by(&c2, 1);
+
     // The source's own controller must not list the new members as its own.
     let own = main.object()["status"]["members"].clone();
     assert_eq!(own.as_array().map(Vec::len), Some(1), "{own}");
@@ -137,11 +141,13 @@ fn two_join_one_cluster_at_the_same_time() {
     let shop = installed.namespace();
     let source = Source::serving(&shop, "src", 1, IMAGE_3_6);
     let writer = Writer::start(&shop, "http://src:2379", None);
+
     let both =
         ["c2", "c3"].map(|name| Etcd::create(&shop, name, &joining(2, IMAGE_3_6, &source.bootstrap())));
     for etcd in &both {
         etcd.until_joined();
     }
+
     assert_eq!(both[0].voters(1), ["c2-0", "c2-1", "c3-0", "c3-1", "src-0"]);
     assert_eq!(both[0].members(0), both[1].members(1));
     writer.until_more_than(10);
@@ -186,6 +192,7 @@ fn the_source_is_held_back(main: &Etcd<'_>) {
         let others = main.object()["status"]["otherVoters"].clone();
         if others == json!(["c2-0", "c2-1"]) { Ok(()) } else { Err(others.to_string()) }
     });
+
     let stderr = main.shop.kubectl(&["delete", "etcd", &main.name, "--wait=false"]).rejected();
     assert!(stderr.contains("[joined-delete]"), "{stderr}");
     let stderr = main.shop.kubectl(&["scale", "etcd", &main.name, "--replicas=0"]).rejected();
@@ -203,10 +210,12 @@ fn until_in_spite_of_kills(installed: &Installed, is_so: impl Fn() -> bool) {
         if is_so() {
             return Ok(());
         }
+
         if kills < 4 {
             installed.kubectl(&["delete", "pods", "--all", "--grace-period=0", "--force"]).ok();
             kills += 1;
         }
+
         let work = eventually(SOON, "a server is up again", || {
             let ready = ["get", "pods", "--output=jsonpath={.items[*].status.containerStatuses[0].ready}"];
             let ready = installed.kubectl(&ready).ok();

@@ -28,6 +28,7 @@ fn what_kubectl_prints_for_each_rule() {
     let wall = Wall::new(&bed, Some(Strength::Structural));
     let mut rules = by_rule();
     let home = bed.namespace();
+
     let mut printed = Vec::new();
     while let Some((_, first)) = rules.first() {
         let flags = first[0].flags.clone();
@@ -39,6 +40,7 @@ fn what_kubectl_prints_for_each_rule() {
         rules = later;
         drop(warden);
     }
+
     printed.sort();
     let seen = printed.into_iter().fold(HEAD.to_owned(), |text, (_, section)| text + &section);
     compare(&seen);
@@ -49,6 +51,7 @@ fn compare(seen: &str) {
         fs::create_dir_all(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/snapshots")).unwrap();
         fs::write(SNAPSHOT, seen).unwrap();
     }
+
     let kept = fs::read_to_string(SNAPSHOT).unwrap_or_default();
     let differs = seen.lines().zip(kept.lines()).find(|(seen, kept)| seen != kept);
     assert!(kept == seen, "it prints otherwise than {SNAPSHOT} has it; first: {differs:#?}");
@@ -84,10 +87,12 @@ fn print(bed: &Bed, wall: &Wall, case: &Case) -> String {
         let stored = wall.store(&case.stored(), &case.old["status"], case.is_terminating());
         assert!(stored.is_some(), "{}/{} can't be stored", case.folder, case.name);
     }
+
     let (command, output) = write(bed, case);
     if is_stored {
         wall.remove(&case.namespace, &case.object_name);
     }
+
     assert!(!output.status.success(), "{}/{} is let pass", case.folder, case.name);
     let mut section = format!("\n== {}: {}\n$ kubectl {command}\n", case.folder, case.name);
     write!(section, "{}", output.stderr).unwrap();
@@ -107,9 +112,11 @@ fn write(bed: &Bed, case: &Case) -> (String, Output) {
         _ if object["metadata"]["name"].is_string() => vec!["apply", "--filename", "-"],
         _ => vec!["create", "--filename", "-"],
     };
+
     if case.operation == "UPDATE" {
         object["metadata"]["name"] = json!(name);
     }
+
     let output =
         bed.kubectl_with(&[&["--namespace", &case.namespace], &command[..]].concat(), &object.to_string());
     (command.join(" "), output)

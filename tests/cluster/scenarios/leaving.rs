@@ -95,6 +95,7 @@ fn one_at_a_time(requests: &str) {
         if request.is_empty() {
             continue;
         }
+
         requested.insert(pod);
         if report.contains(r#""left":true"#) {
             leaving.remove(pod);
@@ -103,6 +104,7 @@ fn one_at_a_time(requests: &str) {
         }
         assert!(leaving.len() <= 1, "{leaving:?} at once");
     }
+
     assert_eq!(requested.len(), 3, "{requested:?}");
 }
 
@@ -158,6 +160,7 @@ fn without_a_webhook_a_hibernation_waits_for_the_votes_that_the_source_needs() {
         assert!(why.contains("allow-quorum-loss=true"), "{why}");
         assert_eq!(target.condition("Stalled").1, why);
         assert_eq!(target.object()["status"]["phase"], "Hibernating");
+
         writer.until_more_than(writer.count() + 20);
         assert_eq!(pods(), before);
     };
@@ -231,10 +234,12 @@ fn a_target_that_is_deleted_in_the_middle_of_its_join_takes_its_members_out_agai
             Err(members.to_string())
         }
     });
+
     let (status, _) = c2.condition("BootstrappedWithExistingCluster");
     assert_eq!(status, "False", "the join was too quick for this");
     c2.delete();
     c2.until_gone();
+
     assert_eq!(source.members(), before);
     writer.nothing_is_lost(|arguments| Ok(source.etcdctl(0, arguments)));
 }
@@ -255,10 +260,12 @@ fn pods_that_never_became_members_keep_no_deletion_waiting() {
         }],
     }}});
     imageless["etcd"]["image"] = json!("docker.io/local/no-such-image:3.6");
+
     let (c2, c3) = (Etcd::create(&shop, "c2", &crowded), Etcd::create(&shop, "c3", &imageless));
     c3.until("BootstrappedWithExistingCluster", "False", "c3-0 can't start its container etcd");
     let waits = c2.until("BootstrappedWithExistingCluster", "False", "1/2 joined");
     assert!(waits.contains("can't be scheduled"), "{waits}");
+
     c2.delete();
     c3.delete();
     c3.until_gone();
@@ -280,19 +287,23 @@ fn members_that_can_not_start_leave_when_the_spec_of_their_deleted_etcd_is_corre
         ("c3", IMAGE_WITHOUT, "c3-0: the image has no etcd in its PATH"),
     ]
     .map(|(name, image, message)| (Etcd::create(&shop, name, &joining(1, &source)), image, message));
+
     for (target, _, _) in &targets {
         target.until_joined();
     }
+
     // One after the other: the controller changes neither member while the other one is unhealthy.
     for (target, image, message) in &targets {
         target.change(&json!({"etcd": {"image": image}}));
         target.until("AllMembersReady", "False", message);
         target.delete();
         target.until("Left", "False", message);
+
         assert!(source.voters().contains(&target.pod_name(0)), "it waits");
         target.change(&json!({"etcd": {"image": IMAGE_3_6}}));
         target.until_gone();
     }
+
     assert_eq!(source.members(), before, "the source has its own members, and no other");
 }
 

@@ -126,6 +126,7 @@ fn kubectl_lint_scan_and_audit_agree_on_the_levels_of_helm() {
             (expected, is_rejected),
             "{kubectl:?}"
         );
+
         let (lint, status) = run(bed, &["lint", "--with-controller", "-"], &manifest);
         let found = list_findings(lint["findings"].as_array().unwrap().iter());
         assert_eq!((found.as_str(), status), (expected, Some(is_rejected.into())));
@@ -183,6 +184,7 @@ fn rejects_the_same_field(case: &Case, answer: &Answer) -> bool {
         };
         causes.filter_map(|cause| cause["field"].as_str().map(path)).collect()
     };
+
     let (ours, theirs) = (fields(&webhook["response"]["status"]), fields(&answer.body));
     let is_alone = webhook["response"]["auditAnnotations"]["rules"] == *case.folder;
     is_alone

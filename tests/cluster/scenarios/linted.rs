@@ -87,6 +87,7 @@ fn files() -> Vec<(&'static str, Vec<u8>)> {
         ("another operator's Etcd", ETCD.replace("druid.gardener.cloud/v1alpha1", "etcd.example.com/v1")),
         ("a broken object of another kind", format!("{ETCD}---\n{MAP}data: 1\n")),
     ];
+
     let wide =
         |text: &str, bytes: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(bytes).collect::<Vec<u8>>();
     let encoded = [
@@ -108,16 +109,19 @@ fn lint_and_kubectl_agree_on_awkward_files() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("etcd.yaml");
     let (mut accepted, mut different) = (0, Vec::new());
+
     for (name, bytes) in files() {
         fs::write(&file, bytes).unwrap();
         let applied = home.kubectl(&["apply", "--dry-run=server", "--filename", file.to_str().unwrap()]);
         let linted = Output::run(process::command(directory.path()).args(["lint", "etcd.yaml"]), "");
         accepted += usize::from(applied.status.success());
+
         if applied.status.success() != linted.status.success() {
             println!("{name}:\n{}{}{}", applied.stdout, applied.stderr, linted.stdout);
             different.push(name);
         }
     }
+
     println!("{} files, {accepted} accepted by kubectl, {} differences", files().len(), different.len());
     assert_eq!(different, DIFFERENT.map(|(name, _)| name));
 }

@@ -178,6 +178,7 @@ fn leave_a_gibibyte_on_second_node(shop: &Namespace<'_>) {
         "name": "filler", "image": IMAGE_3_6, "imagePullPolicy": "Never", "command": ["sleep", "600"],
         "resources": {"requests": {"memory": format!("{}Ki", kibibytes - (1 << 20))}},
     });
+
     let spec = json!({"nodeName": "node-2", "terminationGracePeriodSeconds": 0, "containers": [container]});
     shop.apply(
         &json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "filler"}, "spec": spec}).to_string(),

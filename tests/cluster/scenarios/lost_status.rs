@@ -75,6 +75,7 @@ fn operation_ends_although_each_stage_loses_the_status() {
     shop.kubectl(&["delete", "pvc", &main.claim(0), "--wait=false"]).ok();
     main.until("DataVolumesReady", "False", "");
     command(&main, "rescue-volumes", &["--no-wait"]).ok();
+
     let mut stages = Vec::new();
     eventually(2 * SOON, "the operation succeeds", || {
         let operation = main.object()["status"]["operations"][0].clone();
@@ -90,8 +91,10 @@ fn operation_ends_although_each_stage_loses_the_status() {
             ])
             .ok();
         }
+
         operation["state"] == "Succeeded"
     });
+
     assert_eq!(stages, ["Spare", "Remove", "Join", "Retire"]);
     main.until_ready();
     writer.nothing_is_lost_by(&main, 0);
@@ -107,6 +110,7 @@ fn member_without_volume_and_record_asks_for_a_restore() {
     shop.kubectl(&["delete", "configmap/main-cluster"]).ok();
     eventually(SOON, "the record returns", || shop.kubectl(&["get", "configmap/main-cluster"]).attempt());
     until_hindered(&main, "restore a backup");
+
     assert!(command(&main, "recover", &["--dry-run"]).rejected().contains("No member has data"));
     assert!(command(&main, "rescue-volumes", &[]).rejected().contains("no deleted PVC has data left"));
 }

@@ -52,6 +52,7 @@ fn etcds(shop: &Namespace<'_>) {
         etcd["metadata"]["name"] = json!(name);
         shop.kubectl_with(&["create", "--filename", "-"], &etcd.to_string()).ok();
     }
+
     let record = json!({"members": [{"name": "c1-0", "peerUrls": ["http://c1-0.c1-peer.old.svc:2380"]}]});
     patch(shop, "joined", Some("status"), &json!({"status": {"bootstrapWithExistingCluster": record}})).ok();
 }
@@ -93,11 +94,13 @@ fn only_what_has_rules_is_asked_about(shop: &Namespace<'_>) {
             ("scale", shop.kubectl(&["scale", "etcd", etcd, "--replicas=5"])),
             ("deletion", shop.kubectl(&["delete", "etcd", etcd])),
         ];
+
         for (what, output) in rejected {
             assert!(asked(&output), "{what} of {etcd}: {output:?}");
         }
         shop.kubectl(&["label", "etcd", etcd, "team=storage"]).ok();
     }
+
     let status = json!({"status": {"currentReplicas": 1}});
     patch(shop, "alone", Some("status"), &status).ok();
     assert!(asked(&patch(shop, "joined", Some("status"), &status)), "the record of a join is guarded");
@@ -107,6 +110,7 @@ fn nothing_else_is_held_up(shop: &Namespace<'_>) {
     for create in [["create", "configmap", "free"], ["create", "serviceaccount", "free"]] {
         shop.kubectl(&create).ok();
     }
+
     shop.kubectl_with(&["create", "--filename", "-"], &pod("free", "default")).ok();
     shop.kubectl(&["label", "pod", "free", "team=storage"]).ok();
     shop.kubectl(&["annotate", "pod", "free", "note=1"]).ok();
@@ -190,17 +194,20 @@ fn each_may_do_what_it_does_and_no_more(bed: &Bed) {
                 }
                 _ => (*resource, "--subresource=".to_owned()),
             };
+
             let asked = ["auth", "can-i", "--as", user, verb, resource, &subresource, place];
             let may = bed.kubectl(&asked).stdout.trim() == "yes";
             assert_eq!(may, expected, "{user}: {verb} {resource} {subresource} {place}");
         }
     };
+
     let both = [
         ("get", "secrets/etcd-warden-ca", OWN),
         ("create", "leases.coordination.k8s.io", OWN),
         ("list", "etcds.druid.gardener.cloud", ""),
         ("watch", "etcds.druid.gardener.cloud", ""),
     ];
+
     for (user, own, others) in [
         (SERVER, &OF_THE_SERVER[..], &OF_THE_CONTROLLER[..]),
         (CONTROLLER, &OF_THE_CONTROLLER, &OF_THE_SERVER),
@@ -210,6 +217,7 @@ fn each_may_do_what_it_does_and_no_more(bed: &Bed) {
         check(user, others, false);
         check(user, &OF_NEITHER, false);
     }
+
     let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"generateName": "a"}, "spec": {"containers": [{"name": "a", "image": "a"}]}});
     let create = |dry_run| {
         bed.kubectl_with(
@@ -217,6 +225,7 @@ fn each_may_do_what_it_does_and_no_more(bed: &Bed) {
             &pod.to_string(),
         )
     };
+
     eventually(Duration::from_secs(30), "the policy applies", || {
         create("--dry-run=none").stderr.contains("only as a dry run")
     });
@@ -305,6 +314,7 @@ fn the_way_out_lets_a_namespace_go(bed: &Bed) {
             ["patch", "validatingwebhookconfiguration", "etcd-warden", "--type=json", "--patch", &patch];
         bed.kubectl(&arguments).ok();
     };
+
     ignore("Ignore");
     let going = bed.namespace();
     eventually(SOON, "an Etcd is let in without a validate", || {
@@ -321,6 +331,7 @@ fn the_way_out_lets_a_namespace_go(bed: &Bed) {
         asked(&etcds)
     });
     bed.kubectl(&["delete", "namespace", &going.name, "--wait=false"]).ok();
+
     let conditions = ["get", "namespace", &going.name, "--output=jsonpath={.status.conditions}"];
     eventually(SOON, "the namespace says why it can't go", || {
         let found = bed.kubectl(&conditions).ok();

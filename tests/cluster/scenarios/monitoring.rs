@@ -18,16 +18,19 @@ fn the_command_of_a_recommendation_carries_it_out() {
     let shop = installed.namespace();
     let main = Etcd::create(&shop, "main", &secure(2, IMAGE_3_6));
     main.until_ready();
+
     let writer = Writer::for_etcd(&main, 1);
     let find = |kind: &str| {
         let all: Vec<Value> =
             serde_json::from_str(&asked(&main, &["recommendations", "-A", "--output=json"])).unwrap();
         all.into_iter().find(|item| item["namespace"] == *shop.name && item["type"] == kind)
     };
+
     for kind in ["EvenVoters", "Memory"] {
         let found = eventually(SOON, kind, || find(kind));
         let command = found["command"].as_str().unwrap();
         assert!(main.shown().contains(found["action"].as_str().unwrap()), "{found}");
+
         let mut shell = Command::new("sh");
         shell
             .env("PATH", format!("{FOLDER}/{}:/usr/bin:/bin", shop.bed.number))
@@ -40,6 +43,7 @@ fn the_command_of_a_recommendation_carries_it_out() {
         main.until_ready();
         assert_eq!(find(kind), None, "after {command}");
     }
+
     assert!(asked(&main, &["recommendations", "main"]).contains("main-0, main-1, main-2 run on "));
     writer.nothing_is_lost_by(&main, 2);
 }

@@ -71,10 +71,12 @@ fn a_single_member_moves_to_a_smaller_volume_and_serves() {
     let shop = installed.namespace();
     let main = Etcd::create(&shop, "main", &secure(1, IMAGE_3_6));
     main.until_ready();
+
     let writer = Writer::for_etcd(&main, 1);
     main.change(&json!({"storageCapacity": "48Mi", "replaceVolumes": true}));
     until_moved(&main, |status| assert!(status["readyReplicas"].as_u64() >= Some(1), "{status}"));
     main.until_ready();
+
     assert_eq!((claims(&shop).as_str(), main.voters(0)), ("standard 48Mi;", vec!["main-0".to_owned()]));
     main.until("Supported", "True", "");
     println!("the longest pause of writes was {:.1?}", writer.longest_pause());

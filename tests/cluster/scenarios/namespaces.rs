@@ -124,12 +124,15 @@ fn a_target_leaves_its_source_when_its_namespace_is_deleted() {
     let writer = Writer::start(&shop, "http://src:2379", None);
     let c2 = Etcd::create(&new, "c2", &joining(3, IMAGE_3_6, &source.bootstrap()));
     c2.until_joined();
+
     assert_eq!(source.voters().len(), 5);
     delete(&new);
+
     // The namespace controller backs off while the members leave, so its turn has a deadline of its own.
     c2.until_gone();
     until_gone(&new);
     assert_eq!(source.members(), before, "the source has its own members, and no other");
+
     writer.until_more_than(10);
     writer.nothing_is_lost(|arguments| Ok(source.etcdctl(1, arguments)));
 }

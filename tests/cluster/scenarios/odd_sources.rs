@@ -23,6 +23,7 @@ fn load_3_4(installed: &Installed) {
           "$(./bed part etcd-3.6)/etcdctl:/usr/local/bin/etcdctl" $(ldd "$etcd" | grep -o '/[^ ]*' | sed 's/.*/&:&/')"#;
     let mut command = Command::new("sh");
     command.current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster"));
+
     assert!(command.args(["-ec", script]).arg(&archive).arg(IMAGE_3_4).status().unwrap().success());
     installed.bed.load(&archive);
 }
@@ -137,6 +138,7 @@ fn join_machines<'a>(shop: &'a Namespace<'a>) -> (Source<'a>, Etcd<'a>) {
     let mut shell = Shell::new(shop, IMAGE_3_6);
     shell.variables.push(("ETCDCTL_ENDPOINTS", source.endpoint()));
     shell.run("etcd-warden import main -n shop --replicas 1 | kubectl apply -f -").ok();
+
     let main = Etcd::named(shop, "main");
     main.until_joined();
     (source, main)

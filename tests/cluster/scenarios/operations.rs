@@ -59,6 +59,7 @@ fn operations_in_random_order_outlive_kills_and_lose_nothing() {
     let installed = &Installed::start_with_controller();
     let (usual, clusters) = if is_long() { (200, 4) } else { (5, 1) };
     let (count, seed) = (std::env::var("OPERATIONS").map_or(usual, |text| text.parse().unwrap()), seed());
+
     std::thread::scope(|threads| {
         for number in 0..clusters {
             // Each of them kills the controllers, too.
@@ -88,6 +89,7 @@ fn operate_at_random(installed: &Installed, count: usize, seed: u64, respite: [u
                 ];
                 dice.shuffle(&mut kinds);
             }
+
             shop.kubectl_with(
                 &["create", "--filename", "-"],
                 &task(&format!("task-{number}"), &kinds.remove(0)),
@@ -97,6 +99,7 @@ fn operate_at_random(installed: &Installed, count: usize, seed: u64, respite: [u
         }
         (0..OVERLAP).rev().for_each(|count| until_at_most_active(&shop, count));
     });
+
     // A member that is killed in the middle of its task may fail it.
     let failed: Vec<Value> = tasks(&shop).into_iter().filter(|task| task["state"] != "Succeeded").collect();
     assert!(
@@ -104,6 +107,7 @@ fn operate_at_random(installed: &Installed, count: usize, seed: u64, respite: [u
         "seed {seed}: {failed:?}"
     );
     assert!(failed.len() * 3 < count, "seed {seed}: {failed:?}");
+
     main.until_ready();
     assert_eq!(main.voters(0), ["main-0", "main-1", "main-2"]);
     let (pause, time) = (writer.longest_pause(), began.elapsed());

@@ -39,6 +39,7 @@ fn etcds(shop: &Namespace<'_>) {
         }
         shop.apply(&etcd.to_string());
     }
+
     let members = json!([{"name": "infra0", "peerUrls": ["http://10.20.0.11:2380"]}]);
     let record = json!({"members": members, "joinedAt": "2026-01-01T00:00:00Z"});
     status(shop, "joined", &json!({"bootstrapWithExistingCluster": record})).ok();
@@ -68,10 +69,12 @@ fn crashes_in_the_middle_of_reviews(installed: &Installed) {
             if state == "1 true" { Ok(()) } else { Err(state) }
         });
     }
+
     let report = load.ended().said("each server killed with SIGKILL");
     for (_, error) in &report.failed {
         assert!(error.contains("failed calling webhook"), "{error}");
     }
+
     // Only requests to the killed server fail, until its node notices its end. That is no outage.
     assert!(report.failed.len() * 4 < report.created, "{report}");
 }
@@ -94,11 +97,13 @@ fn what_would_be_validated_is_rejected(shop: &Namespace<'_>) {
     let another = another.to_string();
     asked_in_vain(shop.kubectl_with(&["create", "--filename", "-"], &another));
     asked_in_vain(shop.kubectl_with(&["apply", "--server-side", "--filename", "-"], &another));
+
     for etcd in ["alone", "joined"] {
         asked_in_vain(spec(shop, etcd, &json!({"labels": {"tier": "storage"}})));
         asked_in_vain(shop.kubectl(&["annotate", "etcd", etcd, "note=1"]));
         asked_in_vain(shop.kubectl(&["delete", "etcd", etcd]));
     }
+
     asked_in_vain(shop.kubectl(&["scale", "etcd", "alone", "--replicas=5"]));
     // The webhook protects the record of a join.
     asked_in_vain(status(shop, "joined", &json!({"currentReplicas": 1})));
@@ -125,6 +130,7 @@ fn the_rest_of_the_cluster_goes_on(installed: &Installed, shop: &Namespace<'_>) 
     shop.apply(include_str!("../manifests/web.yaml"));
     shop.ready("pod/web");
     shop.kubectl(&["create", "configmap", "free", "--from-literal=a=b"]).ok();
+
     let lease = json!({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": "free"},
         "spec": {"holderIdentity": "me"}});
     shop.apply(&lease.to_string());
@@ -134,6 +140,7 @@ fn the_rest_of_the_cluster_goes_on(installed: &Installed, shop: &Namespace<'_>) 
     for program in ["containerd-1", "kubelet-1"] {
         bed.start_again(program);
     }
+
     let run = ["run", "later", "--image=docker.io/local/etcd:3.6", "--image-pull-policy=Never"];
     shop.kubectl(&[&run[..], &["--command", "--", "etcd", "--version"]].concat()).ok();
     eventually(Duration::from_mins(1), "the restarted node runs another pod", || {

@@ -21,11 +21,13 @@ fn a_source_with_a_password_and_automatic_tls_is_joined_and_left() {
     for command in [&["put", "color", "blue"][..], &["user", "add", "root:secret"], &["auth", "enable"]] {
         source.etcdctl(0, command);
     }
+
     shop.kubectl(&["create", "secret", "generic", "src", "--from-literal=etcd-root-password=mistyped"]).ok();
     let mut wanted = joining(3, IMAGE_3_6, &source.bootstrap());
     wanted["etcd"]["authSecretRef"] = json!({"name": "src"});
     wanted["security"] =
         json!({"peerAutoTLS": true, "authentication": {"passwordKey": "etcd-root-password"}});
+
     let main = Etcd::create(&shop, "main", &wanted);
     main.until_held_up(&["the password isn't the one that the cluster has"]);
     set_value(&shop, "src", "etcd-root-password", "secret\n");
@@ -33,6 +35,7 @@ fn a_source_with_a_password_and_automatic_tls_is_joined_and_left() {
     main.change(&json!({"etcd": {"bootstrapWithExistingCluster": null}}));
     main.until("SourcesLeft", "True", "");
     main.until("AuthenticationReady", "True", "with the passwords in the Secrets");
+
     let writer = Writer::for_etcd(&main, 1);
     main.lose_disk(1);
     main.until_ready();

@@ -24,6 +24,7 @@ fn apply_example<'a>(shop: &'a Namespace<'a>) -> Etcd<'a> {
     let text = text.replace("namespace: shop", &format!("namespace: {}", shop.name));
     let checked = shop.kubectl_with(&["create", "--dry-run=server", "--output=json", "--filename=-"], &text);
     assert_eq!(checked.stderr, "", "it gets no warning");
+
     let mut example: Value = serde_json::from_str(&checked.ok()).unwrap();
     for field in ["/runAsRoot", "/storageCapacity", "/etcd/image", "/etcd/quota", "/etcd/resources"] {
         *example["spec"].pointer_mut(field).unwrap() = small.pointer(field).unwrap().clone();
@@ -39,6 +40,7 @@ fn mount(shop: &Namespace<'_>, folder: &Path) {
         let (name, content) = file.split_once('=').unwrap();
         fs::write(version.join(name), content).unwrap();
     }
+
     std::os::unix::fs::symlink(version, folder.join("next")).unwrap();
     fs::rename(folder.join("next"), folder.join("etcd")).unwrap();
 }
@@ -60,12 +62,14 @@ impl ApiServer {
         let pair = Authority::new("CA").sign("accounts");
         fs::write(folder.join("accounts.key"), pair.key + &pair.chain).unwrap();
         fs::write(folder.join("tokens.csv"), "secret,jane,1,system:masters\n").unwrap();
+
         let flags = format!(
             "{etcd} --bind-address=127.0.0.1 --secure-port={port} --cert-dir=. \
              --advertise-address=192.0.2.1 --endpoint-reconciler-type=none --token-auth-file=tokens.csv \
              --service-account-issuer=test --service-account-key-file=accounts.key \
              --service-account-signing-key-file=accounts.key"
         );
+
         let mut command = Command::new(part(&format!("kubernetes-{minor}")).join("kube-apiserver"));
         command.env_clear().current_dir(folder).args(flags.split(' '));
         let running = Follow::program(command.stderr(File::create(folder.join("log")).unwrap()));
@@ -76,6 +80,7 @@ impl ApiServer {
                 format!("{error}: {:?}", log.lines().last())
             })
         });
+
         let config = json!({
             "apiVersion": "v1", "kind": "Config", "current-context": "it", "users": [{"name": "it", "user": {"token": "secret"}}],
             "clusters": [{"name": "it", "cluster": {"server": server.url, "insecure-skip-tls-verify": true}}],
@@ -141,8 +146,10 @@ fn kube_apiserver_keeps_its_data_through_a_ca_rotation() {
                     Err(error) => failed.push(error),
                 }
             }
+
             (written, failed)
         });
+
         asked(&main, &["rotate-ca", "main", "--overlap=10s"]);
         main.until_ready();
         drop(end);

@@ -70,6 +70,7 @@ fn report(shop: &Namespace<'_>, reasons: &[&str], has_quorum: bool, volumes: &st
         let status = if holds { "True" } else { "False" };
         json!({"type": kind, "status": status, "reason": reason, "message": "", "lastTransitionTime": TIME, "lastUpdateTime": TIME})
     };
+
     let members: Vec<Value> = reasons.iter().enumerate().map(member).collect();
     let conditions = [condition("Ready", has_quorum, "Any"), condition("DataVolumesReady", false, volumes)];
     let patch = json!({"status": {"members": members, "conditions": conditions}}).to_string();
@@ -106,6 +107,7 @@ fn policies_guard_the_data_and_nothing_else() {
         leftovers_need_the_manuals_step_without_the_crd(&shop);
         installed.apply_definition();
         install(&installed.bed, &[]);
+
         let named = |name: &str| json!({"name": name});
         let spec = json!({
             "replicas": 3, "memberNamePrefix": "p", "volumeClaimTemplate": "data",
@@ -113,6 +115,7 @@ fn policies_guard_the_data_and_nothing_else() {
             "etcd": {"authSecretRef": named("old-root"), "peerUrlTls": {"tlsCASecretRef": named("ca"), "serverTLSSecretRef": named("peers")}},
             "backup": {"store": {"provider": "aws", "container": "backups", "prefix": "main", "secretRef": named("store")}},
         });
+
         Etcd::create(&shop, "main", &spec);
         protect(&shop, "true");
         claims_go_only_with_a_quorum_of_others(&shop);
@@ -129,6 +132,7 @@ fn create_stateful_set(shop: &Namespace<'_>, name: &str, manager: &str) {
     let template = json!({"metadata": {"labels": labels}, "spec": {"containers": [{"name": "etcd", "image": IMAGE_3_6}]}});
     let spec = json!({"replicas": 3, "selector": {"matchLabels": labels}, "updateStrategy": {"type": "OnDelete"}, "template": template});
     let metadata = json!({"name": name, "labels": labels});
+
     shop.apply(
         &json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": metadata, "spec": spec})
             .to_string(),
@@ -219,17 +223,20 @@ fn stateful_set_keeps_its_pods_and_pvcs(shop: &Namespace<'_>) {
         assert!(patch("main").rejected().contains("of an Etcd"));
         patch("other").ok();
     }
+
     let set_finalizers = |all: &[&str]| {
         let patch = json!({"metadata": {"finalizers": all}}).to_string();
         shop.kubectl(&["patch", "etcd", "main", "--type=merge", "--patch", &patch]).ok();
     };
     expect_of(shop, "scale", "statefulset/main --replicas=0", Allowed);
     set_finalizers(&["etcd-warden.dev/leave"]);
+
     for (protection, verdict) in [("false", Warned), ("true", Rejected)] {
         protect(shop, protection);
         expect_of(shop, "scale", "statefulset/main --replicas=0", verdict);
         expect_of(shop, "patch", r#"statefulset/main --patch={"spec":{"replicas":2}}"#, verdict);
     }
+
     expect_of(shop, "scale", "statefulset/main --replicas=4", Allowed);
     expect_of(shop, "scale", "statefulset/other --replicas=0", Allowed);
     deleted_claim_keeps_its_pod_and_finalizer(shop);
@@ -241,16 +248,19 @@ fn members_keep_the_labels_that_select_them(shop: &Namespace<'_>) {
     let metadata = json!({"name": "a-b-10", "labels": {"app.kubernetes.io/managed-by": "etcd-warden"}});
     let spec = json!({"serviceAccountName": "a-b", "containers": [{"name": "etcd", "image": IMAGE_3_6}]});
     shop.apply(&json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}).to_string());
+
     for (key, right) in [("part-of", "a-b"), ("component", "etcd-statefulset")] {
         let label = |change: &str| {
             shop.kubectl(&["label", "--overwrite", "pod/a-b-10", &format!("app.kubernetes.io/{key}{change}")])
         };
         label("=wrong").ok();
         label(&format!("={right}")).ok();
+
         for change in ["=wrong", "-"] {
             assert!(label(change).rejected().contains("find its members"));
         }
     }
+
     shop.kubectl(&["label", "pod/a-b-10", "team=storage"]).ok();
 }
 
@@ -262,6 +272,7 @@ fn deleted_claim_keeps_its_pod_and_finalizer(shop: &Namespace<'_>) {
     expect_of(shop, "patch", &drop_finalizer("data-main-3"), Rejected);
     expect_of(shop, "patch", &drop_finalizer("other-0"), Allowed);
     expect_of(shop, "label", "pvc/data-main-3 pvc/data-main-0 a=b", Allowed);
+
     let kubernetes = "--as=system:kube-controller-manager --as-group=system:masters";
     expect_of(shop, "patch", &format!("{} {kubernetes}", drop_finalizer("data-main-3")), Allowed);
     protect(shop, "true");
@@ -398,6 +409,7 @@ fn a_deleted_namespace_keeps_them_until_the_etcd_is_gone(shop: &Namespace<'_>) {
     for object in kept {
         expect(shop, object, Rejected);
     }
+
     expect(shop, "secret/other", Allowed);
     install(shop.bed, &["warn-only"]);
     expect(shop, "secret/main-token-key", Allowed);

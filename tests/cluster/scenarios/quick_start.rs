@@ -48,11 +48,13 @@ fn follow(bed: &Bed, page: &str, programs: &str) -> Vec<String> {
     let scratch = tempfile::tempdir().unwrap();
     let mut outputs = Vec::new();
     let mut missing = Vec::new();
+
     let mut compared = 0;
     for (commands, after) in blocks {
         if commands.starts_with("kind ") || commands.starts_with("docker ") {
             continue;
         }
+
         let mut shell = Command::new("timeout");
         shell.args(["6m", "bash", "-ec", commands]).current_dir(env!("CARGO_MANIFEST_DIR"));
         shell.env("PATH", &path).env("KUBECONFIG", bed.kubeconfig()).env("TMPDIR", scratch.path());
@@ -61,6 +63,7 @@ fn follow(bed: &Bed, page: &str, programs: &str) -> Vec<String> {
         let shown = shown.unwrap_or_default();
         let printed = format!("{}{}", output.stderr, output.stdout);
         println!("{commands}{printed}");
+
         assert_eq!(output.status.success(), !shown.contains("is invalid"), "{commands}{printed}");
         let actual = normalize(&printed);
         for part in shown.split(['\n', '…']).map(str::trim).filter(|part| !part.is_empty()) {
@@ -69,8 +72,10 @@ fn follow(bed: &Bed, page: &str, programs: &str) -> Vec<String> {
             }
             compared += 1;
         }
+
         outputs.push(printed);
     }
+
     assert!(missing.is_empty(), "the page shows what its commands didn't print: {missing:#?}");
     assert!(compared > 8, "only {compared} parts of the output were compared");
     outputs
@@ -109,10 +114,12 @@ fn demo_shows_a_join_and_leaves_nothing() {
     let mut demo = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/examples/demo"));
     demo.arg("--bed").env("TMPDIR", scratch.path()).env("ETCD_WARDEN_BED_IMAGE", image());
     demo.env("KUBECONFIG", &own_kubeconfig).env("ETCD_WARDEN_KUBECONFIG", &own_kubeconfig);
+
     let printed = Output::run(&mut demo, "").ok();
     for part in ["BootstrappedWithExistingCluster True", "started, main-2", "The cluster is deleted."] {
         assert!(printed.contains(part), "{printed}");
     }
+
     assert_eq!(std::fs::read_to_string(own_kubeconfig).unwrap(), "unreadable");
     assert_eq!(std::fs::read_dir(scratch.path()).unwrap().count(), 1);
 }
@@ -128,6 +135,7 @@ fn quick_start_works_next_to_etcd_druid() {
         &format!("registry.example/{IMAGE}"),
     ])
     .ok();
+
     let file = |name: &str| druid::data().join(name).to_str().unwrap().to_owned();
     bed.kubectl(&["apply", "--server-side", "--filename", &file("crd-etcds.yaml")]).ok();
     let example = file("examples/druid_v1alpha1_etcd.yaml");

@@ -24,6 +24,7 @@ pub(super) fn name_peer_certificate(main: &Etcd<'_>, authority: &Authority, secr
         json!({"name": secret}),
         json!({"ca.crt": authority.pem, "tls.crt": pair.chain, "tls.key": pair.key}),
     );
+
     main.shop.apply(
         &json!({"apiVersion": "v1", "kind": "Secret", "metadata": name, "stringData": data}).to_string(),
     );
@@ -39,6 +40,7 @@ pub(super) fn join_a_chart_of_one<'a>(shop: &'a Namespace<'a>) -> Etcd<'a> {
         url(2379),
         peer = url(2380)
     );
+
     let claim = json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "64Mi"}}});
     let mounts = json!([{"name": "data", "mountPath": "/data"}]);
     let container = json!({"name": "etcd", "volumeMounts": mounts, "image": IMAGE_3_6, "command": command.split(' ').collect::<Vec<_>>()});
@@ -51,6 +53,7 @@ pub(super) fn join_a_chart_of_one<'a>(shop: &'a Namespace<'a>) -> Etcd<'a> {
             "serviceName": "src", "selector": {"matchLabels": labels},
             "template": {"metadata": {"labels": labels}, "spec": {"containers": [container]}}}},
     ]);
+
     shop.apply(&json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string());
     shop.rolled_out("statefulset/src");
     let source =

@@ -23,6 +23,7 @@ fn fifty_rejected_requests_give_fifty_records() {
     let names: Vec<String> = (1..=5).map(|number| format!("main-{number}")).collect();
     let joined = json!({"status": {"bootstrapWithExistingCluster": {"joinedAt": "2026-11-02T09:00:00Z",
         "members": [{"name": "old", "peerUrls": ["http://old.example:2380"]}]}}});
+
     for name in &names {
         shop.kubectl_with(&["apply", "--filename=-"], &etcd(name, &json!({}))).ok();
         shop.kubectl(&[
@@ -36,12 +37,14 @@ fn fifty_rejected_requests_give_fifty_records() {
         ])
         .ok();
     }
+
     for (name, number) in names.iter().zip(1..) {
         let class = json!({"spec": {"storageClass": format!("slow-{number}")}});
         let port = json!({"spec": {"etcd": {"clientPort": 70_000 + number}}});
         let annotation =
             json!({"metadata": {"annotations": {"etcd-warden.dev/restor": "latest"}}}).to_string();
         let quota = json!([{"op": "add", "path": "/spec/etcd/quota", "value": number}]).to_string();
+
         let record =
             json!({"status": {"bootstrapWithExistingCluster": {"joinedAt": "2026-12-01T00:00:00Z"}}})
                 .to_string();
@@ -69,6 +72,7 @@ fn fifty_rejected_requests_give_fifty_records() {
             shop.kubectl_with(arguments, &input).rejected();
         }
     }
+
     let directory = tempfile::tempdir().unwrap();
     let summary = eventually(Duration::from_secs(20), "the log has fifty requests", || {
         let mut command = process::command(directory.path());
@@ -77,10 +81,12 @@ fn fifty_rejected_requests_give_fifty_records() {
             serde_json::from_str(&Output::run(&mut command, &installed.logs()).attempt()?).unwrap();
         if summary["records"] == 50 { Ok(summary) } else { Err(summary.to_string()) }
     });
+
     println!("{}", summary["decisions"]);
     assert!(summary["decisions"]["rejected"].as_u64() < Some(50), "the CRD rejects some: {summary}");
     let free = json!({"metadata": {"annotations": {"etcd-warden.dev/deletion-protection": "false",
         "etcd-warden.dev/allow-quorum-loss": "true"}}});
+
     for name in &names {
         shop.kubectl(&["patch", "etcd", name, "--type=merge", "--patch", &free.to_string()]).ok();
     }

@@ -28,6 +28,7 @@ fn a_later_release_and_the_way_back_keep_every_member_and_every_write() {
     let image = Path::new(env!("CARGO_MANIFEST_DIR")).join("target/image/later.tar");
     let installed = Installed::start_with_controller();
     assert!(image.exists(), "there is no {}: run tests/cluster/later-image", image.display());
+
     installed.bed.load(&image);
     let shop = installed.namespace();
     let etcds =
@@ -36,6 +37,7 @@ fn a_later_release_and_the_way_back_keep_every_member_and_every_write() {
         etcd.until_ready();
         etcd.etcdctl(0, &["put", "kept", "yes"]).ok();
     }
+
     let before = [0, 1].map(|at: usize| etcds[at].members(0));
     let writer = Writer::start(&shop, "http://main-client:2379", None);
     for (release, is_later) in [(LATER, true), (env!("CARGO_PKG_VERSION"), false)] {
@@ -46,12 +48,15 @@ fn a_later_release_and_the_way_back_keep_every_member_and_every_write() {
                 has_agents_of(etcd, size, &image)
             });
             etcd.until_ready();
+
             let report = etcd.pod(0)["metadata"]["annotations"]["etcd-warden.dev/member-report"].to_string();
             assert_eq!(report.contains("added_later"), is_later, "{report}");
             assert_eq!(etcd.get(0, "kept"), "yes");
         }
+
         assert_eq!([0, 1].map(|at: usize| etcds[at].members(0)), before, "{release}");
     }
+
     writer.until_more_than(20);
     writer.nothing_is_lost_by(&etcds[1], 0);
 }
@@ -98,6 +103,7 @@ fn upgrade_from(commit: &str) {
             has_agents_of(etcd, *size, concat!("etcd-warden:", env!("CARGO_PKG_VERSION")))
         });
         etcd.until_ready();
+
         assert_eq!((etcd.members(0), etcd.get(0, "kept").as_str()), (members, "yes"));
         let map = shop.kubectl(&["get", "configmap", &format!("{}-config", etcd.name), "--output=json"]).ok();
         assert!(map.contains("etcd-warden.dev/status-record"), "{map}");
@@ -175,9 +181,11 @@ fn upgrade_from_e4811943_keeps_declared_users() {
     let shop = installed.namespace();
     let mut wanted = with_orders(secure(3, IMAGE_3_6));
     wanted["etcd"]["enableGRPCGateway"] = true.into();
+
     let main = Etcd::create(&shop, "main", &wanted);
     main.until_ready();
     until_orders_can_write(&shop);
+
     // It has a copy of the Secret from before the upgrade.
     let orders = Application::with(&shop, "main-binding-orders");
     upgrade_keeps_secrets(&installed, &main, "e4811943");

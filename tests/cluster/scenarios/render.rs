@@ -48,12 +48,14 @@ fn compare(rendered: &Value, live: &Value) -> Result<(), String> {
         let found =
             find(live, object["kind"].as_str().unwrap(), object["metadata"]["name"].as_str().unwrap());
         let hash = "/metadata/annotations/etcd-warden.dev~1applied";
+
         // Such an object is compared later, with the controller's own Secrets.
         let is_random = object.pointer(hash) == Some(&json!("(random)"));
         if found.is_null() || (found.pointer(hash) != object.pointer(hash) && !is_random) {
             return Err(format!("rendered {object}\nfound {found}"));
         }
     }
+
     let [rendered, live] = [&rendered["etcd"], find(live, "Etcd", "main")].map(summarize);
     if rendered == live { Ok(()) } else { Err(format!("rendered {rendered}\nfound {live}")) }
 }
@@ -110,9 +112,11 @@ fn record(name: &str, observed: &Value, condition: &str) {
         if !item["metadata"]["name"].as_str().unwrap().contains("main") {
             continue;
         }
+
         if item["kind"] == "Pod" {
             item["spec"] = json!({"nodeName": item["spec"]["nodeName"], "containers": []});
         }
+
         // The Etcd is there to be read.
         let is_etcd = item["kind"] == "Etcd";
         let written = if is_etcd { serde_saphyr::to_string(&item).unwrap() } else { item.to_string() };

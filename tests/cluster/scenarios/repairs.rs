@@ -23,6 +23,7 @@ pub(super) fn assert_one_screen(main: &Etcd<'_>, remedy: &str) {
             Err(shown)
         }
     });
+
     println!("{shown}");
     assert!(shown.lines().count() < 24);
     assert!(shown.lines().all(|line| line.chars().count() <= 100));
@@ -45,10 +46,12 @@ fn member_on_a_read_only_disk_gets_a_new_volume() {
     let (main, volumes) = create_on_small_disks(&shop, 400);
     let writer = Writer::for_etcd(&main, 1);
     Container::for_pod(&shop, "main-2").crash_with(&volumes[2], |volume| volume.remount("ro"));
+
     let refusal = refused(&main, &["replace-member", "main", "main-2", "--yes", "--timeout=1m"]);
     assert!(refusal.contains("--delete-volume"), "{refusal}");
     until_hindered(&main, "--delete-volume");
     assert!(!main.shown().contains("main: Running\n"));
+
     asked(&main, &["replace-member", "main", "main-2", "--yes", "--delete-volume", "--timeout=3m"]);
     main.until_ready();
     writer.nothing_is_lost_by(&main, 2);
@@ -108,6 +111,7 @@ fn discard_makes_room_for_a_member_that_waits_for_it() {
     until_hindered(&main, "etcd-warden discard main");
     asked(&main, &["discard", "main", "--yes", "--timeout=2m"]);
     main.until_ready();
+
     assert_eq!(main.get(2, "kept"), "yes");
     assert!(!volumes[2].holds().contains(&"new.etcd.aside".to_owned()));
 }
@@ -120,10 +124,12 @@ fn two_full_disks_are_named_as_the_cause() {
     Container::for_pod(&shop, "main-1").crash_with(&volumes[1], Volume::fill);
     Container::for_pod(&shop, "main-2").crash_with(&volumes[2], Volume::fill);
     until_hindered(&main, "enlarge the volume");
+
     assert_one_screen(&main, "spec.storageCapacity");
     for volume in &volumes {
         volume.remount("size=400m");
     }
+
     main.until_ready();
     assert_eq!(main.get(2, "kept"), "yes");
 }
@@ -135,12 +141,14 @@ fn broken_link_between_followers_holds_evictions() {
     let main = Etcd::create(&shop, "main", &secure(3, IMAGE_3_6));
     main.until_ready();
     let writer = Writer::for_etcd(&main, 1);
+
     for ports in ["", "-p tcp --dport 2380"] {
         asked(&main, &["lead", "main", "main-0"]);
         let [one, other] = ["main-1", "main-2"].map(|pod| Container::for_pod(&shop, pod));
         one.drop_packets(&format!("-s {} {ports}", other.address));
         other.drop_packets(&format!("-s {} {ports}", one.address));
         main.until("AllMembersReady", "False", "main-1 can't reach main-2");
+
         assert_eq!(main.object()["status"]["ready"], false);
         assert!(main.shown().contains("but members can't reach each other"));
         eventually(SOON, "evictions wait", || main.may_evict(0).is_err());
@@ -151,9 +159,11 @@ fn broken_link_between_followers_holds_evictions() {
             // New pods have no such rules, so this is a repair.
             asked(&main, &["restart", "main", "--timeout=5m"]);
         }
+
         main.until_ready();
         eventually(SOON, "evictions are allowed", || main.may_evict(0));
     }
+
     writer.nothing_is_lost_by(&main, 2);
 }
 
@@ -168,9 +178,11 @@ fn replacement_that_no_agent_has_begun_can_be_cancelled() {
     silent.cut_from_api_server();
     asked(&main, &["replace-member", "main", "main-2", "--yes", "--no-wait"]);
     eventually(SOON, "it is asked", || main.object()["status"]["operations"][0]["stage"] == "Remove");
+
     let said = asked(&main, &["cancel", "main"]);
     assert!(said.contains("two minutes"), "{said}");
     assert!(said.contains("is cancelled"), "{said}");
+
     eventually(SOON, "evictions are allowed", || main.may_evict(0));
     silent.reconnect();
     asked(&main, &["lead", "main", "main-2"]);

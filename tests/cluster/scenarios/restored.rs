@@ -24,14 +24,17 @@ pub(super) fn back_up(shop: &Namespace<'_>) -> Vec<Value> {
             .ok(),
     )
     .unwrap();
+
     let mut all = all["items"].take().as_array().unwrap().clone();
     all.retain(|object| {
         !["default", "kube-root-ca.crt", "writer"].contains(&object["metadata"]["name"].as_str().unwrap())
     });
+
     let unkept = json!({
         "metadata": {"uid": null, "resourceVersion": null, "creationTimestamp": null, "generation": null, "ownerReferences": null, "namespace": null},
         "status": null,
     });
+
     for object in &mut all {
         json_patch::merge(object, &unkept);
         if object["kind"] == "PersistentVolumeClaim" {
@@ -39,10 +42,12 @@ pub(super) fn back_up(shop: &Namespace<'_>) -> Vec<Value> {
             let bound = json!({"pv.kubernetes.io/bind-completed": null, "pv.kubernetes.io/bound-by-controller": null});
             json_patch::merge(object, &json!({"metadata": {"annotations": bound}}));
         }
+
         if object["kind"] == "Service" && object["spec"]["clusterIP"] != "None" {
             json_patch::merge(object, &json!({"spec": {"clusterIP": null, "clusterIPs": null}}));
         }
     }
+
     all
 }
 
@@ -72,6 +77,7 @@ pub(super) fn lose_namespace(shop: &Namespace<'_>, backup: &[Value]) {
             shop.bed.kubectl(&["patch", "pv", volume, "--type=merge", "--patch", &patch.to_string()]).ok();
         }
     };
+
     patch(json!({"spec": {"persistentVolumeReclaimPolicy": "Retain"}}));
     shop.bed.kubectl(&["delete", "namespace", &shop.name, "--timeout=3m"]).ok();
     patch(json!({"spec": {"claimRef": {"uid": null, "resourceVersion": null}}}));

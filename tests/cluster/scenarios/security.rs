@@ -129,6 +129,7 @@ fn only_a_pod_with_the_secret_gets_in_and_no_password_shows() {
             "10",
             &address,
         ]);
+
         if let Some(secret) = secret {
             let path = files.path().join(secret);
             std::fs::write(&path, value(&shop, secret, "tls.crt") + &value(&shop, secret, "tls.key"))
@@ -249,6 +250,7 @@ fn switch_on_and_off(installed: &Installed, image: &str) {
             writer.longest_pause()
         );
     };
+
     let killing = |offset, change: &dyn Fn()| {
         while_killing(installed, &main, seed() + offset, [30_000, 90_000], change);
     };
@@ -293,10 +295,12 @@ fn switch_on_and_off(installed: &Installed, image: &str) {
             peer_schemes(&main).contains(&"http".to_owned())
         });
     });
+
     let pause = writer.longest_pause();
     shop.kubectl(&["delete", "pods", "main-0", "main-1", "main-2", "--grace-period=0", "--force"]).ok();
     killing(1, &|| change(Value::Null));
     assert_eq!((peer_schemes(&main), main.members(0)), (vec!["http".to_owned(); 3], formed));
+
     let (acknowledged, _) = writer.nothing_is_lost_by(&main, 0);
     println!(
         "{image}: {acknowledged} writes, longest pause {pause:.1?}, and {:.1?} with all members stopped",

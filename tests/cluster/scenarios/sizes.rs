@@ -25,6 +25,7 @@ pub(super) fn growing_volumes(shop: &Namespace<'_>, count: u32, mebibytes: u64) 
             },
         })
     };
+
     let items: Vec<Value> = (0..count).map(volume).chain([storage_class]).collect();
     shop.apply(&json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string());
     class
@@ -83,6 +84,7 @@ fn class_that_can_not_grow_is_told_in_the_api_servers_words() {
     main.until_ready();
     main.change(&json!({"storageCapacity": "128Mi"}));
     main.until("Supported", "False", "the storageclass that provisions the pvc must support resize");
+
     // Other changes are carried out all the same.
     main.change(&json!({"etcd": {"snapshotCount": 5000}}));
     main.until_ready();

@@ -87,15 +87,18 @@ fn orphaned_pods_keep_running_and_keep_their_affinity() {
     let shop = installed.namespace();
     let main = Etcd::create(&shop, "main", &spec(3, IMAGE_3_6));
     main.until_ready();
+
     let (writer, pods) = (Writer::for_etcd(&main, 1), pod_uids(&main, 3));
     let template =
         || shop.kubectl(&["get", "statefulset", "main", "--output=jsonpath={.spec.template}"]).attempt();
     let before = template().unwrap();
     assert!(before.contains("podAntiAffinity"));
+
     shop.kubectl(&["delete", "statefulset", "main", "--cascade=orphan"]).ok();
     assert_eq!(eventually(SOON, "it is created again", template), before);
     writer.until_more_than(writer.count() + 20);
     main.until_ready();
+
     assert_eq!(pod_uids(&main, 3), pods);
     writer.nothing_is_lost_by(&main, 0);
 }
@@ -156,11 +159,13 @@ fn status_stops_being_green_when_agents_cannot_report() {
     let [main, other] = ["main", "other"].map(|name| Etcd::create(&shop, name, &spec(1, IMAGE_3_6)));
     main.until_ready();
     other.until_ready();
+
     let since = other.object()["status"]["conditions"].take();
     let writer = Writer::for_etcd(&main, 1);
     shop.kubectl(&["delete", "serviceaccount", "main"]).ok();
     main.until_within(Duration::from_mins(8), "Writable", "Unknown", "");
     until_hindered(&main, "reaches the API server");
+
     assert_eq!(main.object()["status"]["ready"], false);
     main.replace_pods(&[0]);
     main.until_ready();
@@ -242,6 +247,7 @@ fn changed_ports_are_put_back() {
     let main = Etcd::create(&shop, "main", &spec(1, IMAGE_3_6));
     main.until_ready();
     let pod = main.pod_uid(0);
+
     for (object, parent) in
         [("service/main-client", "/spec"), ("statefulset/main", "/spec/template/spec/containers/0")]
     {
@@ -251,6 +257,7 @@ fn changed_ports_are_put_back() {
         shop.kubectl(&["patch", object, "--type=json", "--patch", &patch.to_string()]).ok();
         eventually(SOON, "the port is as before", || read() == before);
     }
+
     main.until_ready();
     assert_eq!(main.pod_uid(0), pod);
 }

@@ -56,6 +56,7 @@ impl<'a> Druid<'a> {
                 )
             }));
         }
+
         let all =
             [0, 1, 2].map(|ordinal| format!("main-{ordinal}={}", url(&format!("main-{ordinal}"), 2380)));
         format!(
@@ -75,6 +76,7 @@ impl<'a> Druid<'a> {
         let config =
             json!({"name": "main-config", "items": [{"key": "etcd.conf.yaml", "path": "etcd.conf.yaml"}]});
         let mut volumes = vec![json!({"name": "etcd-config-file", "configMap": config})];
+
         let mut secrets = Vec::new();
         for (name, reference, path, containers) in SECRET_VOLUMES {
             let Some(secret) = self.spec.pointer(reference) else { continue };
@@ -83,6 +85,7 @@ impl<'a> Druid<'a> {
                 .push(json!({"name": name, "secret": {"secretName": secret["name"], "defaultMode": 0o640}}));
             secrets.push((containers, json!({"name": name, "mountPath": path})));
         }
+
         let mounts = |container: &str| -> Vec<Value> {
             let secrets = secrets.iter().filter(|(containers, _)| containers.contains(&container));
             let config = json!({"name": "etcd-config-file", "mountPath": "/var/etcd/config"});
@@ -158,6 +161,7 @@ impl<'a> Druid<'a> {
                 }}),
             ),
         ];
+
         let uid = Etcd::named(self.shop, "main").object()["metadata"]["uid"].take();
         let owner = json!({"apiVersion": "druid.gardener.cloud/v1alpha1", "kind": "Etcd", "name": "main", "uid": uid, "controller": true});
         for (version, kind, name, mut object) in objects {
@@ -174,6 +178,7 @@ impl<'a> Druid<'a> {
                 write("replace").attempt().or_else(|_| write("create").attempt())
             });
         }
+
         eventually(SOON, "etcd-druid's pods are ready", || {
             let template = r"--output=jsonpath={range .items[*]}{.spec.initContainers[0].name} {.status.containerStatuses[*].ready};{end}";
             let found = self
@@ -182,10 +187,12 @@ impl<'a> Druid<'a> {
                 .ok();
             if found == "change-permissions true true;".repeat(3) { Ok(()) } else { Err(found) }
         });
+
         let status = json!({"status": {"conditions": [{
             "type": "BackupReady", "status": "True", "reason": "BackupSucceeded", "message": "",
             "lastTransitionTime": "2026-12-20T10:00:00Z", "lastUpdateTime": "2026-12-20T10:00:00Z",
         }]}});
+
         if !uid.is_null() {
             self.shop
                 .kubectl(&[
@@ -209,6 +216,7 @@ impl<'a> Druid<'a> {
         let metadata = json!({"name": "main", "finalizers": [FINALIZER]});
         self.shop.apply(&json!({"apiVersion": "druid.gardener.cloud/v1alpha1", "kind": "Etcd", "metadata": metadata, "spec": spec}).to_string());
         self.reconcile();
+
         let mut main = Etcd::named(self.shop, "main");
         let files = [("cacert", "client/ca.crt"), ("cert", "client/tls.crt"), ("key", "client/tls.key")];
         main.flags = files
@@ -217,6 +225,7 @@ impl<'a> Druid<'a> {
             .map(|(flag, file)| format!("--{flag}=/var/etcd/ssl/{file}"))
             .collect();
         main.until("TakenOver", "False", "the controller leaves it alone");
+
         assert_eq!(main.object()["metadata"]["finalizers"], json!([FINALIZER]));
         main
     }
@@ -237,6 +246,7 @@ impl<'a> Druid<'a> {
             .shop
             .kubectl(&["get", kinds, "--selector=app.kubernetes.io/part-of=main", "--output=json"])
             .ok();
+
         for left in ["etcd-druid", "backuprestore", "etcd.conf.yaml", ":takeover", "leases"] {
             assert!(!all.contains(left), "{left} in {all}");
         }
@@ -359,6 +369,7 @@ fn a_takeover_with_tls_outlives_kills_and_leads_back() {
                 let status = main.pod(2)["status"]["containerStatuses"][1].take();
                 status["restartCount"] == 1 && status["ready"] == true
             });
+
             let account = format!("--as=system:serviceaccount:{}:main", shop.name);
             shop.kubectl(&["auth", "can-i", "patch", "leases", &account]).ok();
             controllers("--replicas=2");
@@ -390,9 +401,11 @@ fn a_takeover_follows_a_corrected_image() {
     let shell = Shell::new(&shop, "docker.io/local/none:3.5");
     shell.run("etcd-warden takeover main -n shop --no-wait").ok();
     main.until("TakenOver", "False", "main-0 can't start its container etcd");
+
     let scaled =
         shop.kubectl(&["patch", "etcd", "main", "--type=merge", r#"--patch={"spec": {"replicas": 5}}"#]);
     assert!(scaled.rejected().contains("[takeover-frozen]"));
+
     main.change(&json!({"etcd": {"image": IMAGE_3_5}}));
     main.until_within(SOON, "TakenOver", "True", "");
     main.until_ready();

@@ -111,6 +111,7 @@ fn partition_is_recorded_and_reported_in_time() {
     let others = ["main-1", "main-2"].map(|pod| Container::for_pod(&shop, pod));
     others[1].cut_from_peers();
     within(0, "a voter is missing", || main.condition("AllMembersReady").0 == "False");
+
     let index = write(&main, 1);
     within(30, "the index is recorded", || recorded(&main, "committed") >= index);
     within(600, "Stalled is True", || main.condition("Stalled").0 == "True");
@@ -128,6 +129,7 @@ fn idle_member_renews_its_report_and_its_record() {
     within(0, "stop and start are recorded", || {
         recorded(&main, "starts") == 2 && recorded(&main, "committed") >= index
     });
+
     // Its first report of CPU and memory would also have the index.
     within(40, "it reports its usage", || main.pod(0).to_string().contains("memoryBytes"));
     let index = write(&main, 110);
@@ -147,6 +149,7 @@ fn join_that_begins_again_stays_stalled() {
     let member = Container::for_pod(&shop, "source-0");
     member.drop_packets("-p tcp --sport 2380");
     source.publish();
+
     let main = Etcd::create(&shop, "main", &joining(1, IMAGE_3_6, &source.bootstrap()));
     within(180, "Stalled is True", || main.condition("Stalled").0 == "True");
     let id = || main.object()["status"]["members"][0]["id"].clone();

@@ -30,6 +30,7 @@ fn link(beds: [&Bed; 2]) {
         "netns",
         other.trim(),
     ];
+
     Output::run(Command::new("ip").args(pair), "").ok();
     for (side, bed) in beds.into_iter().enumerate() {
         let (far, own, gateway) = (beds[1 - side].number, 1 + side, 2 - side);
@@ -50,6 +51,7 @@ fn publish(shop: &Namespace<'_>, etcd: &str) -> Value {
             "clusterIP": address, "publishNotReadyAddresses": true, "ports": [{"port": 2380}],
             "selector": {"statefulset.kubernetes.io/pod-name": pod},
         });
+
         shop.apply(
             &json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": pod}, "spec": spec})
                 .to_string(),
@@ -101,6 +103,7 @@ fn a_cluster_moves_to_another_bed_although_the_link_is_cut() {
         filter("--insert");
         eventually(SOON, "the new side has no quorum", || main.condition("Ready").0 != "True");
         first.until_more_than(first.count() + 50);
+
         assert!(!main.has_joined());
         filter("--delete");
         joining.join().unwrap();

@@ -31,6 +31,7 @@ fn no_creation_fails_whatever_is_done_to_the_servers() {
     under_load(installed, "both evicted one after the other", || both_evicted(installed));
     under_load(installed, "a drained node", || a_drained_node(installed));
     installed.set(&SHORT_LIVES);
+
     let rotations = if is_long() { 50 } else { 5 };
     under_load(installed, &format!("{rotations} rotations of each leaf"), || {
         leaves_rotated(installed, rotations);
@@ -68,6 +69,7 @@ fn both_evicted(installed: &Installed) {
             &Value::Null,
         )
     };
+
     evict(first).ok();
     // `kubectl drain` does the same: it repeats the request until the disruption budget allows the second eviction.
     eventually(GONE, "the second may go", || {
@@ -94,6 +96,7 @@ fn leaves_rotated(installed: &Installed, rotations: u32) {
     };
     let before = signed();
     let patience = Duration::from_secs(30) + Duration::from_secs(6) * rotations;
+
     eventually(patience, "the leaves were rotated often enough", || {
         let since: Vec<f64> = signed().iter().zip(&before).map(|(now, before)| now - before).collect();
         let enough = since.iter().all(|since| *since >= f64::from(rotations));
@@ -111,20 +114,24 @@ pub(super) fn a_new_ca(installed: &Installed) {
     let (validating, mutating) = ("validatingwebhookconfiguration", "mutatingwebhookconfiguration");
     let old = bundle(validating);
     assert_eq!(old.len(), 1);
+
     let remove = |path: &str| {
         let patch = json!([{"op": "remove", "path": path}]).to_string();
         installed.kubectl(&["patch", "secret", "etcd-warden-ca", "--type=json", "--patch", &patch]).ok();
     };
     let (start, before) = (Instant::now(), ends_of_authorities(installed));
     remove("/data");
+
     let both = eventually(GONE, "old and new CA are trusted", || {
         let both = bundle(validating);
         if both.len() == 2 && bundle(mutating) == both { Ok(both) } else { Err(format!("{both:?}")) }
     });
+
     assert!(both.contains(&old[0]), "the old CA is trusted further on");
     let key = ["get", "secret", "etcd-warden-ca", "--output=jsonpath={.data.ca\\.key}"];
     eventually(GONE, "the new CA signs", || !installed.kubectl(&key).ok().is_empty());
     assert!(start.elapsed() >= Duration::from_secs(5), "it has stood in the bundles before");
+
     eventually(GONE, "all servers' certificates are from the new CA", || {
         let ends = ends_of_authorities(installed);
         if ends.iter().all(|end| end.is_some() && !before.contains(end)) {
@@ -134,6 +141,7 @@ pub(super) fn a_new_ca(installed: &Installed) {
         }
     });
     remove("/data/previous.crt");
+
     eventually(GONE, "the new CA alone is trusted", || {
         let new = bundle(validating);
         let alone = new.len() == 1 && new != old && bundle(mutating) == new;

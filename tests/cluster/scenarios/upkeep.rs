@@ -21,6 +21,7 @@ pub(super) fn asked(etcd: &Etcd<'_>, arguments: &[&str]) -> String {
 /// Has the writer's pod renew a lease all the time. Returns the key that is gone once a renewal is late.
 fn renew_a_lease(etcd: &Etcd<'_>) -> &'static str {
     const KEY: &str = "renewed";
+
     let granted = etcd.shop.exec("writer", &["etcdctl", "lease", "grant", "5"]).ok();
     let lease = granted.split(' ').nth(1).unwrap();
     etcd.shop.exec("writer", &["etcdctl", "put", KEY, "all the time", "--lease", lease]).ok();

@@ -42,6 +42,7 @@ impl<'a> Application<'a> {
         ] {
             std::fs::write(files.path().join(key), value(shop, secret, key)).unwrap();
         }
+
         Self(Shell::new(shop, IMAGE_3_6), files)
     }
 

@@ -20,11 +20,13 @@ fn restore_objects<'a, const N: usize>(main: &Etcd<'a>, ordinals: [u32; N]) -> [
             .ok();
         Volume::for_member(main, ordinal).snapshot()
     });
+
     lose_namespace(shop, &backup);
     for claim in backup.iter_mut().filter(|object| object["kind"] == "PersistentVolumeClaim") {
         claim["spec"]["volumeName"] =
             format!("{}-{}", shop.name, claim["metadata"]["name"].as_str().unwrap()).into();
     }
+
     restore(shop, &backup);
     snapshots
 }
@@ -58,6 +60,7 @@ fn restore_in_order(order: [u32; 3]) {
     provide(&main, &snapshots, order[1]);
     main.etcdctl(order[1], &["put", "early", "yes"]).rejected();
     provide(&main, &snapshots, order[2]);
+
     assert_consistent(&main, "2");
     assert_eq!(main.members(0), members);
 }
@@ -113,6 +116,7 @@ fn snapshot_from_before_a_promotion_names_the_recovery() {
     until_hindered(&main, "have none, go on without it: etcd-warden recover main");
     command(&main, "recover", &["--yes", "--timeout=4m"]).ok();
     main.until_ready();
+
     assert!(!main.get(0, "moment").is_empty());
     let left = shop.events("MemberLeft").join("\n");
     assert!(left.contains("main-0 has left"), "{left}");

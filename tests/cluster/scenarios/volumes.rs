@@ -101,6 +101,7 @@ fn documented(shop: &Namespace<'_>, snapshot: &str) -> Vec<String> {
         ("runAsUser: 65532", "runAsUser: 0".to_owned()),
         ("SNAPSHOT", snapshot.to_owned()),
     ];
+
     let adapted =
         |block: &str| changes.iter().fold(block.to_owned(), |text, (from, to)| text.replace(from, to));
     blocks.map(adapted).into()

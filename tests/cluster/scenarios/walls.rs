@@ -53,12 +53,14 @@ impl Wall {
         definition["spec"]["versions"].as_array_mut().unwrap().push(json!({
             "name": OPEN, "served": true, "storage": false, "schema": open_schema(), "subresources": {"status": {}},
         }));
+
         let name = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/etcds.druid.gardener.cloud";
         wall.api.apply(name, &definition).ok();
         let schema = definition["spec"]["versions"][0]["schema"].to_string().len();
         eventually(Duration::from_secs(30), "the API server serves this definition", || {
             wall.serves(schema > 1000)
         });
+
         // Every user may do everything, since fixtures come from many users.
         let everyone = json!({
             "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRoleBinding",
@@ -102,6 +104,7 @@ impl Wall {
             let object = case.written();
             return Some(self.api.request("POST", &path, Some((&object, Content::Object)), &case.user));
         }
+
         let stored = self.store(&case.stored(), &case.old["status"], case.is_terminating());
         let answer = stored.map(|stored| self.change(case, &stored));
         self.remove(&case.namespace, &case.object_name);
@@ -116,6 +119,7 @@ impl Wall {
         if terminating && object["metadata"]["finalizers"].as_array().is_none_or(Vec::is_empty) {
             object["metadata"]["finalizers"] = json!(["scenarios.example/held"]);
         }
+
         let collection = Self::collection(OPEN, &namespace);
         let mut stored = Some(self.api.post(&collection, &object)).filter(Answer::is_ok)?.body;
         if !status.is_null() {
@@ -123,6 +127,7 @@ impl Wall {
             let path = format!("{collection}/{name}/status");
             stored = Some(self.api.put(&path, &stored)).filter(Answer::is_ok)?.body;
         }
+
         if terminating {
             stored = self.api.delete(&format!("{collection}/{name}")).ok();
         }
@@ -134,13 +139,16 @@ impl Wall {
         if case.operation == "DELETE" {
             return self.api.request("DELETE", &format!("{path}?dryRun=All"), None, &case.user);
         }
+
         let mut object = case.written();
         object["metadata"]["name"] = json!(case.object_name);
         object["metadata"]["namespace"] = json!(case.namespace);
         object["metadata"]["resourceVersion"] = stored["metadata"]["resourceVersion"].clone();
+
         if case.is_terminating() && case.old["metadata"]["finalizers"].as_array().is_none_or(Vec::is_empty) {
             object["metadata"]["finalizers"] = json!(["scenarios.example/held"]);
         }
+
         let path = format!("{path}{}?dryRun=All", case.subresource);
         self.api.request("PUT", &path, Some((&object, Content::Object)), &case.user)
     }
@@ -149,6 +157,7 @@ impl Wall {
     pub(super) fn remove(&self, namespace: &str, name: &str) {
         let path = format!("{}/{name}", Self::collection(OPEN, namespace));
         let answer = self.api.delete(&path);
+
         // The response is a status if the object is gone, and the object itself if a finalizer keeps it.
         if answer.body["kind"] == "Status" {
             assert!(answer.is_ok() || answer.code == 404, "{namespace}/{name}: {}", answer.message());
@@ -198,6 +207,7 @@ fn the_definition_rejects_what_it_says(bed: &Bed) {
             tally.passed.extend(answer.is_ok().then(|| case.name.clone()));
         }
     }
+
     assert!(validated > 450, "only {validated} fixtures were validated");
     for rule in RULES {
         let Some(tally) = tallies.get(rule.id) else { continue };
@@ -239,6 +249,7 @@ fn the_webhook_decides_as_the_fixtures_say(bed: &Bed, of_each: usize) {
     for case in first(of_each, |case| case.subresource != "/scale") {
         by_flags.entry(case.flags.clone()).or_default().push(case);
     }
+
     let (mut by_webhook, mut otherwise) = (0, Vec::new());
     let home = bed.namespace();
     for (flags, cases) in by_flags {
@@ -256,8 +267,10 @@ fn the_webhook_decides_as_the_fixtures_say(bed: &Bed, of_each: usize) {
                 otherwise.extend((!denied).then_some(what));
             }
         }
+
         drop(warden);
     }
+
     let enough = if of_each == 1 { 50 } else { 350 };
     assert!(by_webhook > enough, "only {by_webhook} were rejected by the webhook; not by it: {otherwise:#?}");
     assert!(otherwise.len() * 50 < by_webhook, "rejected by something else: {otherwise:#?}");
@@ -271,16 +284,19 @@ fn what_predates_the_rules_is_not_stuck(bed: &Bed, strength: Strength, of_each: 
     let may_be_stored = |rule: &str| rule != crd::TYPE_RULE && RULES.iter().any(|known| known.id == rule);
     let predates = |case: &Case| case.operation == "CREATE" && !case.accepted && may_be_stored(&case.folder);
     let (mut tried, mut stored) = (0, 0);
+
     for case in first(of_each, predates) {
         tried += 1;
         wall.with_namespace(&case.namespace);
         let mut object = case.written();
         object["metadata"]["namespace"] = json!(case.namespace);
         object["metadata"]["finalizers"] = json!(["scenarios.example/held"]);
+
         let (_, name) = names(&object);
         if name.is_empty() || wall.store(&object, &Value::Null, false).is_none() {
             continue;
         }
+
         stored += 1;
         let path = format!("{}/{name}", Wall::collection(STRICT, &case.namespace));
         let labelled = json!({"metadata": {"labels": {"seen": "yes"}}});
@@ -291,12 +307,14 @@ fn what_predates_the_rules_is_not_stuck(bed: &Bed, strength: Strength, of_each: 
             wall.api.delete(&path),
             wall.api.merge(&path, &let_go),
         ];
+
         for answer in answers {
             let stuck = !answer.is_ok() && names_a_rule(answer.message());
             assert!(!stuck, "{}/{}: {}", case.folder, case.name, answer.message());
         }
         wall.remove(&case.namespace, &name);
     }
+
     let enough = if of_each == 1 { 30 } else { 200 };
     assert!(stored > enough, "only {stored} of {tried} objects could be stored");
     assert!(stored * 20 > tried * 19, "only {stored} of {tried} objects could be stored");

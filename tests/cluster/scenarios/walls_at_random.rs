@@ -106,6 +106,7 @@ fn broken(operation: &str, namespace: &str, object: &Value, old: &Value) -> Vec<
             "userInfo": {"username": "jane"}, "object": with_blocks(object), "oldObject": with_blocks(old),
         },
     });
+
     let settings = Settings::default();
     let policy = Policy::new(&settings, Audited::Rejections);
     let outcome = review(Stage::Validate, review_of.to_string().as_bytes(), &policy).unwrap();
@@ -132,6 +133,7 @@ fn both_walls_decide_alike_at_random() {
     let accepted: Vec<&Case> = cases.iter().filter(|case| case.accepted).collect();
     let (pool, mut dice) = (Pool::of(&cases), Dice(1));
     let (mut rejected, mut taken) = (0, 0);
+
     for round in 0..if is_long() { 4000 } else { 300 } {
         let mut case = (*dice.pick(&accepted).unwrap()).clone();
         // The rules leave some changes to etcd-druid's own CRD, which isn't the one under test.
@@ -140,12 +142,14 @@ fn both_walls_decide_alike_at_random() {
                 finalizers.retain(|name| name != "druid.gardener.cloud/etcd-druid");
             }
         }
+
         for _ in 0..dice.below(3) {
             pool.change("spec", &mut case.old["spec"], &mut dice);
         }
         for _ in 0..=dice.below(3) {
             pool.change("spec", &mut case.object["spec"], &mut dice);
         }
+
         let Some(answer) = wall.validate(&case) else { continue };
         let rules = broken(&case.operation, &case.namespace, &case.object, &case.old);
         let about = format!("round {round}: {}\n{rules:?}\n{}\n{}", answer.message(), case.old, case.object);
@@ -159,6 +163,7 @@ fn both_walls_decide_alike_at_random() {
             assert!(!rules.is_empty() || !names_a_rule(answer.message()) || untyped, "{about}");
         }
     }
+
     assert!(rejected > 50, "{rejected} rejected, {taken} taken: nothing was compared");
     assert!(taken > 50, "{rejected} rejected, {taken} taken: nothing was compared");
 }

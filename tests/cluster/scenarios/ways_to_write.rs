@@ -35,11 +35,13 @@ fn creations(shop: &Namespace<'_>) {
         assert!(error.contains("The Etcd \"sound\" is invalid: spec.labels[app]"), "{command:?}: {error}");
         assert!(error.contains("[labels]"), "{command:?}: {error}");
     }
+
     let dry = ["create", "--dry-run=server", "--filename", "-"];
     assert_eq!(
         shop.kubectl_with(&dry, &sound).ok(),
         "etcd.druid.gardener.cloud/sound created (server dry run)\n"
     );
+
     shop.kubectl_with(&["create", "--filename", "-"], &sound).ok();
     // The object exists now, so the server validates an update.
     let apply = ["apply", "--dry-run=server", "--filename", "-"];
@@ -60,6 +62,7 @@ fn an_edit(shop: &Namespace<'_>) {
     let edited = |from: &str, to: &str| edit(shop, folder.path(), from, to);
     let stderr = edited("replicas: 2", "replicas: 1").rejected();
     assert!(stderr.contains("is invalid"), "{stderr}");
+
     // kubectl opens the editor again, with the error message at the top.
     let again = fs::read_to_string(folder.path().join("seen-2")).unwrap();
     assert!(
@@ -76,6 +79,7 @@ fn edit(shop: &Namespace<'_>, folder: &Path, from: &str, to: &str) -> Output {
         "#!/bin/sh\nn=1; while [ -e {seen}/seen-$n ]; do n=$((n + 1)); done\ncp \"$1\" {seen}/seen-$n\n\
          sed -i 's/{from}/{to}/' \"$1\"\n"
     );
+
     fs::write(&editor, script).unwrap();
     fs::set_permissions(&editor, fs::Permissions::from_mode(0o755)).unwrap();
     let mut command = shop.bed.kubectl_command(&["--namespace", &shop.name, "edit", "etcd", "sound"]);

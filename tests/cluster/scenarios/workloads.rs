@@ -17,11 +17,13 @@ fn a_pod_runs_and_its_service_resolves_and_answers() {
     shop.apply(WEB);
     shop.ready("pod/web");
     shop.ready("pod/client");
+
     let page = eventually(SOON, "the Service answers by its name", || {
         shop.exec("client", &["wget", "-q", "-O", "-", "http://web"]).attempt()
     });
     assert_eq!(page, "here I am\n");
     assert_eq!(shop.kubectl(&["logs", "web"]).ok(), "serving\n");
+
     // The answer comes at once: names outside the cluster don't exist.
     let unknown = shop.exec("client", &["nslookup", "web.elsewhere"]);
     assert!(unknown.stdout.contains("NXDOMAIN"), "{unknown:?}");
@@ -84,6 +86,7 @@ fn an_image_of_a_scenario_s_own_runs() {
     make.arg(&image).args(["docker.io/local/own:1", "--busybox"]).arg(part("busybox").join("busybox"));
     Output::run(&mut make, "").ok();
     bed.load(&image);
+
     let shop = bed.namespace();
     let run = ["run", "own", "--image=docker.io/local/own:1", "--image-pull-policy=Never", "--restart=Never"];
     shop.kubectl(&[&run[..], &["--", "ls", "/bin/busybox"]].concat()).ok();
@@ -104,6 +107,7 @@ fn the_audit_log_counts_who_wrote_what() {
     shop.kubectl(&["create", "configmap", "color", "--from-literal=color=blue"]).ok();
     shop.kubectl(&["create", "configmap", "color"]).rejected();
     shop.kubectl(&["get", "configmap", "color"]).ok();
+
     let writes = bed.writes_since(mark);
     let here =
         writes.iter().filter(|write| write.namespace() == shop.name && write.resource() == "configmaps");

@@ -70,6 +70,7 @@ fn linted(text: &str) -> Answer {
         let help = finding.help.as_ref().map(|help| format!("; {help}")).unwrap_or_default();
         format!("etcd.yaml:{}:{}: {}{help} [{}]", start.line, start.column, finding.message, finding.rule)
     };
+
     let mut rules: Vec<String> = with_level(Level::Error).map(|finding| finding.rule.clone()).collect();
     rules.sort();
     rules.dedup();
@@ -87,12 +88,14 @@ pub(crate) fn answer(page: &Page<'_>, section: &Section<'_>) -> Answer {
     if let Some((_, file)) = section.code("lint") {
         return linted(file);
     }
+
     let given = |kind: &str| {
         let found = section.code(kind).or_else(|| page.section("Example")?.code(kind));
         found.map(|(_, text)| merged(&base(), text))
     };
     let stored = given("stored").unwrap_or_else(base);
     let others = Known(given("other").into_iter().collect());
+
     for kind in ["create", "update", "status", "delete"] {
         if let Some((options, text)) = section.code(kind) {
             return put(&request(kind, &stored, text), options, &others);
@@ -136,6 +139,7 @@ fn put(review: &Value, options: &str, others: &Known) -> Answer {
             (option, _) => panic!("{option} is no option of an example"),
         }
     }
+
     let policy = Policy { stored: Some(others), ..Policy::new(&settings, Audited::All) };
     let outcome = ask(stage, review.to_string().as_bytes(), &policy);
     let answer: Value = serde_json::from_slice(&outcome.expect("a review").body).expect("JSON");
@@ -157,6 +161,7 @@ fn read(response: &Value) -> Answer {
     let list = |value: &Value| value.as_array().cloned().unwrap_or_default();
     let causes = list(&response["status"]["details"]["causes"]);
     let rules = text(&response["auditAnnotations"]["rules"]);
+
     Answer {
         allowed: response["allowed"] == json!(true),
         rules: rules.split(',').filter(|rule| !rule.is_empty()).map(str::to_owned).collect(),

@@ -74,6 +74,7 @@ fn row(section: &str, name: &str, schema: &Value, documented: &BTreeSet<String>)
         Some(note) if note_on_support(section).is_none() => format!("{description} {note}"),
         _ => description,
     };
+
     let kind = if is_reference(name) { "reference to a Secret".to_owned() } else { type_name(schema) };
     let default = schema.get("default").map(|default| format!(" Default: `{default}`.")).unwrap_or_default();
     let rules: Vec<String> = rules(&path)
@@ -104,6 +105,7 @@ fn fields_are_documented() {
     for part in ["spec", "status"] {
         sections(part, &schema["properties"][part], &mut found);
     }
+
     assert!(found.len() > 10, "{}", found.len());
     let documented: BTreeSet<String> = found.iter().map(|section| section.path.clone()).collect();
     let mut text = String::new();
@@ -113,6 +115,7 @@ fn fields_are_documented() {
         if let Some(note) = note_on_support(path) {
             let _ = write!(text, "{note}\n\n");
         }
+
         let rows: String =
             properties.iter().map(|(name, schema)| row(path, name, schema, &documented)).collect();
         let first = *first_with_rows.entry(rows.clone()).or_insert(path);
@@ -122,6 +125,7 @@ fn fields_are_documented() {
             let _ = write!(text, "Has the fields of [`{first}`](#{}).\n\n", anchor(first));
         }
     }
+
     check_part("docs/fields.md", "fields", &text);
 }
 
@@ -137,12 +141,14 @@ fn fields_of_a_task_are_documented() {
             &mut found,
         );
     }
+
     let mut rows = BTreeSet::new();
     for Section { path, properties } in found {
         rows.extend(properties.iter().map(|(name, schema)| {
             (format!("{path}.{name}"), row("task", &format!("{path}.{name}"), schema, &BTreeSet::new()))
         }));
     }
+
     let table = rows
         .into_iter()
         .fold(String::from("| field | meaning |\n|---|---|\n"), |table, (_, row)| table + &row);

@@ -33,11 +33,13 @@ pub(crate) fn check_part(file: &str, name: &str, generated: &str) {
     let text = fs::read_to_string(path(file)).unwrap_or_else(|error| panic!("{file}: {error}"));
     let (before, rest) = text.split_once(&begin).unwrap_or_else(|| panic!("{file} has no {begin}"));
     let (part, after) = rest.split_once(&end).unwrap_or_else(|| panic!("{file} has no {end}"));
+
     if blesses() {
         write(file, &format!("{before}{begin}{generated}{end}{after}"))
             .unwrap_or_else(|error| panic!("{file}: {error}"));
         return;
     }
+
     assert_eq!(
         part, generated,
         "{file}: run BLESS=1 cargo test --test documentation, and read the difference"

@@ -40,16 +40,19 @@ mod tests {
             for rule in RULES.iter().filter(|rule| rule.group == group) {
                 let _ = writeln!(text, "| {} | {} | {} |", linked(rule.id), rule.runs(), rule.summary);
             }
+
             let warnings: Vec<_> = WARNINGS.iter().filter(|warning| warning.group == group).collect();
             if !warnings.is_empty() {
                 text.push_str("\n| warning | given on | when |\n|---|---|---|\n");
             }
+
             for warning in warnings {
                 let _ =
                     writeln!(text, "| {} | {} | {} |", linked(warning.id), warning.runs(), warning.summary);
             }
             text.push('\n');
         }
+
         text
     }
 
@@ -69,6 +72,7 @@ mod tests {
                 (false, true) => "CEL",
                 (false, false) => "",
             };
+
             let structural = match (by.structural, rule.id == TYPE_RULE) {
                 (true, _) => "CEL",
                 (_, true) => "schema",
@@ -80,6 +84,7 @@ mod tests {
                 rule.beyond_crd.unwrap_or_default()
             );
         }
+
         text
     }
 
@@ -95,6 +100,7 @@ mod tests {
             let by = Enforcement::of(rule.id);
             assert!(by.schema || by.cel || rule.beyond_crd.is_some(), "{} is nowhere in the CRD", rule.id);
         }
+
         let ids: BTreeSet<&str> = RULES.iter().map(|rule| rule.id).collect();
         let named = BOUNDS.iter().filter_map(|bound| bound.rule);
         for id in named.chain(validations().iter().map(|validation| validation.rule)) {
@@ -109,6 +115,7 @@ mod tests {
         for id in entries().map(|entry| entry.id) {
             let _ = writeln!(rules, "  - [`{id}`](rules/{id}.md)");
         }
+
         check_part("docs/SUMMARY.md", "pages", &(rules + "  "));
         let contents = fs::read_to_string(path("docs/SUMMARY.md")).unwrap();
         let files = fs::read_dir(path("docs")).unwrap().map(|entry| entry.unwrap().file_name());
@@ -137,6 +144,7 @@ mod tests {
         for condition in controller::conditions() {
             assert!(text.contains(&format!("\n| `{condition}` |")), "{condition} isn't explained");
         }
+
         let alerts = fs::read_to_string(path("manifests/components/monitoring/alerts.yaml")).unwrap();
         for word in text.split('`').filter(|word| word.starts_with("EtcdWarden")) {
             assert!(alerts.contains(&format!("alert: {word}\n")), "there is no alert {word}");
@@ -147,13 +155,16 @@ mod tests {
     #[test]
     fn manifests_contain_the_current_definition() {
         const FILE: &str = "manifests/crd/etcds.yaml";
+
         let command = ["crd", "--validation", "structural"];
         let output = process::program().args(command).output().unwrap();
         let head = format!("# Made by: etcd-warden {}\n", command.join(" "));
         let printed = head + &String::from_utf8(output.stdout).unwrap();
+
         if blesses() {
             fs::write(path(FILE), &printed).unwrap();
         }
+
         let installed = fs::read_to_string(path(FILE)).unwrap();
         assert!(installed == printed, "{FILE}: run BLESS=1 cargo test --test documentation");
     }
@@ -184,10 +195,12 @@ mod tests {
             if ["demo", "demo-cluster.sh", "rejected.jq", "verdict.jq"].contains(&name.as_str()) {
                 continue;
             }
+
             let (status, output) = lint(&name);
             assert_eq!(status == Some(0), !name.contains("broken"), "{name}: {output}");
             examples.insert(name);
         }
+
         assert!(examples.len() >= 3, "{examples:?}");
     }
 
@@ -203,6 +216,7 @@ mod tests {
         assert_eq!(used["hooks"][0]["id"], held[0]["id"]);
         assert!(used["repo"].as_str().unwrap().ends_with("/etcd-warden"), "{used}");
         assert!(used["rev"].is_string(), "{used}");
+
         let mut words = held[0]["entry"].as_str().unwrap().split(' ').skip(1).collect::<Vec<_>>();
         words.extend(used["hooks"][0]["args"].as_array().unwrap().iter().map(|word| word.as_str().unwrap()));
         words.push("fixtures/manifests/one-member.yaml");
@@ -236,6 +250,7 @@ mod tests {
             assert!(well_formed, "{id}");
             assert!(id.starts_with(|c: char| c.is_ascii_lowercase()), "{id}");
         }
+
         for summary in RULES
             .iter()
             .map(|rule| rule.summary)
@@ -303,6 +318,7 @@ mod tests {
             attached.push(Arc::new(|registry| controller::Metrics::default().register(registry)));
             attached.push(Arc::new(|registry| lease::Metrics::default().register_for_loop(registry)));
         });
+
         let mut text = server.probe("/metrics").await.body;
         // Only the program has levels, and checks stored Etcds.
         let (directory, stored) = (tempfile::tempdir().unwrap(), path("fixtures/druid-prefix/STORED.json"));
@@ -312,6 +328,7 @@ mod tests {
         let is_missing =
             |line: &&str| line.contains("etcd_warden_stored_") || line.contains("etcd_warden_rule_level");
         text.extend(more.lines().filter(is_missing).map(|line| format!("{line}\n")));
+
         let mut table = String::from("| metric | type | labels | what it counts |\n|---|---|---|---|\n");
         for help in text.lines().filter_map(|line| line.strip_prefix("# HELP ")) {
             let (name, meaning) = help.split_once(' ').unwrap();
@@ -321,12 +338,14 @@ mod tests {
                 "info" => "_info",
                 _ => "",
             };
+
             let series = format!("{name}{}{{", if kind == "histogram" { "_count" } else { suffix });
             let labels = text.lines().find_map(|line| line.strip_prefix(&series)).unwrap_or_default();
             let labels: Vec<&str> =
                 labels.split(',').filter_map(|label| Some(label.split_once('=')?.0)).collect();
             let _ = writeln!(table, "| `{name}{suffix}` | {kind} | {} | {meaning} |", labels.join(", "));
         }
+
         check_part("docs/metrics.md", "metrics", &table);
     }
 }

@@ -51,6 +51,7 @@ fn facts(entry: &Entry) -> String {
         let (summary, group) = (entry.summary, entry.group.title());
         return format!("{summary}\n\n- Chapter: {group}\n- Told by `etcd-warden lint` alone, as {level}\n");
     }
+
     let on = match entry.kind {
         Kind::Rule if entry.summary.starts_with("Off by default") => "With the level `reject`, rejects on",
         Kind::Rule => "Rejects on",
@@ -68,12 +69,14 @@ fn by_definition(entry: &Entry) -> String {
         .filter(|(is, _)| *is)
         .map(|(_, name)| *name)
         .collect();
+
     if entry.kind == Kind::Warning {
         return String::new();
     }
     if let ([], Some(why)) = (means.as_slice(), entry.beyond_crd) {
         return format!("- Not enforced by [etcd-warden's CRD](crd.md): {why}\n");
     }
+
     let is_in_both = by.structural || entry.id == TYPE_RULE;
     let variants = if is_in_both { "in both variants" } else { "only with `crd --validation full`" };
     let means = means.join(" and ");
@@ -110,12 +113,14 @@ fn pages_have_the_same_sections() {
             id if WITHOUT_FIX.contains(&id) => &["Fix"],
             _ => &[],
         };
+
         let expected = SECTIONS.into_iter().filter(|title| match *title {
             "What happens without it" => entry.kind == Kind::Rule && titles.contains(title),
             "If you ignore it" => entry.kind == Kind::Warning && titles.contains(title),
             "Applies to" => titles.contains(title),
             _ => !without.contains(title),
         });
+
         assert_eq!(titles, [entry.id].into_iter().chain(expected).collect::<Vec<_>>(), "{}", entry.id);
         for section in &page.sections {
             assert!(!section.blocks.is_empty(), "{}: nothing below {}", entry.id, section.title);
@@ -137,6 +142,7 @@ fn related_ids_exist_and_differ() {
         let text = text(entry.id);
         let related = Page::read(&text).section("Related").unwrap().named();
         assert!(!related.is_empty());
+
         for id in &related {
             assert_ne!(id, entry.id, "{}: {id}", entry.id);
             assert!(ids().any(|known| known == id), "{}: {id}", entry.id);
@@ -161,9 +167,11 @@ fn every_example_breaks_its_rule_and_no_other() {
             }
             Kind::Warning => assert!(answer.allowed && answer.warned() == [entry.id], "{answer:?}"),
         }
+
         check_part(&file(entry.id), "answer", &answer.shown(&entry));
         shown += 1;
     }
+
     assert!(shown > 60, "{shown}");
 }
 
@@ -173,10 +181,12 @@ fn every_fix_is_accepted() {
         let text = text(entry.id);
         let page = Page::read(&text);
         let Some(section) = page.section("Fix") else { continue };
+
         let answer = answer(&page, section);
         assert!(answer.allowed, "{}: {answer:?}", entry.id);
         assert!(answer.rules.is_empty(), "{}: {answer:?}", entry.id);
         assert!(!answer.warned().contains(&entry.id), "{}: {answer:?}", entry.id);
+
         // Fixing one problem must not lead the user to the next one.
         assert!(entry.kind == Kind::Rule || answer.warnings.is_empty(), "{}: {answer:?}", entry.id);
     }

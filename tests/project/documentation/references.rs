@@ -63,11 +63,13 @@ fn without_shared_flags(help: &str) -> String {
             (heading, unprinted) = (entry.clone(), Some(entry));
             continue;
         }
+
         let is_named = |flag: &&str| entry.trim_start().starts_with(flag);
         let names_cluster = ["-n, --namespace", "--kubeconfig", "--context"].iter().any(is_named);
         if heading == "Which Etcd:\n" && names_cluster || is_named(&"-h, --help") {
             continue;
         }
+
         let own_heading = unprinted.take().filter(|_| is_flag(&entry));
         let is_headed = own_heading.is_some()
             || entry.lines().next().is_some_and(|line| !is_flag(line) && line.ends_with(':'));
@@ -75,12 +77,14 @@ fn without_shared_flags(help: &str) -> String {
             if is_headed && !text.ends_with("\n\n") { "\n" } else { "" },
             &own_heading.unwrap_or_default(),
         ]);
+
         if SHARED.iter().any(|shared| shared.split_whitespace().eq(entry.split_whitespace())) {
             text.extend([usage(&entry), if entry.ends_with("\n\n") { "\n\n" } else { "\n" }]);
         } else {
             text.push_str(&entry);
         }
     }
+
     text
 }
 
@@ -110,17 +114,21 @@ fn every_command_has_a_page() {
                 line.rsplit("  ").next().unwrap().trim()
             );
             let _ = writeln!(contents, "  - [`{name}`](commands/{name}.md)");
+
             let file = format!("docs/commands/{name}.md");
             if blesses() && !path(&file).exists() {
                 fs::write(path(&file), "<!-- help: generated -->\n<!-- help: end -->\n").unwrap();
             }
             check_part(&file, "help", &help_page(&[name]));
         }
+
         index.push('\n');
     }
+
     assert!(help_page(&["serve"]).contains("--tls-cert"));
     assert!(help_page(&["backup"]).contains("## `backup restore`"));
     assert_eq!(fs::read_dir(path("docs/commands")).unwrap().count(), contents.lines().count());
+
     check_part("docs/flags.md", "commands", &index);
     let shared: Vec<&str> = SHARED.iter().map(|entry| entry.trim_end()).collect();
     check_part("docs/flags.md", "shared", &format!("```text\n{}\n```\n", shared.join("\n")));
@@ -149,12 +157,14 @@ fn every_reason_is_documented_and_each_bad_one_has_steps() {
             let _ = writeln!(of_members, "| `{id}` | {meaning} |");
             continue;
         };
+
         let status = text(&reason["status"]);
         let condition =
             OwnedCondition { kind: (*first).to_owned(), status: status.to_owned(), ..Default::default() };
         assert!(!condition.is_bad() || reason["steps"].is_string(), "{id} has no steps");
         let _ = writeln!(of_conditions, "| `{id}` | `{}` {status} | {meaning} |", conditions.join("`, `"));
     }
+
     check_part("docs/reasons.md", "reasons", &(of_members + &of_conditions));
 }
 
@@ -171,6 +181,7 @@ fn every_alert_is_documented_with_its_steps() {
         });
         super::fields::markdown(&pieces.collect::<String>())
     };
+
     let mut page = String::new();
     for rule in rules["spec"]["groups"]
         .as_array()
@@ -182,6 +193,7 @@ fn every_alert_is_documented_with_its_steps() {
             ["summary", "description"].map(|key| without_templates(&rule["annotations"][key]));
         let steps = link_to_steps(&rule["annotations"]["runbook"]);
         assert!(!steps.is_empty(), "{} has no runbook", rule["alert"]);
+
         let after = rule["for"].as_str().map(|time| format!(", after {time}")).unwrap_or_default();
         let _ = write!(
             page,
@@ -191,6 +203,7 @@ fn every_alert_is_documented_with_its_steps() {
             text(&rule["expr"])
         );
     }
+
     check_part("docs/alerts.md", "alerts", &page);
 }
 
@@ -205,9 +218,11 @@ fn every_annotation_is_documented() {
         } else {
             "the admission server"
         };
+
         let (name, effect, values) =
             (annotation.name, annotation.effect, super::fields::markdown(annotation.values));
         let _ = write!(page, "## `{name}`\n\n{effect}\n\n- Value: {values}\n- Read by {by}\n\n");
     }
+
     check_part("docs/annotations.md", "annotations", &page);
 }

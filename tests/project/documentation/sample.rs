@@ -22,6 +22,7 @@ fn review_of(record: &Value) -> Value {
         "DELETE" => review("DELETE", None, Some(manifest)),
         operation => review(operation, Some(manifest), Some(&stored_object(record))),
     };
+
     review["request"]["uid"] = record["uid"].clone();
     review["request"]["userInfo"] =
         json!({"username": record["user"]["name"], "groups": record["user"]["groups"]});
@@ -68,6 +69,7 @@ async fn record_again(log: &str) -> String {
             record["uid"]
         );
     }
+
     let written = fs::read_to_string(folder.path().join("audit.log")).unwrap();
     assert_eq!(written.lines().count(), records.len());
     written.lines().zip(&records).map(|(line, record)| with_times(line, record)).collect()
@@ -82,6 +84,7 @@ async fn sample_and_output_of_audit_are_up_to_date() {
     } else {
         assert!(stored == log, "{SAMPLE}: run BLESS=1 cargo test --test documentation");
     }
+
     let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join("audit.log"), log).unwrap();
     for (page, part, arguments) in [

@@ -38,11 +38,13 @@ async fn post(server: &Process, command: &str, review: &str) -> String {
     let mut output = format!("allowed: {}\n", answer.allowed());
     let wrapped = textwrap::Options::new(WIDTH).word_splitter(textwrap::WordSplitter::NoHyphenation);
     let wrapped = wrapped.break_words(false);
+
     for cause in review["response"]["status"]["details"]["causes"].as_array().into_iter().flatten() {
         let field = cause["field"].as_str().unwrap();
         let message = textwrap::fill(cause["message"].as_str().unwrap(), &wrapped);
         let _ = writeln!(output, "\n{field}\n{message}");
     }
+
     for warning in review["response"]["warnings"].as_array().into_iter().flatten() {
         let warning = format!("Warning: {}", warning.as_str().unwrap());
         let _ = writeln!(output, "\n{}", textwrap::fill(&warning, &wrapped));
@@ -124,6 +126,7 @@ async fn fixtures_of_the_readme_break_the_rule_of_their_row() {
     let rows: Vec<&str> =
         readme.lines().filter(|line| line.starts_with('|') && line.contains("](fixtures/")).collect();
     assert_eq!(rows.len(), 5);
+
     for row in rows {
         for link in row.split("](fixtures/").skip(1) {
             let (fixture, _) = link.split_once(')').unwrap();
@@ -168,6 +171,7 @@ fn good_manifests() -> Vec<String> {
             manifests.push(lines.collect::<Vec<_>>().join("\n"));
         }
     }
+
     manifests
 }
 
@@ -182,6 +186,7 @@ async fn readme_server_accepts_what_the_guides_show() {
         fs::write(folder.path().join("etcd.yaml"), manifest).unwrap();
         reviews.push(printed(folder.path(), "review etcd.yaml"));
     }
+
     assert!(reviews.len() >= 10, "{}", reviews.len());
     for review in reviews {
         let answer = client::post(server.https, &server.ca, "/validate", &review).await;

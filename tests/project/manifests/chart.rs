@@ -33,6 +33,7 @@ fn find_maximum(accepts: impl Fn(u64) -> bool) -> Option<u64> {
     if accepts(rejected) {
         return None;
     }
+
     while rejected - accepted > 1 {
         let middle = accepted.midpoint(rejected);
         if accepts(middle) {
@@ -41,6 +42,7 @@ fn find_maximum(accepts: impl Fn(u64) -> bool) -> Option<u64> {
             rejected = middle;
         }
     }
+
     Some(accepted)
 }
 
@@ -48,14 +50,17 @@ fn find_maximum(accepts: impl Fn(u64) -> bool) -> Option<u64> {
 fn describe_flag(command: &str, heading: &str, name: &str, entry: &str) -> Value {
     let kind = entry.lines().next().and_then(|line| between(line, "<", '>')).unwrap_or("SWITCH");
     let mut flag = json!({"heading": heading, "kind": kind});
+
     // A default within the description is prose. clap prints the real one as a paragraph.
     if let Some(default) = between(entry, "\n\n[default: ", '\n') {
         flag["default"] = json!(default.strip_suffix(']').unwrap_or(default));
     }
+
     let error = parse_error(command, &format!("--{name}=?")).unwrap_or_default();
     if let Some(values) = between(&error, "[possible values: ", ']') {
         flag["values"] = values.split(", ").collect();
     }
+
     if matches!(kind, "NUMBER" | "DURATION") {
         let unit = if kind == "DURATION" { "s" } else { "" };
         let accepts = |number: u64| parse_error(command, &format!("--{name}={number}{unit}")).is_none();
@@ -64,6 +69,7 @@ fn describe_flag(command: &str, heading: &str, name: &str, entry: &str) -> Value
             flag["maximum"] = json!(maximum);
         }
     }
+
     flag
 }
 
@@ -81,6 +87,7 @@ fn describe_flags(command: &str) -> BTreeMap<String, Value> {
             entry.extend(["\n", line.trim()]);
         }
     }
+
     let settings = entries.iter().filter(|(heading, _)| *heading != "Options");
     let described = settings.map(|(heading, entry)| {
         let name = entry.split_whitespace().next().expect("a name");
@@ -93,6 +100,7 @@ fn describe_flags(command: &str) -> BTreeMap<String, Value> {
 fn find_former_names(flags: &BTreeMap<String, Value>) -> BTreeMap<&'static str, String> {
     let released = between(include_str!("../released.txt"), "\ncommand serve ", '\n').expect("serve");
     let names = released.split(' ').filter_map(|word| word.strip_prefix("--"));
+
     // The error about the missing value names the flag as it is called now.
     let renamed = names.filter(|name| !flags.contains_key(*name)).filter_map(|name| {
         let error = parse_error("serve", &format!("--{name}"))?;
@@ -122,6 +130,7 @@ fn chart_knows_the_programs_flags_and_rule_ids() {
             let _ = writeln!(text, "  {flag}: {description}");
         }
     }
+
     let _ = writeln!(text, "formerNames: {}\nids:", json!(find_former_names(&server)));
     for id in select_ids_with_levels(&etcd_warden::rules::ids().collect::<Vec<_>>()) {
         let _ = writeln!(text, "- {id}");

@@ -61,6 +61,7 @@ fn dashboard_uses_existing_metrics() {
     let expressions: Vec<&str> =
         panels.flat_map(|panel| list(&panel["targets"])).map(|target| text(&target["expr"])).collect();
     assert!(expressions.len() > 10, "{expressions:?}");
+
     for expression in expressions {
         assert_known(expression);
     }
@@ -73,12 +74,14 @@ fn every_alert_is_tested_silent_and_firing() {
     let cases = documents(&cases);
     let test_cases: Vec<&Value> =
         list(&cases[0]["tests"]).iter().flat_map(|test| list(&test["alert_rule_test"])).collect();
+
     for alert in alerts() {
         let of_alert: Vec<bool> = test_cases
             .iter()
             .filter(|case| case["alertname"] == alert["alert"])
             .map(|case| !list(&case["exp_alerts"]).is_empty())
             .collect();
+
         assert!(of_alert.contains(&true), "{}: {of_alert:?}", alert["alert"]);
         assert!(of_alert.contains(&false), "{}: {of_alert:?}", alert["alert"]);
     }
@@ -91,17 +94,20 @@ fn job_label_is_the_name_of_the_scraped_service() {
     let service = object("components/monitoring/scraping.yaml", "Service");
     let label = text(&monitor["spec"]["jobLabel"]);
     let job = format!("job=\"{}\"", text(&service["metadata"]["labels"][label]));
+
     for alert in alerts() {
         let expression = text(&alert["expr"]);
         let is_selected = [&job, OF_MEMBERS, "apiserver_"].iter().any(|job| expression.contains(*job));
         assert!(is_selected, "{expression}");
     }
+
     let members = object("components/monitoring/scraping.yaml", "PodMonitor");
     let relabelled = &members["spec"]["podMetricsEndpoints"][0]["relabelings"][0];
     assert_eq!(
         format!("{}=\"{}\"", text(&relabelled["targetLabel"]), text(&relabelled["replacement"])),
         OF_MEMBERS
     );
+
     for (key, value) in monitor["spec"]["selector"]["matchLabels"].as_object().expect("labels") {
         assert_eq!(&service["metadata"]["labels"][key], value);
     }

@@ -97,6 +97,7 @@ fn variables_are_valid() {
     for (name, value) in variables(&deployment()) {
         command.env(name, value.unwrap_or_else(|| NAME.to_owned()));
     }
+
     let output = command.output().expect("a run");
     let stderr = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(2), "{stderr}");
@@ -111,6 +112,7 @@ fn grace_period_covers_the_shutdown() {
     let timeout = timeouts.map(|webhook| webhook["timeoutSeconds"].as_u64().expect("seconds")).max();
     let longest_review = timeout.expect("webhooks") - 1;
     assert!(number("shutdown-grace") >= longest_review);
+
     let needed = number("drain-time") + HANDSHAKE_AND_FIRST_REQUEST + number("shutdown-grace") + LAST_RECORD;
     let given = deployment()["spec"]["template"]["spec"]["terminationGracePeriodSeconds"].as_u64();
     let given = given.expect("seconds");
@@ -141,14 +143,17 @@ fn check_restricted(deployment: &Value) {
         (&pod["runAsNonRoot"], &pod["seccompProfile"]),
         (&json!(true), &json!({"type": "RuntimeDefault"}))
     );
+
     let expected = json!({
         "allowPrivilegeEscalation": false,
         "readOnlyRootFilesystem": true,
         "capabilities": {"drop": ["ALL"]},
     });
+
     assert_eq!(spec["containers"][0]["securityContext"], expected);
     let user = format!("USER {0}:{0}", pod["runAsUser"]);
     assert!(fs::read_to_string(path("Dockerfile")).expect("Dockerfile").contains(&user), "{user}");
+
     for field in ["hostNetwork", "hostPID", "hostIPC", "initContainers"] {
         assert_eq!(spec[field], Value::Null, "{field}");
     }
@@ -187,6 +192,7 @@ fn the_image_is_this_release() {
         variables(&controller())
             .contains(&("ETCD_WARDEN_ETCD_IMAGE".to_owned(), Some(text(&values["etcdImage"]).to_owned())))
     );
+
     let entry = format!("ENTRYPOINT [\"/{NAME}\"]");
     assert!(fs::read_to_string(path("Dockerfile")).expect("Dockerfile").contains(&entry));
 }
@@ -203,12 +209,14 @@ fn selectors_match_the_pods() {
         object("base/availability.yaml", "PodDisruptionBudget")["spec"]["selector"]["matchLabels"].clone(),
         policy["spec"]["podSelector"]["matchLabels"].clone(),
     ];
+
     for spread in list(&deployment()["spec"]["template"]["spec"]["topologySpreadConstraints"]) {
         selectors.push(spread["labelSelector"]["matchLabels"].clone());
     }
     for selector in selectors {
         assert_eq!(selector, labels);
     }
+
     let (controller, labels) = (controller(), labels.as_object().expect("labels").clone());
     let own = controller["spec"]["template"]["metadata"]["labels"].as_object().expect("labels");
     let policy = object("components/network-policy/controller.yaml", "NetworkPolicy");
@@ -216,6 +224,7 @@ fn selectors_match_the_pods() {
     for selector in [&controller["spec"]["selector"], &policy["spec"]["podSelector"], spread] {
         assert_eq!(selector["matchLabels"].as_object(), Some(own));
     }
+
     assert_ne!(own, &labels, "no review is sent to a controller");
     for (key, value) in metrics["spec"]["selector"].as_object().expect("labels") {
         assert_eq!((own.get(key), labels.get(key)), (Some(value), Some(value)), "both are scraped");
@@ -238,9 +247,11 @@ fn referenced_ports_are_open() {
         &policy["spec"]["ingress"][0]["ports"][0]["port"],
         &policy["spec"]["ingress"][1]["ports"][0]["port"],
     ];
+
     for port in used {
         assert!(named.contains(&text(port)), "{port}");
     }
+
     for (deployment, name, flag) in [
         (deployment(), "https", "listen"),
         (deployment(), "probes", "probes-listen"),

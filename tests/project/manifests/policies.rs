@@ -18,10 +18,12 @@ fn list_objects() -> Vec<Value> {
         if file.extension().is_none_or(|extension| extension != "yaml") {
             continue;
         }
+
         for document in documents(&fs::read_to_string(file).unwrap()) {
             objects.extend(document["items"].as_array().cloned().unwrap_or_else(|| vec![document]));
         }
     }
+
     objects
 }
 
@@ -45,6 +47,7 @@ fn policies_fail_closed_and_the_manual_disables_them() {
             assert!(command.contains(name), "docs/delete.md lacks {name}");
         }
     }
+
     assert_eq!(
         open,
         ["etcd-warden-data-update-unlabelled", "etcd-warden-data-warning", "etcd-warden-data-fallback"]

@@ -21,6 +21,7 @@ fn second_mutating_webhook_gets_what_the_first_has_marked() {
     let second = &object("base/registration.yaml", "MutatingWebhookConfiguration")["webhooks"][1];
     let marked = text(&second["matchConditions"][0]["expression"]);
     assert!(text(&first["matchConditions"][0]["expression"]).ends_with(&format!("|| {marked}")));
+
     for field in ["name", "matchConditions", "reinvocationPolicy"] {
         first[field] = second[field].clone();
     }
@@ -38,6 +39,7 @@ fn asked(webhook: &Value) -> Asked {
             asked.extend(texts(&rule["resources"]).iter().map(|resource| pair(operation, resource)));
         }
     }
+
     asked
 }
 
@@ -57,6 +59,7 @@ fn validated(rule: &Rule) -> Asked {
         };
         validated.extend(operations.iter().map(|operation| pair(operation, resource)));
     }
+
     validated.extend(rule.scale.then(|| pair("UPDATE", "etcds/scale")));
     validated
 }
@@ -94,9 +97,11 @@ fn webhooks_call_the_service_and_time_out_after_5_s() {
         assert_eq!(webhook["sideEffects"], "None");
         assert_eq!(webhook["matchPolicy"], "Equivalent");
         assert_eq!(webhook["admissionReviewVersions"], json!(["v1"]));
+
         // An Etcd can be broken in any namespace, and users could set a label that excludes their objects.
         assert_eq!((&webhook["namespaceSelector"], &webhook["objectSelector"]), (&Value::Null, &Value::Null));
     }
+
     assert_eq!(webhook("MutatingWebhookConfiguration")["reinvocationPolicy"], "IfNeeded");
 }
 
@@ -132,6 +137,7 @@ fn cert_manager_certifies_the_service_of_the_webhooks() {
         .concat();
     let kinds: BTreeSet<&str> = injected.iter().map(|object| text(&object["kind"])).collect();
     assert_eq!(kinds, BTreeSet::from(["MutatingWebhookConfiguration", "ValidatingWebhookConfiguration"]));
+
     let issued = objects("components/cert-manager/issuers.yaml");
     for object in &injected {
         let from = text(&object["metadata"]["annotations"]["cert-manager.io/inject-ca-from"]);
@@ -140,6 +146,7 @@ fn cert_manager_certifies_the_service_of_the_webhooks() {
         });
         let certificate = certificate.unwrap_or_else(|| panic!("no Certificate {from}"));
         assert_eq!(certificate["spec"]["dnsNames"], json!([format!("{NAME}.{NAME}.svc")]));
+
         let files = object_of_volume();
         assert_eq!(certificate["spec"]["secretName"], files);
     }

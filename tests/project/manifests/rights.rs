@@ -42,6 +42,7 @@ fn rights_of(place: &str, rule: &Value) -> Vec<Right> {
             }
         }
     }
+
     rights
 }
 
@@ -83,6 +84,7 @@ fn every_right_is_explained() {
             checked += 1;
         }
     }
+
     assert!(checked > 50, "{checked}");
 }
 
@@ -147,6 +149,7 @@ fn controller_may_manage_the_objects_of_an_etcd() {
         ("cluster", rbac, "roles", None, keep),
         ("cluster", "events.k8s.io", "events", None, &["create", "patch"]),
     ];
+
     assert_eq!(rights("standalone/rights.yaml"), expected(&table));
     // The table includes every kind of object that the controller renders.
     for kind in etcd_warden::controller::Kind::ALL {
@@ -165,10 +168,12 @@ fn controller_has_its_lease_and_the_servers_image() {
     let (server, controller) = (container("base/server.yaml"), container("standalone/controller.yaml"));
     let (image, env) = (server["image"].clone(), controller["env"].clone());
     assert_eq!(controller["image"], image);
+
     let value = |name: &str| {
         let found = list(&env).iter().find(|variable| variable["name"] == name);
         found.unwrap_or_else(|| panic!("no {name}"))["value"].clone()
     };
+
     assert_eq!(value("ETCD_WARDEN_AGENT_IMAGE"), image);
     // Upgrades depend on a fixed version, so the tag must name a complete one.
     let etcd = value("ETCD_WARDEN_ETCD_IMAGE");
@@ -210,6 +215,7 @@ fn each_role_is_bound_to_the_account_of_its_pods() {
         let pod = &object(pods, "Deployment")["spec"]["template"]["spec"];
         assert_eq!(pod["serviceAccountName"], account["metadata"]["name"]);
         assert_eq!(account["automountServiceAccountToken"], false);
+
         for role in objects.iter().filter(|object| text(&object["kind"]).ends_with("Role")) {
             let binding = objects.iter().find(|binding| {
                 binding["roleRef"]["kind"] == role["kind"]
@@ -217,6 +223,7 @@ fn each_role_is_bound_to_the_account_of_its_pods() {
             });
             let binding = binding.unwrap_or_else(|| panic!("{} isn't bound", role["metadata"]["name"]));
             let [subject] = list(&binding["subjects"]) else { panic!("{binding} has not one subject") };
+
             assert_eq!(
                 (&subject["name"], &subject["namespace"]),
                 (&account["metadata"]["name"], &account["metadata"]["namespace"])
@@ -260,11 +267,13 @@ fn server_and_policies_name_the_controllers_account() {
     let server = object("standalone/server.yaml", "Deployment");
     let variables = &server["spec"]["template"]["spec"]["containers"][0]["env"];
     assert_eq!(*variables, serde_json::json!([{"name": "ETCD_WARDEN_CONTROLLER_USER", "value": user}]));
+
     let policies = objects("standalone/policies.yaml");
     let policy = policies.iter().find(|policy| policy["metadata"]["name"] == "etcd-warden-annotations");
     let words = &policy.expect("the policy")["spec"]["validations"][0];
     assert!(text(&words["expression"]).contains(&format!("'{user}'")));
     assert!(text(&words["message"]).contains(&user));
+
     let data = &object("base/data-deletion.yaml", "List")["items"][0];
     assert!(data["spec"]["matchConditions"].to_string().contains(&format!("'{user}'")));
     for bound in policies.iter().filter(|object| object["kind"] == "ValidatingAdmissionPolicy") {
@@ -273,6 +282,7 @@ fn server_and_policies_name_the_controllers_account() {
             .iter()
             .find(binds)
             .unwrap_or_else(|| panic!("{} isn't bound", bound["metadata"]["name"]));
+
         assert_eq!(binding["spec"]["validationActions"], serde_json::json!(["Deny"]));
         assert_eq!(bound["spec"]["failurePolicy"], "Fail");
     }

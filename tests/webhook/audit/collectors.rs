@@ -55,6 +55,7 @@ fn every_form_gives_the_same_records() {
         let time = payload.as_object_mut().unwrap().remove("time");
         json!({"jsonPayload": payload, "timestamp": time}).to_string().replace(":422,", ":422.0,")
     };
+
     let events: Vec<Value> = lines().iter().map(|line| json!({"message": line, "timestamp": 1})).collect();
     let forms = [
         ("line", each(|line| json!({"labels": {"pod": "a"}, "line": line, "timestamp": TIME}).to_string())),
@@ -74,6 +75,7 @@ fn every_form_gives_the_same_records() {
         ("UTF-16", utf16(&plain, u16::to_le_bytes)),
         ("indented UTF-16BE", utf16(&format!("{:#}", json!(records)), u16::to_be_bytes)),
     ];
+
     let log = Logged::sample();
     for (name, bytes) in forms {
         let run = log.audit_of(&["list", "--output", "json", "-"], bytes);
@@ -92,6 +94,7 @@ fn record_that_lacks_a_piece_is_named() {
     assert_eq!(parse(&run.out), parse(&lines[4]));
     assert!(run.err.contains("-:1: torn"), "{}", run.err);
     assert!(run.err.contains("-:3: torn"), "{}", run.err);
+
     let hits = json!({"hits": [{"log": lines[0][..500]}, {"log": lines[4]}]});
     let run = Logged::sample().audit_of(&["list", "--output", "json", "-"], hits.to_string());
     assert_eq!(parse(&run.out), parse(&lines[4]), "{}", run.err);
@@ -109,6 +112,7 @@ fn reading_nothing_is_an_error() {
             assert_eq!(run.status, 2, "{command:?} {text}: {}", run.err);
             assert!(run.err.contains("nothing was read"), "{command:?} {text}: {}", run.err);
         }
+
         // A server that has rejected nothing. That shows nothing about an upgrade.
         let status = if command == ["replay"] { 2 } else { 0 };
         assert_eq!(log.audit_of(&arguments, SERVER).status, status, "{command:?}");

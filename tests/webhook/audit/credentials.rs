@@ -68,6 +68,7 @@ fn annotations(secret: &str) -> Vec<Value> {
     let mut copy = etcd();
     copy["spec"]["backup"]["env"] = variables(secret).remove(0);
     let yaml = serde_saphyr::to_string(&copy).unwrap();
+
     // The mark stands for the compressed secret.
     let encoded = STANDARD.encode(&yaml).replace('=', "") + MARK;
     let values = [json!(copy.to_string()), json!(yaml), json!(encoded), copy].into_iter().chain(urls(secret));
@@ -90,14 +91,17 @@ fn find_fields(schema: &Value, path: &[String], found: &mut Vec<(Vec<String>, Pl
         }
         _ => {}
     }
+
     for (name, field) in schema["properties"].as_object().into_iter().flatten() {
         find_fields(field, &below(name), found);
     }
+
     for (name, part) in [("[]", "items"), ("*", "additionalProperties")] {
         if schema[part].is_object() {
             find_fields(&schema[part], &below(name), found);
         }
     }
+
     if schema["x-kubernetes-preserve-unknown-fields"] == true {
         found.push((below("any"), urls));
     }
@@ -122,19 +126,23 @@ fn reviews() -> Vec<(&'static str, Vec<u8>)> {
     for part in ["spec", "status"] {
         find_fields(&schema["properties"][part], &[part.to_owned()], &mut fields);
     }
+
     let count = |name: &str| fields.iter().filter(|(path, _)| path.last().unwrap() == name).count();
     assert!(count("env") >= 2, "{}", fields.len());
     assert!(count("annotations") >= 3, "{}", fields.len());
     assert!(fields.len() > 150, "{}", fields.len());
+
     let seed = std::env::var("PROPTEST_RNG_SEED").map_or(1, |seed| seed.parse().unwrap());
     let (mut random, mut reviews) = (fastrand::Rng::with_seed(seed), Vec::new());
     for (path, plant) in fields.into_iter().step_by(stride(3)) {
         let mut forms: Vec<_> =
             plant(&secret(&mut random)).into_iter().zip(plant(&secret(&mut random))).collect();
+
         // Hundreds of fields can hold a URL, so each gets one of its forms.
         if !["env", "annotations"].contains(&path.last().unwrap().as_str()) {
             forms = Vec::from_iter(random.choice(forms));
         }
+
         for (new, old) in forms {
             let (new, old) = (planted(&path, new), planted(&path, old));
             let other = [update(&old, &new), update(&old, &etcd()), delete(&old)];
@@ -142,6 +150,7 @@ fn reviews() -> Vec<(&'static str, Vec<u8>)> {
             reviews.push((*random.choice(&["/validate", "/mutate"]).unwrap(), random.choice(other).unwrap()));
         }
     }
+
     reviews.into_iter().map(|(hook, review)| (hook, review.to_string().into_bytes())).collect()
 }
 
@@ -175,6 +184,7 @@ fn assert_page_shows_no_secret(log: &Logged, count: usize) {
         ui.args(["ui", "--no-cluster", "--audit-log=audit.log"]).stdout(Stdio::piped()).spawn().unwrap();
     let mut line = String::new();
     BufReader::new(ui.stdout.as_mut().unwrap()).read_line(&mut line).unwrap();
+
     let url = line.split_whitespace().find_map(|word| word.strip_prefix("http://")).unwrap();
     let (address, token) = url.split_once('/').unwrap();
     let get = |path: &str| {
@@ -183,11 +193,13 @@ fn assert_page_shows_no_secret(log: &Logged, count: usize) {
         stream.read_to_string(&mut answer).unwrap();
         answer
     };
+
     let (end, has_all) =
         (Instant::now() + SOON, || get("api/rejected").matches("\"decision\"").count() == count);
     while !has_all() && Instant::now() < end {
         std::thread::sleep(STEP);
     }
+
     let (is_complete, answers) = (has_all(), ["api/rejected", "api/rejected/after/0"].map(get));
     ui.kill().unwrap();
     ui.wait().unwrap();
@@ -205,9 +217,11 @@ async fn no_planted_secret_is_recorded_or_changes_a_replay() {
         assert!(text.lines().count() > reviews.len() * 3 / 4);
         assert_no_secret("the log", &text);
         assert_no_secret("the report", &log.audit(&["report", "--html=-", "audit.log"]).out);
+
         let run = log.audit(&[&["replay", "--output=json", "audit.log"], flags].concat());
         let replayed: Value = serde_json::from_str(&run.out).unwrap();
         assert_eq!((run.status, &replayed["differences"]), (0, &json!([])));
+
         let count = |pointer: &str| replayed.pointer(pointer).and_then(Value::as_u64).unwrap_or_default();
         let (same, undecided) = (count("/summary/same"), count("/summary/notValidated/valueRemoved"));
         assert!(undecided > 0, "{}", replayed["summary"]);
@@ -226,6 +240,7 @@ async fn record_keeps_the_fix_and_its_hash_hides_the_secret() {
         });
         ("/validate", create(&object).to_string().into_bytes())
     };
+
     let log = Logged::new(&[], &[with("first"), with("second")]).await;
     let records = log.records();
     assert_eq!(records[0]["object"]["hash"], records[1]["object"]["hash"]);
@@ -238,6 +253,7 @@ async fn record_keeps_the_fix_and_its_hash_hides_the_secret() {
         "Invalid value: \"http://(removed)@old.example:2380\": contains a user before the host; remove it, because etcd \
          ignores it [bootstrap-peer-url-syntax]"
     );
+
     let run = log.audit(&["replay", "audit.log"]);
     assert_eq!(run.status, 0, "{}", run.out);
     assert!(run.out.contains("2 as before"), "{}", run.out);
@@ -250,6 +266,7 @@ fn no_command_prints_the_secrets_in_a_log_of_0_2_0() {
     let (log, lines) = (Logged::of(text), text.lines().count());
     assert_eq!(log.records().len(), lines);
     assert_page_shows_no_secret(&log, lines);
+
     for line in text.lines() {
         assert!(line.contains(MARK) || line.contains(&NUMBER.to_string()), "{line}");
         let record: Value = serde_json::from_str(line).unwrap();

@@ -52,10 +52,12 @@ async fn no_record_is_missed_or_seen_twice_over_rotations() {
     let server = spawn(directory.path(), &flags);
     let mut client = connect(server.https, &server.ca).await;
     client.post("/validate", &review_of(-1, "first", "")).await.unwrap();
+
     let mut follow = command(directory.path());
     follow.args(["audit", "list", "--follow", "--output", "json", "audit.log"]);
     let following = Following::new(follow);
     assert_eq!(following.uid(), "first");
+
     for number in 0..300 {
         client.post("/validate", &review_of(-1, &format!("number-{number}"), "")).await.unwrap();
     }
@@ -72,12 +74,15 @@ async fn following_ends_with_its_reader() {
     let server = spawn(directory.path(), &["--audit-log", "audit.log"]);
     let mut client = connect(server.https, &server.ca).await;
     client.post("/validate", &review_of(-1, "first", "")).await.unwrap();
+
     let mut follow = command(directory.path());
     follow.args(["audit", "list", "--follow", "--output", "json", "audit.log"]).stdout(Stdio::piped());
+
     // The test reads the output itself, so nothing sends lines to this channel.
     let mut following = Following { child: follow.spawn().unwrap(), lines: mpsc::channel().1 };
     let mut first = String::new();
     BufReader::new(following.child.stdout.take().unwrap()).read_line(&mut first).unwrap();
+
     assert!(first.contains("first"), "{first}");
     until("it ends", async || following.child.try_wait().unwrap().is_some()).await;
 }

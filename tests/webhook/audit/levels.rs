@@ -41,6 +41,7 @@ fn findings(body: &str) -> String {
     let response = serde_json::from_str::<Value>(body).unwrap()["response"].take();
     let rules = response["auditAnnotations"]["rules"].as_str().unwrap_or_default();
     assert_eq!(response["allowed"], rules.is_empty(), "{body}");
+
     let warnings = response["warnings"].as_array().into_iter().flatten();
     let warned =
         warnings.filter_map(|text| text.as_str()?.strip_suffix(']')?.rsplit_once(" [").map(|it| it.1));
@@ -66,6 +67,7 @@ async fn server_and_lint_agree() {
     let (objects, expected): (Vec<Value>, Vec<&str>) = cases().into_iter().unzip();
     let reviews: Vec<Value> = objects.iter().map(create).collect();
     assert_eq!(ask(&["--rule-levels", LEVELS], &reviews).await, expected);
+
     let directory = tempfile::tempdir().unwrap();
     for (input, expected) in objects.iter().chain(&reviews).zip(expected.iter().cycle()) {
         fs::write(directory.path().join("input.json"), input.to_string()).unwrap();
@@ -77,6 +79,7 @@ async fn server_and_lint_agree() {
             let level = if finding["level"] == "error" { "reject" } else { "warn" };
             format!("{level} {}", finding["rule"].as_str().unwrap())
         };
+
         let mut found: Vec<String> = document["findings"].as_array().unwrap().iter().map(shown).collect();
         found.sort();
         assert_eq!((found.join(", ").as_str(), run.status), (*expected, expected.contains("reject").into()));
@@ -101,6 +104,7 @@ fn lint_needs_the_namespace_if_a_level_depends_on_it() {
     assert!(finding["message"].to_string().contains("in prod, require-backup would reject it"), "{finding}");
     assert_eq!(lint(&anywhere, &["--namespace=prod"]).0["rule"], "require-backup");
     assert_eq!(lint(&anywhere, &["--namespace=shop"]), (Value::Null, 0));
+
     let store = json!({"provider": "gcp", "container": "all", "prefix": "a"});
     assert_eq!(lint(&with(anywhere, &json!({"spec": {"backup": {"store": store}}})), &[]).1, 0);
 }
@@ -111,6 +115,7 @@ fn comment_allows_a_rule_only_where_it_is_lowered() {
     let manifest = include_str!("../../../examples/druid-broken.yaml")
         .replace("2380", "2380 # etcd-warden: allow(ports)");
     fs::write(directory.path().join("etcd.yaml"), manifest).unwrap();
+
     for (namespace, status) in [("dev", 0), ("shop", 1)] {
         let mut lint = command(directory.path());
         lint.args([
@@ -190,6 +195,7 @@ async fn metrics_show_the_levels_and_count_stored_etcds() {
         with(etcd(), &typo),
         named("a", "huge", &huge),
     ];
+
     let items: Vec<Value> = cases().into_iter().map(|(object, _)| object).chain(more).collect();
     fs::write(directory.path().join("stored.json"), json!({"kind": "List", "items": items}).to_string())
         .unwrap();
@@ -199,6 +205,7 @@ async fn metrics_show_the_levels_and_count_stored_etcds() {
         |line: &&str| ["etcd_warden_stored_", "etcd_warden_rule_level"].iter().any(|it| line.starts_with(it));
     let mut series: Vec<&str> = text.lines().filter(is_shown).filter(|line| !line.ends_with(" 0")).collect();
     series.sort_unstable();
+
     assert_eq!(
         series,
         [
@@ -244,10 +251,12 @@ fn start_names_the_lowered_rules_that_others_enforce() {
     let flags = ["--log-format=json", "--controller-user=controller", "--rule-levels", levels];
     let _server = spawn_with_log(directory.path(), fs::File::create(&log).unwrap(), &flags);
     let end = std::time::Instant::now() + crate::support::SOON;
+
     while !fs::read_to_string(&log).unwrap().contains("listening") {
         assert!(std::time::Instant::now() < end, "the server logs nothing");
         std::thread::sleep(crate::support::STEP);
     }
+
     let text = fs::read_to_string(&log).unwrap();
     let lines = text.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
     let said: Vec<Value> =
@@ -276,6 +285,7 @@ async fn lowered_rule_silences_no_other() {
         update(&joins, &with(joins.clone(), &emptied)),
         create(&with(etcd(), &crowded)),
     ];
+
     let lowered = [
         "storage-class-immutable",
         "bootstrap-replicas-frozen",
@@ -283,6 +293,7 @@ async fn lowered_rule_silences_no_other() {
         "bootstrap-members",
         "labels",
     ];
+
     for level in ["warn", "off"] {
         let found =
             ask(&["--rule-levels", &lowered.map(|id| format!("{id}={level}")).join(",")], &reviews).await;
@@ -328,12 +339,14 @@ async fn each_rule_follows_its_own_level_alone() {
         let others =
             RULES.iter().filter(|other| other.id != rule.id).map(|other| format!("{}=off,", other.id));
         let others: String = others.collect();
+
         for level in ["reject", "warn"] {
             let levels = format!("--rule-levels={others}{}={level}", rule.id);
             let flags: Vec<&str> = flags.iter().chain([&levels]).map(String::as_str).collect();
             let found = ask(&flags, &reviews).await;
             let expected = format!("{level} {}", rule.id);
             let follows = |found: &String| found.split(',').next() == Some(&expected);
+
             assert!(found.len() >= 2, "{expected}: {found:?}");
             assert!(found.iter().all(follows), "{expected}: {found:?}");
         }

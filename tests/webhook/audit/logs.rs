@@ -39,6 +39,7 @@ impl Logged {
             assert_eq!(answer.status, 200);
             answers.push(serde_json::from_str(&answer.body).unwrap());
         }
+
         Self { directory, answers }
     }
 
@@ -107,6 +108,7 @@ pub(crate) fn fixtures() -> BTreeMap<Vec<String>, Vec<Vec<u8>>> {
         for file in fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().path()) {
             let name = file.file_name().unwrap().to_string_lossy().into_owned();
             let is_fixture = name.starts_with("accepted-") || name.starts_with("rejected-");
+
             // The expected responses are in `*.answer.json`.
             let is_review = is_fixture && name.split('.').nth(1) == Some("json");
             if is_review && !folder.ends_with("malformed") {
@@ -114,6 +116,7 @@ pub(crate) fn fixtures() -> BTreeMap<Vec<String>, Vec<Vec<u8>>> {
             }
         }
     }
+
     // The same in every file system, for the tests that take a share.
     for bodies in by_flags.values_mut() {
         bodies.sort();

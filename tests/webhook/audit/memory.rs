@@ -60,6 +60,7 @@ fn feed(arguments: &[&str], stdout: Stdio) -> (u64, u64, Vec<u8>) {
         // By now, the command has read everything except for what is still in the pipe.
         read_size(&child, "RssAnon:")
     });
+
     assert!(!is_long() || last <= earlier + GROWTH_MAX, "from {earlier} to {last} KiB");
     let peak = read_size(&child, "VmHWM:") - read_size(&child, "RssFile:");
     drop(stdin);
@@ -74,12 +75,14 @@ fn a_long_log_of_many_names_is_summarised_in_little_memory() {
     let (records, peak, printed) = feed(&["summary", "--output", "json"], Stdio::piped());
     let summary: serde_json::Value = serde_json::from_slice(&printed).unwrap();
     assert_eq!(summary["records"], records);
+
     let kept: u64 = summary["byUser"]["items"]
         .as_array()
         .unwrap()
         .iter()
         .map(|item| item["records"].as_u64().unwrap())
         .sum();
+
     assert_eq!(kept + summary["byUser"]["others"].as_u64().unwrap(), records);
     assert!(peak < KIBIBYTES_MAX + if is_long() { UNPAIRED } else { 0 }, "{peak} KiB");
 }

@@ -57,6 +57,7 @@ async fn link_in_an_annotation_leaves_every_message_whole() {
     let reviews = reviews();
     let plain = log(&reviews).await;
     let records = plain.records();
+
     let mut with_links = Vec::new();
     for (mut review, answer) in reviews.into_iter().zip(&plain.answers) {
         let has_credentials =
@@ -67,6 +68,7 @@ async fn link_in_an_annotation_leaves_every_message_whole() {
         let query: Vec<&str> = words.filter(|_| random.bool()).take(200).collect();
         let object = if review["request"]["object"].is_null() { "oldObject" } else { "object" };
         let Some(metadata) = review["request"][object].get_mut("metadata") else { continue };
+
         let has_room = metadata.is_object()
             && (metadata["annotations"].is_object() || metadata["annotations"].is_null());
         if has_room && !has_credentials && !query.is_empty() {
@@ -75,9 +77,11 @@ async fn link_in_an_annotation_leaves_every_message_whole() {
             with_links.push(review);
         }
     }
+
     let linked = log(&with_links).await;
     let records = linked.records();
     assert!(linked.answers.len() > by_depth(20, 300, 300), "{} reviews", linked.answers.len());
+
     for answer in &linked.answers {
         let record = record_of(answer, &records).unwrap();
         assert!(
@@ -119,6 +123,7 @@ async fn response_record_report_and_lint_show_the_same_fix() {
         if record.to_string().contains("(removed") {
             continue;
         }
+
         let file = format!("reviews/{}.json", record["uid"].as_str().unwrap());
         for (violation, message) in items(&record["violations"]).iter().zip(told(answer)) {
             let fix = violation["fix"].as_str().expect(message);
@@ -126,6 +131,7 @@ async fn response_record_report_and_lint_show_the_same_fix() {
                 message.ends_with(&format!("{fix} [{}]", violation["rule"].as_str().unwrap())),
                 "{message}"
             );
+
             let is_same =
                 |it: &Value| it["file"] == file && it["field"] == violation["field"] && it["help"] == fix;
             assert!(items(&linted["findings"]).iter().any(is_same), "lint: {message}");
@@ -147,6 +153,7 @@ async fn raised_warning_is_recorded_and_shown_with_its_own_fix() {
         &[("/validate", review.to_string().into_bytes())],
     )
     .await;
+
     assert_eq!(log.records()[0]["violations"][0]["fix"], "write 5, or 3 for a new cluster");
     let shown = log.audit(&["show", review["request"]["uid"].as_str().unwrap(), "audit.log"]).out;
     assert!(shown.contains("write 5, or 3 for a new cluster"), "{shown}");

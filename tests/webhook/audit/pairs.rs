@@ -11,6 +11,7 @@ fn record(stage: &str, second: u32, rule: &str) -> String {
     record["decision"] = json!(if stage == "mutate" { "found" } else { "rejected" });
     record["violations"] = json!([{"rule": rule, "field": "spec", "message": "no"}]);
     record["uid"] = json!(stage);
+
     if stage == "mutate" {
         record.as_object_mut().unwrap().remove("code");
     }
@@ -45,6 +46,7 @@ fn what_only_mutate_has_seen_counts_as_a_rejection() {
         assert_eq!(listed(&["--decision=found"]), log.matches("\"found\"").count(), "{records:?}");
         assert_eq!(listed(&["--decision=found,rejected"]), records.len(), "{records:?}");
     }
+
     let page =
         logged.audit_of(&["report", "--html=-", "-"], record("mutate", 9, "storage-class-immutable")).out;
     assert!(page.contains("data-rules=\"storage-class-immutable\""), "{page}");

@@ -13,6 +13,7 @@ fn nothing_is_shortened_in_a_pipe() {
     let text =
         SAMPLE.replace("\"bob\"", &format!("\"{user}\"")).replace("\"ledger\"", &format!("\"{name}\""));
     fs::write(log.path("audit.log"), text).unwrap();
+
     for command in ["list", "summary"] {
         let out = log.audit(&[command, "audit.log"]).out;
         for whole in [ACCOUNT, &user, &format!("bank/{name}")] {
@@ -20,6 +21,7 @@ fn nothing_is_shortened_in_a_pipe() {
         }
         assert!(!out.contains('…'), "{out}");
     }
+
     let replayed = log.audit(&["replay", "--deletion-protection", "audit.log"]).out;
     assert!(replayed.contains(&format!("bank/{name}")), "{replayed}");
 }
@@ -41,6 +43,7 @@ fn every_time_that_is_printed_is_utc() {
         assert!(out.contains("2026-11-28T11:47:55"), "{arguments:?}: {out}");
         assert!(!out.contains("13:47:55"), "{arguments:?}: {out}");
     }
+
     let record = log.audit(&["list", "--output", "json", "--uid", "525e", "audit.log"]).out;
     assert!(record.contains("2026-11-28T13:47:55.681+02:00"), "a record stays as it is: {record}");
 }
@@ -62,6 +65,7 @@ fn chart_has_few_lines_for_any_range_of_time() {
         let counts: Vec<usize> = counts.map(|count| count.parse().unwrap()).collect();
         assert!(counts.len() <= 24, "{} lines: {out}", counts.len());
         assert_eq!(counts.iter().sum::<usize>(), times.len(), "{out}");
+
         let page = log.audit(&["report", "--html", "-", "audit.log"]).out;
         assert!(page.matches("class=\"column\"").count() <= 72, "{} bytes", page.len());
     }
@@ -73,6 +77,7 @@ fn singular_is_used_for_one() {
     let one = ["--uid", "525e", "audit.log"];
     let replayed = log.audit(&[&["replay"][..], &one].concat()).out;
     assert!(replayed.starts_with("1 record validated again: "), "{replayed}");
+
     let output = log.audit(&[&["report", "--html", "page.html"][..], &one].concat()).out;
     assert_eq!(output, "page.html: the report counts 1 record, and shows it in full\n");
     let left_out = SAMPLE.replacen("\"violations\":", "\"violationsLeftOut\":1,\"violations\":", 1);

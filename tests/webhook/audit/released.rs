@@ -14,6 +14,7 @@ fn list_commands(log: &str) -> BTreeMap<String, String> {
         ("list-wide.txt".to_owned(), "list --output=wide".to_owned()),
         ("list.jsonl".to_owned(), "list --output=json".to_owned()),
     ]);
+
     for line in log.lines() {
         let record: Value = serde_json::from_str(line).unwrap();
         let name = record["object"]["name"].as_str().unwrap();
@@ -31,10 +32,12 @@ fn assert_printed_as_by(release: &str) {
     let log = Logged::of(&text);
     let commands = list_commands(&text);
     assert_eq!(fs::read_dir(&printed).unwrap().count(), commands.len(), "each golden file has a command");
+
     for (file, command) in commands {
         let arguments: Vec<&str> = command.split(' ').chain(["audit.log"]).collect();
         let run = log.audit(&arguments);
         assert_eq!((run.status, run.err.as_str()), (0, ""), "{command}");
+
         // No record of `/mutate` in these logs has a partner, and `show` has gained a line that says so.
         let released = fs::read_to_string(format!("{printed}/{file}")).unwrap();
         let expected = released.replace("Decision:    found\n", "Decision:    found\nRejected by: the CRD\n");

@@ -24,6 +24,7 @@ fn rule_flags(flags: &[String]) -> Vec<&str> {
             flag => kept.extend([Some(flag), words.next()].into_iter().flatten()),
         }
     }
+
     kept
 }
 
@@ -38,14 +39,17 @@ async fn replay_repeats_the_decision_on_every_fixture() {
         let arguments = ["replay", "--output", "json", "audit.log"];
         let run = log.audit(&[&arguments, rule_flags(&flags).as_slice()].concat());
         assert_eq!((run.status, run.err.as_str()), (0, ""), "{flags:?}: {}", run.out);
+
         let summary = summary(&run.out);
         assert_eq!(summary["records"], reviews.len(), "{flags:?}");
         for none in ["nowAccepted", "nowRejected", "otherRules"] {
             assert_eq!(summary[none], 0, "{flags:?}: {}", run.out);
         }
+
         assert!(summary["notValidated"]["stored"].is_null(), "{summary}");
         validated += summary["same"].as_u64().unwrap();
     }
+
     assert!(validated > by_depth(30, 300, 300), "{validated} fixtures are validated");
 }
 
@@ -61,6 +65,7 @@ async fn log_of_all_kinds() -> Logged {
         object["metadata"]["name"] = json!(name);
         object
     };
+
     let grown = with(|object| object["spec"]["replicas"] = json!(3));
     let reviews = [
         create(&renamed(imaged.clone(), "other-image")),
@@ -68,6 +73,7 @@ async fn log_of_all_kinds() -> Logged {
         update(&renamed(grown, "shrinks"), &renamed(etcd(), "shrinks")),
         delete(&renamed(etcd(), "goes")),
     ];
+
     let numbered = |(number, mut review): (usize, Value)| {
         review["request"]["uid"] = json!(format!("{number}-uid"));
         ("/validate", review.to_string().into_bytes())
@@ -116,9 +122,11 @@ async fn update_without_stored_object_is_reported() {
         record.as_object_mut().unwrap().remove("before");
         text = text + &record.to_string() + "\n";
     }
+
     fs::write(log.path("old.log"), text).unwrap();
     let run = log.audit(&["replay", "--allowed-images", "registry.example/", "old.log"]);
     assert_eq!(run.status, 0);
+
     let expected = "3 records validated again: 3 as before, 0 would be accepted now, 0 would be rejected now, 0 rejected by \
                     other rules\nnot validated: 1 update without what was stored (recorded by an earlier release)\n";
     assert_eq!(run.out, expected);
@@ -130,6 +138,7 @@ async fn empty_list_and_missing_log_exit_with_2() {
     let run = log.audit(&["replay", "--allowed-images", ",", "audit.log"]);
     assert_eq!(run.status, 2, "{}", run.err);
     assert!(run.err.contains("--allowed-images names nothing"), "{}", run.err);
+
     let run = log.audit(&["replay", "nowhere.log"]);
     assert_eq!(run.status, 2, "{}", run.err);
     assert!(run.err.contains("nowhere.log"), "{}", run.err);

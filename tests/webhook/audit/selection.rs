@@ -43,12 +43,14 @@ fn a_warning_is_found_by_its_id() {
     let (found, err) = listed(&log, &["--rule", "dead-members-remain"]);
     assert_eq!((found, err.as_str()), (vec!["a21f320c".to_owned()], ""));
     assert_eq!(listed(&log, &["--rule", "[dead-members-remain],ports"]).0.len(), 2);
+
     let none = log.audit(&["list", "--rule", "even-replicas", "audit.log"]);
     assert_eq!(
         none.err,
         "warning: no record fits: none of the 11 in the log is of those that the flags select; even-replicas is a \
          warning, which rejects nothing: what was allowed is in the log only with --audit all\n"
     );
+
     let files = log.audit(&["list", "--rule", "duplicate-key", "audit.log"]);
     assert!(files.err.contains("duplicate-key is said by lint alone"), "{}", files.err);
 }

@@ -18,9 +18,11 @@ fn a_report_is_never_written_over_the_log_on_standard_input() {
         assert_eq!(run.status, 2, "{html}: {}", run.err);
         assert!(run.err.contains(&format!("--html {html} is a log that is read")), "{}", run.err);
     }
+
     assert_eq!(fs::read_to_string(log.path("audit.log")).unwrap(), SAMPLE);
     let other = log.audit_of(&["report", "--html", "audit.html", "-"], SAMPLE);
     assert_eq!((other.status, other.err.as_str()), (0, ""));
+
     let nowhere = log.audit_of(&["report", "--html", "/dev/null", "-"], SAMPLE);
     assert_eq!((nowhere.status, nowhere.err.as_str()), (0, ""));
 }
@@ -44,9 +46,11 @@ fn a_report_takes_no_name_that_the_log_uses() {
         assert_eq!(run.status, 2, "{html}: {}", run.err);
         assert!(run.err.contains("give another file"), "{}", run.err);
     }
+
     let stdin = File::open(log.path("audit.log")).unwrap();
     let by_input = log.command(&["report", "--html", "audit.log.9", "-"]).stdin(stdin).output().unwrap();
     assert_eq!(by_input.status.code(), Some(2));
+
     fs::rename(log.path("audit.log"), log.path("audit.log.2")).unwrap();
     for html in ["audit.log", "audit.log.3", "audit.log.lock"] {
         let run = log.audit(&["report", "--html", html, "audit.log.2"]);
@@ -54,6 +58,7 @@ fn a_report_takes_no_name_that_the_log_uses() {
         assert!(run.err.contains("give another file"), "{html}: {}", run.err);
         assert!(!log.path(html).exists());
     }
+
     for html in ["audit.log.html", "audit.log.9.html", "elsewhere/audit.log.9"] {
         let run = log.audit(&["report", "--html", html, "audit.log.2"]);
         assert_eq!((run.status, run.err.as_str()), (0, ""), "{html}");
@@ -91,6 +96,7 @@ fn text_before_a_record_is_skipped_and_counted() {
     let whole = log.audit(&["list", "--output", "json", "audit.log"]).out;
     let server = "{\"timestamp\":\"2026-11-29T16:00:00Z\",\"level\":\"INFO\",\"message\":\"listening\",\
                   \"target\":\"etcd_warden::cli\"}\n";
+
     for prefix in [
         "[pod/etcd-warden-7d4b9c-x2x/etcd-warden] ",
         "2026-11-30T06:30:48.123456789Z ",
@@ -102,12 +108,14 @@ fn text_before_a_record_is_skipped_and_counted() {
         let text = with_prefix(prefix) + prefix + server;
         let run = log.audit_of(&["list", "--output", "json", "-"], text);
         assert_eq!((run.status, &run.out), (0, &whole), "{prefix}: {}", run.err);
+
         let expected = format!(
             "warning: 11 records stand behind other text, which is passed over: \"{}\" for instance\n",
             prefix.trim()
         );
         assert_eq!(run.err, expected);
     }
+
     let one = log.audit_of(&["show", "525e", "-"], with_prefix("[pod/a/b] "));
     assert!(one.out.contains("Manifest:"), "{}", one.err);
     assert!(one.err.contains("stand behind other text"), "{}", one.err);
@@ -136,10 +144,12 @@ fn skipped_files_of_other_rotations_are_reported() {
     assert_eq!(log.audit(&["list", "audit.log"]).err, "");
     fs::write(log.path("audit.log.2.gz"), b"\x1f\x8b\x08\x00rest").unwrap();
     fs::copy(log.path("audit.log"), log.path("audit.log-20261122")).unwrap();
+
     let warning = log.audit(&["list", "audit.log"]).err;
     let begins = "warning: audit.log-20261122, audit.log.2.gz are next to the log, and not read: ";
     assert!(warning.starts_with(begins), "{warning}");
     assert!(warning.contains("zcat"), "{warning}");
+
     let warning = log.audit(&["list", "audit.log", "audit.log-20261122"]).err;
     assert!(warning.starts_with("warning: audit.log.2.gz is next to the log, and not read: "), "{warning}");
 }
@@ -156,9 +166,11 @@ fn compressed_log_is_rejected_with_a_remedy() {
         fs::write(log.path(name), magic).unwrap();
         let run = log.audit(&["list", name]);
         assert_eq!((run.status, run.out.as_str()), (2, ""), "{name}: {}", run.err);
+
         let expected = format!("{program} {name} | etcd-warden audit ... -");
         assert!(run.err.contains(name), "{}", run.err);
         assert!(run.err.contains(&expected), "{}", run.err);
+
         let piped = log.audit_of(&["summary", "-"], magic);
         assert_eq!((piped.status, piped.out.as_str()), (2, ""), "{name}: {}", piped.err);
         assert!(piped.err.contains("standard input is compressed"), "{}", piped.err);

@@ -11,11 +11,13 @@ fn old_object_makes_it_an_update() {
     write(folder.path(), "old.yaml", etcd("main", "5"));
     write(folder.path(), "new.yaml", etcd("main", "3"));
     write(folder.path(), "other.yaml", etcd("other", "3"));
+
     let run = lint(folder.path(), &["--old", "old.yaml", "new.yaml", "other.yaml"], "");
     assert_eq!(run.status, 1);
     assert_eq!(run.out.matches("error[").count(), 1, "{}", run.out);
     assert!(run.out.contains("error[replicas-no-shrink]"), "{}", run.out);
     assert!(run.out.contains("new.yaml:6:13"), "{}", run.out);
+
     let run = lint(folder.path(), &["--old", "-", "new.yaml"], &etcd("main", "5"));
     assert_eq!(run.status, 1, "{run:?}");
     write(folder.path(), "none.yaml", "kind: ConfigMap\n");
@@ -42,6 +44,7 @@ fn against_a_revision_each_file_is_an_update_of_itself() {
     write(folder.path(), "sub/shrunk.yaml", etcd("shrunk", "3"));
     write(folder.path(), "sub/grown.yaml", etcd("grown", "3"));
     write(folder.path(), "sub/new.yaml", etcd("new", "-1"));
+
     let run = lint(folder.path(), &["--against", "HEAD", "."], "");
     assert_eq!(run.status, 1, "{run:?}");
     let errors: Vec<&str> =
@@ -51,6 +54,7 @@ fn against_a_revision_each_file_is_an_update_of_itself() {
     assert!(run.out.contains("sub/new.yaml:6:13"), "{}", run.out);
     assert!(run.out.contains("error[replicas-no-shrink]"), "{}", run.out);
     assert!(run.out.contains("sub/shrunk.yaml:6:13"), "{}", run.out);
+
     for (arguments, expected) in [
         (&["--against", "nowhere", "."][..], "--against nowhere: Git knows no such commit in "),
         (&["--against", "nowhere", "."], "actions/checkout: fetch-depth: 0"),
@@ -72,6 +76,7 @@ fn folder_outside_of_git_is_reported() {
         "--against HEAD: {} is in no Git repository",
         folder.path().canonicalize().unwrap().display()
     );
+
     let ceiling = folder.path().parent().unwrap().to_str().unwrap();
     let run =
         lint_with(folder.path(), &["--against", "HEAD", "."], "", &[("GIT_CEILING_DIRECTORIES", ceiling)]);
@@ -90,23 +95,28 @@ fn unreadable_old_objects_are_reported() {
     write(folder.path(), "foreign.yaml", etcd("main", "5").replace("v1alpha1", "v1beta1"));
     write(folder.path(), "behind.yaml", format!("{}...\n{}", etcd("other", "3"), etcd("main", "5")));
     write(folder.path(), "new.yaml", etcd("main", "3"));
+
     for (old, line) in [("some.yaml", 11), ("all.yaml", 1)] {
         let run = lint(folder.path(), &["--old", old, "new.yaml"], "");
         let place = format!("--> {old}:{line}:");
         assert_eq!(run.status, 2, "{run:?}");
         assert!(run.out.starts_with("error[syntax]: "), "{run:?}");
         assert!(run.out.contains(&place), "{place}: {}", run.out);
+
         let last = "1 error: 1 Etcd (no update) in 1 file; what they are compared with can't all be read\n";
         assert!(run.out.ends_with(last), "{}", run.out);
     }
+
     let run = lint(folder.path(), &["--old", "-", "new.yaml"], broken);
     assert_eq!(run.status, 2, "{run:?}");
     assert!(run.out.contains("--> <stdin>:1:"), "{run:?}");
+
     let run = lint(folder.path(), &["--old", "foreign.yaml", "new.yaml"], "");
     let expected =
         "--old foreign.yaml: holds no Etcd: an Etcd of \"druid.gardener.cloud/v1beta1\" isn't validated";
     assert_eq!(run.status, 2, "{run:?}");
     assert!(run.err.contains(expected), "{run:?}");
+
     let run = lint(folder.path(), &["--old", "behind.yaml", "new.yaml"], "");
     assert!(run.out.starts_with("warning[text-after-end]: "), "{run:?}");
     assert!(run.out.contains("--> behind.yaml:11:1"), "{run:?}");
@@ -119,10 +129,12 @@ fn updates_are_counted() {
     write(folder.path(), "new.yaml", format!("{}---\n{}", etcd("main", "3"), etcd("mian", "3")));
     let run = lint(folder.path(), &["--old", "old.yaml", "new.yaml"], "");
     assert_eq!(run.out, "nothing wrong: 2 Etcds (1 update) in 1 file\n");
+
     let run = lint(folder.path(), &["--format", "json", "--old", "old.yaml", "new.yaml"], "");
     let summary = |run: &Run| serde_json::from_str::<Value>(&run.out).expect("JSON")["summary"].clone();
     let compared = &summary(&run);
     assert_eq!((&compared["updates"], &compared["oldUnreadable"]), (&Value::from(1), &Value::from(0)));
+
     let alone = summary(&lint(folder.path(), &["--format", "json", "new.yaml"], ""));
     assert!(alone.get("updates").is_none(), "{alone}");
     assert!(alone.get("oldUnreadable").is_none(), "{alone}");
@@ -134,6 +146,7 @@ fn a_name_in_two_namespaces_needs_the_namespace() {
     let in_namespace = |namespace: &str| etcd(&format!("main\n  namespace: {namespace}"), "5");
     let all = format!("{}---\n{}---\n{}", in_namespace("shop"), in_namespace("a"), etcd("other", "5"));
     write(folder.path(), "new.yaml", etcd("main", "3"));
+
     let run = lint(folder.path(), &["--old", "-", "--rule", "ports", "new.yaml"], &all);
     assert_eq!(run.status, 1, "{run:?}");
     let expected = "error[not-judged]: this Etcd names no namespace, and what is stored has its name in the namespaces \"a\" and \"shop\": it \
@@ -149,6 +162,7 @@ fn a_name_in_two_namespaces_needs_the_namespace() {
         "{}",
         run.out
     );
+
     for (namespace, status, count) in [("shop", 1, "1 update"), ("b", 0, "no update")] {
         let run = lint(folder.path(), &["--old", "-", "--namespace", namespace, "new.yaml"], &all);
         assert_eq!(run.status, status, "{namespace}: {run:?}");
@@ -189,23 +203,28 @@ fn unreadable_file_at_the_revision_is_reported() {
     commit_all(folder.path());
     write(folder.path(), "sub/hidden.yaml", etcd("hidden", "3"));
     write(folder.path(), "sub/fixed.yaml", etcd("main", "5"));
+
     let run = lint(folder.path(), &["--against", "HEAD", "sub/hidden.yaml"], "");
     assert_eq!(run.status, 2, "{run:?}");
     assert!(run.out.starts_with("error[syntax]: "), "{run:?}");
+
     for expected in [
         " --> HEAD:sub/hidden.yaml:",
         "= help: what is new in the file may be an update: compare with another revision, or with --old",
     ] {
         assert!(run.out.contains(expected), "{expected}: {}", run.out);
     }
+
     // The old file contains every object of the new one, so its broken part can't hide the old version of an object.
     let run = lint(folder.path(), &["--against", "HEAD", "sub/fixed.yaml"], "");
     assert_eq!(run.status, 0, "{run:?}");
     assert!(run.out.starts_with("warning[syntax]: "), "{run:?}");
     assert!(run.out.contains(" --> HEAD:sub/fixed.yaml:11:"), "{}", run.out);
+
     let run = lint(folder.path(), &["--against", "HEAD", "--deny", "warnings", "sub/fixed.yaml"], "");
     assert_eq!(run.status, 1, "{run:?}");
     assert!(run.out.starts_with("error[syntax]: "), "{run:?}");
+
     write(folder.path(), "sub/fixed.yaml", etcd("main", "3"));
     let run = lint(folder.path(), &["--against", "HEAD", "sub/fixed.yaml"], "");
     assert_eq!(run.status, 1, "still an update: {run:?}");
@@ -225,6 +244,7 @@ fn links_are_followed_within_the_revision() {
     ] {
         symlink(target, folder.path().join(link)).expect("a link");
     }
+
     commit_all(folder.path());
     write(folder.path(), "base/main.yaml", etcd("main", "3"));
     for link in ["link.yaml", "chain.yaml", "folder/main.yaml", "through.yaml"] {
@@ -233,6 +253,7 @@ fn links_are_followed_within_the_revision() {
         assert!(run.out.contains("error[replicas-no-shrink]"), "{link}: {run:?}");
         assert!(run.out.ends_with("1 error: 1 Etcd (1 update) in 1 file\n"), "{link}: {}", run.out);
     }
+
     // At the revision the path was a link, and now it is a file.
     std::fs::remove_file(folder.path().join("deploy/link.yaml")).expect("a link");
     write(folder.path(), "deploy/link.yaml", etcd("main", "3"));
@@ -250,12 +271,14 @@ fn broken_links_at_the_revision_are_reported() {
     symlink("gone.yaml", folder.path().join("gone.yaml.yaml")).expect("a link");
     commit_all(folder.path());
     write(folder.path(), "gone.yaml", etcd("main", "3"));
+
     let unknown = "what it held isn't known; compare with --old";
     let run = lint(folder.path(), &["--against", "HEAD", "out.yaml"], "");
     let expected = format!(
         "error[unreadable]: was a link to {} at HEAD, out of the repository: {unknown}\n",
         target.display()
     );
+
     assert_eq!(run.status, 2, "{expected}: {run:?}");
     assert!(run.out.starts_with(&expected), "{expected}: {run:?}");
     let run = lint(folder.path(), &["--against", "HEAD", "gone.yaml.yaml"], "");
@@ -274,10 +297,12 @@ fn invalid_revision_is_rejected_with_a_remedy() {
         let expected = format!(
             "--against {revision}: this is no single revision: write one commit, such as origin/main"
         );
+
         assert_eq!(run.status, 2, "{run:?}");
         assert!(run.err.contains(&expected), "{run:?}");
         assert!(!run.err.contains("fetch"), "{run:?}");
     }
+
     for revision in ["HEAD", "HEAD^{/first}", "@", "HEAD^{}"] {
         let run = lint(folder.path(), &["--against", revision, "a.yaml"], "");
         assert_eq!(
@@ -300,6 +325,7 @@ fn moved_etcd_is_still_an_update() {
     std::fs::remove_file(folder.path().join("old/main.yaml")).unwrap();
     write(folder.path(), "new/main.yaml", etcd("main", "3"));
     write(folder.path(), "new/added.yaml", etcd("added", "3"));
+
     let run = lint(folder.path(), &["--against", "HEAD", "new"], "");
     assert_eq!(run.status, 1, "{run:?}");
     assert!(run.out.contains("error[replicas-no-shrink]"), "{run:?}");

@@ -20,6 +20,7 @@ fn flag_is_named_where_only_etcd_druid_objects() {
         assert!(run.out.contains("--with-controller"), "{run:?}");
         assert_eq!(check(spec, &["--with-controller"]).status, 0, "{spec}");
     }
+
     let run = check("labels: {}, backup: {}, etcd: {quota: lots}", &[]);
     assert_eq!(run.status, 1, "{run:?}");
     assert!(!run.out.contains("--with-controller"), "{run:?}");
@@ -74,6 +75,7 @@ fn empty_class_of_an_ephemeral_volume_is_a_change() {
     };
     let folder = folder();
     write(folder.path(), "old.yaml", manifest(&spec("")));
+
     let old = format!("--old={}/old.yaml", folder.path().display());
     for (more, restarts) in [("storageClassName: ''", true), ("volumeName: ''", false)] {
         let run = check(&spec(more), &["--with-controller", "--volume-types=ephemeral", &old]);

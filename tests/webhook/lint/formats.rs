@@ -21,9 +21,11 @@ fn check_snapshot(format: &str, file: &str) {
     let out =
         run.out.replace(concat!("\"version\": \"", env!("CARGO_PKG_VERSION"), "\""), "\"version\": \"…\"");
     let out = if format == "sarif" { without_pages(&out) } else { out };
+
     if std::env::var_os("BLESS").is_some() {
         fs::write(&path, &out).expect("a snapshot");
     }
+
     let expected = fs::read_to_string(&path).expect("a snapshot");
     assert!(
         out == expected,
@@ -67,6 +69,7 @@ fn sarif_conforms_to_its_specification() {
     assert_eq!(log["version"], "2.1.0");
     let runs = log["runs"].as_array().expect("runs");
     assert_eq!(runs.len(), 1);
+
     let driver = &runs[0]["tool"]["driver"];
     assert!(driver["name"].as_str().is_some_and(|name| !name.is_empty()));
     let rules = driver["rules"].as_array().expect("rules");
@@ -74,6 +77,7 @@ fn sarif_conforms_to_its_specification() {
     assert_eq!(ids.len(), rules.len(), "ids are unique");
     assert_eq!(runs[0]["invocations"][0]["executionSuccessful"], false, "a file could not be read");
     assert_eq!(runs[0]["columnKind"], "unicodeCodePoints");
+
     let results = runs[0]["results"].as_array().expect("results");
     assert!(results.len() > 20);
     for result in results {
@@ -86,12 +90,14 @@ fn check_result(result: &Value, rules: &[Value]) {
     assert_eq!(rules[index]["id"], result["ruleId"], "{result}");
     assert!(["error", "warning", "note", "none"].contains(&result["level"].as_str().expect("a level")));
     assert!(result["message"]["text"].as_str().is_some_and(|text| !text.is_empty()));
+
     for location in result["locations"].as_array().expect("locations") {
         let physical = &location["physicalLocation"];
         let uri = physical["artifactLocation"]["uri"].as_str().expect("a URI");
         assert!(uri.starts_with(MANIFESTS), "{uri}");
         assert!(uri.is_ascii(), "{uri}");
         assert!(!uri.contains(' '), "{uri}");
+
         let number = |name: &str| physical["region"][name].as_u64().expect("a number");
         let start = (number("startLine"), number("startColumn"));
         let end = (number("endLine"), number("endColumn"));
@@ -116,6 +122,7 @@ fn json_positions_point_to_the_value() {
             (finding["rule"].as_str().unwrap(), value)
         })
         .collect();
+
     for expected in [
         ("bootstrap-peer-url-scheme", "\"http://c1-0.c1-peer.old.svc:2380\""),
         ("bootstrap-client-endpoint-own", "http://c2-client.new.svc:2379"),
@@ -159,6 +166,7 @@ fn sarif_and_annotations_name_paths_in_the_repository() {
     write(folder.path(), "sub/a.yaml", etcd("main", "-1"));
     let run = lint(&folder.path().join("sub"), &["--format", "github", "."], "");
     assert!(run.out.starts_with("::error file=sub/a.yaml,"), "{run:?}");
+
     let run = lint(&folder.path().join("sub"), &["--format", "sarif", ".", "missing.yaml"], "");
     let log: Value = serde_json::from_str(&run.out).unwrap();
     let results = log["runs"][0]["results"].as_array().unwrap();
@@ -166,6 +174,7 @@ fn sarif_and_annotations_name_paths_in_the_repository() {
     let places: Vec<_> =
         places.map(|place| (&place["artifactLocation"]["uri"], &place["region"]["startLine"])).collect();
     assert_eq!(places, [(&json!("sub/a.yaml"), &json!(6)), (&json!("sub/missing.yaml"), &json!(1))]);
+
     for rule in log["runs"][0]["tool"]["driver"]["rules"].as_array().unwrap() {
         assert!(rule["help"]["markdown"].as_str().unwrap().contains("## Why"), "{rule}");
     }

@@ -24,6 +24,7 @@ fn variables_of_git_change_nothing() {
     let top = repository.path();
     let expected = lint(top, &AGAINST, "").out;
     assert!(expected.contains("replicas-no-shrink"), "{expected}");
+
     let absolute = top.join(".git");
     for variables in [
         &[("GIT_DIR", ".git")][..],
@@ -33,6 +34,7 @@ fn variables_of_git_change_nothing() {
     ] {
         assert_eq!(lint_with(top, &AGAINST, "", variables).out, expected, "{variables:?}");
     }
+
     fs::rename(absolute, top.join("bare.git")).unwrap();
     assert_eq!(
         lint_with(top, &AGAINST, "", &[("GIT_DIR", "bare.git"), ("GIT_WORK_TREE", ".")]).out,
@@ -54,6 +56,7 @@ fn real_hook_in_a_linked_worktree_finds_the_change() {
     fs::set_permissions(top.join(".git/hooks/pre-commit"), fs::Permissions::from_mode(0o755)).unwrap();
     git(top, &["worktree", "add", "-q", "linked"]);
     write(top, "linked/k8s/etcd.yaml", etcd("main", "3"));
+
     for checkout in [top, &top.join("linked")] {
         git(checkout, &["commit", "-qam", "shrink"]);
         assert_eq!(fs::read_to_string(checkout.join("said")).unwrap(), expected);

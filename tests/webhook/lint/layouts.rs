@@ -17,9 +17,11 @@ fn leftovers_are_skipped() {
     write(root, ".#other.yaml", etcd("other", "3"));
     commit_all(root);
     fs::remove_file(root.join(".#other.yaml")).unwrap();
+
     for lock in [".#etcd.yaml", ".#README.md"] {
         symlink("jane@laptop.4711:1700000000", root.join(lock)).unwrap();
     }
+
     for arguments in [&["."][..], &["--against=HEAD", "."], &["._etcd.yaml", "etcd.yaml"]] {
         let run = lint(root, arguments, "");
         assert!(run.out.starts_with("nothing wrong: 1 Etcd"), "{run:?}");
@@ -72,11 +74,13 @@ fn patch_next_to_its_kustomization_is_skipped() {
     let root = folder.path();
     write(root, "patches/disk.yaml", PATCH);
     write(root, "prod/kustomization.yaml", "patches: [{path: ../patches/disk.yaml}]\n");
+
     for (from, path) in [(".", "."), (".", "patches/disk.yaml"), ("patches", ".")] {
         let run = lint(&root.join(from), &[path], "");
         assert_eq!(run.status, 0, "{run:?}");
         assert!(run.out.contains("1 kustomize patch not validated"), "{run:?}");
     }
+
     commit_all(root);
     fs::remove_file(root.join("patches/disk.yaml")).unwrap();
     write(root, "prod/kustomization.yaml", "namespace: store\n");
@@ -94,6 +98,7 @@ fn base_may_lack_what_an_overlay_sets() {
     write(root, "base/kustomization.yaml", "resources: [etcd.yaml]\n");
     write(root, "overlays/prod/size.yaml", PATCH.replace("storageCapacity: 32Gi", "replicas: 3"));
     write(root, "size/kustomization.yaml", "patches: [{path: ../overlays/prod/size.yaml}]\n");
+
     let inline = |kind: &str| {
         format!(
             "patches:\n- target: {{kind: {kind}}}\n  patch: |-\n    - {{op: add, path: /spec/replicas, value: 3}}\n"
@@ -102,6 +107,7 @@ fn base_may_lack_what_an_overlay_sets() {
     let overlay = |rest: &str| {
         write(root, "overlays/prod/kustomization.yaml", format!("resources: [../../base]\n{rest}"));
     };
+
     for rest in ["patches: [{path: size.yaml}]", "components: [../../size]", &inline("Etcd")] {
         overlay(rest);
         for path in [".", "base/etcd.yaml"] {
@@ -110,6 +116,7 @@ fn base_may_lack_what_an_overlay_sets() {
             assert!(run.out.contains("1 kustomize base partly validated"), "{rest}: {run:?}");
         }
     }
+
     write(root, "base/etcd.yaml", format!("{base}  storageClass: Fast_SSD\n"));
     assert_eq!(lint(root, &["."], "").found(), ["error[references]"]);
     overlay(&inline("Deployment"));
@@ -124,6 +131,7 @@ fn files_can_be_named_as_for_kubectl() {
     for name in ["a", "b", "c"] {
         write(folder.path(), &format!("{name}.yaml"), etcd(name, "3"));
     }
+
     let run = lint(folder.path(), &["-f", "a.yaml", "--filename=b.yaml", "c.yaml"], "");
     assert_eq!(run.out, "nothing wrong: 3 Etcds in 3 files\n");
     assert_eq!(lint(folder.path(), &["-f", "-"], &etcd("a", "-1")).found(), ["error[replicas-range]"]);

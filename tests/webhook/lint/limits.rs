@@ -27,6 +27,7 @@ fn large_data_and_long_json_keys_are_no_error() {
     write(folder.path(), "a.yaml", etcd("main", "3"));
     write(folder.path(), "data.json", format!("{{\"all\": [{}1]}}", "1,".repeat(2_000_000)));
     write(folder.path(), "key.json", format!("{{\"{}\": 1}}", "k".repeat(5000)));
+
     let run = lint(folder.path(), &["."], "");
     assert_eq!(
         (run.status, run.out.as_str()),

@@ -53,6 +53,7 @@ fn valid_cases(step: usize) -> Vec<Case> {
         let settings = Settings { controller_user: Some("controller".to_owned()), ..Settings::default() };
         Case { settings, new, old: Value::Null }
     });
+
     of_fixtures
         .chain(of_values)
         .step_by(step)
@@ -102,6 +103,7 @@ impl Case {
         if old.pointer(pointer) == new.pointer(pointer) {
             found.extend(errors(settings, &unknown_new, &unknown_old));
         }
+
         // An error that only a value of the former object excuses is one of the manifest itself.
         let is_ratcheted = pointer.starts_with("/spec") || pointer == "/metadata/annotations";
         if !found.is_empty() && !old.is_null() && is_ratcheted {
@@ -110,6 +112,7 @@ impl Case {
                 !own.iter().any(|own| (&own.rule, &own.field) == (&error.rule, &error.field))
             });
         }
+
         found
     }
 }
@@ -123,6 +126,7 @@ fn placeholder_in_any_field_causes_no_error() {
     let (mut random, mut cases) = (fastrand::Rng::with_seed(seed), valid_cases(step));
     let (mut reported, mut wrong) = (HashMap::<String, HashSet<String>>::new(), BTreeMap::new());
     random.shuffle(&mut cases);
+
     for case in &cases {
         let mut all = pointers(&case.new, "");
         all.retain(|pointer| !pointer.starts_with("/status"));
@@ -134,11 +138,13 @@ fn placeholder_in_any_field_causes_no_error() {
                 case.new.pointer(parent).and_then(Value::as_object).map(|all| all.keys().cloned().collect());
             let has_new_siblings =
                 known.insert(siblings.filter(|_| parent.matches('/').count() > 2).unwrap_or_default());
+
             let is_drawn = random.f64() < chance
                 && circumstances.iter().filter(|one| known.insert((*one).clone())).count() > 0;
             if !has_new_siblings && !is_drawn {
                 continue;
             }
+
             let placeholder = match name {
                 // Kubernetes replaces `$(VALUE)` in the first two, and `a-` begins none of the others.
                 "value" | "subPathExpr" | "kind" | "apiVersion" | "metadata" | "name" | "namespace" => {
@@ -146,11 +152,13 @@ fn placeholder_in_any_field_causes_no_error() {
                 }
                 _ => random.choice(PLACEHOLDERS).unwrap(),
             };
+
             for error in case.errors_with(pointer, placeholder) {
                 wrong.insert(format!("{pointer}: {} at {:?}", error.rule, error.field), error.message);
             }
         }
     }
+
     assert!(wrong.is_empty(), "seed {seed}: these findings lack `.reads(…)`: {wrong:#?}");
     assert!(reported.len() > by_depth(30, 500, 500), "{}", reported.len());
 }
@@ -229,11 +237,13 @@ fn sops_file_gets_one_warning() {
         assert_eq!((run.status, run.found()), (0, vec!["warning[variable]"]), "{run:?}");
         assert!(run.out.contains("lint the output of `sops -d`"), "{run:?}");
         assert!(!run.out.contains("remove"), "{run:?}");
+
         if name == "values" {
             let run = lint(folder().path(), &["-"], &text.replace("shop/main", "../main"));
             assert_eq!(run.found(), ["warning[variable]", "error[backup-store]"]);
         }
     }
+
     let secret =
         format!("apiVersion: {ENCRYPTED}\nkind: {ENCRYPTED}\ndata: {{a: '{ENCRYPTED}'}}\nsops: {{}}\n");
     assert_eq!(lint(folder().path(), &["-"], &secret).out, "no Etcd in 1 file; 1 other object skipped\n");

@@ -15,6 +15,7 @@ fn exit_status_depends_on_the_findings() {
     ] {
         write(folder.path(), file, text);
     }
+
     for (arguments, status) in [
         (&["good.yaml"][..], 0),
         (&["warned.yaml"], 0),
@@ -47,6 +48,7 @@ fn unreadable_file_does_not_stop_the_others() {
     write(folder.path(), "a.yaml", "kind: Etcd\n  spec: x\n");
     write(folder.path(), "b.yaml", b"k\0i\0n\0d\0");
     write(folder.path(), "c.yaml", etcd("c", "-1"));
+
     let run = lint(folder.path(), &["a.yaml", "absent.yaml", "b.yaml", "c.yaml"], "");
     assert_eq!(run.status, 2);
     let expected = [
@@ -58,6 +60,7 @@ fn unreadable_file_does_not_stop_the_others() {
         "error[replicas-range]: ",
         "3 of them not readable",
     ];
+
     for text in expected {
         assert!(run.out.contains(text), "{text}: {}", run.out);
     }
@@ -70,19 +73,23 @@ fn nothing_to_lint_is_an_error() {
     write(folder.path(), "empty/.git/a.yaml", etcd("a", "3"));
     write(folder.path(), "empty/README.md", "# nothing\n");
     write(folder.path(), "full/a.yaml", etcd("a", "-1"));
+
     let nothing = "error[unreadable]: contains no .yaml, .yml or .json file: nothing to lint\n--> empty\n";
     let run = lint(folder.path(), &["empty"], "");
     assert_eq!(run.status, 2, "{run:?}");
     assert!(run.out.starts_with(nothing), "{run:?}");
+
     let run = lint(folder.path(), &["empty", "full"], "");
     assert_eq!(run.status, 2, "{run:?}");
     assert!(run.out.contains(nothing), "{run:?}");
     assert!(run.out.contains("error[replicas-range]"), "the rest is validated: {run:?}");
+
     for stdin in ["", " \n\n"] {
         let run = lint(folder.path(), &["-"], stdin);
         assert_eq!(run.status, 2);
         assert!(run.out.starts_with("error[unreadable]: is empty: nothing to lint"), "{run:?}");
     }
+
     // A file with only comments isn't empty: a template renders one if its condition is false.
     assert_eq!(lint(folder.path(), &["-"], "# disabled\n").status, 0);
 }
@@ -90,10 +97,12 @@ fn nothing_to_lint_is_an_error() {
 #[test]
 fn broken_and_circular_links_are_reported() {
     use std::os::unix::fs::symlink;
+
     let folder = folder();
     write(folder.path(), "in/good.yaml", etcd("a", "3"));
     symlink("gone.yaml", folder.path().join("in/link.yaml")).expect("a link");
     symlink(".", folder.path().join("in/up")).expect("a link");
+
     let run = lint(folder.path(), &["in"], "");
     assert_eq!(run.status, 2);
     for expected in [
@@ -102,6 +111,7 @@ fn broken_and_circular_links_are_reported() {
     ] {
         assert!(run.out.contains(expected), "{expected}: {}", run.out);
     }
+
     let run = lint(folder.path(), &["in/link.yaml"], "");
     assert_eq!(run.status, 2, "{run:?}");
     assert!(run.out.contains("is a link to gone.yaml, which isn't there"), "{run:?}");
@@ -133,17 +143,20 @@ fn thousands_of_findings_in_one_line_are_shortened() {
         "ä".repeat(500_000),
         labels.join(",")
     );
+
     let folder = folder();
     write(folder.path(), "a.json", &text);
     let run = lint(folder.path(), &["a.json"], "");
     assert_eq!((run.status, run.out.matches("error[labels]").count()), (1, 2000));
     assert!(run.out.len() < 2000 * 1500, "{} bytes", run.out.len());
     assert!(run.out.contains("error[left-out]: 100 more violations of this object are not shown\n"));
+
     let last = "2001 errors: 1 Etcd in 1 file; 100 more violations not shown\n";
     assert!(run.out.ends_with(last), "{}", run.out.lines().last().unwrap_or_default());
     let before = &text[..text.find("\"no label\"").expect("a label")];
     let place = format!("--> a.json:1:{}\n", before.chars().count() + 1);
     assert!(run.out.contains(&place), "{place}");
+
     for (format, expected) in [
         ("json", "\"leftOut\": 100"),
         (
@@ -159,6 +172,7 @@ fn thousands_of_findings_in_one_line_are_shortened() {
         assert!(run.out.contains(expected), "{format}: {} bytes", run.out.len());
         assert!(run.out.len() < 2000 * 1500, "{format}: {} bytes", run.out.len());
     }
+
     let run = lint(folder.path(), &["--rule", "ports", "--skip", "left-out", "a.json"], "");
     assert_eq!(run.status, 1, "some may be of any rule: {run:?}");
     assert!(run.out.contains("error[left-out]"), "some may be of any rule: {run:?}");
@@ -203,6 +217,7 @@ fn file_with_several_names_is_validated_once() {
     write(folder.path(), "in/a.yaml", etcd("a", "3"));
     write(folder.path(), "in/b.yaml", etcd("b", "3"));
     std::os::unix::fs::symlink("a.yaml", folder.path().join("in/link.yaml")).expect("a link");
+
     let absolute = folder.path().join("in/b.yaml");
     for arguments in [
         &["in"][..],
@@ -214,6 +229,7 @@ fn file_with_several_names_is_validated_once() {
         let run = lint(folder.path(), arguments, "");
         assert_eq!(run.out, "nothing wrong: 2 Etcds in 2 files\n", "{arguments:?}");
     }
+
     let run = lint(folder.path(), &["-", "in/a.yaml", "-"], &etcd("c", "3"));
     assert_eq!(run.out, "nothing wrong: 2 Etcds in 2 files\n");
     let run = lint(folder.path(), &["gone.yaml", "./gone.yaml", "gone.yaml"], "");
@@ -236,6 +252,7 @@ fn invalid_namespace_is_rejected() {
         assert!(run.err.contains("--namespace"), "{run:?}");
         assert!(run.err.contains(expected), "{run:?}");
     }
+
     assert_eq!(lint(folder.path(), &["-n", "kube-system", "a.yaml"], "").status, 0);
 }
 
@@ -268,12 +285,14 @@ fn kustomize_patch_is_named_and_not_validated() {
     let patch = "apiVersion: druid.gardener.cloud/v1alpha1\nkind: Etcd\nmetadata: {name: main}\nspec: {replicas: 3}\n";
     write(folder.path(), "patches/replicas.yaml", patch);
     write(folder.path(), "kustomization.yaml", "patches: [{path: patches/replicas.yaml}]\n");
+
     for path in [".", "patches/replicas.yaml"] {
         let run = lint(folder.path(), &[path], "");
         assert_eq!(run.status, 0, "{run:?}");
         assert!(run.out.starts_with("no Etcd in "), "{run:?}");
         assert!(run.out.contains("1 kustomize patch not validated: lint the result"), "{run:?}");
     }
+
     write(folder.path(), "kustomization.yaml", "resources: [patches/replicas.yaml]\n");
     assert_eq!(lint(folder.path(), &["patches"], "").status, 1);
 }
@@ -289,6 +308,7 @@ fn helm_template_is_named_and_not_validated() {
         assert!(run.out.starts_with("no Etcd in "), "{run:?}");
         assert!(run.out.contains("1 Helm template not validated: lint the result"), "{run:?}");
     }
+
     fs::remove_file(folder.path().join("chart/Chart.yaml")).expect("a file");
     assert_eq!(lint(folder.path(), &["chart"], "").status, 2);
 }
@@ -302,6 +322,7 @@ fn mistyped_required_field_is_reported_once() {
     assert!(run.out.contains("help: write \"replicas\""), "{}", run.out);
     assert!(run.out.contains("help: write \"orders-db\""), "{}", run.out);
     assert!(run.out.ends_with("2 errors: 1 Etcd in 1 file\n"), "{}", run.out);
+
     write(folder.path(), "b.yaml", etcd("main", "\"3\""));
     let run = lint(folder.path(), &["b.yaml"], "");
     assert!(run.out.contains("help: write 3, without quotes"), "{}", run.out);
@@ -314,6 +335,7 @@ fn value_with_a_variable_is_a_warning() {
     let run = lint(folder.path(), &["a.yaml"], "");
     assert_eq!(run.status, 0, "{run:?}");
     assert!(run.out.contains("warning[variable]: ${REPLICAS} isn't replaced yet"), "{run:?}");
+
     write(folder.path(), "b.yaml", "spec: {replicas: ${REPLICAS}}\n");
     let run = lint(folder.path(), &["b.yaml"], "");
     assert_eq!(run.status, 2, "{run:?}");

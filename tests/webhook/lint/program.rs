@@ -45,6 +45,7 @@ pub fn lint_with(folder: &Path, arguments: &[&str], stdin: &str, variables: &[(&
         .stderr(Stdio::piped())
         .spawn()
         .expect("the program");
+
     child.stdin.take().expect("a pipe").write_all(stdin.as_bytes()).expect("a reader");
     let output = child.wait_with_output().expect("an end");
     let text = |bytes: Vec<u8>| String::from_utf8(bytes).expect("UTF-8");

@@ -15,6 +15,7 @@ fn replace(former: Files<'_>, present: Files<'_>) -> Run {
     for (file, replicas) in former {
         write(folder.path(), file, etcd("main", replicas));
     }
+
     commit_all(folder.path());
     for (file, _) in former {
         fs::remove_file(folder.path().join(file)).unwrap();
@@ -49,6 +50,7 @@ fn environments_are_told_apart() {
         (both, &[("live/etcd.yaml", "1")], &unclear[..1]),
         (&both[..1], &[("live/etcd.yaml", "3"), ("test/etcd.yaml", "5")], unclear),
     ];
+
     for (former, present, expected) in cases {
         assert_eq!(findings(&replace(former, present)), expected, "{present:?}");
     }
@@ -62,6 +64,7 @@ fn folder_with_many_files_is_moved() {
     for number in 0..4000 {
         write(folder.path(), &format!("old/config-map-{number}.yaml"), "apiVersion: v1\nkind: ConfigMap\n");
     }
+
     commit_all(folder.path());
     git(folder.path(), &["mv", "old", "new"]);
     write(folder.path(), "new/etcd.yaml", etcd("main", "3"));
@@ -90,6 +93,7 @@ fn migration_can_end() {
     );
     commit_all(folder.path());
     write(folder.path(), "a.yaml", etcd("main", "3"));
+
     let run = lint(folder.path(), &["--against", "HEAD", "--with-controller", "a.yaml"], "");
     assert_eq!(run.status, 0, "{run:?}");
     for expected in ["warning[join-unknown]", "bootstrap-no-removal rejects", "one by one: old-1, old-2"] {
@@ -105,6 +109,7 @@ fn every_member_that_leaves_is_named() {
         "bootstrapWithExistingCluster": {"members": members},
     });
     write(folder.path(), "stored.yaml", format!("{}status: {status}\n", joining(&members, &ENDPOINTS)));
+
     let renamed = [members[0].clone(), member("old2", "old-2")];
     for (new, said) in [
         (joining(&members[..1], &ENDPOINTS[..1]), "one by one: old-2"),
@@ -133,10 +138,12 @@ fn submodule_is_compared_with_the_commit_that_the_revision_records() {
     commit_all(inner.path());
     write(outer.path(), "README", "");
     commit_all(outer.path());
+
     let add = ["-c", "protocol.file.allow=always", "submodule", "add", inner.path().to_str().unwrap(), "db"];
     git(outer.path(), &add);
     let against_head = || lint(outer.path(), &["--against", "HEAD", "--format", "json", "."], "");
     assert!(against_head().out.contains("\"updates\": 0"));
+
     git(outer.path(), &["commit", "-qam", "second"]);
     write(outer.path(), "db/etcd.yaml", etcd("main", "3"));
     git(&outer.path().join("db"), &["commit", "-qam", "shrink"]);
@@ -149,10 +156,12 @@ fn removed_and_renamed_etcds_fail_with_deny_warnings() {
     for name in ["kept", "moved", "removed", "renamed"] {
         write(folder.path(), &format!("apps/{name}.yaml"), etcd(name, "3"));
     }
+
     commit_all(folder.path());
     git(folder.path(), &["mv", "apps/moved.yaml", "elsewhere.yaml"]);
     git(folder.path(), &["rm", "apps/removed.yaml"]);
     write(folder.path(), "apps/renamed.yaml", etcd("other", "3"));
+
     let run = |more: &[&str]| {
         lint(folder.path(), &[&["--against=HEAD", "--deny=warnings", "--format=json"], more].concat(), "")
     };
@@ -166,6 +175,7 @@ fn removed_and_renamed_etcds_fail_with_deny_warnings() {
     assert_eq!(run(&["apps/kept.yaml"]).status, 0);
     assert_eq!(run(&["--skip=etcd-removed", "apps"]).status, 0);
     assert_eq!(findings(&run(&["apps"]))[2], "HEAD:apps/moved.yaml etcd-removed");
+
     git(folder.path(), &["mv", "apps", "clusters"]);
     assert_eq!(findings(&run(&["clusters"])), findings(&all));
 }

@@ -18,6 +18,7 @@ fn other_encodings_give_the_same_findings() {
     write(folder.path(), "a.yaml", &text);
     let expected = lint(folder.path(), &["--format", "json", "a.yaml"], "");
     assert!(expected.out.contains("replicas-range"), "{expected:?}");
+
     for bytes in [utf16(&text, u16::to_le_bytes), utf16(&text, u16::to_be_bytes), windows_1252(&text)] {
         write(folder.path(), "a.yaml", bytes);
         assert_eq!(lint(folder.path(), &["--format", "json", "a.yaml"], "").out, expected.out);
@@ -41,9 +42,11 @@ fn etcd_that_a_missing_separator_replaces_is_an_error() {
     let expected = "error[duplicate-key]: this replaces \"kind: Etcd\" on line 2";
     assert_eq!(run.status, 1, "{run:?}");
     assert!(run.out.starts_with(expected), "{run:?}");
+
     let run = lint(folder().path(), &["-"], &(etcd("main", "3") + &etcd("other", "3")));
     assert_eq!(run.status, 1, "{run:?}");
     assert!(run.out.contains(expected), "{run:?}");
+
     let run = lint(folder().path(), &["-"], &service.repeat(2));
     assert_eq!(run.status, 0, "{run:?}");
 }
@@ -63,6 +66,7 @@ fn names_of_fields_stay_text() {
     let run = lint(folder().path(), &["--format", "github", "-"], &text);
     assert!(run.out.contains("[31m"), "{run:?}");
     assert!(!run.out.contains('\u{1b}'), "{run:?}");
+
     let run = lint(folder().path(), &["--format", "sarif", "-"], &text);
     let log: Value = serde_json::from_str(&run.out).unwrap();
     let message = log["runs"][0]["results"][0]["message"]["text"].as_str().unwrap();

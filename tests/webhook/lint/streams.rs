@@ -41,6 +41,7 @@ fn etcd_that_is_gone_fails_with_deny_warnings() {
         );
         assert!(run.out.contains(said), "{said}: {run:?}");
     }
+
     assert_eq!(compare(&etcd("main", "3"), &shop, &["--deny=warnings", "-n=shop"]).status, 0);
 }
 
@@ -50,6 +51,7 @@ fn old_alone_may_have_more_etcds() {
     write(folder.path(), "all.yaml", placed("shop", "main", "3") + &placed("shop", "events", "3"));
     let run = lint(folder.path(), &["--deny=warnings", "--old=all.yaml", "-"], &placed("shop", "main", "3"));
     assert_eq!((run.status, run.out.as_str()), (0, "nothing wrong: 1 Etcd (1 update) in 1 file\n"));
+
     let run = lint(folder.path(), &["--complete", "all.yaml"], "");
     assert_eq!(run.status, 2, "{run:?}");
     assert!(run.err.contains("--old"), "{run:?}");
@@ -61,11 +63,13 @@ fn stream_that_may_be_cut_short_never_passes() {
     write(folder.path(), "a.yaml", &shop);
     let run = lint(folder.path(), &["--old=a.yaml", "--complete", "-"], "");
     assert_eq!((run.status, run.found()), (2, vec!["warning[etcd-removed]", "error[unreadable]"]));
+
     for pipe in ["--old=-", "--old=/dev/stdin"] {
         let run = lint(folder.path(), &[pipe, "--complete", "a.yaml"], "");
         assert_eq!(run.status, 2, "{run:?}");
         assert!(run.err.contains("is empty"), "{run:?}");
     }
+
     for run in [compare(&shop, "a: [", &[]), compare("a: [", &shop, &[])] {
         assert_eq!((run.status, run.found()), (2, vec!["error[syntax]"]));
     }
@@ -79,6 +83,7 @@ fn rendered_stream_does_not_show_whether_a_join_is_complete() {
     let run = compare(&old, &etcd("main", "3"), &[]);
     assert_eq!(run.status, 0, "{run:?}");
     assert!(run.found().contains(&"warning[join-unknown]"), "{run:?}");
+
     let stored = old.replace("name: main", "name: main\n  uid: x");
     assert_eq!(compare(&stored, &etcd("main", "3"), &[]).found(), ["error[bootstrap-no-removal]"]);
 }

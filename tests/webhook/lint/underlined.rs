@@ -54,6 +54,7 @@ fn broken(violation: &Violation) -> Value {
         Ok(index) => &mut parent[index],
         Err(_) => &mut parent[*step],
     });
+
     match last.parse::<usize>() {
         Ok(index) => parent[index] = violation.value.clone(),
         Err(_) => parent[*last] = violation.value.clone(),
@@ -72,16 +73,19 @@ fn field(at: &[&str]) -> String {
 fn check(violation: &Violation, written: &Written) {
     let linted = Lint::default().text(Source::new("x.yaml", written.text.as_str()), &Stored::default());
     let report = &linted.report;
+
     // The anchor of some texts is in a field of its own.
     let is_error =
         |finding: &&Finding| finding.level == Level::Error && finding.field.as_deref() != Some("x-shared");
     let errors: Vec<&Finding> = report.findings.iter().filter(is_error).collect();
     let [error] = errors.as_slice() else { panic!("{violation:?}: {errors:?} in\n{}", written.text) };
+
     assert_eq!((error.rule.as_str(), error.field.as_deref()), (violation.rule, Some(&*field(&violation.at))));
     let span = error.place.expect("a place").span;
     let value = written.value.clone();
     assert_eq!(span.of(&written.text), &written.text[value.clone()], "in\n{}", written.text);
     assert_eq!((span.start, span.end), (value.start, value.end), "in\n{}", written.text);
+
     let before = &written.text[..value.start];
     let line = 1 + before.matches('\n').count();
     let column = 1 + before.rsplit('\n').next().unwrap_or_default().chars().count();

@@ -52,6 +52,7 @@ pub fn fixtures() -> Vec<Fixture> {
             }
         }
     }
+
     found.sort_by(|one, other| one.path.cmp(&other.path));
     assert!(found.len() > 300, "{}", found.len());
     found
@@ -92,9 +93,11 @@ fn every_review_gets_the_servers_verdict() {
         if number % stride(10) != 0 && !TAKEN.iter().any(|name| path.ends_with(name)) {
             continue;
         }
+
         let bytes = fs::read(&path).unwrap();
         // The server rejects text that isn't UTF-8 before it parses it.
         let Ok(text) = String::from_utf8(bytes.clone()) else { continue };
+
         let lint = Lint::new(settings(), Filter::default());
         let linted = lint.text(Source::new("x", text), &Stored::default());
         match server(&bytes, &settings()) {
@@ -117,6 +120,7 @@ fn every_review_gets_the_servers_verdict() {
             }
         }
     }
+
     assert_eq!(taken, TAKEN);
 }
 
@@ -129,11 +133,13 @@ fn review_in_cluster(request: &Value, settings: &Settings) -> Value {
             crd::fill_in(object);
         }
     }
+
     let status = request["oldObject"].get("status").cloned();
     if let Some(object) = request["object"].as_object_mut() {
         object.remove("status");
         object.extend(status.map(|status| ("status".to_owned(), status)));
     }
+
     request["userInfo"] = json!({});
     request["uid"] = json!("705ab4f5-6393-11e8-b7cc-42010a800002");
     let body = json!({"apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "request": request})
@@ -163,6 +169,7 @@ pub fn manifest_request(path: &PathBuf) -> Option<Value> {
     let is_of_objects = request["subResource"].as_str().unwrap_or_default().is_empty()
         && request["resource"]["resource"] == "etcds"
         && request["kind"]["kind"] == "Etcd";
+
     // `kubectl apply` keeps the finalizers of other managers, so a manifest without finalizers removes none.
     let finalizers = |name: &str| request[name]["metadata"]["finalizers"].is_array();
     let keeps_finalizers = !finalizers("oldObject") || finalizers("object");
@@ -177,11 +184,13 @@ fn every_object_gets_the_servers_verdict_as_a_manifest() {
         let Some(request) = manifest_request(&path) else { continue };
         let reference = review_in_cluster(&request, &settings());
         let Some((allowed, rules)) = server(reference.to_string().as_bytes(), &settings()) else { continue };
+
         let namespace = request["namespace"].as_str();
         // The API server rejects an unknown field before it asks the server. `scenarios::linted` compares that.
         let mut lint =
             Lint::new(settings(), Filter::new(&[], &[etcd_warden::lint::find("unknown-field").unwrap()]));
         lint.namespace = namespace.map(str::to_owned);
+
         let old = request["oldObject"].as_object().map(|old| json!(old).to_string()).unwrap_or_default();
         let stored = lint.stored(Source::new("old", old)).0;
         let json = request["object"].to_string();
@@ -196,7 +205,9 @@ fn every_object_gets_the_servers_verdict_as_a_manifest() {
                 path.display()
             );
         }
+
         validated += 1;
     }
+
     assert!(validated > by_depth(20, 200, 200), "{validated}");
 }

@@ -40,6 +40,7 @@ fn etcd_in_a_known_wrapper_is_validated() {
         assert_eq!((run.status, run.found()), (1, vec!["error[replicas-range]"]), "{run:?}");
         assert_eq!(linted(&wrap(&inner(3))).out, "nothing wrong: 1 Etcd in 1 file\n");
     }
+
     let run = linted(&template(&inner("${{N}}")));
     assert_eq!(run.status, 0, "{run:?}");
     assert!(run.out.starts_with("warning[variable]: ${{N}} isn't"), "{run:?}");

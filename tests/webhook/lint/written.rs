@@ -53,6 +53,7 @@ pub fn yaml(object: &Value, target: &[&str], seed: u64) -> Written {
 /// Writes an object as JSON, on one line or on several.
 pub fn json(object: &Value, target: &[&str], seed: u64) -> Written {
     const HERE: &str = "\u{1}";
+
     let mut marked = object.clone();
     let value = std::mem::replace(marked.pointer_mut(&pointer(target)).expect("a value"), json!(HERE));
     let dice = &mut Dice(seed | 1);
@@ -61,6 +62,7 @@ pub fn json(object: &Value, target: &[&str], seed: u64) -> Written {
         1 => serde_json::to_string_pretty(&marked).unwrap(),
         _ => serde_json::to_string_pretty(&marked).unwrap().replace("  ", "\t"),
     };
+
     let written = if value.is_string() && dice.one_in(2) { escaped(&value) } else { value.to_string() };
     let start = text.find(&json!(HERE).to_string()).expect("a mark");
     Written { text: text.replace(&json!(HERE).to_string(), &written), value: start..start + written.len() }
@@ -91,6 +93,7 @@ impl Writer<'_> {
         for _ in 0..self.dice.roll(3) {
             self.out.push_str("kind: ConfigMap # größe\ndata: {a: b}\n---\n");
         }
+
         if self.dice.one_in(3) {
             self.out.push_str("x-shared: ");
             self.scalar(object.pointer(&pointer(self.target)).expect("a value"), true, Some(SHARED));
@@ -106,6 +109,7 @@ impl Writer<'_> {
                 self.own_line_comment();
                 self.out.push_str(&" ".repeat(indent));
             }
+
             self.key(key);
             self.out.push(':');
             path.push(key.clone());
@@ -121,11 +125,13 @@ impl Writer<'_> {
             Value::Array(items) => items.is_empty(),
             _ => true,
         };
+
         if is_empty || self.dice.one_in(3) {
             self.out.push(' ');
             self.flow(value, path);
             return self.end_of_line();
         }
+
         self.end_of_line();
         let deeper = indent + usize::try_from(1 + self.dice.roll(4)).unwrap();
         match value {
@@ -144,6 +150,7 @@ impl Writer<'_> {
             self.out.push_str(&" ".repeat(indent));
             self.out.push('-');
             path.push(index.to_string());
+
             match item {
                 Value::Object(fields) if !fields.is_empty() && self.dice.one_in(2) => {
                     self.out.push(' ');
@@ -167,6 +174,7 @@ impl Writer<'_> {
                     self.flow(value, path);
                     path.pop();
                 }
+
                 self.out.push('}');
             }
             Value::Array(items) => {
@@ -203,10 +211,12 @@ impl Writer<'_> {
         if let Some(anchor) = anchor {
             self.put(format_args!("&{anchor} "));
         }
+
         let written = match value {
             Value::String(text) => self.text(text),
             other => other.to_string(),
         };
+
         if is_target {
             self.value = self.out.len()..self.out.len() + written.len();
         }

@@ -32,6 +32,7 @@ async fn adapter_decides_and_records_like_the_program() {
             let expected = post(program.addresses.https, &program.ca, path, &body).await;
             assert_eq!(answer.allowed(), expected.allowed(), "{flag}, {path}");
         }
+
         program.until_audited(3).await;
         until("the records are written", async || adapter.audit().matches('\n').count() >= 3).await;
         assert_eq!(decisions(&adapter.audit()), decisions(&program.audit()), "{flag}");

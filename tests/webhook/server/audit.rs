@@ -30,6 +30,7 @@ fn target(config: &mut Config, target: Target, required: bool) {
 #[allow(deprecated, reason = "only a server in this process has a stopped clock")]
 async fn other_decisions_are_written_before_the_answer_too() {
     use etcd_warden::admission::{Audited, Enforcement};
+
     let _clock = StoppedClock::new();
     let rules = etcd_warden::server::Rules::new(etcd_warden::rules::Settings::default(), Audited::All);
     for (enforcement, path, review, decision) in [
@@ -85,12 +86,15 @@ async fn mutate_writes_an_object_once() {
     for _ in 0..3 {
         assert!(client.post("/mutate", &rejected()).await.unwrap().allowed());
     }
+
     server.until_audited(1).await;
     let log = records(&server.audit());
     assert_eq!((log.len(), &log[0]["decision"]), (1, &"found".into()));
+
     for _ in 0..3 {
         client.post("/validate", &rejected()).await.unwrap();
     }
+
     server.until_audited(4).await;
     assert_eq!(records(&server.audit()).len(), 4, "every rejection is written");
 }
@@ -104,6 +108,7 @@ async fn a_full_disk_changes_no_answer() {
         let server = start(|config| target(config, Target::File("/dev/full".into(), rotation), required));
         assert_eq!(server.probe("/readyz").await.status, 200);
         assert!(!post(server.addresses.https, &server.ca, "/validate", &rejected()).await.allowed());
+
         let report = server.probe("/readyz?verbose").await;
         assert_eq!(report.status, if required { 503 } else { 200 });
         assert!(report.body.contains("audit: degraded") != required, "{report:?}");
@@ -116,15 +121,18 @@ async fn a_full_disk_changes_no_answer() {
 async fn a_disk_that_hangs_stops_no_review() {
     let _clock = StoppedClock::new();
     let directory = tempfile::tempdir().unwrap();
+
     // Nothing reads from this pipe: it accepts 64 KiB, then every write blocks.
     let pipe = directory.path().join("pipe");
     rustix_mkfifo(&pipe);
+
     // macOS counts the waiting bytes only for a pure reader, and opening one needs a writer.
     let writer = fs::OpenOptions::new().read(true).write(true).open(&pipe).unwrap();
     let reader = fs::File::open(&pipe).unwrap();
     let rotation = Rotation { max_bytes: 1 << 20, max_files: 1 };
     let server = start(|config| target(config, Target::File(pipe, rotation), true));
     drop(writer);
+
     let mut client = connect(server.addresses.https, &server.ca).await;
     let long = review_of(-1, "hangs", &"x".repeat(200 * 1024));
     let pass = async {
@@ -134,12 +142,15 @@ async fn a_disk_that_hangs_stops_no_review() {
         server.until_in_flight("/validate").await;
         tokio::time::advance(Duration::from_millis(200)).await;
     };
+
     assert!(!tokio::join!(client.post("/validate", &long), pass).0.unwrap().allowed());
     assert_eq!(server.metric("etcd_warden_audit_records_failed_total{reason=\"timeout\"}").await, 1);
     assert_eq!(server.probe("/readyz").await.status, 503);
+
     for _ in 0..10 {
         assert!(client.post("/validate", &accepted()).await.unwrap().allowed());
     }
+
     let pass = async {
         server.until_in_flight("/validate").await;
         tokio::time::advance(Duration::from_millis(400)).await;
@@ -147,6 +158,7 @@ async fn a_disk_that_hangs_stops_no_review() {
     let short = rejected();
     let (answer, ()) = tokio::join!(client.post("/validate?timeout=400ms", &short), pass);
     assert!(!answer.unwrap().allowed(), "it waits no longer than its deadline");
+
     std::thread::spawn(move || std::io::copy(&mut &reader, &mut std::io::sink()));
     until("it is written in the end", async || server.probe("/readyz").await.status == 200).await;
 }
@@ -162,16 +174,19 @@ async fn the_log_is_rotated_under_load() {
     let certs_dir = certificates.path().to_str().unwrap();
     let mut server = serve(&["--audit-max-size=20000", "--audit-max-files=100", "--certs-dir", certs_dir]);
     server.ca = certificates.path().join("ca.crt");
+
     let mut client = connect(server.addresses.https, &server.ca).await;
     for number in 0..100 {
         client.post("/validate", &review_of(-1, &format!("number-{number}"), "")).await.unwrap();
     }
+
     server.until_audited(100).await;
     let mut seen = HashSet::new();
     for entry in fs::read_dir(server.directory.path()).unwrap() {
         let text = fs::read_to_string(entry.unwrap().path()).unwrap();
         seen.extend(records(&text).into_iter().map(|record| record["uid"].to_string()));
     }
+
     assert_eq!(seen.len(), 100);
     assert!(server.metric("etcd_warden_audit_rotations_total").await >= 1);
 }
@@ -207,20 +222,24 @@ async fn every_answered_rejection_survives_kill() {
             tokio::spawn(reject_until_killed(number, server.https, server.ca.clone(), Arc::clone(&answers)))
         })
         .collect();
+
     until("there is load", async || answers.load(Ordering::SeqCst) > by_depth(200, 1000, 1000)).await;
     server.child.kill().unwrap();
     let mut answered = Vec::new();
     for client in clients {
         answered.extend(client.await.unwrap());
     }
+
     server.child.wait().unwrap();
     let text = fs::read_to_string(&log).unwrap();
     let whole = &text[..=text.rfind('\n').unwrap()];
     let written: HashSet<String> =
         records(whole).into_iter().map(|record| record["uid"].as_str().unwrap().to_owned()).collect();
+
     for uid in &answered {
         assert!(written.contains(uid), "{uid} was answered");
     }
+
     // The next start removes an incomplete last line.
     fs::write(&log, format!("{whole}{{\"torn\":")).unwrap();
     let _again = spawn(directory.path(), &arguments);
@@ -233,11 +252,13 @@ async fn enforcement_warn_allows_and_records_violations() {
     let answer = post(server.addresses.https, &server.ca, "/validate", &rejected()).await;
     assert!(answer.allowed(), "{}", answer.body);
     assert!(answer.body.contains("would be rejected: spec.replicas: "), "{}", answer.body);
+
     let labels = |decision: &str| {
         format!(
             "etcd_warden_decisions_total{{webhook=\"/validate\",operation=\"CREATE\",resource=\"etcds\",decision=\"{decision}\"}}"
         )
     };
+
     assert_eq!(server.metric(&labels("warned")).await, 1);
     assert_eq!(server.metric(&labels("rejected")).await, 0);
     server.until_audited(1).await;

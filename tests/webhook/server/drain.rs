@@ -37,6 +37,7 @@ async fn client(shared: Arc<Shared>) {
             break;
         }
     }
+
     let mut connection = connect_with(Arc::clone(&shared.tls), "localhost", shared.second).await.unwrap();
     assert!(connection.post("/validate", &accepted()).await.unwrap().allowed());
 }
@@ -52,6 +53,7 @@ async fn shutdown_loses_no_request_of_64_clients() {
     let clients: Vec<_> = (0..CLIENTS).map(|_| tokio::spawn(client(Arc::clone(&shared)))).collect();
     until("all are at work", async || connections(first.probes).await == CLIENTS).await;
     first.signal(Signal::TERM);
+
     for client in clients {
         timeout(SOON, client).await.expect("it moves to the second server").unwrap();
     }
@@ -77,6 +79,7 @@ async fn a_request_in_flight_is_answered_after_accepting_has_ended() {
     drop(clock);
     server.shutdown.drain();
     until("nobody listens", async || TcpStream::connect(https).await.is_err()).await;
+
     assert_eq!(server.probe("/livez").await.status, 200, "the plain port stays to the end");
     gate.open();
     assert!(held.await.unwrap().allowed());
@@ -96,6 +99,7 @@ async fn shutdown_waits_for_first_requests() {
     server.shutdown.drain();
     until("nobody listens", async || TcpStream::connect(https).await.is_err()).await;
     tokio::time::sleep(Duration::from_millis(100)).await;
+
     assert!(!server.done.is_finished());
     for mut client in [shaken, handshake(silent, &server.ca).await] {
         let answer = client.post("/validate", &accepted()).await.unwrap();
@@ -171,11 +175,13 @@ async fn request_beyond_the_grace_period_is_aborted() {
         config.limits.handshake = Duration::from_millis(500);
         config.limits.first_request = Duration::from_millis(500);
     });
+
     let mut client = connect(server.addresses.https, &server.ca).await;
     let long = review_of(1, "held", &"x".repeat(200 * 1024));
     let held = tokio::spawn(async move { client.post("/validate?timeout=30s", &long).await });
     gate.until_reached_by(1).await;
     drop(clock);
+
     // This is the connection's first request, so the time that the server waits for it is limited too.
     server.shutdown.drain();
     let ended = timeout(SOON * 2, server.done).await.unwrap().unwrap();

@@ -38,6 +38,7 @@ async fn bytes_without_tls_are_rejected_and_counted() {
         let answer = raw(server.addresses.https, bytes).await;
         assert!(!answer.starts_with(b"HTTP"), "{answer:?}");
     }
+
     let failed = "etcd_warden_handshake_failures_total{reason=\"tls\"}";
     until("four handshakes have failed", async || server.metric(failed).await == 4).await;
     still_answers(server.addresses.https, &server.ca).await;
@@ -65,6 +66,7 @@ async fn an_http2_preface_inside_tls_ends_the_connection() {
 async fn unknown_server_name_gets_the_only_certificate() {
     let server = serve(&[]);
     let options = Options { name: "elsewhere.example", ..Options::new(&server.ca) };
+
     // The client, not the server, rejects the certificate.
     assert!(options.connect(server.addresses.https).await.is_err());
     let options = Options { name: "127.0.0.1", ..Options::new(&server.ca) };
@@ -80,10 +82,12 @@ async fn thousand_silent_connections_delay_no_review() {
     for _ in 0..1000 {
         silent.push(TcpStream::connect(server.addresses.https).await.unwrap());
     }
+
     until("all are held", async || server.metric("etcd_warden_connections").await >= 1000).await;
     for _ in 0..20 {
         still_answers(server.addresses.https, &server.ca).await;
     }
+
     drop(silent);
     until("all are gone", async || server.metric("etcd_warden_connections").await == 0).await;
 }
@@ -99,9 +103,11 @@ async fn slow_body_ends_at_the_deadline() {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     });
+
     let mut answer = vec![0; 12];
     read.read_exact(&mut answer).await.unwrap();
     assert_eq!(answer, b"HTTP/1.1 408");
+
     writing.abort();
     still_answers(server.addresses.https, &server.ca).await;
 }

@@ -17,6 +17,7 @@ async fn answers_and_ends(mut server: Process) {
     for _ in 0..REJECTIONS {
         assert!(!client.post("/validate", &rejected()).await.unwrap().allowed());
     }
+
     assert!(client.post("/validate", &accepted()).await.unwrap().allowed());
     assert_eq!(plain(server.probes, "/livez").await.status, 200);
     server.signal(Signal::TERM);
@@ -58,6 +59,7 @@ async fn sighup_of_a_log_rotation_is_survived() {
         })
         .await;
     }
+
     answers_and_ends(server).await;
 }
 

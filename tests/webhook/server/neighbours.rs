@@ -31,10 +31,12 @@ async fn finding_counts_only_after_the_other_webhooks() {
         for _ in 0..calls {
             mutate(&server, &mut review).await;
         }
+
         let summary = command(directory.path()).args(["audit", "summary", "-o=json", "audit.log"]).output();
         let summary: Value = serde_json::from_slice(&summary.unwrap().stdout).unwrap();
         assert_eq!(summary["decisions"]["found"].as_u64().unwrap_or_default(), recorded, "{flags:?}");
         assert_eq!(summary["records"], counted, "{flags:?}");
+
         let metrics = plain(server.probes, "/metrics").await.body;
         let series = format!("etcd_warden_rule_violations_total{{rule=\"replicas-range\"}} {counted}\n");
         assert!(metrics.contains(&series), "{flags:?}");
@@ -61,9 +63,11 @@ async fn protection_is_lifted_only_on_purpose() {
         request["oldObject"] = request["object"].clone();
         request["oldObject"]["metadata"]["annotations"] = json!({"a": "1", PROTECTION: stored});
         request["object"]["metadata"]["annotations"] = annotations.clone();
+
         if changes_spec {
             request["object"]["spec"]["replicas"] = 5.into();
         }
+
         mutate(&server, &mut review).await;
         let kept = review["request"]["object"]["metadata"]["annotations"][PROTECTION].as_str();
         assert_eq!(kept, expected, "{annotations}");

@@ -47,6 +47,7 @@ async fn spawn_logging(folder: &Path, flags: &[&str]) -> Process {
         let text = fs::read_to_string(&log).unwrap();
         text.split_once(&format!("\"{name}\":\""))?.1.split_once('"')?.0.parse().ok()
     };
+
     until("the server listens", async || address("https").is_some() && address("probes").is_some()).await;
     Process {
         child,

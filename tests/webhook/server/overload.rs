@@ -31,10 +31,12 @@ async fn long_review_without_a_place_gets_503_in_half_its_time() {
         config.validate = validate;
         config.limits.max_concurrent = 1;
     });
+
     let (https, ca) = (server.addresses.https, server.ca.clone());
     let review = long(review_of(1, "held", ""));
     let held = tokio::spawn(async move { post(https, &ca, "/validate?timeout=30s", &review).await });
     gate.until_reached_by(1).await;
+
     let mut client = connect(server.addresses.https, &server.ca).await;
     let answer = mutate_for_half_its_time(&server, &mut client, &long("no json".to_owned())).await;
     assert_eq!((answer.status, answer.header("retry-after")), (503, Some("1")));
@@ -42,6 +44,7 @@ async fn long_review_without_a_place_gets_503_in_half_its_time() {
     assert!(!answer.closes());
     assert_eq!(client.post("/mutate", "no json").await.unwrap().status, 400, "a short one needs no room");
     assert!(server.metric("etcd_warden_shed_total").await >= 1);
+
     gate.open();
     assert!(held.await.unwrap().allowed());
     let next = long(accepted());
@@ -57,15 +60,18 @@ async fn work_past_its_deadline_keeps_its_place() {
         config.validate = validate;
         config.limits.max_concurrent = 1;
     });
+
     let review = long(review_of(1, "held", ""));
     let mut client = connect(server.addresses.https, &server.ca).await;
     let late = gate
         .delay(Duration::from_millis(200), client.post("/validate?timeout=200ms", &review))
         .await
         .unwrap();
+
     assert!(late.body.contains("504"), "{late:?}");
     let next = mutate_for_half_its_time(&server, &mut client, &review).await;
     assert_eq!(next.status, 503, "the thread is still at work");
+
     gate.open();
     assert!(client.post("/validate", &review).await.unwrap().allowed());
 }

@@ -11,10 +11,12 @@ async fn probes_succeed_from_the_start() {
     let server = serve(&[]);
     let live = server.probe("/livez").await;
     assert_eq!((live.status, live.body.as_str()), (200, "alive\n"));
+
     let ready = server.probe("/readyz").await;
     assert_eq!((ready.status, ready.body.as_str()), (200, "ready\n"));
     let verbose = server.probe("/readyz?verbose").await.body;
     assert_eq!(verbose, "[+] certificate: ok\n[+] serving: ok\n[+] audit: ok\nready\n");
+
     let lost = server.probe("/validate").await;
     assert_eq!((lost.status, lost.body.contains("/readyz?verbose")), (404, true));
 }
@@ -25,6 +27,7 @@ async fn every_metric_is_there_before_the_first_review() {
     let metrics = server.probe("/metrics").await;
     assert!(metrics.header("content-type").unwrap().starts_with("application/openmetrics-text"));
     assert!(metrics.body.ends_with("# EOF\n"));
+
     for series in [
         "controller_runtime_webhook_latency_seconds_bucket{le=\"0.00005\",webhook=\"/validate\"} 0",
         "controller_runtime_webhook_requests_total{webhook=\"/mutate\",code=\"503\"} 0",
@@ -59,14 +62,17 @@ async fn reviews_are_counted_by_decision() {
     client.post("/validate", &accepted()).await.unwrap();
     client.post("/validate", &rejected()).await.unwrap();
     client.post("/mutate", &rejected()).await.unwrap();
+
     let decisions = |webhook: &str, decision: &str| {
         format!(
             "etcd_warden_decisions_total{{webhook=\"{webhook}\",operation=\"CREATE\",resource=\"etcds\",decision=\"{decision}\"}}"
         )
     };
+
     assert_eq!(server.metric(&decisions("/validate", "allowed")).await, 1);
     assert_eq!(server.metric(&decisions("/validate", "rejected")).await, 1);
     assert_eq!(server.metric(&decisions("/mutate", "found")).await, 1);
+
     let answered = "controller_runtime_webhook_requests_total{webhook=\"/validate\",code=\"200\"}";
     assert_eq!(server.metric(answered).await, 2);
     assert_eq!(server.metric("etcd_warden_connections").await, 1);
@@ -84,15 +90,18 @@ async fn draining_server_is_not_ready() {
     let server = serve(&["--drain-time=90s"]);
     let mut client = connect(server.addresses.https, &server.ca).await;
     assert!(!client.post("/validate", &accepted()).await.unwrap().closes());
+
     server.process.signal(Signal::TERM);
     until("not ready", async || plain(server.addresses.probes, "/readyz").await.status == 503).await;
     assert!(server.probe("/readyz").await.body.contains("draining"));
     assert_eq!(server.metric("etcd_warden_ready").await, 0);
     assert_eq!(server.probe("/livez").await.status, 200);
+
     let last = client.post("/validate", &accepted()).await.unwrap();
     assert!(last.allowed());
     assert!(last.closes());
     assert!(client.closed().await);
+
     let new = post(server.addresses.https, &server.ca, "/validate", &accepted()).await;
     assert!(new.allowed(), "it accepts while it drains");
     assert!(new.closes(), "it accepts while it drains");

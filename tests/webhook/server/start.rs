@@ -59,9 +59,11 @@ fn contradictory_flags_exit_with_2_and_a_remedy() {
         (&["--enforcement", "never"], &["deny", "warn"]),
         (&["--log-level", "a=b=c"], &["--log-level", "debug"]),
     ];
+
     for (arguments, parts) in table {
         fails(directory.path(), arguments, 2, parts);
     }
+
     fails(directory.path(), &["nonsense"], 2, &["nonsense"]);
     assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 0, "nothing was made");
 }
@@ -78,6 +80,7 @@ fn variables_set_flags_unless_they_are_empty() {
         let output = command.output().unwrap();
         (output.status.code(), String::from_utf8(output.stderr).unwrap())
     };
+
     let (status, stderr) = run("x");
     assert_eq!((status, stderr.contains("--tls-key")), (Some(2), true), "{stderr}");
     let (status, stderr) = run("");
@@ -92,6 +95,7 @@ fn invalid_value_is_reported_with_its_variable() {
         assert_eq!(output.status.code(), Some(2), "{arguments:?}");
         String::from_utf8(output.stderr).unwrap()
     };
+
     for (variable, value) in [
         ("ETCD_WARDEN_LISTEN", "localhost:9443"),
         ("ETCD_WARDEN_AUDIT", "some"),
@@ -100,6 +104,7 @@ fn invalid_value_is_reported_with_its_variable() {
         let stderr = run(&["serve"], variable, value);
         assert!(stderr.contains(&format!("tip: the value is that of the variable {variable}\n")), "{stderr}");
     }
+
     let stderr = run(&["serve", "--listen", "here"], "ETCD_WARDEN_LISTEN", "127.0.0.1:0");
     assert!(!stderr.contains("ETCD_WARDEN_LISTEN"), "{stderr}");
 }
@@ -109,10 +114,12 @@ fn invalid_value_is_reported_with_its_variable() {
 fn unknown_variable_causes_a_warning() {
     let directory = tempfile::tempdir().unwrap();
     let mut command = command(directory.path());
+
     // The program checks the variables first, and then exits since the certificate is missing.
     command.args(with_free_ports(&["--tls-cert", "no.crt", "--tls-key", "no.key", "--log-format", "text"]));
     command.env("ETCD_WARDEN_ENFORCMENT", "warn").env("ETCD_WARDEN_EMPTIED", "");
     command.env("ETCD_WARDEN_SERVICE_HOST", "10.0.0.1").env("ETCD_WARDEN_PORT", "tcp://10.0.0.1:443");
+
     let stderr = String::from_utf8(command.output().unwrap().stderr).unwrap();
     let warnings: Vec<&str> =
         stderr.lines().filter(|line| line.contains("no flag has this variable")).collect();
@@ -148,9 +155,11 @@ fn missing_and_foreign_files_are_named() {
     fs::create_dir(at.join("certs")).unwrap();
     fs::write(at.join("certs/tls.crt"), "mine").unwrap();
     fails(at, &with_free_ports(&[]), 1, &["certs/ca.crt is missing"]);
+
     for file in ["ca.crt", "ca.key", "tls.key"] {
         fs::write(at.join("certs").join(file), "mine").unwrap();
     }
+
     fails(at, &with_free_ports(&[]), 1, &["certs/ca.crt", "--certs-dir"]);
     assert_eq!(fs::read_to_string(at.join("certs/tls.crt")).unwrap(), "mine");
 }

@@ -39,6 +39,7 @@ async fn slow_bodies_cost_no_review() {
         client.send(begun(5000).as_bytes()).await.unwrap();
         slow.push(client);
     }
+
     let mut client = api_server(server.addresses.https, &server.ca).await;
     for _ in 0..10 {
         assert_eq!(client.post("/validate", &accepted()).await.unwrap().status, 200);
@@ -56,8 +57,10 @@ async fn long_bodies_that_stop_cost_no_long_review() {
         client.send(" ".repeat(200_000).as_bytes()).await.unwrap();
         slow.push(client);
     }
+
     let mut client = api_server(server.addresses.https, &server.ca).await;
     let long = review_of(1, "long", &"x".repeat(300 * 1024));
+
     // The two bodies that have a place lose it after 2 s, and the next one is this review's.
     let pass = async {
         let in_flight = "controller_runtime_webhook_requests_in_flight{webhook=\"/validate\"}";
@@ -73,6 +76,7 @@ async fn idle_connections_are_closed_for_new_ones() {
     let server = start(|config| config.limits.max_connections = 64);
     let mut kept = api_server(server.addresses.https, &server.ca).await;
     assert!(kept.post("/validate", &accepted()).await.unwrap().allowed());
+
     let mut idle = Vec::new();
     for _ in 0..200 {
         let asking = async {
@@ -84,6 +88,7 @@ async fn idle_connections_are_closed_for_new_ones() {
             idle.push(client);
         }
     }
+
     assert!(idle.len() >= 64);
     let mut new = api_server(server.addresses.https, &server.ca).await;
     for client in [&mut new, &mut kept] {
@@ -98,12 +103,14 @@ async fn probe_is_answered_despite_many_connections() {
     let server = start(|_| {});
     let probes = server.addresses.probes;
     let (mut asked, mut silent) = (Vec::new(), Vec::new());
+
     for _ in 0..300 {
         silent.push(TcpStream::connect(probes).await.unwrap());
         let mut client = Client { stream: TcpStream::connect(probes).await.unwrap() };
         client.send(b"GET /livez HTTP/1.1\r\nHost: a\r\n\r\n").await.unwrap();
         asked.push(client);
     }
+
     for _ in 0..3 {
         let answer = plain(probes, "/livez").await;
         assert_eq!((answer.status, answer.closes()), (200, true));
@@ -126,10 +133,12 @@ async fn a_flood_of_rejections_costs_no_review() {
             })
         })
         .collect();
+
     let mut client = api_server(server.addresses.https, &server.ca).await;
     for _ in 0..by_depth(30, 300, 300) {
         assert_eq!(client.post("/validate?timeout=30s", &accepted()).await.unwrap().status, 200);
     }
+
     over.store(true, Ordering::SeqCst);
     for task in flood {
         task.await.unwrap();
@@ -152,6 +161,7 @@ async fn a_head_of_40_kib_is_too_long() {
     let server = serve(&[]);
     let mut client = connect(server.addresses.https, &server.ca).await;
     let head = format!("POST /none HTTP/1.1\r\nHost: a\r\nX-Long: {}\r\n\r\n", "x".repeat(40 * 1024));
+
     // The server may close the connection before it has read everything.
     let _ = client.send(head.as_bytes()).await;
     let answer = client.answer().await;
@@ -178,6 +188,7 @@ async fn forged_rejection_needs_little_space_in_the_audit_log() {
     let long =
         review_of(-1, "long", &note).replace("alice", &name).replace("\"main\"", &format!("\"{name}\""));
     assert!(!post(server.addresses.https, &server.ca, "/validate", &long).await.allowed());
+
     let written = server.audit();
     let record: serde_json::Value = serde_json::from_str(written.trim()).unwrap();
     assert!(written.len() < 300 * 1024, "{}", written.len());
@@ -197,6 +208,7 @@ async fn a_crowd_costs_neither_kept_nor_new_connections_a_review() {
             tokio::spawn(strangers::stranger(number, https, Arc::clone(&tls), Duration::from_secs(1)))
         })
         .collect();
+
     until("the server is full", async || server.metric("etcd_warden_connections_displaced_total").await > 0)
         .await;
     let mut kept = api_server(server.addresses.https, &server.ca).await;
@@ -206,6 +218,7 @@ async fn a_crowd_costs_neither_kept_nor_new_connections_a_review() {
         }
         tokio::time::advance(Duration::from_millis(250)).await;
     }
+
     for task in crowd {
         task.abort();
     }

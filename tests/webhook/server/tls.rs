@@ -69,6 +69,7 @@ async fn http_1_1_is_the_only_protocol() {
         assert_eq!(client.stream.get_ref().1.alpn_protocol(), agreed);
         assert!(answers(&mut client).await);
     }
+
     let options = Options { alpn: &["h2"], ..Options::new(&server.ca) };
     assert!(options.connect(server.addresses.https).await.is_err());
 }
@@ -79,6 +80,7 @@ async fn a_chain_is_served_with_its_intermediates() {
     let between = root.below("between");
     let mut pair = between.sign("server");
     pair.chain.push_str(&between.pem);
+
     let server = serve_with(&root, &pair);
     let mut client = Options::new(&server.ca).connect(server.addresses.https).await.unwrap();
     assert!(answers(&mut client).await);
@@ -97,6 +99,7 @@ async fn no_session_is_resumed() {
             );
             let mut client = connecting.await.unwrap();
             assert!(answers(&mut client).await);
+
             let kind = client.stream.get_ref().1.handshake_kind();
             assert_eq!(kind, Some(rustls::HandshakeKind::Full));
         }
@@ -109,6 +112,7 @@ async fn only_named_clients_of_the_ca_are_accepted() {
     let directory = tempfile::tempdir().unwrap();
     let at = directory.path().to_owned();
     fs::write(at.join("clients.crt"), &ours.pem).unwrap();
+
     let server = serve_in(directory, &["--client-ca=clients.crt", "--client-names=kube-apiserver"]);
     let named = ours.sign("kube-apiserver").write(&at, "named");
     let unnamed = ours.sign("somebody").write(&at, "unnamed");
@@ -117,20 +121,24 @@ async fn only_named_clients_of_the_ca_are_accepted() {
     let gets_in = async |identity: Option<&(std::path::PathBuf, std::path::PathBuf)>, versions| {
         let identity = identity.map(|(chain, key)| (chain.as_path(), key.as_path()));
         let options = Options { versions, identity, ..Options::new(&server.ca) };
+
         // With TLS 1.3, the client only notices the rejection at its first read.
         match options.connect(server.addresses.https).await {
             Ok(mut client) => answers(&mut client).await,
             Err(_) => false,
         }
     };
+
     for versions in [older.as_slice(), &newer] {
         assert!(gets_in(Some(&named), versions).await);
         assert!(!gets_in(Some(&unnamed), versions).await);
         assert!(!gets_in(Some(&foreign), versions).await);
         assert!(!gets_in(None, versions).await);
     }
+
     let failed = "etcd_warden_handshake_failures_total{reason=\"tls\"}";
     until("six handshakes have failed", async || server.metric(failed).await == 6).await;
+
     // A new CA is used from the next handshake on.
     fs::write(at.join("clients.crt"), &theirs.pem).unwrap();
     until("the other CA counts", async || gets_in(Some(&foreign), newer.as_slice()).await).await;
@@ -145,6 +153,7 @@ async fn a_client_without_certificate_learns_why_it_is_rejected() {
     fs::write(&ca, Authority::new("clients").pem).unwrap();
     let server = serve_in(directory, &["--client-ca=clients.crt"]);
     let long = " ".repeat(100_000);
+
     for _ in 0..100 {
         let options = Options { versions: &[&TLS13], ..Options::new(&server.ca) };
         let mut client = options.connect(server.addresses.https).await.unwrap();
@@ -164,12 +173,14 @@ async fn replacing_the_secret_under_load_loses_no_request() {
         config.tls.source = Source::Files { certificate: at.join("tls.crt"), key: at.join("tls.key") };
     });
     server.ca = server.directory.path().join("root.crt");
+
     let over = Arc::new(AtomicBool::new(false));
     let load: Vec<_> = (0..4)
         .map(|number| {
             tokio::spawn(load(number, server.addresses.https, server.ca.clone(), Arc::clone(&over)))
         })
         .collect();
+
     for _ in 0..50 {
         let pair = root.sign("server");
         volume.swap(&pair);
@@ -179,6 +190,7 @@ async fn replacing_the_secret_under_load_loses_no_request() {
         })
         .await;
     }
+
     over.store(true, Ordering::SeqCst);
     for task in load {
         assert!(task.await.unwrap() > 0);
@@ -203,6 +215,7 @@ async fn load(
             client = Options::new(&ca).connect(https).await.unwrap();
         }
     }
+
     answered
 }
 
@@ -213,6 +226,7 @@ async fn certificate_from_memory_is_served_once_it_is_set() {
     let directory = tempfile::tempdir().unwrap();
     let ca = directory.path().join("clients.crt");
     fs::write(&ca, &clients.pem).unwrap();
+
     let identity = clients.sign("kube-apiserver").write(directory.path(), "client");
     fs::write(directory.path().join("root.crt"), &root.pem).unwrap();
     let source = held.clone();
@@ -221,10 +235,12 @@ async fn certificate_from_memory_is_served_once_it_is_set() {
         config.tls.poll = SOON;
         config.tls.clients = Some(Clients { ca, names: Vec::new() });
     });
+
     server.ca = server.directory.path().join("root.crt");
     assert!(Options::new(&server.ca).connect(server.addresses.https).await.is_err());
     let ready = server.probe("/readyz").await;
     assert_eq!((ready.status, ready.body.contains("no certificate is served yet")), (503, true), "{ready:?}");
+
     for name in ["first", "second"] {
         let pair = root.sign(name);
         held.serve(pair.chain.clone().into_bytes(), pair.key.clone().into_bytes().into());
@@ -235,6 +251,7 @@ async fn certificate_from_memory_is_served_once_it_is_set() {
             shown(&client) == der(&pair) && answers(&mut client).await
         })
         .await;
+
         let mut nobody = Options::new(&server.ca).connect(server.addresses.https).await.unwrap();
         assert!(!answers(&mut nobody).await, "a client without a certificate gets in");
         assert_eq!(server.probe("/readyz").await.status, 200);
@@ -251,6 +268,7 @@ async fn a_half_written_pair_never_replaces_a_good_one() {
         let client = Options::new(&server.ca).connect(server.addresses.https).await.unwrap();
         shown(&client) == der(pair)
     };
+
     let half = new.chain[..new.chain.len() / 2].to_owned();
     let spoilt: [(&str, &str); 4] =
         [("own.crt", &half), ("own.crt", ""), ("own.crt", &new.chain), ("own.key", "no key")];
@@ -261,9 +279,11 @@ async fn a_half_written_pair_never_replaces_a_good_one() {
             server.metric("certwatcher_read_certificate_errors_total").await > before
         })
         .await;
+
         assert!(shows(&old).await, "{file}");
         assert_eq!(server.probe("/readyz").await.status, 200);
     }
+
     fs::remove_file(at.join("own.key")).unwrap();
     new.write(at, "own");
     until("the whole new pair is served", async || shows(&new).await).await;

@@ -66,6 +66,7 @@ impl Comparer {
             self.occasion = occasion.map(str::to_owned);
             self.reset();
         }
+
         if let Some(attempt) = &mut self.running
             && let Some(ended) = (&mut attempt.task).now_or_never()
         {
@@ -75,6 +76,7 @@ impl Comparer {
             self.last = Some(Finished { comparison, repeats, repeat_at });
             self.running = None;
         }
+
         self.last
             .take_if(|last| last.comparison.verdict == Verdict::Equal && last.repeat_at <= Instant::now());
         let last = self.last.as_ref()?;
@@ -129,6 +131,7 @@ impl Comparer {
         {
             subject.proved = last.comparison.groups.concat();
         }
+
         let percent = Arc::new(AtomicU64::new(0));
         let task = AbortOnDropHandle::new(tokio::spawn(subject.compare(Arc::clone(&percent))));
         self.running = Some(Attempt { task, began: Instant::now(), percent });
@@ -199,10 +202,12 @@ mod tests {
             };
             (0..).zip(health).map(voter).collect()
         };
+
         let mut comparer = Comparer::default();
         comparer.note_members(&list(&[true; 3]));
         let comparison = Comparison { verdict, ..Comparison::default() };
         comparer.last = Some(Finished { comparison, repeats: 0, repeat_at: Instant::now() + PROOF_LASTS });
+
         for health in lists {
             comparer.note_members(&list(health));
         }

@@ -74,6 +74,7 @@ mod tests {
         keys.dedup();
         let mut cursor = Cursor::new();
         let mut read = Vec::new();
+
         let mut counted = 0;
         loop {
             let span = cursor.span();
@@ -82,6 +83,7 @@ mod tests {
             let page = &keys[begin..end.min(begin + usize::try_from(span.limit).unwrap())];
             read.extend_from_slice(page);
             counted += end - begin;
+
             let summary = Summary {
                 first: page.first().cloned().unwrap_or_default(),
                 last: page.last().cloned().unwrap_or_default(),
@@ -89,6 +91,7 @@ mod tests {
                 in_range: i64::try_from(end - begin).unwrap(),
                 ..Summary::default()
             };
+
             if !cursor.advance(&[summary], Duration::ZERO) {
                 assert!(read == keys, "{} of {} keys were read", read.len(), keys.len());
                 return counted;

@@ -98,6 +98,7 @@ impl<'a> Round<'a> {
         if matches!(first.verdict, Verdict::Equal | Verdict::Undecided) {
             return first;
         }
+
         sleep(BEFORE_CONFIRMATION).await;
         let second = self.decide(sample::take(&self.read).await);
         if second.verdict == first.verdict && second.groups == first.groups {
@@ -122,6 +123,7 @@ impl<'a> Round<'a> {
         let names: Vec<&str> = unread.clone().map(|contact| contact.member.name.as_str()).collect();
         let fault =
             unread.filter_map(|contact| contact.client.as_ref().err()).map(Fault::without_advice).next();
+
         format!(
             "not compared: etcd's hash would stop each member for up to {} s, and the keys of {} can't be read ({})",
             bytes.div_ceil(COLD_BYTES_PER_SECOND),

@@ -53,10 +53,12 @@ pub(super) async fn take(
         for (reader, page) in readers.iter_mut().zip(&pages) {
             reader.checksum = checksum([reader.checksum, page.checksum].map(u32::to_be_bytes));
         }
+
         if let Some(page) = pages.first() {
             done += page.keys;
             revision = page.latest;
         }
+
         progress(done, all.max(done));
         has_more = cursor.advance(&pages, slowest);
     }
@@ -82,6 +84,7 @@ async fn find_readers(members: &[Contact]) -> Result<(Vec<Reader<'_>>, u64), Fau
         }
         readers.push(Reader { contact, endpoint: &client.endpoint, checksum: 0 });
     }
+
     Ok((readers, all))
 }
 
@@ -120,5 +123,6 @@ async fn read_from_each(readers: &[Reader<'_>], span: &Span) -> Result<(Vec<Summ
             }
         }
     }
+
     Ok((pages, slowest))
 }

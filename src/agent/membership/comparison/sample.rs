@@ -28,6 +28,7 @@ pub(super) async fn take(members: &[Contact]) -> Result<Vec<Sample>, Fault> {
         Some(samples) => samples,
         None => hash_all(members, target, &behind).await,
     };
+
     // A member whose client port is private may lag, or have lost writes. Only a difference in what all have tells.
     let lowest = samples.iter().filter_map(Sample::latest).fold(target, i64::min);
     if behind.is_empty() && lowest < target {
@@ -36,6 +37,7 @@ pub(super) async fn take(members: &[Contact]) -> Result<Vec<Sample>, Fault> {
             return Ok(earlier);
         }
     }
+
     // Such a member may also have more revisions than all others.
     if behind.is_empty() && members.iter().any(|contact| contact.client.is_err()) {
         let highest = samples.iter().filter_map(Sample::latest).max().unwrap_or_default();
@@ -44,6 +46,7 @@ pub(super) async fn take(members: &[Contact]) -> Result<Vec<Sample>, Fault> {
             sample.stuck_at = behind.get(&sample.id).copied();
         }
     }
+
     Ok(samples)
 }
 
@@ -83,9 +86,11 @@ pub(super) async fn find_behind(members: &[Contact], revision: i64) -> Result<Re
     let Some(voter) = voter else { return Ok(Revisions::new()) };
     voter.confirm_quorum().await?;
     let committed = voter.status().await?.raft_index;
+
     for endpoint in endpoints(members) {
         wait_until_applied(endpoint, committed).await?;
     }
+
     // A status reads the revision before the applied index, so only a further one counts.
     let mut behind = revisions(members).await?;
     behind.retain(|_, reached| *reached < revision);

@@ -108,6 +108,7 @@ fn group(samples: &[Sample]) -> Vec<Group<'_>> {
             None => groups.push(Group { first: sample, members: vec![sample] }),
         }
     }
+
     groups.sort_by_key(|group| group.members.len());
     groups
 }
@@ -135,6 +136,7 @@ impl Group<'_> {
                 self.first.stuck_at.map(|revision| format!(" at revision {revision}, behind the others"));
             return format!("{names}{}", revision.as_deref().unwrap_or(" without a hash"));
         };
+
         format!(
             "{names} at revision {latest} (hash {} of revisions {} to {})",
             keys.hash, keys.compacted, keys.revision

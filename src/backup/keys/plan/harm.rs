@@ -39,6 +39,7 @@ impl TooLate {
             LOGICAL_CLUSTERS => ("workspace", object.plane.as_ref()?.workspace.as_ref()?),
             _ => return None,
         };
+
         let began =
             version.intact.as_ref().filter(|intact| !intact.0.is_terminating()).map(|intact| intact.1);
         Some(Self { what, name: name.clone(), began })
@@ -119,11 +120,13 @@ impl Cluster<'_> {
                 format!("it is stored as {version}, which its CRD no longer has: create it from its manifest")
             });
         }
+
         let api = object.api_version();
         // Kubernetes stores these two as v1beta1 long after it has stopped serving that.
         let is_stable = [DEFINITIONS, API_SERVICES].contains(&&*object.resource)
             || !(version.contains("alpha") || version.contains("beta"));
         let is_known = is_stable || self.options.api_versions.contains(&api) || self.is_in_use(object, &api);
+
         (!is_known).then(|| format!(
             "no running object of its kind is stored as {api}, and if that version was removed, all lists of them fail: create it \
              from its manifest, or if the API server still has that version, add --api-server-version {}",
@@ -156,6 +159,7 @@ impl Cluster<'_> {
                 let Details::Service { addresses: used, node_ports: open, .. } = &other.details else {
                     return Some(unknown());
                 };
+
                 let address = addresses.iter().find(|it| used.contains(it)).map(|it| format!("address {it}"));
                 let port = node_ports.iter().find(|it| open.contains(it)).map(|it| format!("node port {it}"));
                 let taken = address.or(port)?;
@@ -178,6 +182,7 @@ impl Cluster<'_> {
                 let mut pods = self.live_objects(object, "pods", &start).map(|(_, pod)| pod);
                 let pod =
                     pods.find(|pod| ordinal(pod).is_some_and(|ordinal| !ordinals.contains(&ordinal)))?;
+
                 return Some(format!(
                     "it would scale in, and delete the PVCs of {}: apply its manifest instead",
                     pod.name
@@ -223,6 +228,7 @@ impl Cluster<'_> {
                 printable(dependent)
             ));
         }
+
         let was_deleted = |key: &[u8]| {
             let [then, now] =
                 [self.states.from, self.states.live].map(|keys| keys.get(key).map(|it| it.create_revision));
@@ -232,6 +238,7 @@ impl Cluster<'_> {
             && object.definition().is_some_and(|key| was_deleted(&key));
         let owner =
             object.owners.iter().find(|owner| self.owner_key(object, owner).is_some_and(was_deleted))?;
+
         (object.owners.len() > 1 || is_unwatched).then(|| format!(
             "the garbage collector remembers its owner, the {} {}, as deleted, and could delete it too: {RESTART}",
             owner.kind, owner.name

@@ -140,10 +140,12 @@ pub(crate) fn plan<'k>(states: States<'k>, filter: &Filter, options: &Options) -
             may_be_outdated: change.before.is_some_and(|it| loss.may_be_outdated(it.mod_revision, *start)),
             needs: Vec::new(),
         };
+
         step.verdict = match cluster.left_out(&change) {
             Some(why) => Verdict::LeftOut(why),
             None => step.judge_key(live.get(change.key), options),
         };
+
         if step.verdict == Verdict::Write {
             step.needs = step.object().map(|object| cluster.needs(object)).unwrap_or_default();
             let why = cluster.unreadable(&step).or_else(|| cluster.harm(&step, step.object()?));
@@ -212,6 +214,7 @@ impl<'k> Step<'k> {
             )),
             _ => None,
         };
+
         let others = [
             (
                 old.is_ending(),
@@ -235,6 +238,7 @@ impl<'k> Step<'k> {
                 "its reclaim policy isn't Retain: check that its disk still exists",
             ),
         ];
+
         written
             .into_iter()
             .chain(others.iter().filter(|(applies, _)| *applies).map(|(_, text)| (*text).to_owned()))
@@ -248,6 +252,7 @@ impl<'k> Step<'k> {
         let newer =
             |live: &Version| Verdict::Conflict(format!("was written at revision {}", live.mod_revision));
         let refused = |why: &str| Verdict::Refused(why.to_owned());
+
         let Some(old) = change.before.map(Version::restorable) else {
             return match live {
                 None => Verdict::Done,
@@ -258,6 +263,7 @@ impl<'k> Step<'k> {
                 Some(live) => newer(live),
             };
         };
+
         match live {
             Some(live) if live.has_intent_of(old) && [0, old.lease].contains(&live.lease) => Verdict::Done,
             Some(live)

@@ -132,6 +132,7 @@ impl<'k> Cluster<'k> {
                 .flat_map(|(_, it)| it.owners.iter().map(|owner| scoped(it, &owner.uid)))
                 .collect(),
         };
+
         for (key, object) in objects(states.from).chain(objects(states.live)) {
             match &object.uid {
                 Some(uid) => _ = cluster.by_uid.insert(scoped(object, uid), key),
@@ -141,6 +142,7 @@ impl<'k> Cluster<'k> {
                 cluster.bindings.extend(resources.iter().map(|resource| (scoped(object, resource), key)));
             }
         }
+
         for (key, object) in objects(states.live) {
             let format = object.encryption.as_ref().map_or_else(|| object.api_version(), |it| it.key.clone());
             cluster.formats.entry(storage(object)).or_default().insert(format);
@@ -152,6 +154,7 @@ impl<'k> Cluster<'k> {
                     .extend(object.owners.iter().map(|owner| (scoped(object, &owner.uid), key)));
             }
         }
+
         cluster
     }
 
@@ -204,6 +207,7 @@ impl<'k> Cluster<'k> {
         let places = places.chain(workspace.filter_map(ControlPlane::logical_cluster));
         let places =
             places.chain(self.bindings.get(&scoped(object, &object.resource)).map(|key| key.to_vec()));
+
         let mut needs: Vec<_> = places.filter(exists).map(|key| (key, Role::Place)).collect();
         for owner in &object.owners {
             let is_adopted = object.owners.len() == 1
@@ -216,6 +220,7 @@ impl<'k> Cluster<'k> {
             let role = if is_adopted { Role::Adopter } else { Role::Owner };
             needs.extend(self.owner_key(object, owner).map(|key| (key.to_vec(), role(owner.uid.clone()))));
         }
+
         let bound = bound_keys(object).into_iter();
         match &object.details {
             Details::Service { .. } => {
@@ -237,6 +242,7 @@ impl<'k> Cluster<'k> {
             }
             _ => {}
         }
+
         needs.into_iter().map(|(key, role)| Need { key, role }).collect()
     }
 
@@ -248,6 +254,7 @@ impl<'k> Cluster<'k> {
             .from
             .range(prefix.clone()..)
             .map_while(|(key, it)| Some((key, key.strip_prefix(&*prefix)?, it)));
+
         let used = found.filter_map(|(key, ordinal, version)| {
             let owners = &version.restorable().object.as_ref()?.owners;
             let comes_first = owners.len() <= 1 && owners.iter().all(|owner| owner.kind != "Pod");
@@ -266,6 +273,7 @@ impl<'k> Cluster<'k> {
             if object.resource == ADDRESSES && !needed.contains(key) {
                 return Some((key.to_vec(), Verdict::LeftOut(DERIVED)));
             }
+
             let (need, what) =
                 step.needs.iter().find_map(|need| Some((need, self.lack(object, need, steps)?)))?;
             let advice = if matches!(need.role, Role::Claim(_)) {
@@ -292,6 +300,7 @@ impl<'k> Cluster<'k> {
             (None, None) if old.is_some() => return Some("is missing: select it too"),
             (None, None) => return Some("was already gone: choose an earlier --from"),
         };
+
         match (role, other.details()) {
             (Role::Owner(uid) | Role::Adopter(uid), _)
                 if written.map_or_else(
@@ -332,14 +341,17 @@ impl<'k> Cluster<'k> {
             if object.is_terminating || namespace.is_some_and(Version::is_terminating) {
                 continue;
             }
+
             let returns =
                 |owner| self.owner_key(object, owner).is_some_and(|key| written(steps, key).is_some());
             if object.owners.is_empty() || object.owners.iter().any(returns) {
                 return false;
             }
+
             let owners = object.owners.iter().filter(|owner| seen.insert(&owner.uid));
             open.extend(owners.filter_map(|owner| self.live_owner(object, owner)?.object.as_deref()));
         }
+
         version.object.is_some()
     }
 }

@@ -24,6 +24,7 @@ pub(super) fn sorted(steps: Steps<'_>) -> Vec<Step<'_>> {
         VOLUMES => Some(2),
         _ => Some(3),
     };
+
     let mut ranks: HashMap<&[u8], usize> =
         steps.iter().filter_map(|(key, step)| Some((*key, first(step)?))).collect();
     for _ in 0..DEPTH_MAX {
@@ -36,6 +37,7 @@ pub(super) fn sorted(steps: Steps<'_>) -> Vec<Step<'_>> {
             }
         }
     }
+
     // An address comes just before its Service, and a PV just after its PVC: alone, a controller would act on either.
     let mut neighbours: HashMap<Vec<u8>, (&[u8], i8)> = HashMap::new();
     for (key, need) in needs() {
@@ -49,6 +51,7 @@ pub(super) fn sorted(steps: Steps<'_>) -> Vec<Step<'_>> {
             _ => None,
         };
     }
+
     let mut steps: Vec<Step<'_>> = steps.into_values().collect();
     steps.sort_by_cached_key(|step| {
         let (key, side) = neighbours.get(step.change.key).copied().unwrap_or((step.change.key, 0));

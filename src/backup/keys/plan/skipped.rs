@@ -24,11 +24,13 @@ impl Cluster<'_> {
         if object.is_some_and(|object| object.resource == "ranges") || change.key == b"compact_rev_key" {
             return Some("the API server maintains it");
         }
+
         let transient =
             object.and_then(transient).or_else(|| (version.lease != 0).then_some("it had a lease"));
         if transient.is_some() && !self.options.transient {
             return transient;
         }
+
         let is_status = change.before.zip(change.after).is_some_and(|(old, new)| old.has_intent_of(new));
         if self.is_derived(change, object?) {
             Some(DERIVED)

@@ -21,6 +21,7 @@ impl Cluster<'_> {
                     .to_owned(),
             );
         }
+
         let object = step.object().filter(|object| object.plane.is_some())?;
         let owner = object.owners.iter().find(|owner| self.owner_key(object, owner).is_none());
         let what = match owner {
@@ -35,10 +36,12 @@ impl Cluster<'_> {
         let is_missing =
             |key: &Vec<u8>| !self.states.from.contains_key(key) && !self.states.live.contains_key(key);
         let namespace = (!object.namespace.is_empty()).then(|| object.key_of(NAMESPACES, &object.namespace));
+
         // A kind of an aggregated API server has no CRD.
         let definition =
             object.definition().filter(|_| self.live_objects(object, &object.resource, "").next().is_none());
         let needs = step.needs.iter().map(|need| need.key.clone());
+
         needs.chain(namespace).chain(definition).find(is_missing).or_else(|| {
             let Details::Set { templates, ordinals, .. } = &object.details else { return None };
             let claim = |template, ordinal| {

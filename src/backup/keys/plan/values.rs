@@ -34,6 +34,7 @@ pub(crate) fn choose_values(from: &mut Keys, deleted: &Keys, options: &Options) 
         let (old, last) = (from.get(key), last.restorable());
         let is_wanted = (options.last_values && !may_hide_deletion(last))
             || old.is_some_and(|old| old.has_intent_of(last));
+
         // Such a version shows that the moment is too late.
         if is_wanted && !old.is_some_and(Version::is_ending) {
             let mut last = last.clone();

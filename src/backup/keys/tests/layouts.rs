@@ -53,6 +53,7 @@ fn kind(word: &str) -> Filter {
 #[test]
 fn any_prefix_and_any_name_is_read_encrypted_or_not() {
     const WORDS: [&str; 8] = ["registry", "namespaces", "secrets", "core", "apps", "services", "jobs", "a"];
+
     let pairs = WORDS.iter().flat_map(|first| WORDS.map(|second| format!("/{first}/{second}")));
     let others = ["", "/kubernetes.io", "/example.com", "/a/b.c/d"].map(str::to_owned);
     for prefix in pairs.chain(WORDS.map(|word| format!("/{word}"))).chain(others) {
@@ -66,10 +67,12 @@ fn any_prefix_and_any_name_is_read_encrypted_or_not() {
                 ("deployments", "apps/v1", "Deployment", &path),
                 ("example.com/jobs", "example.com/v1", "jobs", &path),
             ];
+
             let plane = if prefix.is_empty() { "/" } else { &prefix };
             let expected = objects.map(|(.., kind, path)| {
                 format!("{plane} {kind} {}", path.split_once('/').map_or("", |it| it.0)).trim_end().to_owned()
             });
+
             for encrypted in ["", "Secret", "Namespace Node Secret Service Deployment", "all"] {
                 let stored = objects.map(|(resource, api, kind, path)| {
                     let key = format!("{prefix}/{resource}/{path}");
@@ -115,6 +118,7 @@ fn copy_of_a_cluster_lends_no_owner_key_or_deletion() {
         at("/b/configmaps/shop/owner", owner),
         sealed("/b/secrets/shop/a"),
     ];
+
     let own = [
         with("/a/configmaps/shop/child", "v1 ConfigMap shop/child", &reference),
         sealed("/a/secrets/shop/a"),
@@ -136,6 +140,7 @@ fn openshift_is_one_control_plane_with_two_prefixes() {
         sealed("/openshift.io/oauth/accesstokens/sha256~a"),
         sealed("/openshift.io/routes/shop/api"),
     ];
+
     let kinds = ["Namespace", "Route shop", "Identity", "OAuthClient", "accesstokens", "routes shop"];
     assert_eq!(read(&from), kinds.map(|kind| format!("/kubernetes.io {kind}")));
     let options = Options { encryption_keys: vec!["vault".to_owned()], ..Options::default() };
@@ -155,6 +160,7 @@ fn aggregated_server_belongs_to_the_cluster_that_names_it() {
         "apiregistration.k8s.io/v1 APIService v1.core.example",
         &json!({"spec": {"service": {"name": "garden"}}}),
     );
+
     let all = [shoot, a, b, service];
     let found = [1, 2, 3, 4].map(|count| read(&all[..count]).remove(0));
     assert_eq!(found, ["/garden", "/a", "?", "/b"].map(|plane| format!("{plane} Shoot shop")));
@@ -187,6 +193,7 @@ fn each_workspace_of_kcp_is_a_control_plane() {
     let (own, other) = (workspace("one"), workspace("system:admin"));
     assert_eq!(read(&own)[6..], ["/registry@one ConfigMap shop", "/registry@one Secret shop"]);
     assert_eq!(read(&own[7..]), ["/registry@one Secret shop"]);
+
     let from = [own.clone(), other.clone()].concat();
     let keeping = |count: usize, filter: &Filter| undo(&from, &[&own[..count], &other].concat(), filter);
     assert_eq!(keeping(2, &kind("secrets")), ["core/secrets/one/shop/web"]);
@@ -202,6 +209,7 @@ fn each_workspace_of_kcp_is_a_control_plane() {
     assert!(
         keeping(0, &kind("ns"))[0].contains("logicalclusters/customresources/one/cluster, which is missing")
     );
+
     let whole = undo(&from, &[], &Filter { planes: vec!["/registry@one".to_owned()], ..Filter::default() });
     assert_eq!(whole.len(), 8, "{whole:?}");
     assert!(whole[0].ends_with("one/cluster"), "{whole:?}");
@@ -266,9 +274,11 @@ fn alpha_version_needs_a_survivor_or_the_flag() {
         at(&format!("workloads/shop/{name}"), &format!("scheduling.k8s.io/{version} Workload shop/{name}"))
     };
     let from = [workload("a", "v1alpha2")];
+
     for live in [vec![], vec![workload("b", "v1")]] {
         assert!(undo(&from, &live, &shop())[0].ends_with("--api-server-version scheduling.k8s.io/v1alpha2"));
     }
+
     assert_eq!(undo(&from, &[workload("b", "v1alpha2")], &shop()), ["workloads/shop/a"]);
     let options =
         Options { api_versions: vec!["scheduling.k8s.io/v1alpha2".to_owned()], ..Options::default() };

@@ -35,6 +35,7 @@ fn object(key: &str, more: Value) -> (Vec<u8>, Version) {
         None if first.contains('.') => (first, second.split('/').next().unwrap()),
         None => ("", "Thing"),
     };
+
     let api = format!("{group}/v1");
     let mut value = json!({"apiVersion": api.trim_start_matches('/'), "kind": kind, "metadata": {"name": key.rsplit('/').next(), "namespace": namespace.unwrap_or_default(), "uid": key}});
     json_patch::merge(&mut value, &more);
@@ -106,6 +107,7 @@ fn owners_come_first_and_the_namespace_last() {
         plain("ipaddresses/10.0.0.8"),
         plain("deployments/other/web"),
     ];
+
     let expected = [
         "serviceaccounts/shop/default",
         "deployments/shop/web",
@@ -126,12 +128,14 @@ fn what_would_do_harm_or_not_last_is_refused() {
     refuses(&web, &[terminating("namespaces/shop")], "is being deleted");
     refuses(&[], &[terminating("namespaces/shop")], "first give its PV the reclaim policy Retain");
     refuses(&[terminating("things/shop/a")], &[], "choose an earlier --from");
+
     let family = [
         plain("things/shop/a"),
         owned("things/shop/b", "things/shop/a"),
         owned("things/shop/c", "things/shop/b"),
     ];
     refuses(&family, &[object("things/shop/a", json!({"metadata": {"uid": "new"}}))], "has a new UID");
+
     let key = "apiextensions.k8s.io/customresourcedefinitions/widgets.a.example";
     let definition = object(key, json!({"spec": {"versions": [{"name": "v1"}]}}));
     refuses(&[definition, plain("a.example/widgets/shop/a")], &[], "widgets.a.example, which is missing");
@@ -163,16 +167,19 @@ fn volume_returns_only_after_its_own_claim() {
         planned(&from, &[], &volumes, &options)[0]
             .contains("select it too. Without it, Kubernetes could delete its disk")
     );
+
     refuses(&from, &[object(CLAIM, json!({"metadata": {"uid": "new"}}))], "has another UID");
     for doomed in [terminating(CLAIM), owned(CLAIM, "gone")] {
         assert!(planned(&from, &[doomed], &volumes, &options)[0].contains("is being deleted"));
     }
+
     refuses(&[claim.clone(), volume("Delete", "Released")], &[], "was already being deleted");
     refuses(&from, &[volume("Delete", "Released")], "is about to lose its disk");
     let set = object(
         "statefulsets/shop/db",
         json!({"spec": {"replicas": 1, "volumeClaimTemplates": [{"metadata": {"name": "data"}}]}}),
     );
+
     refuses(
         &[set, terminating("persistentvolumeclaims/shop/data-db-0")],
         &[],
@@ -193,6 +200,7 @@ fn what_the_garbage_collector_would_take_is_refused() {
         plain("things/shop/b"),
         object("things/shop/c", json!({"metadata": {"ownerReferences": owners}})),
     ];
+
     assert!(planned(&from, &[], &shop(), &Options::default())[2].ends_with("--controllers-restarted"));
     let restarted = Options { controllers_restarted: true, ..Options::default() };
     assert_eq!(planned(&from, &[], &shop(), &restarted)[2], "things/shop/c");
@@ -227,10 +235,12 @@ fn last_value_is_no_successor_and_no_hidden_deletion() {
     trail.delete(plain(CLAIM).0);
     let mut marked = pair("namespaces/shop", b"k8s:enc:aesgcm:v1:a:terminating", 2);
     marked.1.mod_revision = 8;
+
     for (key, version) in [marked, object(CLAIM, json!({"metadata": {"uid": "new"}}))] {
         trail.put(key.clone(), version);
         trail.delete(key);
     }
+
     let mut chosen = keys.clone();
     choose_values(&mut chosen, &trail.deleted, &Options { last_values: true, ..Options::default() });
     assert_eq!(chosen, keys);
@@ -239,6 +249,7 @@ fn last_value_is_no_successor_and_no_hidden_deletion() {
 #[test]
 fn last_value_of_a_replica_set_is_from_before_the_deletion_of_its_namespace() {
     const KEYS: [&str; 3] = ["replicasets/shop/web", "replicasets/other/web", "configmaps/shop/web"];
+
     let scaled = |key, replicas: u8| object(key, json!({"spec": {"replicas": replicas}}));
     let all = |replicas| KEYS.map(|key| scaled(key, replicas));
     let mut keys = Keys::from(all(2));
@@ -249,6 +260,7 @@ fn last_value_of_a_replica_set_is_from_before_the_deletion_of_its_namespace() {
     for key in keys.keys() {
         trail.delete(key.clone());
     }
+
     choose_values(&mut keys, &trail.deleted, &Options { last_values: true, ..Options::default() });
     assert_eq!(keys, Keys::from([scaled(KEYS[0], 4), scaled(KEYS[1], 8), scaled(KEYS[2], 8)]));
 }
@@ -262,10 +274,12 @@ fn encrypted_object_needs_a_key_that_is_in_use() {
         &[sealed("secrets/other/b", "new"), sealed("configmaps/other/b", "old")],
         "--api-server-key old",
     );
+
     assert_eq!(
         planned(&from, &[sealed("secrets/other/b", "old")], &shop(), &Options::default()),
         ["secrets/shop/a"]
     );
+
     let trusting = Options { encryption_keys: vec!["old".to_owned()], ..Options::default() };
     assert_eq!(planned(&from, &[], &shop(), &trusting), ["secrets/shop/a"]);
 }
@@ -281,6 +295,7 @@ fn transient_keys_are_written_only_on_request() {
         owned("pods/shop/a", "pods/shop/b"),
         plain("pods/shop/b"),
     ];
+
     let writes = |transient| {
         let lines = planned(&from, &[], &Filter::default(), &Options { transient, ..Options::default() });
         lines.into_iter().filter(|line| !line.contains(": ")).collect::<Vec<_>>()
@@ -296,6 +311,7 @@ fn moment_within_the_deletion_of_a_namespace_is_refused() {
     let states = States { from: &from, to: &none, live: &none, trail: &Trail::default() };
     let error = plan(states, &shop(), &Options::default()).unwrap_err().to_string();
     assert!(error.ends_with("use --from revision:40"), "{error}");
+
     let unfiltered = plan(states, &Filter::default(), &Options::default()).unwrap();
     assert!(
         unfiltered.steps.iter().all(|step| step.verdict == Verdict::Refused(error.clone())),

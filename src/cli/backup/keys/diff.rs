@@ -56,6 +56,7 @@ pub(in crate::cli::backup) async fn diff(args: Args) -> Result<(), Failure> {
         }
         _ => None,
     };
+
     print_changes(&args, &opened, other.as_ref()).await?;
     conclude(opened.source.file())?;
     conclude(other.as_ref())
@@ -67,10 +68,12 @@ async fn print_changes(args: &Args, opened: &Opened, other: Option<&SnapshotFile
     let filter = read.resolve(&filter, None)?;
     let (earlier, later) = (&read.earlier, read.later.as_ref().unwrap_or(&read.earlier));
     let changes = filter.compare(&earlier.state.keys, &later.state.keys);
+
     let written = changes.iter().filter_map(|it| Some((it.key, it.before?.mod_revision)));
     if let Some(suspect) = describe_suspect(opened.source.file(), written) {
         warn(&suspect);
     }
+
     if args.common.output != Output::Text {
         let side = |version: Option<&Version>| {
             version.map(|version| version_json(version, args.values.then_some(values))).transpose()
@@ -81,12 +84,14 @@ async fn print_changes(args: &Args, opened: &Opened, other: Option<&SnapshotFile
                 json!({"change": it.word(), "before": side(it.before)?, "after": side(it.after)?}),
             ))
         });
+
         return print_document(
             args.common.output,
             &json!({"from": earlier.to_json(), "to": later.to_json()}),
             items,
         );
     }
+
     let rows =
         changes.iter().map(|it| [it.word().to_owned(), kind(it.before.or(it.after)), printable(it.key)]);
     print_table(["CHANGE", "KIND", "KEY"], rows, |at| {
@@ -98,6 +103,7 @@ async fn print_changes(args: &Args, opened: &Opened, other: Option<&SnapshotFile
         }
         Ok(text)
     })?;
+
     let deleted = changes.iter().filter(|it| it.after.is_none()).count();
     let created = changes.iter().filter(|it| it.before.is_none()).count();
     let modified = changes.len() - deleted - created;
@@ -119,6 +125,7 @@ impl Args {
             reads: &|key| filter.needs(key),
             keeps: &|key, _| self.values && key.starts_with(&filter.prefix),
         };
+
         let (from, to) = (opened.earlier(self.interval.earlier())?, self.interval.later());
         let file = match source {
             Source::File(file) => file,
@@ -138,9 +145,11 @@ impl Args {
                         "the backup ends at {later}. Later writes may not be uploaded yet; backup undo --dry-run sees them"
                     ));
                 }
+
                 return Ok(read);
             }
         };
+
         [&**file].into_iter().chain(other).try_for_each(verify)?;
         let mut read = Read::from_file(file, (from, to.filter(|_| other.is_none())), reader, false)?;
         let later = match (other, to) {
@@ -158,12 +167,14 @@ impl Args {
                 Seen::in_cluster(&running, &filter.prefix, reader).await?
             }
         };
+
         if continuity::compare(&read.earlier.state, &later.state.keys, later.state.revision).is_err() {
             warn(&format!(
                 "{later} doesn't follow from {}: it is older or of another cluster, or a file is damaged",
                 read.earlier
             ));
         }
+
         read.later = Some(later);
         Ok(read)
     }

@@ -58,6 +58,7 @@ pub(in crate::cli::backup) async fn get(args: Args) -> Result<(), Failure> {
         reads: &|key| filter.needs(key),
         keeps: &|key, version| needs_values && filter.may_take(key, version),
     };
+
     let mut read = match source {
         Source::File(file) => {
             if needs_values {
@@ -70,12 +71,14 @@ pub(in crate::cli::backup) async fn get(args: Args) -> Result<(), Failure> {
             Read::from_store((&args.common, store, scratch), (&moment, None), reader, false).await?
         }
     };
+
     let filter =
         read.resolve(&filter, None).map_err(|it| opened.or_earlier(it, target, &filter, "--revision "))?;
     let found: Vec<_> =
         read.earlier.state.keys.iter().filter(|(key, version)| filter.takes(key, version)).collect();
     let written = found.iter().map(|(key, version)| (key.as_slice(), version.mod_revision));
     print(&args, &found, &read, values)?;
+
     if let Some(suspect) = describe_suspect(source.file(), written) {
         return Err(Failure::Failed(suspect));
     }
@@ -102,6 +105,7 @@ fn print(args: &Args, found: &[(&Vec<u8>, &Version)], read: &Read, values: &Valu
         let head = add_to_json(json!({"at": read.earlier.to_json()}), &state.loss);
         return print_document(args.common.output, &head, items);
     }
+
     let rows = found.iter().map(|(key, version)| {
         let note = if state.may_be_outdated(version) { "may be outdated" } else { "" };
         let size = size(version.size as u64);

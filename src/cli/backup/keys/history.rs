@@ -17,6 +17,7 @@ impl Opened {
         let when =
             if first == last { format!("revision {first}") } else { format!("revisions {first} to {last}") };
         let verb = if keys == 1 { "was" } else { "were" };
+
         Some(format!(
             "{} {verb} deleted at {when}, before the file was saved: add {flag}{}",
             count_keys(keys),

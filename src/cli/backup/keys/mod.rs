@@ -81,6 +81,7 @@ impl Common {
                 if running.is_some() { ". If the running cluster is an Etcd, add --etcd NAME" } else { "" }
             )));
         }
+
         let scratch = self.source.scratch()?;
         let values = Values::create(&scratch.path.join("values")).map_err(failed)?;
         Ok(Opened { source: self.source.open(&scratch, damage).await?, values, scratch })
@@ -126,6 +127,7 @@ impl RunningArgs {
             let (dialler, urls) = (self.access.dialler()?, self.access.urls().await?);
             (urls.iter().map(|url| dialler.dial(url)).collect::<Result<_, _>>().map_err(failed)?, None)
         };
+
         let running = Running::find(endpoints).await.map_err(|faults| {
             let remedy = if name.is_some() {
                 "See etcd-warden status"

@@ -36,6 +36,7 @@ fn print_steps(steps: &[&Step<'_>], omitted: &[(&[u8], &str)]) -> Result<(), Fai
             printable(step.change.key),
         ]
     });
+
     let further = omitted.iter().map(|(key, _)| ["omit".to_owned(), String::new(), printable(key)]);
     print_table(["ACTION", "KIND", "KEY"], rows.chain(further), |at| {
         let lines = match steps.get(at) {
@@ -64,26 +65,31 @@ pub(super) fn print_plan(plan: &Plan<'_>, read: &Read, running: ClusterId) -> Re
         failing.len(),
         plan.steps.iter().filter(|step| step.verdict == Verdict::Done).count()
     ))?;
+
     let mut skipped = std::collections::BTreeMap::new();
     for step in &plan.steps {
         if let Verdict::LeftOut(why) = &step.verdict {
             *skipped.entry(why).or_default() += 1;
         }
     }
+
     for (why, &count) in &skipped {
         print_line(&format!("Skipped, {why}: {}.", count_keys(count)))?;
     }
+
     if !skipped.is_empty() {
         print_line(
             "--output json lists skipped keys. --transient writes those that expire or are created again.",
         )?;
     }
+
     if plan.kept > 0 {
         print_line(&format!(
             "Changed or created, and left as they are: {}. See --changed and --created.",
             count_keys(plan.kept)
         ))?;
     }
+
     let created = plan.omitted.iter().filter(|key| !existed(key)).count();
     let outdated = writes.iter().filter(|step| step.is_outdated()).count() + created;
     if outdated > 0 {
@@ -92,12 +98,14 @@ pub(super) fn print_plan(plan: &Plan<'_>, read: &Read, running: ClusterId) -> Re
             count_keys(outdated)
         ))?;
     }
+
     let unknown = writes.iter().filter(|step| step.later == Later::Unknown).count();
     if read.trail.has_gap {
         print_line(
             "Some later revisions are compacted or out of reach, so keys that were created and deleted in them are missing.",
         )?;
     }
+
     if read.trail.has_gap && unknown > 0 {
         print_line(&format!(
             "Restored as of revision {}, although they may have been written since: {}.",

@@ -26,6 +26,7 @@ pub(super) fn version_json(version: &Version, values: Option<&Values>) -> Result
             "controlPlane": object.plane.as_ref().map(ToString::to_string),
         })
     });
+
     let value = values.map(|values| values.get(version)).transpose().map_err(failed)?;
     let value = value.map(|value| BASE64_STANDARD.encode(value));
     json_patch::merge(&mut json, &json!({"object": object, "valueBase64": value}));
@@ -56,6 +57,7 @@ pub(super) fn print_document(
         let keys = if items.peek().is_some() { "keys:\n" } else { "keys: []\n" };
         return print_all([Ok(yaml(head)? + keys)].into_iter().chain(items));
     }
+
     let head = head.to_string();
     let items =
         items.enumerate().map(|(at, item)| Ok(format!("{}\n{}", if at == 0 { "" } else { "," }, item?)));
@@ -82,10 +84,12 @@ pub(in crate::cli::backup) fn print_table<const N: usize>(
     let used = |row: [String; N]| {
         row.into_iter().zip(is_used).filter_map(|(cell, is_used)| is_used.then_some(cell)).collect()
     };
+
     let all: Vec<Vec<String>> = [headings.map(str::to_owned)].into_iter().chain(rows).map(used).collect();
     if all.len() == 1 {
         return Ok(());
     }
+
     let lines = aligned(&all, &[]).into_iter().enumerate();
     print_all(lines.map(|(at, line)| {
         Ok(format!("{line}\n{}", at.checked_sub(1).map(&below).transpose()?.unwrap_or_default()))

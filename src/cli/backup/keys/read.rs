@@ -117,6 +117,7 @@ impl Read {
             Some(trail) => trail.read_on(reader, database, None).map_err(io::Error::other),
             None => Ok(()),
         };
+
         let mut read = |database: &Path| {
             let state = reader.state(database, None).map_err(io::Error::other)?;
             if follows {
@@ -125,6 +126,7 @@ impl Read {
             }
             Ok(state)
         };
+
         let found = visitor.visit(moments, &mut read, follows.then_some(harvest)).await;
         end_progress();
         let (earlier, later) = found.map_err(failed)?;
@@ -148,6 +150,7 @@ impl Read {
         if until.is_some_and(|until| until < earlier.state.revision) {
             return Err(failed(RecoveryError::Reversed));
         }
+
         let mut trail = Trail::default();
         if follows {
             trail = Trail::begin(&earlier.state);
@@ -178,6 +181,7 @@ impl Read {
             if planes.iter().any(|plane| plane.is_called(word)) {
                 return Ok(());
             }
+
             let remedy = if planes.is_empty() {
                 "leave it out".to_owned()
             } else {
@@ -197,6 +201,7 @@ impl Read {
                 list(&planes)
             )));
         }
+
         // Other keys stay selected.
         if filter.is_about_objects() {
             filter.planes = planes.iter().map(ToString::to_string).collect();
@@ -215,6 +220,7 @@ impl Read {
             .kinds
             .iter()
             .map(|word| ("kind", word, Filter { kinds: vec![word.clone()], ..planes.clone() }));
+
         let namespaces = filter
             .namespaces
             .iter()
@@ -233,6 +239,7 @@ impl Read {
             }
             None => return Ok(()),
         };
+
         Err(Failure::Failed(if self.earlier.state.loss.is_empty() {
             format!(
                 "no {what} at {}: check the spelling, or choose an earlier moment. {remedy}",

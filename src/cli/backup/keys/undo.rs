@@ -142,11 +142,13 @@ pub(in crate::cli::backup) async fn undo(args: Args) -> Result<(), Failure> {
             let confirmed = tokio::task::spawn_blocking(|| confirm("undo")).await.map_err(failed)?;
             confirmed?;
         }
+
         let replaces = plan.writes().any(|step| live.contains_key(step.change.key));
         let saved = replaces.then(|| args.create_saved()).transpose()?;
         let undo = Undo { running: &running, live: &live, values: &opened.values, saved };
         stopped = undo.write(&mut plan, &|done, all| show_items("writing keys", done, all)).await;
         end_progress();
+
         if !is_json {
             print_result(&plan, &planned)?;
         }
@@ -178,6 +180,7 @@ impl Args {
         if !matches!(error, KeysError::Etcd(fault) if fault.is_out_of_space()) {
             return Failure::Failed(escaped(&format!("{error}; run the same command again to go on")));
         }
+
         let remedy = match self.running.name(&self.common.source) {
             Some(name) => {
                 let namespace =
@@ -191,6 +194,7 @@ impl Args {
                 "etcdctl snapshot save full.db, etcdctl compact {revision}, etcdctl defrag --cluster and etcdctl alarm disarm"
             ),
         };
+
         Failure::Failed(escaped(&format!(
             "{error}. First make room: run {remedy}. If that frees too little, raise the quota. Then run the same command \
              again. The compaction removes the last values of deleted keys, which full.db keeps"
@@ -229,6 +233,7 @@ impl Args {
                 return Read::from_file(file, (from, to), reader, true);
             }
         };
+
         let from = self.prepare(store, from, running).await?;
         let to = match to {
             Some(target) => Some(self.prepare(store, target, running).await?),
@@ -247,6 +252,7 @@ impl Args {
             }
             Err(error) => return Err(unprepared(error, target)),
         };
+
         if let Some(history) = prepared.history().filter(|history| !history.is_imported()) {
             running.check_id(history.id.cluster).map_err(failed)?;
         }
@@ -284,16 +290,19 @@ impl Args {
             }
             checked => checked.map_err(failed)?,
         }
+
         if read.later.is_none() {
             match running.follow(&mut read.trail, reader, live.revision).await {
                 Err(KeysError::NoWatch(_)) if !self.last_values => read.trail.skip_to(live.revision),
                 followed => followed.map_err(failed)?,
             }
         }
+
         let unreadable = complete(&mut read.earlier.state, &live.keys);
         if let Some(later) = &mut read.later {
             complete(&mut later.state, &live.keys);
         }
+
         if let Some(key) = unreadable.first().filter(|_| self.changed) {
             let count = count_keys(unreadable.len());
             warn(&format!(

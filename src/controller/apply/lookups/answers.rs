@@ -89,6 +89,7 @@ impl Answers {
         if is_new_reader {
             entry.readers.push(etcd.clone());
         }
+
         self.last_ticket.0 += 1;
         entry.ticket = Some(self.last_ticket);
         (self.last_ticket, entry.answer.clone())
@@ -135,6 +136,7 @@ impl Answers {
                 readers.extend(entry.observe(None));
             }
         }
+
         readers
     }
 
@@ -266,6 +268,7 @@ mod tests {
                     _ => world.step(etcd),
                 }
             }
+
             for etcd in etcds.iter().cycle().take(40) {
                 world.deliver();
                 world.step(etcd);
@@ -281,10 +284,12 @@ mod tests {
         for (etcd, secret) in [("one", "former"), ("one", "shared"), ("two", "shared")] {
             answers.ask(&name(etcd), &Question::object(SECRET, name(secret)));
         }
+
         answers.release_unused(&name("one"));
         assert_eq!(answers.entries.len(), 2);
         answers.release_unused(&name("one"));
         assert_eq!(answers.entries.keys().collect::<Vec<_>>(), [&Question::object(SECRET, name("shared"))]);
+
         answers.forget(&name("two"));
         assert!(answers.entries.is_empty());
     }

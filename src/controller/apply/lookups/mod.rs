@@ -138,6 +138,7 @@ impl Lookups {
         let Some(mut object) = api.get(*resource, name).await? else {
             return Ok(Answer::new(None, &Value::Null));
         };
+
         object.metadata.managed_fields = None;
         Ok(Answer::new(object.metadata.resource_version.clone(), &json!(object)))
     }
@@ -150,6 +151,7 @@ impl Lookups {
             let _ = self.new_watches.send(watch.clone());
             Trust::Until(Instant::now())
         });
+
         match trust {
             Trust::Watched => true,
             Trust::Until(end) => Instant::now() < end,
@@ -168,16 +170,19 @@ impl Lookups {
                 }
                 Err(error) => error,
             };
+
             watcher.restart();
             if error.is_final() {
                 watcher.extend_backoff(LASTING);
             }
+
             if error.is_final() && !has_warned {
                 has_warned = true;
                 tracing::warn!(%error, "the controller polls these objects instead of watching them");
             } else {
                 tracing::debug!(%error, "a watch has failed");
             }
+
             // An API server that restarts is spared the requests of all Etcds at once.
             self.interrupt(resource, &extent, if error.is_final() { Duration::ZERO } else { POLL });
         }

@@ -75,6 +75,7 @@ pub(crate) async fn preview(
             mask_differences(&mut write.patch, &other.patch);
         }
     }
+
     Ok(first)
 }
 
@@ -99,6 +100,7 @@ fn mask_differences(value: &mut Value, other: &Value) {
                     masked += word.trim_start_matches(char::is_alphanumeric);
                 }
             }
+
             *text = masked;
         }
         Value::Null | Value::Bool(_) | Value::Number(_) => {}

@@ -175,6 +175,7 @@ impl State {
         if address.resource == "namespaces" {
             return Some(json!({"metadata": {"name": address.name}}));
         }
+
         self.missed.insert(address);
         None
     }
@@ -204,6 +205,7 @@ impl State {
             if address.resource == "poddisruptionbudgets" {
                 json_patch::merge(&mut metadata, &json!({"annotations": null}));
             }
+
             json_patch::merge(&mut metadata, at(&object, "metadata"));
             if !contains(at(before, "spec"), at(&object, "spec")) {
                 let generation = at(&metadata, "generation").as_u64().unwrap_or_default().saturating_add(1);

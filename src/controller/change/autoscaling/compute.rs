@@ -117,10 +117,12 @@ fn refusal(observed: &Observed) -> Option<String> {
     if let Some(why) = &observed.refusal {
         return Some(why.clone());
     }
+
     // A quota still counts a pod for a moment after it is gone.
     if !observed.etcd.status.is_true("Stalled") {
         return None;
     }
+
     let missing = observed.etcd.pod_name(observed.missing_pod()?);
     observed.check_successor(&missing).err()
 }
@@ -132,6 +134,7 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Vec<Limit> 
         time.and_then(|time| time.parse::<Timestamp>().ok())
             .is_some_and(|time| now.duration_since(time) <= span)
     };
+
     let has_rival = observed.pods.iter().any(|pod| pod.has_vertical_autoscaler);
     let recent = status.compute_changes.iter().filter(|time| is_within(Some(time), DAY)).count();
     let refusal = refusal(observed);
@@ -139,6 +142,7 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Vec<Limit> 
     let may_fall = recent == 0 && observed.is_maintenance_time() && observed.etcd.status.ready == Some(true);
     let mut limits = Vec::new();
     let mut reasons = Vec::new();
+
     let mut has_fallen = false;
     for resource in &RESOURCES {
         let name = resource.name;
@@ -149,18 +153,21 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Vec<Limit> 
             *busy_at = None;
             continue;
         };
+
         let request =
             scaled.as_ref().and_then(|scaled| resource.amount(scaled)).unwrap_or(written).clamp(least, most);
         let used = highest(observed, resource.used);
         let is_known = all_report(observed, resource.used);
         let exceeds = |percent: u64| used.saturating_mul(100) > request.saturating_mul(percent);
         let may_be_busy = exceeds(LOW) || !is_known;
+
         // Only time in which a lower request was possible, and known to be enough, counts as quiet.
         if request == least {
             *busy_at = None;
         } else if busy_at.is_none() || (may_be_busy && !is_within(busy_at.as_ref(), HOUR)) {
             *busy_at = Some(time.clone());
         }
+
         let rounded =
             |amount: u64| amount.div_ceil(resource.step).saturating_mul(resource.step).clamp(least, most);
         let (ceiling, bound) = resource.ceiling(observed).unwrap_or((u64::MAX, String::new()));
@@ -173,6 +180,7 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Vec<Limit> 
         } else {
             request
         };
+
         *scaled = Some((resource.write)(next));
         if next != request {
             let used = (resource.write)(used.div_ceil(resource.step) * resource.step);
@@ -196,8 +204,10 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Vec<Limit> 
                  and not within an hour after it was lowered"
             )));
         }
+
         has_fallen |= next < request;
     }
+
     if !reasons.is_empty() {
         status.compute_reason = Some(reasons.join("; "));
         status.lowered_at = has_fallen.then(|| time.clone());
@@ -208,6 +218,7 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Vec<Limit> 
         status.lowered_at = None;
         status.compute_changes.clear();
     }
+
     if has_rival && observed.etcd.spec.autoscaling.compute.is_some() {
         let message = "a VerticalPodAutoscaler decides the requests: remove it, or spec.autoscaling.compute";
         limits.push(Limit::OtherAutoscaler(message.to_owned()));

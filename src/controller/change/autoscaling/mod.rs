@@ -22,12 +22,15 @@ pub(super) fn shape(observed: &mut Derived) {
     let target = &mut observed.target;
     raise(&mut target.quota, scaled.quota.as_deref());
     raise(&mut target.storage_capacity, scaled.storage_capacity.as_deref());
+
     if !scales_compute {
         return;
     }
+
     for (name, scaled) in [("cpu", &scaled.cpu), ("memory", &scaled.memory)] {
         let Some(scaled) = scaled else { continue };
         let resources = target.resources.get_or_insert_with(default_resources);
+
         // The limit may just have been lowered, and a pod with a higher request is rejected.
         let limit = resources.limits.as_ref().and_then(|limits| limits.get(name));
         let request = limit.filter(|limit| Quantity::read(&limit.0) < Quantity::read(scaled)).cloned();
@@ -50,6 +53,7 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     let mut status = before.clone();
     plan.limits.extend(storage::scale(observed, &mut status));
     plan.limits.extend(compute::scale(observed, &mut status));
+
     let news = if status.storage_reason.is_some() && status.storage_reason != before.storage_reason {
         status.storage_reason.clone()
     } else if status.compute_reason != before.compute_reason {

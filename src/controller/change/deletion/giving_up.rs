@@ -28,11 +28,13 @@ pub(super) fn give_up_after_a_while(observed: &Observed, writes: Vec<Write>) -> 
          AllMembersReady",
         who.join(", ")
     );
+
     // The wait begins again with each member that leaves, since the condition's time changes with its message.
     let since = observed.etcd.status.condition("Left").filter(|left| left.reason == "GivingUp");
     let timeout = SignedDuration::from_secs(GIVE_UP_SECONDS);
     let all_stay = who.len() == observed.etcd.status.members.len();
     let is_over = all_stay && since.is_some_and(|left| observed.is_older(&left.last_update_time, timeout));
+
     // Nothing will create these pods again.
     let is_futile = observed.pods.is_empty() && (observed.target.pods == 0 || observed.namespace_ends);
     if is_over || is_futile { delete_objects(observed) } else { DeletionPlan::GivesUp(message, writes) }
@@ -53,6 +55,7 @@ pub(super) fn advice_to_give_up(observed: &Observed, leaving: &Pod) -> String {
     if observed.namespace_ends || !leaving.wait_reason().is_some_and(WaitReason::is_about_the_cluster) {
         return String::new();
     }
+
     advise_to_give_up_if(observed, "the cluster that it joined is gone for good")
 }
 

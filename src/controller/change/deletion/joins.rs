@@ -13,6 +13,7 @@ pub(super) fn stop_joins(observed: &Observed) -> Option<DeletionPlan> {
     if observed.etcd.sources() == 0 || running.is_empty() {
         return None;
     }
+
     // An agent that doesn't report may lack an object that it needs for that.
     let is_silent = running.iter().any(|pod| pod.report().is_none());
     let is_wanted = |object: &Rendered| match object.kind {
@@ -20,14 +21,17 @@ pub(super) fn stop_joins(observed: &Observed) -> Option<DeletionPlan> {
         Kind::StatefulSet => false,
         _ => is_silent && has_no_owner(object),
     };
+
     match writes_for(observed, is_wanted) {
         Ok(writes) if writes.is_empty() => {}
         Ok(writes) => return Some(DeletionPlan::StopJoins(writes)),
         Err(problem) => return Some(DeletionPlan::Waits(problem)),
     }
+
     let Some(unaware) = running.iter().find(|pod| may_add_itself(pod)) else {
         return added_without_pod(observed, &running);
     };
+
     let wait = unaware.waits_for().unwrap_or_else(|| format!("{} is about to start", unaware.name));
     Some(DeletionPlan::Waits(format!("{wait}; it has not seen yet that no member joins any more")))
 }
@@ -47,6 +51,7 @@ fn added_without_pod(observed: &Observed, running: &[&Pod]) -> Option<DeletionPl
     if !is_created {
         return None;
     }
+
     let without_pod = observed.missing_pod()?;
     Some(DeletionPlan::Waits(format!(
         "{} has no pod, and may have added the member {}, which never started",
@@ -60,6 +65,7 @@ pub(super) fn unrecorded_member(observed: &Observed) -> Option<DeletionPlan> {
     if observed.etcd.sources() == 0 {
         return None;
     }
+
     let recorded = &observed.etcd.status.members;
     for ordinal in 0..observed.target.pods {
         let Some(id) = observed.listed_id(ordinal).map(|id| id.to_string()) else { continue };
@@ -68,5 +74,6 @@ pub(super) fn unrecorded_member(observed: &Observed) -> Option<DeletionPlan> {
             return Some(DeletionPlan::Waits(format!("{name} is still in the cluster, by the id {id}")));
         }
     }
+
     None
 }

@@ -18,6 +18,7 @@ pub(super) fn let_members_leave(observed: &Observed, plan: &mut Plan) -> Option<
     if !is_combined(observed) {
         return None;
     }
+
     let staying: Vec<&Pod> = observed.pods.iter().filter(|pod| !observed.is_outside(pod)).collect();
     let without_pod = members_without_pod(observed);
     let waits_for_pod = !observed.namespace_ends || staying.is_empty();
@@ -26,6 +27,7 @@ pub(super) fn let_members_leave(observed: &Observed, plan: &mut Plan) -> Option<
             create_pods(observed).unwrap_or_else(|| DeletionPlan::Waits(why_no_pod(observed, member))),
         );
     }
+
     let has_to_leave = !staying.is_empty()
         && observed.etcd.status.members.iter().any(|member| stays(observed, &member.name));
     if !has_to_leave {
@@ -37,6 +39,7 @@ pub(super) fn let_members_leave(observed: &Observed, plan: &mut Plan) -> Option<
     if let Some(eviction) = evict_broken(observed, plan, &staying) {
         return Some(eviction);
     }
+
     Some(request_removal(observed, plan, &staying))
 }
 
@@ -46,10 +49,12 @@ fn evict_broken(observed: &Observed, plan: &mut Plan, staying: &[&Pod]) -> Optio
     let config = observed.config()?;
     let request = broken.clone().find_map(|pod| stranded(observed, &config, pod.ordinal))?.request;
     let EvictionRequest { name, member, .. } = request.clone();
+
     let mut serving = staying.iter().filter(|pod| pod.proves_quorum() && !pod.is_leaving());
     if let Some(asked) = serving.clone().find(|pod| pod.eviction_requested == Some(member)) {
         return Some(DeletionPlan::Waits(format!("{} is removing {name}", asked.name)));
     }
+
     // A member's report has the result of one such request only.
     if let Some(remover) = serving.find(|pod| pod.eviction_requested.is_none()) {
         let write = Write::RequestEviction((*remover).into(), request);
@@ -59,6 +64,7 @@ fn evict_broken(observed: &Observed, plan: &mut Plan, staying: &[&Pod]) -> Optio
             return Some(DeletionPlan::RequestRemoval(format!("{} is asked to remove {name}", remover.name)));
         }
     }
+
     None
 }
 
@@ -86,14 +92,17 @@ fn repair_pods(observed: &Observed, plan: &mut Plan, staying: &[&Pod]) -> Option
     if observed.namespace_ends {
         return None;
     }
+
     let is_stuck = |pod: &&Pod| is_down(observed, pod) || needs_repair(observed, pod);
     let listed = staying.iter().copied().filter(|pod| !pod.is_terminating && observed.lists(pod));
     let mut stuck = listed.filter(is_stuck).peekable();
     stuck.peek()?;
+
     let writes = writes_for(observed, |object| object.kind == Kind::StatefulSet).ok()?;
     if !writes.is_empty() {
         return Some(DeletionPlan::RepairPods(writes));
     }
+
     let revision = observed.revision()?;
     for pod in stuck.filter(|pod| pod.revision != revision) {
         let restart = propose(observed, pod, Write::restart(pod, "the spec has changed"), Priority::Repair);
@@ -110,6 +119,7 @@ fn request_removal(observed: &Observed, plan: &mut Plan, staying: &[&Pod]) -> De
         Ok(next) => next,
         Err(Blocked { why, pod }) => return wait_with_advice(observed, &why, pod),
     };
+
     // If the others may be given up, a member goes as soon as its agent finds that they keep the quorum.
     let (proposal, message) = propose_removal(pod, request, may_be_given_up(observed));
     if let Err(wait) = plan.pass(observed, proposal) {

@@ -51,6 +51,7 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     if !observed.etcd.is_terminating {
         return Progress::Done;
     }
+
     let before = plan.writes().len();
     let failed = if observed.failures.is_empty() { "" } else { ", which fails: see status.lastErrors" };
     let next = decide(observed, plan);
@@ -58,6 +59,7 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
         next,
         DeletionPlan::Waits(_) | DeletionPlan::VotesNeeded(_) | DeletionPlan::RetainClaims(..)
     );
+
     let (stage, message, writes) = match next {
         DeletionPlan::StopJoins(writes) => {
             let message =
@@ -84,12 +86,14 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
             (DeletionStage::NothingIsLeft, "nothing is left".to_owned(), vec![Write::RemoveFinalizer])
         }
     };
+
     plan.deletion = Some(stage);
     plan.status.upgrade = None;
     plan.write(writes);
     if plan.writes().len() == before {
         revoke_member_requests(observed, plan);
     }
+
     if stage == DeletionStage::ObjectsGo
         && let Err(why) = observed.check_nodes()
     {
@@ -103,6 +107,7 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
 fn decide(observed: &Observed, plan: &mut Plan) -> DeletionPlan {
     let have_left = observed.etcd.status.is_true("Left");
     let is_ending = have_left && replacement::find_replacement(&observed.etcd).is_none();
+
     // Pods without a StatefulSet would outlive the Etcd.
     let has_orphaned_pods =
         observed.stateful_set().is_none() && observed.pods.iter().any(|pod| !pod.is_terminating);
@@ -113,6 +118,7 @@ fn decide(observed: &Observed, plan: &mut Plan) -> DeletionPlan {
     {
         return repair;
     }
+
     // Members that were given up aren't waited for again, and no pod is created for them.
     if have_left {
         return delete_objects(observed);
@@ -125,6 +131,7 @@ fn decide(observed: &Observed, plan: &mut Plan) -> DeletionPlan {
              with their data"
         ));
     }
+
     let is_giving_up = observed.etcd.status.condition("Left").is_some_and(|left| left.reason == "GivingUp");
     match let_members_leave(observed, plan) {
         None => await_joiners(observed, plan).unwrap_or_else(|| delete_objects(observed)),
@@ -149,17 +156,20 @@ fn await_joiners(observed: &Observed, plan: &Plan) -> Option<DeletionPlan> {
     if observed.etcd.sources() > 0 || set.kept_pods() == 0 {
         return None;
     }
+
     // A joiner leaves only while all voters are healthy.
     let leaves = |related: &&RelatedEtcd| {
         let is_next = observed.namespace_ends && related.namespace == observed.etcd.namespace;
         related.is_joiner && (related.is_terminating || is_next)
     };
+
     if !observed.etcd.allows_quorum_loss()
         && let Some(joiner) = observed.related_etcds.iter().find(leaves)
     {
         let why = format!("the members of the Etcd {} leave the cluster first", joiner.etcd);
         return Some(DeletionPlan::RequestRemoval(why));
     }
+
     let wait = plan.check(observed, &propose_stop(observed, Write::delete(set))).err()?;
     Some(DeletionPlan::VotesNeeded(wait.message()?.to_owned()))
 }
@@ -222,6 +232,7 @@ fn delete_objects(observed: &Observed) -> DeletionPlan {
             DeletionPlan::DeleteObjects(remaining)
         }
     };
+
     if let Err(why) = observed.check_retention()
         && sets.iter().any(|set| !set.is_terminating)
     {
@@ -234,5 +245,6 @@ fn delete_objects(observed: &Observed) -> DeletionPlan {
     if let Some(pod) = observed.pods.first() {
         return DeletionPlan::Terminating(format!("{} is terminating", pod.name));
     }
+
     if others.is_empty() { DeletionPlan::RemoveFinalizer } else { delete(others, "its objects") }
 }

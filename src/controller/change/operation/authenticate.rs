@@ -29,6 +29,7 @@ pub(in crate::controller::change) fn shape_users(observed: &mut Derived, securit
     if observed.pods.iter().all(|pod| logins(pod).is_none()) {
         return;
     }
+
     let users = wanted_users(&observed.etcd, &wanted.root)
         .ok()
         .map(|users| Users { revision: revision.clone(), ..users });
@@ -58,6 +59,7 @@ pub(in crate::controller) fn pending_authentication(observed: &Observed) -> Opti
         return is_enabled.then_some(DISABLED);
     }
     let Some(Ok(wanted)) = &security.passwords else { return None };
+
     let is_outdated = applied != Some(wanted) || security.authentication == Some(Authentication::Disabled);
     is_outdated.then_some(wanted)
 }
@@ -109,6 +111,7 @@ impl Kind for SyncAuthentication {
                 None => return Next::Waits("there is no cluster yet".to_owned()),
             },
         };
+
         // A result only counts for the passwords that were asked for.
         let occasion = format!("{}, {revision}", operation.occasion());
         if let Some(next) = follow_task(observed, operation, Stage::Sync, &occasion) {
@@ -117,15 +120,18 @@ impl Kind for SyncAuthentication {
         if let Some(result) = operation.results.first() {
             return end_with(result);
         }
+
         // An agent without the key would be locked out. One whose etcd is starting reports neither a role nor a key.
         let lacks_key =
             |pod: &Pod| !has_key(pod) && (pod.is_voter() || observed.differs_in(pod, SECURITY_HASH));
         let has_all_pods = (0..observed.target.members)
             .all(|ordinal| observed.pod(ordinal).is_some_and(|pod| pod.report().is_some()));
+
         let is_first = security.authentication != Some(Authentication::Enabled) && revision != DISABLED;
         if is_first && (!has_all_pods || observed.pods.iter().any(lacks_key)) {
             return Next::Waits("waits until all members have the key that signs tokens".to_owned());
         }
+
         let knows_action = |pod: &Pod| !matches!(action, Action::SyncUsers { .. }) || logins(pod).is_some();
         let pod = match available_pods(observed)
             .filter(|pod| has_key(pod))
@@ -135,6 +141,7 @@ impl Kind for SyncAuthentication {
             Some(pod) if knows_action(pod) => pod,
             Some(_) => return Next::Waits("waits until a member runs the present etcd-warden".to_owned()),
         };
+
         let message = format!("{} is asked to change the users", pod.name);
         let stage = Entry::new(Stage::Sync, Some(observed.etcd.member(pod.ordinal)), message);
         Next::Propose(stage, Proposal::new(Write::task(pod, occasion, action), Cost::Turn, Priority::Repair))

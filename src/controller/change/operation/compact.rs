@@ -43,6 +43,7 @@ impl Kind for Compact {
         else {
             return Next::Waits("no member has a quorum".to_owned());
         };
+
         let message = format!("{} is asked to compact the history", pod.name);
         let stage = Entry::new(Stage::Compact, Some(observed.etcd.member(pod.ordinal)), message);
         let task = Write::task(pod, occasion, Action::Compact { revision: self.revision });

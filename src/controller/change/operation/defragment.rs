@@ -67,6 +67,7 @@ fn end(observed: &Observed, operation: &Operation) -> Next {
     if observed.target.pods == 0 || operation.results.is_empty() {
         return Next::Waits("no member runs".to_owned());
     }
+
     let last = operation.results.last().and_then(|result| observed.pod_of(&result.member));
     let returning = last.filter(|pod| {
         pod.is_running && !pod.is_ready && !observed.is_stranded(pod) && !observed.is_to_leave(pod)

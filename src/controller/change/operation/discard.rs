@@ -24,6 +24,7 @@ pub(super) fn former(etcd: &Etcd, cluster: ClusterId) -> Result<&FormerCluster, 
     if let Some(former) = kept().find(|former| former.id == cluster.to_string()) {
         return Ok(former);
     }
+
     let ids: Vec<&str> = kept().map(|former| former.id.as_str()).collect();
     let kept = if ids.is_empty() { "none".to_owned() } else { ids.join(", ") };
     let message = format!("{} keeps no data of a former cluster {cluster}; it keeps {kept}", etcd.name);
@@ -62,6 +63,7 @@ impl Kind for Discard {
         if let Some(next) = follow_task(observed, operation, Stage::Discard, &occasion) {
             return next;
         }
+
         let members = (0..observed.target.members).map(|ordinal| observed.etcd.member(ordinal));
         let left = members
             .filter(|member| operation.results_of(Stage::Discard).all(|result| result.member != *member));
@@ -70,8 +72,10 @@ impl Kind for Discard {
             return Next::Succeeded(format!("{} is deleted", self.data()));
         };
         let Some(pod) = able_pod(&member) else { return Next::Waits(why_no_voter(observed, &member)) };
+
         let stage =
             Entry::new(Stage::Discard, Some(member), format!("{} is asked to delete the data", pod.name));
+
         // No cluster has the id 0.
         let task =
             Write::task(pod, occasion, Action::Discard { cluster: self.cluster.unwrap_or(ClusterId(0)) });

@@ -47,6 +47,7 @@ impl Kind for Downgrade {
             let why = format!("the cluster has members of others, which would stay behind: {others}");
             return Err(Fault::new(SHARED, why));
         }
+
         Ok(())
     }
 
@@ -62,6 +63,7 @@ impl Kind for Downgrade {
         let Some(minor) = recorded_minor(operation) else {
             return await_snapshot(observed, operation, earlier);
         };
+
         let is_wanted = observed.wanted_image().and_then(Minor::of_image) == Some(minor);
         if operation.stage.is_none() && !is_wanted {
             let why = format!("the spec doesn't want etcd {minor} any more");
@@ -79,14 +81,17 @@ impl Kind for Downgrade {
                 Some(_) => Next::Failed(Fault::new("ERR_CANCELLED", "the downgrade was taken back")),
             };
         }
+
         let is_done = |ordinal: &u32| {
             observed.pod(*ordinal).is_some_and(|pod| pod.proves_quorum() && pod.minor() == Some(minor))
         };
         let done = (0..observed.target.members).filter(is_done).count();
+
         let all = observed.target.members;
         if all > 0 && u32::try_from(done) == Ok(all) {
             return Next::Succeeded(format!("all members run etcd {minor}"));
         }
+
         let message = format!("{done} of {all} members run etcd {minor}");
         Next::Enter(Entry::new(Stage::Replace, None, message).within(ROLLOUT), None)
     }
@@ -111,6 +116,7 @@ fn await_snapshot(observed: &Observed, operation: &Operation, earlier: &[Operati
     if let Some(why) = awaited_snapshot(observed) {
         return Next::Waits(why);
     }
+
     let name = snapshot_task(&observed.etcd, &format!("before-etcd-{minor}"));
     let task = observed.requests().into_iter().flatten().find(|task| task.name == name);
     let is_made_up_for = earlier.iter().any(|other| {
@@ -118,6 +124,7 @@ fn await_snapshot(observed: &Observed, operation: &Operation, earlier: &[Operati
             && other.is(State::Succeeded)
             && other.requested_at >= operation.requested_at
     });
+
     let done = Next::Remember(MINOR, minor.to_string());
     if is_made_up_for || !Safeguard::DowngradeSnapshot.is_on() {
         return done;
@@ -134,6 +141,7 @@ fn await_snapshot(observed: &Observed, operation: &Operation, earlier: &[Operati
         let why = task.message();
         return Next::Waits(format!("there is no snapshot: {why}; run etcd-warden backup now"));
     }
+
     done
 }
 
@@ -145,6 +153,7 @@ fn ask(observed: &Observed, operation: &Operation, stage: Stage, action: Action)
     let Some(pod) = available_pods(observed).max_by_key(|pod| pod.minor()) else {
         return Next::Waits("no member has a quorum".to_owned());
     };
+
     // All members must answer to convert their data. One that is down may wait for the cancellation.
     let cost = if stage == Stage::Enable { Cost::Voter } else { Cost::Turn };
     let message = format!("{} is asked to {} the downgrade", pod.name, stage.to_string().to_lowercase());
@@ -158,6 +167,7 @@ pub(in crate::controller::change) fn snapshot_after_downgrade(observed: &Observe
     if !last.is(State::Succeeded) {
         return None;
     }
+
     let ended: Timestamp = last.ended_at.as_ref()?.parse().ok()?;
     let name = snapshot_task(&observed.etcd, "after-downgrade");
     let is_recent = observed.now.duration_since(ended) < SignedDuration::from_mins(10);

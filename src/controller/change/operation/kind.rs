@@ -159,6 +159,7 @@ pub(super) fn check_running(kind: &dyn Kind, etcd: &Etcd, pods: u32) -> Result<(
         let message = format!("{} is {state}: set its spec.replicas", etcd.name);
         return Err(Fault::new(NOT_READY, message));
     }
+
     Ok(())
 }
 
@@ -175,6 +176,7 @@ pub(super) fn ordinal(etcd: &Etcd, pods: u32, member: &str) -> Result<u32, Fault
     {
         return Ok(ordinal);
     }
+
     let members: Vec<String> = (0..pods).map(|ordinal| etcd.member(ordinal)).collect();
     Err(Fault::new(NO_MEMBER, format!("{member:?} is no member: {}", members.join(", "))))
 }
@@ -195,6 +197,7 @@ pub(super) fn follow_task(
             return Some(Next::Note(new));
         }
     }
+
     let pod = observed.pods.iter().find(|pod| pod.open_task() == Some(occasion))?;
     if observed.lost_node(pod).is_some() || pod.has_failing_disk() {
         return Some(Next::Failed(Fault::new(MEMBER_FAILED, pod.waits_for().unwrap_or_default())));

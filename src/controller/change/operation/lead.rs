@@ -40,6 +40,7 @@ impl Kind for Lead {
         let Some(pod) = observed.pod_of(&self.member).filter(|pod| pod.is_voter()) else {
             return Next::Waits(why_no_voter(observed, &self.member));
         };
+
         let stage =
             Entry::new(Stage::Lead, Some(self.member.clone()), format!("{} is asked to lead", pod.name));
         let task = Write::task(pod, occasion, Action::Task(Task::Lead));

@@ -109,6 +109,7 @@ impl Request {
             let known = operation_kinds().collect::<Vec<_>>().join(", ");
             return Err(unsupported(format!("spec.config has {:?}: write one of {known}", self.kind)));
         };
+
         read(&self.parameters)
             .map_err(|error| unsupported(format!("spec.config.{name} can't be read: {error}")))
     }

@@ -33,11 +33,13 @@ pub(in crate::controller::change) fn advance(observed: &Observed, draft: &mut Dr
         }
         records.push(operation);
     }
+
     let requested = requested(observed);
     let new: Vec<&Requested> = requested.iter().filter(|new| is_new(new, &records)).take(BATCH_MAX).collect();
     for new in new {
         records.push(record(observed, new, &records));
     }
+
     forget(observed, &requested, &mut records);
     draft.status.operations = records;
     if !observed.etcd.is_terminating {
@@ -68,6 +70,7 @@ fn record(observed: &Observed, new: &Requested, records: &[Operation]) -> Operat
         requested_at: time(new.time),
         ..Operation::default()
     };
+
     operation.renew(observed.now, None);
     if let Err(fault) = check_request(observed, new, records) {
         operation.fail(State::Rejected, &fault, observed.now);
@@ -81,12 +84,14 @@ pub(in crate::controller) fn preflight(observed: &Observed, request: &Request) -
     if observed.succession().is_some_and(Succession::is_stopped) {
         return Ok(());
     }
+
     let queued = Operation {
         kind: request.kind.clone(),
         parameters: request.parameters.to_string(),
         state: State::Pending.name().to_owned(),
         ..Operation::default()
     };
+
     match request.read()?.next(observed, &queued, &observed.etcd.status.operations) {
         Next::Failed(fault) => Err(fault),
         _ => Ok(()),
@@ -127,6 +132,7 @@ fn advance_one(observed: &Observed, draft: &mut Draft, operation: &mut Operation
         }
         return operation.say(&format!("waits: {other} comes first"));
     }
+
     let next = loop {
         match kind.next(observed, operation, earlier) {
             Next::Note(result) => operation.note(result, now),
@@ -138,17 +144,20 @@ fn advance_one(observed: &Observed, draft: &mut Draft, operation: &mut Operation
             next => break next,
         }
     };
+
     let wait = match &next {
         Next::Succeeded(message) => return operation.end(State::Succeeded, message, now),
         Next::Failed(fault) => return operation.fail(State::Failed, fault, now),
         Next::Waits(wait) | Next::Stalled(wait) => wait.clone(),
         Next::Note(_) | Next::Enter(..) | Next::Remember(..) | Next::Propose(..) => operation.message.clone(),
     };
+
     let deadline = operation.deadline.as_ref().and_then(|time| time.parse().ok());
     // An operation that is past its last chance to end without effect must not report a failure for a stage that is done.
     let has_moved_on = kind.committed(operation).is_some()
         && matches!(&next, Next::Enter(stage, _) if operation.stage() != Some(stage.name));
     let is_late = !has_moved_on && deadline.is_none_or(|time| now >= time);
+
     if let Some((state, fault)) = reason_to_stop(&*kind, observed, operation) {
         // A member that is at work counts as absent only while its request stands.
         if is_late || kind.is_succession() || !is_at_work(observed, operation) {
@@ -159,6 +168,7 @@ fn advance_one(observed: &Observed, draft: &mut Draft, operation: &mut Operation
     if is_late {
         return operation.fail(State::Failed, &kind.expired(observed, &wait), now);
     }
+
     match next {
         Next::Enter(stage, write) => {
             operation.enter(&stage, now);
@@ -187,6 +197,7 @@ fn forget(observed: &Observed, requested: &[Requested], records: &mut Vec<Operat
             || requested.iter().any(|requested| requested.id == operation.id)
             || observed.pods.iter().any(|pod| holds_request_of(pod, operation))
     };
+
     let old = ended.into_iter().rev().skip(HISTORY).filter(|operation| !is_needed(operation));
     let old: Vec<String> = old.map(|operation| operation.id.clone()).collect();
     records.retain(|operation| !old.contains(&operation.id));
@@ -204,6 +215,7 @@ fn reason_to_stop(kind: &dyn Kind, observed: &Observed, operation: &Operation) -
     if is_withdrawn(observed, operation) {
         return Some((State::Cancelled, Fault::new("ERR_CANCELLED", "was cancelled")));
     }
+
     let state = if operation.is(State::Pending) { State::Rejected } else { State::Failed };
     admit(kind, &observed.etcd, observed.target.pods).err().map(|fault| (state, fault))
 }
@@ -236,10 +248,12 @@ impl Operation {
         if self.stage() != Some(stage.name) || self.member != stage.member {
             self.renew(now, stage.seconds);
         }
+
         State::InProgress.name().clone_into(&mut self.state);
         self.started_at.get_or_insert_with(|| time(now));
         self.stage = Some(stage.name.to_string());
         self.member.clone_from(&stage.member);
+
         if let Some(member) = stage.removes {
             self.member_id = Some(member.to_string());
         }
@@ -249,6 +263,7 @@ impl Operation {
         if let Some(cluster) = stage.prepares {
             self.cluster_id = Some(cluster.to_string());
         }
+
         self.replicas = stage.replicas.or(self.replicas);
         self.say(&stage.message);
     }

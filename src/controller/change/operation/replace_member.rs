@@ -68,6 +68,7 @@ impl Kind for ReplaceMember {
             );
             return Err(Fault::new(NOT_READY, message));
         }
+
         Ok(())
     }
 
@@ -83,6 +84,7 @@ impl Kind for ReplaceMember {
     fn has_had_no_effect(&self, observed: &Observed, operation: &Operation) -> bool {
         let Some(id) = operation.member_id.as_deref().and_then(|id| id.parse().ok()) else { return true };
         let Some(ordinal) = observed.etcd.ordinal(&self.member) else { return true };
+
         // The deadline was set when the stage began.
         let timeout = SignedDuration::from_secs(operation.timeout_seconds.into());
         let is_late =
@@ -95,6 +97,7 @@ impl Kind for ReplaceMember {
         if observed.target.members == 0 {
             return Next::Waits("no member runs".to_owned());
         }
+
         let ordinal = ordinal(&observed.etcd, observed.target.pods, &self.member).ok();
         let Some(ordinal) = ordinal.filter(|ordinal| *ordinal < observed.target.members) else {
             return Next::Failed(Fault::new(NO_MEMBER, format!("{} isn't wanted any more", self.member)));
@@ -118,6 +121,7 @@ impl Kind for ReplaceMember {
         if let Some(next) = self.compare(observed, operation, Stage::ClearAlarm, Action::ClearCorruption) {
             return next;
         }
+
         self.join(observed, operation, ordinal, Some(former))
     }
 }
@@ -135,6 +139,7 @@ impl ReplaceMember {
         let Some(id) = observed.member_id(ordinal) else {
             return Next::Waits(why_no_voter(observed, &self.member));
         };
+
         // An earlier operation has removed it.
         if self.delete_volume
             && observed.is_evicted(id)
@@ -153,6 +158,7 @@ impl ReplaceMember {
         if let Some(next) = self.before_removal(observed, operation, id) {
             return next;
         }
+
         self.remove(observed, ordinal, id)
     }
 
@@ -161,12 +167,14 @@ impl ReplaceMember {
         if operation.is_at(&[Stage::Join]) {
             return Some(self.join(observed, operation, ordinal, None));
         }
+
         let pod = observed.pod(ordinal).filter(|pod| self.delete_volume && observed.is_broken(pod))?;
         let is_listed = observed.member_id(ordinal).is_some()
             || seen_in_cluster(observed).flatten().any(|listed| listed.name == self.member);
         if !has_quorum(observed) || is_listed {
             return None;
         }
+
         let message = format!("{} isn't in the cluster", self.member);
         let stage = Entry::new(Stage::Join, Some(self.member.clone()), message);
         Some(Next::Enter(Entry { deletes: pod.claim_uid().cloned(), ..stage }, None))
@@ -194,6 +202,7 @@ impl ReplaceMember {
         {
             return Some(next);
         }
+
         // The others can't defragment while a voter is down for good.
         let is_down =
             observed.pod_of(&self.member).is_some_and(|pod| observed.is_stranded(pod) || pod.runs_no_etcd());
@@ -215,6 +224,7 @@ impl ReplaceMember {
         if let Some(result) = operation.results_of(stage).next() {
             return result.failed.then(|| end_with(result));
         }
+
         let occasion = format!("{}, {stage}", operation.occasion());
         if let Some(next) = follow_task(observed, operation, stage, &occasion) {
             return Some(next);
@@ -223,6 +233,7 @@ impl ReplaceMember {
             return None;
         }
         let Some(pod) = self.helper(observed) else { return Some(self.no_helper()) };
+
         // The member that has left waits for this.
         let priority = if stage == Stage::ClearAlarm { Priority::Remedy } else { Priority::Operation };
         let cost = if stage == Stage::ClearAlarm { Cost::Nothing } else { Cost::Turn };
@@ -247,10 +258,12 @@ impl ReplaceMember {
                 format!("{name} can't leave the cluster by itself: {}", why_no_voter(observed, name));
             return Next::Failed(Fault::new(NOT_READY, message));
         }
+
         let is_asked = |pod: &&Pod| {
             let is_leaving = pod.removal_requested == Some(id) && !pod.is_unresponsive();
             is_leaving || pod.eviction_requested == Some(id)
         };
+
         if let Some(asked) = observed.pods.iter().find(is_asked) {
             let eviction = asked.report().and_then(|report| report.eviction.as_ref()?.waiting.clone());
             let wait = eviction.or_else(|| asked.waits_for());
@@ -261,6 +274,7 @@ impl ReplaceMember {
         {
             return Next::Waits(format!("{name} stays until it could join again: {}", link.describe()));
         }
+
         let write = if gets_volume {
             let Some(remover) = self.remover(observed, ordinal) else { return self.no_helper() };
             let Some(config) = observed.config() else { return self.no_helper() };
@@ -274,6 +288,7 @@ impl ReplaceMember {
         } else {
             return Next::Waits(why_no_voter(observed, name));
         };
+
         let message = format!("{name} is being removed from the cluster");
         let mut stage = Entry::new(Stage::Remove, Some(name.clone()), message);
         stage.removes = Some(id);
@@ -283,6 +298,7 @@ impl ReplaceMember {
             };
             stage.deletes = Some(claim.uid.clone());
         }
+
         // The removal of a dead voter costs no vote. No member could join while a second dead one stays.
         let is_lost =
             own.is_some_and(|pod| observed.is_broken(pod)) && has_quorum(observed) && is_down(observed, id);
@@ -300,6 +316,7 @@ impl ReplaceMember {
         if observed.has_alarm(CORRUPT) {
             return Some(helper);
         }
+
         // Only the member itself can send its clients to the others first.
         let itself = available_pods(observed).find(|pod| pod.ordinal == ordinal && pod.open_task().is_none());
         Some(itself.unwrap_or(helper))
@@ -321,6 +338,7 @@ impl ReplaceMember {
         {
             return Next::Succeeded(format!("{name} votes again, as member {id}"));
         }
+
         let stage = |message| Entry::new(Stage::Join, Some(name.clone()), message);
         let Some(pod) = pod else { return Next::Enter(stage(format!("{name} joins again")), None) };
         if self.delete_volume {
@@ -334,9 +352,11 @@ impl ReplaceMember {
                 let message = format!("{name} is out of the cluster, and its PVC is deleted");
                 return Next::Enter(stage(message), Some(write));
             }
+
             let message = format!("{name} joins again: {}", why_no_voter(observed, name));
             return Next::Enter(stage(message), None);
         }
+
         // A pod that can't start reports nothing. Its volume is of no use unless a new member was seen on it.
         let is_stuck = pod.trouble.is_some() && observed.member_id(ordinal) == former;
         if self.new_volume && (id == former || is_stuck) {
@@ -344,6 +364,7 @@ impl ReplaceMember {
             let message = format!("{name} is out of the cluster. To give it a new volume: {command}");
             return Next::Enter(stage(message), None);
         }
+
         // Its pod was replaced before it could note that it has left, and takes the removal for a person's.
         if let Some(former) = former
             && id == Some(former)
@@ -354,6 +375,7 @@ impl ReplaceMember {
             let stage = stage(format!("{name} is asked to set its data aside"));
             return Next::Propose(stage, Proposal::new(removal, Cost::Nothing, Priority::Repair));
         }
+
         let message =
             if pod.role().is_none() { why_no_voter(observed, name) } else { format!("{name} joins again") };
         Next::Enter(stage(message), None)
@@ -377,6 +399,7 @@ pub(super) fn is_removed(observed: &Observed, ordinal: u32, id: MemberId) -> boo
         return true;
     }
     let Some(report) = observed.pod(ordinal).and_then(Pod::report) else { return false };
+
     let is_unlisted = !report.members.is_empty() && report.members.iter().all(|listed| listed.id != id);
     let has_left = report.left && report.id == Some(id);
     is_unlisted || has_left

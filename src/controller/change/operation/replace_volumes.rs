@@ -53,6 +53,7 @@ impl Kind for ReplaceVolumes {
         if let Some(wait) = await_earlier(earlier) {
             return wait;
         }
+
         let stage = operation.stage().unwrap_or(Stage::Renew);
         if stage == Stage::Retire {
             return retire(observed, operation);
@@ -62,6 +63,7 @@ impl Kind for ReplaceVolumes {
         {
             return Next::Waits(wait);
         }
+
         let stay = |message| Entry::new(stage, operation.member.clone(), message);
         if let Some(next) = renew(observed, stay).or_else(|| delete_unused(observed, stay)) {
             return next;
@@ -114,6 +116,7 @@ fn before_rescue(observed: &Observed) -> Option<Next> {
     if !has_quorum(observed) {
         return Some(Next::Failed(Fault::new(NOT_READY, why)));
     }
+
     why_incomplete(observed).map(Next::Waits)
 }
 
@@ -166,6 +169,7 @@ fn renew(observed: &Observed, stay: impl Fn(String) -> Entry) -> Option<Next> {
     if !observed.creates_other_claims(&set.object, Quantity::ne) {
         return None;
     }
+
     Some(match renewed_set(observed) {
         Ok(successor) => {
             let write = Some(Write::OrphanPods { uid: set.uid.clone(), successor });
@@ -193,6 +197,7 @@ fn await_spare(observed: &Observed) -> Result<&Pod, Next> {
     if let Some(ready) = pod.filter(|pod| pod.proves_quorum()) {
         return Ok(ready);
     }
+
     let why = why_no_voter(observed, &spare);
     if let Some(pod) = pod
         && let Some(claim) = &pod.claim
@@ -206,6 +211,7 @@ fn await_spare(observed: &Observed) -> Result<&Pod, Next> {
         }
         return Err(Next::Enter(Entry::new(Stage::Spare, Some(spare), why), None));
     }
+
     let message = format!("the spare member joins: {why}");
     Err(Next::Enter(Entry::new(Stage::Spare, Some(spare), message), None))
 }
@@ -220,6 +226,7 @@ fn choose(observed: &Observed, operation: &Operation, is_selected: impl Fn(&Pod)
     } else {
         None
     };
+
     let to_move = observed.pods.iter().filter(|pod| !observed.is_to_leave(pod) && is_selected(pod));
     let is_spare = |pod: &Pod| spare.is_some_and(|spare| spare.ordinal == pod.ordinal);
     let rank = |pod: &&Pod| (!pod.is_ready, is_spare(pod), pod.role() != Some(Role::Leader), pod.ordinal);
@@ -229,6 +236,7 @@ fn choose(observed: &Observed, operation: &Operation, is_selected: impl Fn(&Pod)
             return Next::Waits(why_no_voter(observed, &observed.etcd.member(ordinal)));
         }
         let Some(spare) = spare else { return Next::Succeeded(result(operation)) };
+
         let member = Some(observed.etcd.member(spare.ordinal));
         let stage = Entry::new(Stage::Retire, member, "the spare member leaves".to_owned());
         return Next::Enter(Entry { deletes: spare.claim_uid().cloned(), ..stage }, None);
@@ -241,6 +249,7 @@ fn choose(observed: &Observed, operation: &Operation, is_selected: impl Fn(&Pod)
     if let Some(wait) = await_handshake(observed, pod) {
         return wait;
     }
+
     match observed.member_id(pod.ordinal) {
         Some(id) => remove(observed, pod.ordinal, id, pod.claim_uid().cloned()),
         None => Next::Waits(why_no_voter(observed, &observed.etcd.member(pod.ordinal))),
@@ -260,6 +269,7 @@ fn move_member(observed: &Observed, operation: &Operation, stage: Stage) -> Opti
     let former = operation.member_id.as_ref()?.parse().ok()?;
     let ordinal = observed.etcd.ordinal(member).filter(|ordinal| *ordinal < observed.target.members)?;
     let joins = |message| Entry::new(Stage::Join, Some(member.clone()), message).within(BACK_WITHIN);
+
     if stage == Stage::Remove {
         return Some(if is_removed(observed, ordinal, former) {
             Next::Enter(joins(format!("{member} is out of the cluster")), None)
@@ -267,8 +277,10 @@ fn move_member(observed: &Observed, operation: &Operation, stage: Stage) -> Opti
             remove(observed, ordinal, former, None)
         });
     }
+
     let pod = observed.pod(ordinal);
     let is_another = |pod: &Pod| pod.report().and_then(|report| report.id).is_some_and(|id| id != former);
+
     // Only this claim is known to hold nothing that the cluster needs.
     let is_former = |pod: &&Pod| pod.claim_uid() == operation.claim_uid.as_ref() && !is_another(pod);
     if let Some(pod) = pod.filter(is_former)
@@ -279,6 +291,7 @@ fn move_member(observed: &Observed, operation: &Operation, stage: Stage) -> Opti
         let message = format!("{member} is out of the cluster, and its PVC is deleted");
         return Some(Next::Enter(joins(message), write));
     }
+
     // Its PVC is gone already, or another one has the name. The next pod gets a lasting volume.
     if let Some(pod) = pod
         && pod.claim.is_none()
@@ -290,10 +303,12 @@ fn move_member(observed: &Observed, operation: &Operation, stage: Stage) -> Opti
         let message = format!("{member} is out of the cluster, and its pod is replaced");
         return Some(Next::Propose(joins(message), Proposal::new(restart, Cost::Nothing, Priority::Repair)));
     }
+
     let is_back = pod.is_some_and(|pod| is_another(pod) && pod.proves_quorum());
     if is_back {
         return None;
     }
+
     let message = format!("{member} joins again: {}", why_no_voter(observed, member));
     Some(Next::Enter(joins(message), None))
 }
@@ -309,6 +324,7 @@ fn retire(observed: &Observed, operation: &Operation) -> Next {
     if Some(&claim.uid) != operation.claim_uid.as_ref() {
         return done();
     }
+
     let message = "the spare member's PVC is deleted".to_owned();
     let stage = Entry::new(Stage::Retire, operation.member.clone(), message);
     Next::Enter(stage, Some(Write::DeleteClaim { claim: claim.into(), pod: None, by_force: false }))

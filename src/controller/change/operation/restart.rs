@@ -36,6 +36,7 @@ impl Kind for Restart {
             let message = "has restarted".to_owned();
             return Next::Note(OperationResult { stage, member, message, failed: false });
         }
+
         let old: Vec<&Pod> =
             observed.pods.iter().filter(|pod| is_old(pod) && !observed.is_to_leave(pod)).collect();
         if old.is_empty() {
@@ -46,6 +47,7 @@ impl Kind for Restart {
                 None => Next::Succeeded("all members have restarted".to_owned()),
             };
         }
+
         match check_replaceable(observed).and_then(|()| next_pod(observed, &old)) {
             Err(why) => why.into(),
             Ok(pod) => {

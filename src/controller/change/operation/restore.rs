@@ -32,6 +32,7 @@ impl Successor for Restore {
         if let Err(error) = self.moment.parse::<Moment>() {
             return Err(Fault::new(NO_DATA, format!("the moment is {:?}: {error}", self.moment)));
         }
+
         backup_store(etcd).map_err(|why| Fault::new(NO_DATA, why))?;
         // The pod would mount that directory instead of its own.
         if has_local_store(etcd) && etcd.annotations.contains_key(RESTORE_PREFIX) {

@@ -81,6 +81,7 @@ impl Kind for RotateCa {
         if let Some(other) = earlier.iter().find(|other| other.is_active() && other.kind == NAME) {
             return Next::Waits(format!("waits: {} comes first", other.title()));
         }
+
         let stage = |name, message: &str| Entry::new(name, None, message.to_owned());
         match operation.stage() {
             None => enter_once_in_force(observed, stage(Stage::Issue, "new CAs are created"), &|_| true),
@@ -118,6 +119,7 @@ fn await_overlap(observed: &Observed, operation: &Operation) -> Option<Next> {
     if observed.now >= end {
         return None;
     }
+
     Some(Next::Waits(format!("clients have until {end} to take their new certificate")))
 }
 
@@ -143,6 +145,7 @@ fn is_in_force(observed: &Observed, is_done: &dyn Fn(&Authority) -> bool) -> boo
     if !security.is_rolled_out || security.changes_client_ca() {
         return false;
     }
+
     let mut own = Port::ALL.into_iter().filter(|port| etcd.desired().has_own_ca(*port));
     own.all(|port| {
         let ca = secrets.find(&etcd.desired().ca_secret()).and_then(|secret| authority(secret, port));
@@ -156,6 +159,7 @@ fn has_signed_all(observed: &Observed, secrets: Secrets<'_>, port: Port, ca: &Au
     if observed.security.is_switching(port) {
         return false;
     }
+
     let is_signed = |name: &String| {
         let Some(secret) = secrets.find(name) else { return false };
         secret.text(CA_KEY) == ca.bundle() && ca.has_signed(secret.text(CERTIFICATE))

@@ -57,13 +57,16 @@ impl Kind for Snapshot {
         if let Some(first) = earlier.iter().find(|other| other.is_active() && other.kind == NAME) {
             return Next::Waits(format!("{} is carried out first", first.task.as_ref().unwrap_or(&first.id)));
         }
+
         let able = observed.pods.iter().filter(|pod| !pod.is_terminating && pod.can_take_snapshot());
         let (asked, others): (Vec<&Pod>, Vec<&Pod>) =
             able.partition(|pod| pod.snapshot_requested.as_ref() == Some(&occasion));
+
         // Reading the whole database costs the leader more than a follower.
         let best = others.into_iter().min_by_key(|pod| (pod.role() == Some(Role::Leader), pod.ordinal));
         let stage =
             Entry::new(Stage::Snapshot, None, "a member is asked for it".to_owned()).within(self.time());
+
         if asked.is_empty()
             && let Some(pod) = best
         {

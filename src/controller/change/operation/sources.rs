@@ -53,6 +53,7 @@ pub(super) fn requested(observed: &Observed) -> Vec<Requested> {
             all.extend(before_source_stop(observed));
         }
     }
+
     all.sort_by(|one, other| (one.time, &one.id).cmp(&(other.time, &other.id)));
     all
 }
@@ -89,9 +90,11 @@ fn annotated(etcd: &Etcd) -> impl Iterator<Item = Requested> {
         let parameters = json!({"createdBefore": time.to_string()});
         add(format!("restart by request of {time}"), restart::NAME, parameters, time);
     }
+
     if let Some(Ok(time)) = request_time(etcd, DEFRAGMENT) {
         add(format!("request of {time}"), defragment::NAME, json!({}), time);
     }
+
     if let Some(Ok((member, time))) = lead_requested(etcd) {
         let id = format!("{member} leads, by request of {time}");
         add(id, lead::NAME, json!({"member": member}), time);
@@ -141,10 +144,12 @@ fn for_full_database(observed: &Observed) -> Option<Requested> {
         let id = format!("the database is mostly unused at {hour}");
         return Some(Requested::new(Source::Alarm, id, request, observed.now));
     }
+
     let mut pods = sha256(observed.pods.iter().map(|pod| pod.uid.as_str()).collect::<String>().as_bytes());
     pods.truncate(6);
     let mut id = format!("the database is full at {hour}, pods {pods}");
     let again = format!("again, {id}");
+
     let mut known = observed.etcd.status.operations.iter();
     if known.any(|known| known.id == again || (known.id == id && known.is(State::Failed))) {
         id = again;
@@ -158,6 +163,7 @@ fn changes_of_spec(observed: &Observed) -> Vec<Requested> {
     if observed.succession().is_some() {
         return all;
     }
+
     if observed.wants_other_volumes() {
         all.push(for_generation(observed, replace_volumes::NAME));
     }
@@ -208,6 +214,7 @@ fn lead_requested(etcd: &Etcd) -> Option<Result<(String, Timestamp), String>> {
     {
         return Some(Ok((member.to_owned(), time)));
     }
+
     Some(Err(format!(
         "the annotation {LEAD} has {text:?}, which is no member with a time, such as \"{}-0 2026-12-20T18:00:00Z\"",
         etcd.name

@@ -46,10 +46,12 @@ impl Planner<'_> {
             self.faults.push(format!("the Secret {name} doesn't exist, and {why}"));
             return Authorities::default();
         }
+
         let mut values = stored.map(|secret| secret.data.clone()).unwrap_or_default();
         let peers = self.plan_authority(Port::Peers, stored, &mut values);
         let clients = self.plan_authority(Port::Clients, stored, &mut values);
         let faults = self.faults.len();
+
         if peers.is_some() || clients.is_some() {
             self.put(&name, TYPE, values);
         }
@@ -71,6 +73,7 @@ impl Planner<'_> {
                 return None;
             }
         };
+
         let [certificate, key, links, former] = authority_keys(port);
         values.extend(data([
             (&certificate, &next.certificate),
@@ -106,6 +109,7 @@ impl Planner<'_> {
         let security = &self.observed.security;
         let peers = &security.next.peers;
         let Some(names) = peers.secrets() else { return false };
+
         let is_lost = peers.before > Level::Plain && self.secrets.find(&names.ca).is_none();
         let pods = &self.observed.pods;
         is_lost
@@ -133,6 +137,7 @@ impl Planner<'_> {
         if !etcd.desired().has_own_ca(port) {
             return None;
         }
+
         let title = format!("etcd {} CA", port.name());
         let life = lifetime(&tls.ca_lifetime, CA_MINUTES_MIN);
         let Some(stored) = stored else {
@@ -141,6 +146,7 @@ impl Planner<'_> {
             let former = self.secrets.find(&names.ca).map(|secret| secret.text(&names.ca_key));
             return Some(Authority::create(&title, former.unwrap_or_default(), None, now, life));
         };
+
         // A window that never opens must not let the CA expire.
         let is_overdue = || stored.is_due(now.saturating_sub(life / 6).unwrap_or(now), life);
         let needs_successor = match Rotation::from_etcd(etcd) {
@@ -151,6 +157,7 @@ impl Planner<'_> {
             }
             None => stored.is_due(now, life) && (self.observed.is_maintenance_time() || is_overdue()),
         };
+
         if needs_successor {
             return Some(Authority::create(&title, &stored.bundle(), Some(&stored), now, life));
         }

@@ -25,10 +25,12 @@ impl Planner<'_> {
         let security = &self.observed.security;
         let name = binding.secret(&etcd.name);
         let has_user = security.wanted.authentication.is_some() || security.next.authentication.is_some();
+
         let before = self.secrets.find(&name).filter(|secret| secret.etcd.is_some());
         if !has_user && etcd.spec.security.tls.is_none() && before.is_none() {
             return;
         }
+
         let host = binding_host(etcd);
         let port = etcd.desired().client_port();
         let url = format!("{}://{host}:{port}", Scheme::with_tls(security.clients_use_tls()).name());
@@ -40,6 +42,7 @@ impl Planner<'_> {
             ("uri", &url),
             ("endpoints", &url),
         ]);
+
         if let Some(application) = issued.get(&binding.holder())
             && self.is_wanted_ca_trusted()
             && !self.is_premature(application, before)
@@ -49,11 +52,13 @@ impl Planner<'_> {
             // While other Secrets wait for their turn, applications need what works with the present ones.
             values.extend(self.present_tls(before));
         }
+
         for (alias, key) in [("certificates", CA_KEY), ("private-key", KEY)] {
             if let Some(value) = values.get(key).cloned() {
                 values.insert(alias.to_owned(), value);
             }
         }
+
         if has_user && let Some(password) = self.password(binding, &name) {
             values.extend(data([("username", binding.user.unwrap_or(APPLICATION)), (PASSWORD, &password)]));
         }
@@ -76,6 +81,7 @@ impl Planner<'_> {
         }
         let Some(names) = self.observed.security.next.clients.secrets() else { return false };
         let Some(trusted) = self.value(&names.ca, &names.ca_key) else { return false };
+
         let works = |data: &Data| {
             let Some(certificate) = data.get(CERTIFICATE) else { return false };
             let Some(key) = data.get(KEY) else { return false };
@@ -91,6 +97,7 @@ impl Planner<'_> {
         if let Some(changeover) = &self.observed.security.changeover {
             values.extend(data([(CA_KEY, &changeover.trusted)]));
         }
+
         for (key, from) in [(GATEWAY_CERTIFICATE, CERTIFICATE), (GATEWAY_KEY, KEY)] {
             if let Some(value) = gateway.and_then(|gateway| gateway.get(from)) {
                 values.insert(key.to_owned(), value.clone());
@@ -102,9 +109,11 @@ impl Planner<'_> {
     /// Returns the members' present CA, and the certificates and keys of the binding unless they are for another CA.
     fn present_tls(&self, before: Option<&Secret>) -> Data {
         const KEYS: [&str; 5] = [CA_KEY, CERTIFICATE, KEY, GATEWAY_CERTIFICATE, GATEWAY_KEY];
+
         let security = &self.observed.security;
         let mut values = Data::new();
         let Some(names) = security.next.clients.secrets() else { return values };
+
         let ca = self.value(&names.ca, &names.ca_key);
         let has_same_ca = |before: &Secret| ca.as_ref().is_none_or(|ca| **ca == before.text(CA_KEY));
         if let Some(before) = before
@@ -113,6 +122,7 @@ impl Planner<'_> {
             values.clone_from(&before.data);
             values.retain(|key, _| KEYS.contains(&key.as_str()));
         }
+
         if let Some(ca) = ca {
             values.extend(data([(CA_KEY, &ca)]));
         }

@@ -18,6 +18,7 @@ impl Planner<'_> {
         let observed = self.observed;
         let name = OwnSecret::PeerBundle.name(&self.observed.etcd.name);
         let Some(issued) = self.secrets.find(issued) else { return };
+
         let copy = self.secrets.find(&name);
         // Members that still mount the issued Secret may be split already.
         if copy.is_none()
@@ -26,6 +27,7 @@ impl Planner<'_> {
         {
             return self.faults.push(hazard.clone());
         }
+
         let copy = if observed.pods.is_empty() { issued } else { copy.unwrap_or(issued) };
         let new = issued.text(CA_KEY);
         let trusted = copy.text(CA_KEY);
@@ -34,6 +36,7 @@ impl Planner<'_> {
             let soon = observed.now.saturating_add(MARGIN).unwrap_or(observed.now);
             Pair { certificate, key, authorities: authorities.as_bytes() }.check_client(soon).is_ok()
         };
+
         // Members of others don't take part in these rollouts.
         let is_settled = observed.security.is_rolled_out && !observed.security.is_shared;
         let joined = |first: &str, second: &str| {
@@ -52,6 +55,7 @@ impl Planner<'_> {
         } else {
             (joined(trusted, new), copy)
         };
+
         let values =
             data([(CA_KEY, &authorities), (CERTIFICATE, pair.text(CERTIFICATE)), (KEY, pair.text(KEY))]);
         self.put(&name, "kubernetes.io/tls", values);

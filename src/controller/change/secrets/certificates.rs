@@ -28,11 +28,13 @@ fn subjects(etcd: &Etcd, pods: u32, port: Port, tls: &OwnedIssuedTls) -> Vec<(St
     if port == Port::Peers {
         return vec![(Holder::Peer.as_ref().to_owned(), subject("etcd-warden-peer", peer_hosts(etcd, pods)))];
     }
+
     let mut all = vec![
         // Without a common name it is no user. etcd's gRPC proxy and JSON gateway need that to pass on their clients' tokens.
         (Holder::Server.as_ref().to_owned(), subject("", server_hosts(etcd, tls))),
         (Holder::Agent.as_ref().to_owned(), subject(ROOT, BTreeSet::new())),
     ];
+
     for binding in etcd.desired().bindings() {
         all.push((binding.holder(), subject(binding.user.unwrap_or(APPLICATION), BTreeSet::new())));
     }
@@ -46,6 +48,7 @@ fn subjects(etcd: &Etcd, pods: u32, port: Port, tls: &OwnedIssuedTls) -> Vec<(St
 fn peer_hosts(etcd: &Etcd, pods: u32) -> BTreeSet<String> {
     /// Most clusters can grow with the certificate that they have.
     const MEMBERS: u32 = 7;
+
     let Etcd { name, namespace, .. } = etcd;
     // etcd looks these names up, and compares them with the address of a peer. It can't do that with a wildcard.
     let own = (0..pods.max(MEMBERS)).map(|ordinal| format!("{name}-{ordinal}.{name}-peer.{namespace}.svc"));
@@ -64,6 +67,7 @@ fn server_hosts(etcd: &Etcd, tls: &OwnedIssuedTls) -> BTreeSet<String> {
         format!(".{namespace}.svc"),
         format!(".{namespace}.svc.cluster.local"),
     ];
+
     let hosts = services.iter().flat_map(|service| ends.iter().map(move |end| format!("{service}{end}")));
     // A wildcard needs two labels after it.
     let hosts = hosts.filter(|host| !host.starts_with('*') || host.contains(".svc"));
@@ -96,6 +100,7 @@ impl Planner<'_> {
         let etcd = &self.observed.etcd;
         let mut by_part = BTreeMap::new();
         let Some((issuer, tls)) = etcd.desired().issuer(port) else { return by_part };
+
         let bindings: BTreeMap<_, _> =
             etcd.desired().bindings().map(|binding| (binding.holder(), binding.secret(&etcd.name))).collect();
         for (part, subject) in subjects(etcd, self.observed.target.pods, port, tls) {
@@ -106,6 +111,7 @@ impl Planner<'_> {
                 Issuer::Controller => authority
                     .and_then(|authority| self.issue(binding.unwrap_or(&name), &subject, authority, tls)),
             };
+
             let Some(values) = values else { continue };
             match issuer {
                 Issuer::Controller if binding.is_none() => {
@@ -114,8 +120,10 @@ impl Planner<'_> {
                 Issuer::CertManager(_) if port == Port::Peers => self.bundle(&name),
                 _ => {}
             }
+
             by_part.insert(part, values);
         }
+
         by_part
     }
 
@@ -135,6 +143,7 @@ impl Planner<'_> {
             [CA_KEY, CERTIFICATE, KEY].map(|key| secret.map_or("", |secret| secret.text(key)));
         let pair =
             Pair { certificate: certificate.as_bytes(), key: key.as_bytes(), authorities: bundle.as_bytes() };
+
         // Members accept a CA without a link to theirs only after they have restarted with it.
         let have_restarted = self.observed.security.is_rolled_out || self.observed.pods.is_empty();
         let is_trusted = !authority.links.is_empty() || (ca == bundle && have_restarted);
@@ -143,9 +152,11 @@ impl Planner<'_> {
         } else {
             !is_trusted && pair.check_client(now).is_ok()
         };
+
         if stays {
             return Some(data([(CA_KEY, &bundle), (CERTIFICATE, certificate), (KEY, key)]));
         }
+
         match authority.issue(subject, now, life) {
             Ok((certificate, key)) => {
                 Some(data([(CA_KEY, &bundle), (CERTIFICATE, &certificate), (KEY, &key)]))
@@ -177,10 +188,12 @@ impl Planner<'_> {
         let live = self.observed.certificates.get(name);
         let (addresses, hosts): (Vec<_>, Vec<_>) =
             subject.hosts.iter().partition(|host| host.parse::<IpAddr>().is_ok());
+
         let mut usages = vec!["digital signature", "client auth"];
         if !hosts.is_empty() {
             usages.push("server auth");
         }
+
         let spec = json!({
             "secretName": name, "issuerRef": issuer, "dnsNames": hosts, "ipAddresses": addresses,
             "usages": usages, "duration": format!("{}s", lifetime(&tls.certificate_lifetime, 60).as_secs()),
@@ -196,6 +209,7 @@ impl Planner<'_> {
             },
             "spec": with(spec, "commonName", common_name),
         });
+
         match live {
             Some(live) if !was_created_for(live, etcd) => {
                 self.faults.push(format!("the Certificate {name} exists, and isn't this Etcd's: delete it"));
@@ -206,6 +220,7 @@ impl Planner<'_> {
             }
             _ => self.writes.push(Write::ApplyCertificate(with_hash(wanted))),
         }
+
         let ca = self.value(name, CA_KEY)?;
         let certificate = self.value(name, CERTIFICATE)?;
         let key = self.value(name, KEY)?;

@@ -53,18 +53,22 @@ fn plan_secrets(observed: &Observed, plan: &mut Plan) -> Progress {
         return Progress::Done;
     }
     let Some(secrets) = Secrets::from_inputs(observed) else { return Progress::Done };
+
     let mut planner = Planner { observed, secrets, writes: Vec::new(), faults: Vec::new() };
     let authorities = planner.authorities();
     planner.certificates(Port::Peers, authorities.peers.as_ref());
     let issued = planner.certificates(Port::Clients, authorities.clients.as_ref());
+
     if let Some(changeover) = &observed.security.changeover {
         let place = overlapping_cas(&observed.etcd);
         planner.put(&place.secret, OPAQUE, data([(&place.key, &changeover.trusted)]));
     }
+
     planner.credentials();
     for binding in observed.etcd.desired().bindings() {
         planner.binding(binding, &issued);
     }
+
     let has_writes = !planner.writes.is_empty();
     plan.write(planner.writes);
     match planner.faults.into_iter().next() {
@@ -95,6 +99,7 @@ impl Planner<'_> {
             kind: kind.to_owned(),
             data: Data::new(),
         };
+
         let secret = self.secrets.find(name).cloned().unwrap_or_else(new);
         // Etcds of one cluster share their CAs.
         let is_shared = kind == authorities::TYPE && secret.kind == kind;
@@ -125,6 +130,7 @@ impl Planner<'_> {
         {
             self.put(&name, OPAQUE, data([(TOKEN_KEY, &key)]));
         }
+
         if etcd.spec.etcd.auth_secret_ref.is_none()
             && let Some(root) = security.wanted.authentication.as_ref().map(|credentials| &credentials.root)
             && self.secrets.find(&root.secret).is_none_or(|secret| secret.get(&root.key).is_none())

@@ -15,6 +15,7 @@ pub(in crate::controller) fn time_to_renewal(inputs: &Inputs) -> Option<Duration
         lives.push(lifetime(&tls.certificate_lifetime, CERTIFICATE_MINUTES_MIN));
         lives.push(lifetime(&tls.ca_lifetime, CA_MINUTES_MIN));
     }
+
     let values = inputs.secrets.iter().flatten().flat_map(|secret| secret.data.values());
     let now = inputs.now.as_second();
     let next = values

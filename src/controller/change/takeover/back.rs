@@ -41,6 +41,7 @@ impl Takeover<'_> {
                 writes.push(hand_over(object, patch.clone()));
             }
         }
+
         Stage::writing("the objects get etcd-druid's label", writes)
     }
 }

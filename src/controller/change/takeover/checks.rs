@@ -42,6 +42,7 @@ impl Takeover<'_> {
         let is_alone = spec.source().is_none() && spec.externally_managed_member_addresses.is_empty();
         let join =
             unless(is_alone, "the spec names members of others: end the join, and remove them from the spec");
+
         vec![
             ("etcd-druid is stopped", druid),
             ("all objects are etcd-druid's", foreign),
@@ -58,11 +59,13 @@ impl Takeover<'_> {
         if self.etcd.spec.replicas == 0 {
             return Some("the cluster is hibernated: let etcd-druid wake it first".to_owned());
         }
+
         for ordinal in 0..self.etcd.spec.replicas {
             let name = self.etcd.pod_name(ordinal);
             let Some(pod) = self.pod(ordinal).filter(|pod| is_ready(pod)) else {
                 return Some(format!("{name} is not ready: let etcd-druid repair it first"));
             };
+
             // The policies haven't protected them.
             let mut annotations = at(pod, "metadata.annotations").as_object().into_iter().flatten();
             if has_agent(pod) || annotations.any(|(key, _)| key.starts_with(PREFIX)) {
@@ -71,6 +74,7 @@ impl Takeover<'_> {
                 ));
             }
         }
+
         None
     }
 
@@ -80,6 +84,7 @@ impl Takeover<'_> {
         else {
             return Some("there is no StatefulSet: let etcd-druid create it first".to_owned());
         };
+
         let spec = &self.etcd.spec;
         let pod = at(set, "spec.template.spec");
         let etcd =
@@ -94,6 +99,7 @@ impl Takeover<'_> {
             ("etcd.peerUrlTls", mounts(TlsFiles::PEER) == spec.etcd.peer_url_tls.is_some()),
             ("etcd.clientUrlTls", mounts(TlsFiles::CLIENT) == spec.etcd.client_url_tls.is_some()),
         ];
+
         let (field, _) = fields.into_iter().find(|(_, is_applied)| !is_applied)?;
         Some(format!(
             "spec.{field} differs from the StatefulSet: change it back, or let etcd-druid apply it first"
@@ -111,6 +117,7 @@ impl Takeover<'_> {
                 "spec.etcd.image must name plain etcd of the running minor, with the version in its tag";
             return Some(fault.to_owned());
         };
+
         let fault = if self.cluster().is_none() {
             "the annotation etcd-warden.dev/takeover must have the cluster's id"
         } else if minor < Minor::new(3, 5) {

@@ -37,12 +37,14 @@ impl Takeover<'_> {
         target.storage.clone_from(&existing.storage);
         target.storage_class.clone_from(&existing.storage_class);
         target.resize(existing.pods);
+
         let rendered = match render_for(&self.observed.installation, self.etcd, &target) {
             Ok(rendered) => rendered,
             Err(error) => return Some(Stage::without_writes(Progress::Stalled(format!("waits: {error}")))),
         };
         let (sets, others): (Vec<Rendered>, Vec<Rendered>) =
             rendered.into_iter().partition(|object| object.kind == Kind::StatefulSet);
+
         self.record_cluster(cluster)
             .or_else(|| self.share_objects(&others))
             .or_else(|| self.orphan_old_pods())
@@ -109,6 +111,7 @@ impl Takeover<'_> {
             }
             Kind::ConfigMap | Kind::StatefulSet => json!({}),
         };
+
         json_patch::merge(&mut wanted.object, &change);
         at(&wanted.object, "metadata.name").as_str()?.clone_into(&mut wanted.name);
         Some(wanted)
@@ -137,6 +140,7 @@ impl Takeover<'_> {
             members
                 .any(|member| member.name == etcd.member(ordinal) && member.role.as_deref() == Some("Leader"))
         };
+
         let is_broken = |pod: &&Pod| {
             !is_old(&pod.ordinal) && pod.outdated.is_some() && !pod.is_ready && !pod.is_terminating
         };
@@ -151,6 +155,7 @@ impl Takeover<'_> {
             let cost = if etcd.is_terminating { Cost::Nothing } else { Cost::Voter };
             (pod, Proposal::new(Write::restart(pod, "it is taken over"), cost, Priority::Rollout))
         };
+
         let progress = match plan.pass(observed, Proposal { preface: "waits: ".to_owned(), ..proposal }) {
             Ok(()) => Progress::Working(format!("{} is next", pod.name)),
             Err(wait) => wait,
@@ -173,6 +178,7 @@ impl Takeover<'_> {
             return progress_of_member(observed, ordinal)
                 .or_else(|| Some(Progress::Waits(format!("{name} is not ready"))));
         };
+
         let why = if report.cluster != Some(cluster) {
             format!("{name} doesn't vote in cluster {cluster}")
         } else if let Some(alarm) = report.alarms.first() {
@@ -206,6 +212,7 @@ impl Takeover<'_> {
             };
             writes.push(hand_over(live, patch));
         }
+
         let interim = [Kind::RoleBinding, Kind::Role]
             .map(|kind| self.observed.own_object(kind, &interim_role(&etcd.name)));
         writes.extend(interim.into_iter().flatten().map(Write::delete));
@@ -217,6 +224,7 @@ impl Takeover<'_> {
             let patch = MergePatch { resource: Resource::Etcd, namespace, object: etcd.into(), patch };
             writes.push(Write::HandOver(patch));
         }
+
         writes
     }
 }

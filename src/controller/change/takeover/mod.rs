@@ -90,6 +90,7 @@ pub(in crate::controller) fn shape(observed: &mut Derived) {
     if State::from_etcd(&observed.etcd) != Some(State::InProgress) {
         return;
     }
+
     let set = observed.object(Kind::StatefulSet, &observed.etcd.name);
     let present = set.and_then(LiveObject::replicas).or_else(|| Some(observed.config()?.replicas));
     let pods = u32::try_from(inventory.pods.len()).unwrap_or(u32::MAX);
@@ -102,12 +103,14 @@ pub(in crate::controller) fn next(observed: &Derived) -> Option<(State, Plan)> {
     let mut plan = Plan::new(observed);
     let (state, Stage { mut progress, writes }) = takeover.next(&mut plan)?;
     plan.write(writes);
+
     if !plan.writes().is_empty()
         && let Some(failure) = observed.failures.first()
         && let Some(stage) = progress.message()
     {
         progress = Progress::Stalled(format!("{stage}. That fails, and is tried again: {}", failure.message));
     }
+
     plan.note(Mechanism::Takeover, progress);
     Some((state, plan))
 }
@@ -194,18 +197,22 @@ impl<'a> Takeover<'a> {
         {
             return Some((State::HandingBack, stage));
         }
+
         let goes_back = wants_back(self.etcd) && !self.etcd.is_terminating;
         if before == Some(State::InProgress) && !goes_back {
             return Some(self.continue_takeover(plan));
         }
+
         let is_own = self.observed.stateful_set().is_some() || self.record().is_some();
         if goes_back && is_own {
             return Some(self.begin_way_back(before));
         }
+
         let is_druids = !is_own && self.observed.objects.iter().any(|object| self.is_druids(object));
         if !is_druids {
             return before.is_some().then(Self::complete);
         }
+
         let is_requested = self.etcd.annotations.contains_key(TAKEOVER) && !wants_back(self.etcd);
         if is_requested && !self.etcd.is_terminating {
             return Some(self.begin_takeover());
@@ -249,6 +256,7 @@ impl<'a> Takeover<'a> {
             "etcd-druid has created this cluster, and the controller leaves it alone: etcd-warden takeover {name} -n \
              {namespace} --dry-run"
         ));
+
         if self.etcd.has_finalizer() {
             stage.writes.push(Write::RemoveFinalizer);
         }

@@ -37,6 +37,7 @@ fn decide(change: Change) -> Option<Next> {
         "metadata": {"labels": {MANAGED_BY: DRUID, PART_OF: "main"}},
         "spec": {"replicas": 3, "volumeClaimTemplates": [{"metadata": {"name": "main"}}]},
     });
+
     let set = LiveObject {
         kind: Kind::StatefulSet,
         name: "main".into(),
@@ -44,12 +45,14 @@ fn decide(change: Change) -> Option<Next> {
         is_terminating: false,
         object,
     };
+
     let pods = (0..3).map(|ordinal| pod(ordinal, "change-permissions", true)).collect();
     let mut all = All { objects: vec![set], pods, druid: None };
     change(&mut etcd, &mut all);
     let inventory = Some(Inventory { pods: all.pods, druid: all.druid, claims: Vec::new() });
     let (state, plan) =
         next(&Derived::new(Inputs { etcd, objects: all.objects, inventory, ..Inputs::default() }))?;
+
     Some(Next {
         state,
         message: plan.progress(Mechanism::Takeover).message()?.to_owned(),
@@ -77,6 +80,7 @@ fn failed_check_changes_nothing() {
             "no backups to openstack",
         ),
     ];
+
     for (change, expected) in cases {
         let Next { state, message, writes } = decide(change).unwrap();
         assert_eq!(state, State::ChecksFailed, "{expected}: {message}");
@@ -104,6 +108,7 @@ fn commands_find_the_ca_in_the_pods_of_both_managers() {
     let spec = json!({"replicas": 1, "etcd": {"clientUrlTls": tls}});
     let etcd = json!({"apiVersion": "v", "kind": "Etcd", "metadata": {"name": "main", "namespace": "shop", "uid": "u"}, "spec": spec});
     let etcd = Etcd::read(&serde_json::from_value(etcd).unwrap()).unwrap();
+
     for (items, expected) in [(Value::Null, "bundle.crt"), (json!([{"key": "former.crt"}]), "former.crt")] {
         let mounts =
             ["ca", "server"].map(|name| json!({"name": name, "mountPath": format!("/var/etcd/ssl/{name}")}));
@@ -111,6 +116,7 @@ fn commands_find_the_ca_in_the_pods_of_both_managers() {
             json!({"name": "ca", "secret": {"secretName": "ca", "items": items}}),
             json!({"name": "server", "secret": {"secretName": "server"}}),
         ];
+
         let pod =
             json!({"spec": {"containers": [{"name": "etcd", "volumeMounts": mounts}], "volumes": volumes}});
         let [ca, ..] = client_secrets(&etcd, &pod).unwrap();
@@ -125,6 +131,7 @@ fn way_back_waits_if_a_rollout_would_take_a_second_member() {
         all.objects[0].object["metadata"] = json!({"annotations": {BELONGS_TO: "u"}});
         all.pods = (0..3).map(|ordinal| pod(ordinal, "copy-agent", ordinal != down)).collect();
     }
+
     assert_eq!(decide(|etcd, all| own(etcd, all, 2)).unwrap().state, State::HandingBack);
     assert_eq!(decide(|etcd, all| own(etcd, all, 1)).unwrap().state, State::HandBackWaits);
 }

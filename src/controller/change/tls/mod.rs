@@ -39,6 +39,7 @@ pub(super) fn next(observed: &Observed) -> Progress {
             return Progress::Stalled(fault.clone());
         }
     }
+
     if let Some(changeover) = &security.changeover {
         return Progress::Waits(changeover.describe());
     }
@@ -57,6 +58,7 @@ pub(in crate::controller) fn why_not_joinable(source: &Etcd) -> Option<String> {
     if source.desired().root_password().is_none() || !is_to_enable || !can_enable {
         return None;
     }
+
     Some(format!(
         "no member joins before the Etcd {namespace}/{name} has enabled authentication: if it lasts, check \
          etcd-warden status {name} -n {namespace}"
@@ -74,12 +76,14 @@ pub(in crate::controller) fn failed_handshake(observed: &Observed) -> Option<Str
     let (former, changed): (Vec<&Pod>, Vec<&Pod>) =
         observed.pods.iter().partition(|pod| has_former_tls(observed, pod));
     let peers = &observed.security.next.peers;
+
     // After a change is taken back, the only member with other settings is the one that fails.
     let is_taken_back =
         peers.before == Level::Tls && matches!(former[..], [pod] if pod.failed_handshake().is_some());
     if peers.level != Level::Tls || former.is_empty() || is_taken_back || !Safeguard::PeerHandshake.is_on() {
         return None;
     }
+
     let (pod, why) = changed.into_iter().find_map(|pod| Some((pod, pod.failed_handshake()?)))?;
     Some(format!(
         "no other member gets the TLS settings of {}, which has no peer handshake yet: {why}",
@@ -109,10 +113,12 @@ impl Security {
         let is_dormant = was_dormant
             && etcd.spec.security.authentication.is_none()
             && etcd.spec.etcd.auth_secret_ref.is_some();
+
         let mut wanted = Protection::wanted(etcd);
         if is_dormant {
             wanted.authentication = None;
         }
+
         let has_others = observed.target.others.all > 0;
         let has_related_members =
             observed.related_etcds.iter().any(|related| !related.is_out && !related.members.is_empty());
@@ -125,27 +131,32 @@ impl Security {
             is_pending: observed.awaited_source.is_some(),
             ..Self::default()
         };
+
         let was_rolled_out = stored.is_some_and(|stored| is_rolled_out(observed, stored));
         let config = config(etcd, &observed.target).ok();
         let secrets = match &config {
             Some(config) => Secrets::from_inputs(observed).map(|secrets| (secrets, config)),
             None => None,
         };
+
         let switch = |port| Switch { observed, port, secrets, was_rolled_out };
         let peers = security.next_side(&switch(Port::Peers));
         let clients = security.next_side(&switch(Port::Clients));
         security.next.peers = peers;
         security.next.clients = clients;
         security.next_credentials(observed);
+
         let is_same = stored.is_some_and(|stored| stored.hash() == security.next.hash());
         if security.hazard.is_none() {
             security.hazard = security.distrust(observed);
         }
+
         // Other Secrets in the spec put an end to a rejection.
         if security.hazard.is_none() && is_same {
             let mut current = observed.pods.iter().filter(|pod| !observed.differs_in(pod, SECURITY_HASH));
             security.hazard = current.find_map(Pod::rejected_certificates);
         }
+
         security.is_changed = stored.is_some_and(|stored| *stored != security.next);
         security.is_rolled_out = was_rolled_out && is_same;
         security
@@ -160,6 +171,7 @@ impl Security {
         if peers.level.min(peers.before) != Level::Tls || !Safeguard::TrustedCa.is_on() {
             return None;
         }
+
         let is_of_user = !observed.etcd.desired().has_own_bundle(Port::Peers);
         let distrusts = |pod: &&Pod| {
             let Some(report) = pod.report() else { return false };
@@ -168,10 +180,12 @@ impl Security {
             let has_accepted = is_of_user && report.ca_changed && security.rejected.is_none();
             !has_accepted && !security.peer_cas.is_empty() && secrets.is_distrusted(names, &security.peer_cas)
         };
+
         let serving = observed.pods.iter().filter(|pod| pod.is_ready && !pod.is_terminating);
         // For the last such member of a cluster, its own restart is the remedy.
         let is_alone_with_others = self.is_shared && observed.pods.len() == 1;
         let pod = serving.filter(distrusts).nth(usize::from(!is_alone_with_others))?;
+
         Some(format!(
             "{} doesn't trust the CA that has signed the certificate in the Secret {}: put back the former Secrets{}",
             pod.name,
@@ -188,16 +202,19 @@ impl Security {
             let status = &observed.etcd.status;
             let is_off = self.authentication == Some(Authentication::Disabled)
                 && status.authentication_revision.is_none();
+
             let is_at_work = observed.pods.iter().any(|pod| pod.open_task().is_some());
             if is_off && !is_at_work {
                 self.next.authentication = None;
             }
             return;
         };
+
         self.is_pending |= key.is_err();
         if let Ok(revision) = &key {
             self.next.authentication = Some(Credentials { root: root.clone(), revision: revision.clone() });
         }
+
         let passwords = key.and(secrets).and_then(|secrets| secrets.revision_of_passwords(&root));
         self.passwords = match passwords {
             Ok(passwords) => observed.cluster().map(|cluster| Ok(format!("{cluster}/{passwords}"))),
@@ -212,6 +229,7 @@ fn is_rolled_out(observed: &Derived, protection: &Protection) -> bool {
     let hash =
         set.pointer("/spec/template/metadata/annotations").and_then(|all| all.get(SECURITY_HASH)?.as_str());
     let is_back = |pod: &Pod| observed.is_current(pod) && pod.proves_quorum() && !pod.is_terminating;
+
     hash == protection.hash().as_deref()
         && observed.target.pods > 0
         && observed.missing_pod().is_none()
@@ -225,6 +243,7 @@ fn reported_authentication(observed: &Derived) -> Option<Authentication> {
     if all.contains(&Authentication::Denied) {
         return Some(Authentication::Denied);
     }
+
     let first = *all.first()?;
     all.iter().all(|other| *other == first).then_some(first)
 }

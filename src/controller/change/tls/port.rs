@@ -69,6 +69,7 @@ impl Switch<'_> {
         if !has_both || present.shared_scheme() == Scheme::Http || is_broken() {
             return Ok(());
         }
+
         let mixed =
             "peers with automatic TLS and peers with a CA reject each other: switch TLS off in between";
         let present = present.secrets().ok_or(mixed)?;
@@ -183,6 +184,7 @@ impl Security {
             self.keeps_peer_scheme = self.is_shared;
             return side.level;
         }
+
         let changes_certificates = side.certificates != wanted.certificates;
         let is_rolling_out_both = side.level == Level::Both && !switch.was_rolled_out;
         let is_correcting = (changes_certificates && is_valid) || is_rolling_out_both;
@@ -191,6 +193,7 @@ impl Security {
             // All members get corrected certificates before one depends on them.
             return Level::Both;
         }
+
         let only_steps_down = !changes_certificates && wanted.level < side.level;
         if is_usable || only_steps_down { wanted.level } else { side.level }
     }
@@ -203,6 +206,7 @@ mod tests {
     #[test]
     fn pods_are_never_two_levels_apart_and_reach_the_last_target() {
         const LEVELS: [Level; 3] = [Level::Plain, Level::Both, Level::Tls];
+
         let mut random = fastrand::Rng::with_seed(1);
         for _ in 0..500 {
             let mut side = Side::default();
@@ -215,10 +219,12 @@ mod tests {
                 if pods.iter().all(|pod| *pod == side.level) {
                     side.before = side.level;
                 }
+
                 side.advance(target);
                 pods[if step < 30 { random.usize(..3) } else { step % 3 }] = side.level;
                 assert!(!(pods.contains(&Level::Plain) && pods.contains(&Level::Tls)), "{pods:?}");
             }
+
             assert_eq!(pods, [target; 3]);
         }
     }

@@ -10,6 +10,7 @@ pub(super) fn autoscaling(observed: &Observed, plan: &Plan) -> Option<Finding> {
     if wanted.storage.is_none() && wanted.compute.is_none() {
         return None;
     }
+
     let limits = plan.limits.iter().map(|limit| match limit {
         Limit::UpperBound(why) => (Reason::AtUpperBound, why.as_str()),
         Limit::Namespace(why) => (Reason::NamespaceLimit, why.as_str()),
@@ -17,10 +18,12 @@ pub(super) fn autoscaling(observed: &Observed, plan: &Plan) -> Option<Finding> {
         Limit::Volume(why) => (Reason::VolumeNotGrown, why.as_str()),
         Limit::OtherAutoscaler(why) => (Reason::OtherAutoscaler, why.as_str()),
     });
+
     let (reasons, messages): (Vec<Reason>, Vec<&str>) = limits.unzip();
     if let Some(reason) = reasons.first() {
         return Some(finding(*reason, messages.join("; ")));
     }
+
     let scaled = plan.status.autoscaling.clone().unwrap_or_default();
     let spec = &observed.etcd.spec;
     let mut all = Vec::new();
@@ -31,6 +34,7 @@ pub(super) fn autoscaling(observed: &Observed, plan: &Plan) -> Option<Finding> {
         all.push(format!("quota {quota}"));
         all.push(format!("volumes {capacity}"));
     }
+
     if let Some(cpu) = scaled.cpu {
         all.push(format!("cpu {cpu}"));
     }

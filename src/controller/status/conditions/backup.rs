@@ -53,6 +53,7 @@ fn check_reports(observed: &Observed) -> Finding {
     if let Some(notice) = reports().find_map(|report| report.notice()) {
         return finding(Reason::OtherBackupsFound, notice);
     }
+
     let fault = reports().find_map(|report| report.failure());
     let because = fault.map(|fault| format!(": {fault}")).unwrap_or_default();
     let Some(Span { from, until }) = reports().filter_map(covered_span).max() else {
@@ -61,6 +62,7 @@ fn check_reports(observed: &Observed) -> Finding {
             None => finding(Reason::NotReported, "no member has reported a backup yet"),
         };
     };
+
     let due = next_backup(&observed.etcd.spec.backup, until);
     let works = observed.pods.iter().any(has_working_backup);
     if observed.now.duration_since(due) > BACKUP_LATE {
@@ -90,10 +92,12 @@ pub(super) fn verification_scheduled(observed: &Observed, plan: &Plan) -> Option
     if let Some(why) = plan.progress(Mechanism::Verification).message() {
         return Some(finding(Reason::NotScheduled, why));
     }
+
     let etcd = &observed.etcd;
     if etcd.spec.backup.verification_schedule.is_none() || etcd.is_terminating {
         return None;
     }
+
     let name = verification_name(&etcd.name);
     Some(finding(Reason::Scheduled, format!("the CronJob {name} verifies the backups")))
 }
@@ -104,6 +108,7 @@ pub(super) fn backup_verified(observed: &Observed, _: &Plan) -> Option<Finding> 
     let times = reports.filter_map(|report| report.verified.as_ref()?.parse::<Timestamp>().ok());
     let verified = times.max();
     let etcd = &observed.etcd;
+
     if let Some(began) = failed_verification(observed).filter(|began| verified < Some(*began)) {
         let message = format!(
             "the verification of {began:.0} has failed: kubectl logs -n {} -l app.kubernetes.io/name={}",
@@ -112,6 +117,7 @@ pub(super) fn backup_verified(observed: &Observed, _: &Plan) -> Option<Finding> 
         );
         return Some(finding(Reason::VerificationFailed, message));
     }
+
     // A failure stands until the next run has ended.
     if let Some(before) = etcd.status.condition("BackupVerified")
         && before.reason == "VerificationFailed"
@@ -119,6 +125,7 @@ pub(super) fn backup_verified(observed: &Observed, _: &Plan) -> Option<Finding> 
     {
         return Some(finding(Reason::VerificationFailed, &before.message));
     }
+
     let verified = verified?;
     Some(if observed.now.duration_since(verified) > VERIFIED_LONG_AGO {
         let message = format!(

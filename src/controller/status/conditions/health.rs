@@ -24,6 +24,7 @@ pub(super) fn ready(observed: &Observed, plan: &Plan) -> Option<Finding> {
     if observed.target.pods == 0 {
         return Some(stopped(observed));
     }
+
     let ready = observed.pods.iter().filter(|pod| pod.proves_quorum()).count();
     if ready > 0
         && !observed.etcd.is_terminating
@@ -37,6 +38,7 @@ pub(super) fn ready(observed: &Observed, plan: &Plan) -> Option<Finding> {
             format!("quorum needs {needed} voters, and only {there} are available{separator}{waits}");
         return Some(finding(Reason::QuorumLost, message));
     }
+
     Some(if ready > 0 {
         let all = observed.target.pods;
         let dead = dead_voters(observed);
@@ -65,6 +67,7 @@ fn dead_voters(observed: &Observed) -> String {
     if dead.is_empty() {
         return String::new();
     }
+
     format!(
         "; voters of others that don't answer: {}. Each counts against the quorum: if its data is gone for good, remove it: \
          etcdctl member remove ID",
@@ -77,12 +80,14 @@ pub(super) fn writable(observed: &Observed, plan: &Plan) -> Option<Finding> {
     if observed.target.pods == 0 {
         return Some(stopped(observed));
     }
+
     let voters = observed.pods.iter().filter(|pod| pod.is_voter());
     let alarms: BTreeSet<&Alarm> = voters.filter_map(Pod::report).flat_map(|report| &report.alarms).collect();
     let raised = alarms.iter().map(|alarm| format!("{} by member {}", alarm.kind, alarm.member));
     let raised = raised.collect::<Vec<_>>().join(", ");
     let name = &observed.etcd.name;
     let namespace = &observed.etcd.namespace;
+
     Some(if alarms.iter().any(|alarm| alarm.kind == CORRUPT) {
         let message = format!(
             "etcd rejects writes, since members hold different data: {raised}. Compare them (etcdctl endpoint hashkv \
@@ -106,6 +111,7 @@ pub(super) fn writable(observed: &Observed, plan: &Plan) -> Option<Finding> {
             Some(last) => format!("Defragmentation has failed: {}. {advice}", last.message),
             None => advice,
         };
+
         let message =
             format!("etcd rejects writes, since its database has reached the quota: {raised}. {next}");
         finding(Reason::NoSpace, message)
@@ -139,6 +145,7 @@ pub(super) fn all_members_ready(observed: &Observed, plan: &Plan) -> Option<Find
     if !observed.has_members && observed.pods.iter().all(|pod| !pod.is_ready) {
         return Some(finding(Reason::NoMembersInStatus, no_cluster_yet(plan)));
     }
+
     let waits = waits(observed);
     Some(if !waits.is_empty() {
         finding(Reason::NotAllMembersReady, waits)
@@ -158,23 +165,28 @@ pub(super) fn data_volumes_ready(observed: &Observed, _: &Plan) -> Option<Findin
     if let Some(why) = observed.explain_deleted_claims() {
         return Some(finding(Reason::ClaimDeleted, why));
     }
+
     let unreadable = observed.pods.iter().find_map(|pod| match &pod.report()?.volume {
         Volume::Unreadable(why) => Some(format!("the volume of {}: {why}", pod.name)),
         Volume::Empty | Volume::Data { .. } => None,
     });
+
     if let Some(unreadable) = unreadable {
         return Some(finding(Reason::VolumeUnreadable, unreadable));
     }
+
     // Until a new cluster answers, an empty volume looks lost.
     let is_lost = |pod: &&Pod| {
         matches!(pod.wait_reason(), Some(WaitReason::DataLost | WaitReason::ForeignData))
             && observed.succession().is_none()
     };
+
     if Safeguard::PresentEvidence.is_on()
         && let Some(lost) = observed.pods.iter().find(is_lost)
     {
         return Some(finding(Reason::DataLost, lost.waits_for()?));
     }
+
     // Only an etcd that answers shows that the data of a member can be read.
     let is_proved =
         |pod: &Pod| pod.role().is_some() || !observed.lists(pod) || !Safeguard::PresentEvidence.is_on();
@@ -182,6 +194,7 @@ pub(super) fn data_volumes_ready(observed: &Observed, _: &Plan) -> Option<Findin
         |ordinal: &u32| observed.pod(*ordinal).is_some_and(|pod| pod.report().is_some() && is_proved(pod));
     let missing = (0..wanted).filter(|ordinal| !has_reported(ordinal));
     let missing: Vec<String> = missing.map(|ordinal| observed.etcd.pod_name(ordinal)).collect();
+
     Some(if missing.is_empty() {
         finding(Reason::VolumesMounted, format!("all {wanted} volumes are mounted and readable"))
     } else {

@@ -20,6 +20,7 @@ pub(super) fn bootstrapped(observed: &Observed, _: &Plan) -> Option<Finding> {
     if observed.is_joined() {
         return Some(done());
     }
+
     let progress = |message: String| finding(Reason::BootstrapInProgress, message);
     let wanted = observed.target.pods;
     Some(match (observed.join()?, observed.cluster()) {
@@ -76,6 +77,7 @@ fn explain_uncompared(observed: &Observed) -> Option<String> {
         let uncompared = before.message.split(OF_THE_OTHERS).next().unwrap_or_default();
         sentences.extend(uncompared.split("; ").filter(|it| it.ends_with(UNCOMPARED)).map(str::to_owned));
     }
+
     let dead = observed.dead_sources().into_iter();
     sentences.extend(dead.map(|name| format!("{name}{UNCOMPARED}")));
     sentences.into_iter().reduce(|all, sentence| format!("{all}; {sentence}"))

@@ -81,6 +81,7 @@ pub(super) fn conditions(observed: &Observed, plan: &Plan) -> Vec<OwnedCondition
             conditions.push(condition(observed, kind, finding));
         }
     }
+
     conditions.sort_by(|one, other| one.kind.cmp(&other.kind));
     conditions
 }
@@ -111,6 +112,7 @@ pub(super) fn dated_condition(
     if let Some(before) = before.filter(|before| before.reason == reason && before.message == message) {
         return before.clone();
     }
+
     let since = before.map(|before| before.last_transition_time.clone());
     OwnedCondition {
         kind: kind.to_owned(),
@@ -138,6 +140,7 @@ fn supported(observed: &Observed, _: &Plan) -> Option<Finding> {
     unsupported.extend(unsupported_fields(&observed.etcd, &observed.target));
     unsupported.extend(observed.installation.platform.refusals(&observed.etcd));
     unsupported.extend(unsupported_sizes(observed));
+
     Some(if unsupported.is_empty() {
         finding(Reason::AllFieldsSupported, "every field of the spec is supported")
     } else {

@@ -19,6 +19,7 @@ pub(super) fn all_members_updated(observed: &Observed, plan: &Plan) -> Option<Fi
     if observed.etcd.is_terminating {
         return Some(finding(Reason::NotAllMembersUpdated, "it is being deleted"));
     }
+
     let first = updates(plan).map(|(_, progress)| progress).min_by_key(|progress| !progress.is_stalled());
     Some(match (first, plan.progress(Mechanism::Upgrade)) {
         (Some(Progress::Waits(why) | Progress::Stalled(why)), _) => {
@@ -38,6 +39,7 @@ pub(super) fn reconciling(observed: &Observed, plan: &Plan) -> Option<Finding> {
     if stalled(observed, plan).reason.status() == "True" || has_stalled_growth {
         return Some(finding(Reason::Stalled, "see the condition Stalled"));
     }
+
     Some(match phase {
         Phase::Running if plan.is_open(Mechanism::Return) => {
             finding(Reason::NothingInProgress, "no change is under way")
@@ -56,6 +58,7 @@ pub(super) fn stalled(observed: &Derived, plan: &Plan) -> Finding {
         let also = other.map(|why| format!(". Also, {why}")).unwrap_or_default();
         return finding(Reason::MembersDisagree, difference + &also);
     }
+
     let keeps_failing = plan.waits.keeps_failing();
     let partition = observed.explain_partition();
     if let Some(why) = stall_messages(plan).next().or(partition.as_deref()) {
@@ -65,10 +68,12 @@ pub(super) fn stalled(observed: &Derived, plan: &Plan) -> Finding {
     if keeps_failing && let Some(attempt) = plan.progress(Mechanism::Return).message() {
         return finding(Reason::NoProgress, format!("{attempt}, and its last attempts have failed"));
     }
+
     let has_remedy = plan.is_open(Mechanism::Operation) || updates(plan).next().is_some();
     if !has_remedy && (observed.has_alarm(NOSPACE) || observed.has_alarm(CORRUPT)) {
         return finding(Reason::NotWritable, "etcd rejects writes: see the condition Writable");
     }
+
     match &plan.overdue {
         Some(why) => finding(Reason::DeadlineExceeded, why),
         None => finding(Reason::NotStalled, "nothing hinders the controller"),
@@ -84,6 +89,7 @@ fn stall_messages(plan: &Plan) -> impl Iterator<Item = &str> {
 fn has_outlasted_patience(observed: &Derived) -> bool {
     let etcd = &observed.etcd;
     let Some(before) = etcd.status.condition(STALLED) else { return false };
+
     // The patience begins again with a corrected spec.
     let is_corrected =
         etcd.status.observed_generation != Some(etcd.generation) && observed.inventory.is_none();
@@ -103,6 +109,7 @@ pub(super) fn scale_operation_complete(observed: &Observed, plan: &Plan) -> Opti
     if observed.target.pods == 0 {
         return Some(stopped(observed));
     }
+
     let wanted = observed.target.members;
     let present = observed.target.pods;
     if let Some(next) = plan.progress(Mechanism::Hibernation).message() {
@@ -110,6 +117,7 @@ pub(super) fn scale_operation_complete(observed: &Observed, plan: &Plan) -> Opti
             plan.progress(Mechanism::Hibernation).is_stalled() && check_other_votes(observed).is_err();
         return Some(finding(if is_needed { Reason::VotesNeeded } else { Reason::Hibernating }, next));
     }
+
     let new: Vec<String> = new_members(observed).collect();
     let is_growing = observed.record.is_some() && !new.is_empty();
     Some(match departure(observed, plan) {

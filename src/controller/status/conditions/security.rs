@@ -57,6 +57,7 @@ fn check_tls(observed: &Observed, plan: &Plan) -> Finding {
     if !has_quorum(observed) {
         return finding(Reason::NotReported, "no quorum shows that it works");
     }
+
     let ports = Port::ALL.map(|port| describe_port(security, port));
     finding(Reason::AsWanted, ports.join("; "))
 }
@@ -68,6 +69,7 @@ fn describe_tls_change(security: &Security) -> Option<String> {
     if security.changes_client_ca() {
         return Some("the members restart to drop the former CA of clients".to_owned());
     }
+
     let switching = Port::ALL.into_iter().filter(|port| security.is_switching(*port));
     let switching: Vec<&str> = switching.map(Port::name).collect();
     if switching.is_empty() {
@@ -97,11 +99,13 @@ fn rejected_certificate(observed: &Observed) -> Option<String> {
             return Some(why);
         }
     }
+
     observed.pods.iter().find_map(Pod::rejected_certificates)
 }
 
 pub(super) fn authentication_ready(observed: &Observed, plan: &Plan) -> Option<Finding> {
     const STOPPED: &str = "backups, operations, scaling and the repair of a lost disk have stopped";
+
     let security = &observed.security;
     let is_denied = security.authentication == Some(Authentication::Denied);
     if security.wanted.authentication.is_none() && security.next.authentication.is_none() {
@@ -121,6 +125,7 @@ pub(super) fn authentication_ready(observed: &Observed, plan: &Plan) -> Option<F
             None => finding(Reason::InvalidSecret, flaw),
         });
     }
+
     Some(if is_denied {
         finding(Reason::Changing, format!("until a member has restarted with its credentials, its {STOPPED}"))
     } else if observed.pods.is_empty() {
@@ -157,10 +162,12 @@ fn check_own_users(observed: &Observed, plan: &Plan) -> Finding {
     let is_pending = pending_authentication(observed).is_some();
     let is_applied = authentication_revision(observed, &plan.status.operations)
         != observed.etcd.status.authentication_revision;
+
     let is_syncing = is_pending && !is_applied;
     if is_syncing && let Some(last) = last {
         return finding(Reason::Changing, format!("{}: {}", last.kind, last.message));
     }
+
     let has_passwords = matches!(security.passwords, Some(Ok(_)));
     let is_enabled = security.authentication == Some(Authentication::Enabled);
     if has_passwords && is_enabled && !is_syncing {
@@ -175,6 +182,7 @@ fn check_own_users(observed: &Observed, plan: &Plan) -> Finding {
 /// Says whether the passwords work, in a cluster that demands a user and isn't being changed.
 fn check_logins(observed: &Observed) -> Finding {
     const FROZEN: &str = "the users stay as they are while the cluster has members of others";
+
     let etcd = &observed.etcd;
     let security = &observed.security;
     let users = observed.target.users.as_ref();
@@ -187,6 +195,7 @@ fn check_logins(observed: &Observed) -> Finding {
         (Some(applied), Some(Ok(wanted))) => applied != wanted,
         _ => !etcd.desired().users().is_empty(),
     };
+
     match (rejected, security.shares_users) {
         (Some(rejected), true) => finding(Reason::SharedCluster, format!("{rejected}: {FROZEN}")),
         (Some(rejected), false) => finding(

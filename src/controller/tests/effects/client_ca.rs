@@ -33,6 +33,7 @@ fn clients_have_an_hour_also_if_the_change_is_taken_back() {
             if issuer.is_empty() { json!({}) } else { json!({"issuerRef": {"name": issuer}}) };
         spec
     };
+
     let of_client = |cluster: &Cluster| files(cluster, "main-binding", "main-binding");
     for [from, to] in [["", "a"], ["a", ""], ["a", "b"]].into_iter().step_by(stride(3)) {
         let before = Cluster::at_rest(&source(from));
@@ -47,6 +48,7 @@ fn clients_have_an_hour_also_if_the_change_is_taken_back() {
                 cluster.step();
                 members.insert(0, of_member(&cluster));
                 clients.insert(0, of_client(&cluster));
+
                 // Pods of the step before still run, and some clients have the files of 40 minutes ago.
                 let now = cluster.world.now;
                 let never_reloads = of_client(&before);
@@ -56,9 +58,11 @@ fn clients_have_an_hour_also_if_the_change_is_taken_back() {
                         "{from:?} to {to:?}, back at {back:?}: step {step}"
                     );
                 }
+
                 if back.is_none() && cluster.world.etcd.status.is_true("TLSReady") && step > 1 {
                     assert!(!accepts(&members[1], &never_reloads, now), "{from:?} to {to:?}: step {step}");
                 }
+
                 for member in &members[..2] {
                     let connects = |client| accepts(member, client, now) && accepts(client, member, now);
                     assert!(
@@ -67,6 +71,7 @@ fn clients_have_an_hour_also_if_the_change_is_taken_back() {
                     );
                 }
             }
+
             assert_eq!(cluster.world.condition("TLSReady").0, "True", "{from:?} to {to:?}, back at {back:?}");
             assert_eq!(accepts(&members[0], &of_client(&before), cluster.world.now), back.is_some());
         }
@@ -83,6 +88,7 @@ fn certificate_without_the_host_of_the_bindings_is_named() {
     spec["etcd"]["clientUrlTls"] =
         json!({"tlsCASecretRef": own, "serverTLSSecretRef": own, "clientTLSSecretRef": own});
     cluster.world.etcd.spec = etcd(&spec).spec;
+
     for (service, is_used, is_ready) in
         [("main-client", false, false), ("main-client.shop.svc", true, true), ("main-client", true, false)]
     {
@@ -91,10 +97,12 @@ fn certificate_without_the_host_of_the_bindings_is_named() {
         let secrets = cluster.world.secrets.get_or_insert_default();
         secrets.retain(|secret| secret.name != "own");
         secrets.push(secret);
+
         for _ in 0..12 {
             cluster.world.pass(1200);
             cluster.step();
         }
+
         let (status, _, message) = cluster.world.condition("TLSReady");
         assert_eq!((of_member(&cluster) != before, status == "True"), (is_used, is_ready), "{message}");
         assert_eq!(message.contains("isn't valid for main-client.shop.svc"), !is_ready, "{message}");

@@ -29,6 +29,7 @@ impl Cluster {
         world.pods.clear();
         world.tasks = Some(Vec::new());
         world.secrets = Some(issuers::secrets_of_user(world.now));
+
         let members = world
             .etcd
             .spec
@@ -37,6 +38,7 @@ impl Cluster {
             .flat_map(|source| &source.members)
             .map(|member| member.name.clone())
             .collect();
+
         let mut cluster = Self {
             world,
             members,
@@ -45,6 +47,7 @@ impl Cluster {
             is_downgraded: false,
             has_lost_volumes: false,
         };
+
         // No pod starts before its Secrets exist.
         let writes = cluster.world.reconcile_once().writes.into_iter();
         writes.filter(|write| matches!(write, Write::PutSecret(_))).for_each(|write| cluster.take(write));
@@ -77,6 +80,7 @@ impl Cluster {
             }
             last = Some(decided);
         }
+
         panic!("the controller never comes to rest: {last:?}");
     }
 
@@ -93,6 +97,7 @@ impl Cluster {
         for write in writes {
             self.take(write);
         }
+
         for operation in
             self.world.etcd.status.operations.clone().iter().filter(|operation| operation.is_active())
         {
@@ -180,6 +185,7 @@ impl Cluster {
             | Action::Discard { .. }
             | Action::Task(_) => panic!("no warning announces {task:?}"),
         }
+
         let pod = self.pod(pod);
         pod.task_requested = Some(occasion.clone());
         report_mut(pod).tasks =
@@ -205,10 +211,12 @@ impl Cluster {
         let (world, replicas) =
             (&mut self.world, u32::try_from(set["spec"]["replicas"].as_u64().unwrap()).unwrap());
         world.pods.retain(|pod| pod.ordinal < replicas);
+
         for ordinal in (0..replicas).skip(world.pods.len()) {
             world.pods.push(Pod { claim: None, backup: Some(BackupReport::default()), ..voter(ordinal) });
             self.members.insert(world.etcd.member(ordinal));
         }
+
         let listed = self.members.iter().map(|name| {
             let id = world.etcd.ordinal(name).map_or_else(|| 100 + u64::from(name.as_bytes()[4]), u64::from);
             Listed { id: MemberId(id), name: name.clone(), learner: false, unhealthy: false }
@@ -217,6 +225,7 @@ impl Cluster {
         let has_token_key = set.to_string().contains("--password-secret");
         let authentication =
             if self.root.is_some() { Authentication::Enabled } else { Authentication::Disabled };
+
         for pod in &mut world.pods {
             if pod.claim.is_none() {
                 let template = &set["spec"]["volumeClaimTemplates"][0]["spec"];
@@ -229,6 +238,7 @@ impl Cluster {
                 });
                 world.claims.insert(pod.name.clone(), new.clone());
             }
+
             let security = &mut pod.security;
             security.logins = has_token_key.then(Logins::default);
             security.authentication = has_token_key.then_some(authentication);

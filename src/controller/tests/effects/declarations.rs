@@ -71,10 +71,12 @@ fn fields_declare_all_that_they_do_and_no_more() {
                 .filter(|id| !possible.contains(id))
                 .map(|id| format!("{paths:?} don't declare {id}")),
         );
+
         for path in paths {
             seen.entry(path).or_default().extend(&trial.deserved);
         }
     }
+
     // Only the changes of all fields show that an effect never occurs.
     let complete = if is_short() { &[] } else { declared() };
     for field in complete {
@@ -89,5 +91,6 @@ fn fields_declare_all_that_they_do_and_no_more() {
         let unseen = field.effects.iter().filter(|effect| !is_true(effect));
         faults.extend(unseen.map(|effect| format!("no value of {} shows {effect:?}", field.path)));
     }
+
     assert!(faults.is_empty(), "{faults:#?}");
 }

@@ -42,6 +42,7 @@ static SINGLE_CHANGES: LazyLock<Vec<Trial>> = LazyLock::new(|| {
             );
         }
     }
+
     trials
 });
 
@@ -64,6 +65,7 @@ fn review(old: Option<(&Value, &World)>, new: &Value) -> Option<Vec<Warning>> {
     else {
         panic!("{texts:?}")
     };
+
     let settings = rules::Settings { controller_user: Some("controller".to_owned()), ..Default::default() };
     let (before, new) = (&View::new(&before, "shop"), &View::new(&after, "shop"));
     let request =

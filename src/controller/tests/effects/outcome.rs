@@ -44,6 +44,7 @@ fn deletes_backups(old: &Cluster, new: &Cluster) -> bool {
     if old.store().is_none() || old.store() != new.store() || new.flag("--keep-all").is_some() {
         return false;
     }
+
     let retention = |cluster: &Cluster| cluster.flag("--keep-log=").and_then(Duration::read).unwrap();
     let keeps_fewer = match [old, new].map(|cluster| cluster.flag("--keep=").unwrap().parse::<u32>().ok()) {
         [Some(old), Some(new)] => new < old,
@@ -60,6 +61,7 @@ fn locks_clients_out(old: &Cluster, new: &Cluster) -> bool {
     let fails_handshake = || {
         is_distrusted(Port::Clients, old, new) || restricts(MINIMUM) || restricts("--setting=cipher-suites")
     };
+
     before.endpoints.client_port != after.endpoints.client_port
         || before.etcd.enable_grpc_gateway && !after.etcd.enable_grpc_gateway
         || old.root != new.root
@@ -92,6 +94,7 @@ fn lowers_protection(old: &Cluster, new: &Cluster) -> bool {
     let [old_clients, new_clients] = [old, new].map(|cluster| cluster.side(Port::Clients));
     let [old_peers, new_peers] = [old, new].map(|cluster| cluster.side(Port::Peers));
     let skips_names = |side: &Side| side.secrets().is_some_and(|names| names.skips_san_verification);
+
     new_clients.level < old_clients.level
         || new_peers.level < old_peers.level
         || old_clients.secrets().is_some() && new_clients.certificates == Some(Certificates::Automatic)
@@ -137,6 +140,7 @@ impl Cluster {
         let url = pod["containers"][1]["args"].as_array()?.last()?.as_str()?;
         let find =
             |list: &Value, key: &str| list.as_array().unwrap().iter().find_map(|item| item.get(key)).cloned();
+
         Some(match find(&pod["volumes"], "hostPath") {
             Some(directory) => json!([directory, find(&pod["containers"][1]["volumeMounts"], "subPath")]),
             None => json!([url.trim_end_matches('/'), self.flag("--endpoint-url=")]),
@@ -156,6 +160,7 @@ impl Cluster {
         let value = |name: &str, key: &str| {
             secrets.iter().find(|secret| secret.name == name).unwrap().get(key).unwrap()
         };
+
         Some(Pair {
             certificate: value(&server, "tls.crt"),
             key: value(&server, "tls.key"),
@@ -180,6 +185,7 @@ impl Cluster {
             "spec.etcd.additionalAdvertisePeerURLs",
             "spec.storageCapacity",
         ];
+
         let named = named.into_iter().filter(|field| self.says("Supported", &format!("{field}: ")));
         let class =
             self.stateful_set()["spec"]["volumeClaimTemplates"][0]["spec"]["storageClassName"].as_str();

@@ -58,9 +58,11 @@ fn manifest(etcd: &Etcd) -> Value {
         "name": etcd.name, "namespace": etcd.namespace, "uid": etcd.uid, "resourceVersion": etcd.resource_version,
         "generation": etcd.generation, "annotations": etcd.annotations, "finalizers": etcd.finalizers,
     });
+
     if etcd.is_terminating {
         metadata["deletionTimestamp"] = "2026-12-01T00:00:00Z".into();
     }
+
     let version = format!("{GROUP}/{VERSION}");
     json!({"apiVersion": version, "kind": KIND, "metadata": metadata, "spec": etcd.spec, "status": etcd.status})
 }
@@ -90,6 +92,7 @@ impl World {
         if !self.submit(at, &mut request) {
             return false;
         }
+
         let new = Etcd::read(&serde_json::from_value(request["object"].take()).unwrap()).unwrap();
         let site = &mut self.sites[at];
         site.etcd.generation += i64::from(new.spec != site.etcd.spec);
@@ -106,12 +109,14 @@ impl World {
                 json!({"name": etcd.name, "uid": etcd.uid, "resourceVersion": etcd.resource_version});
             json!({"apiVersion": "autoscaling/v1", "kind": "Scale", "metadata": metadata, "spec": {"replicas": replicas}})
         };
+
         let (old, new) = (scale(etcd.spec.replicas), scale(replicas));
         let mut request =
             json!({"operation": "UPDATE", "subResource": "scale", "oldObject": old, "object": new});
         if !self.submit(at, &mut request) {
             return false;
         }
+
         if self.sites[at].etcd.spec.replicas != replicas {
             self.sites[at].change(|etcd| etcd.spec.replicas = replicas);
         }
@@ -124,8 +129,10 @@ impl World {
         if !self.submit(at, &mut request) {
             return false;
         }
+
         let site = &mut self.sites[at];
         site.change(|etcd| etcd.is_terminating = true);
+
         // Only the controller's finalizer delays the deletion.
         site.is_gone = !site.etcd.has_finalizer();
         true
@@ -137,20 +144,24 @@ impl World {
         if self.sites[at].is_gone {
             return false;
         }
+
         let about = json!({
             "uid": "review", "name": etcd.name, "namespace": etcd.namespace, "userInfo": {"username": "alice"},
             "resource": {"group": GROUP, "version": VERSION, "resource": RESOURCE},
         });
         json_patch::merge(request, &about);
+
         if !self.admission.is_late {
             self.deliver_to_server();
         }
+
         let answer: Value = serde_json::from_slice(&self.call(at, Stage::Mutate, request).body).unwrap();
         if let Some(patch) = answer["response"]["patch"].as_str() {
             let patch = base64::Engine::decode(&base64::engine::general_purpose::STANDARD, patch).unwrap();
             let patch: json_patch::Patch = serde_json::from_slice(&patch).unwrap();
             json_patch::patch(&mut request["object"], &patch).unwrap();
         }
+
         let facts = self.call(at, Stage::Validate, request).facts;
         assert_ne!(facts.code, 400, "the review is malformed: {request}");
         self.seen.extend(facts.rules.iter().map(|rule| format!("rule {rule}")));
@@ -158,9 +169,11 @@ impl World {
             "admission: {:?}, by {:?}, with {:?}",
             facts.decision, facts.rules, facts.warnings
         ));
+
         if facts.decision == Decision::Rejected || facts.rules.iter().any(|rule| IN_CRD.contains(rule)) {
             return false;
         }
+
         self.admission.warnings.extend(facts.warnings.into_iter().map(|warning| (at, warning)));
         true
     }
@@ -172,6 +185,7 @@ impl World {
             controller_user: Some("controller".to_owned()),
             ..Settings::default()
         };
+
         let policy = Policy {
             enforcement: self.admission.enforcement,
             stored: Some(&self.admission.watched),

@@ -81,6 +81,7 @@ pub(super) async fn run(world: Shared, site: usize, ordinal: u32) {
         world.borrow_mut().run(&pod.claim, &name);
         return std::future::pending().await;
     }
+
     world.borrow_mut().check_image(pod.image());
     world.borrow_mut().check_settings(site, ordinal);
     world.borrow_mut().read_authorities(site, ordinal);
@@ -100,6 +101,7 @@ pub(super) async fn run(world: Shared, site: usize, ordinal: u32) {
         began: Instant::now(),
         volume_task: None,
     };
+
     loop {
         let blocked = agent.reconcile().await;
         if blocked.is_some() {
@@ -116,6 +118,7 @@ impl Agent {
             Err(blocked) => return Some(blocked),
         };
         self.prepare_report(&facts);
+
         if self.world.borrow().sites[self.site].read_only.as_ref() == Some(&self.volume) {
             return Some(Blocked::new(WaitReason::Configuration, "the volume is read-only"));
         }
@@ -126,6 +129,7 @@ impl Agent {
         if self.work_on_volume(&facts, false) {
             return Some(Blocked::new(WaitReason::Restoring, "etcd is stopped"));
         }
+
         if let Some(first) = self.first_start.take() {
             match first.is_repeated(&facts) {
                 Ok(true) => return self.start_joiner(&facts, first).await,
@@ -136,13 +140,16 @@ impl Agent {
                 }
             }
         }
+
         if let Some(record) = note_of_removal(&facts, |id| self.has_applied_removal(id)) {
             self.write(&record);
             return None;
         }
+
         if let Some(record) = note_of_rollback(&facts) {
             self.write(&record);
         }
+
         let (row, step) = {
             let world = self.world.borrow();
             decide_by(ROWS.iter().filter(|(row, _)| !world.lacks(row)), &facts)
@@ -151,6 +158,7 @@ impl Agent {
         if !matches!(step, Step::Wait(_)) {
             self.event(&format!("{row}: {step:?}"));
         }
+
         match step {
             Step::Wait(blocked) => return Some(blocked),
             Step::SetAside if let Some(blocked) = self.check_room(&facts) => return Some(blocked),
@@ -189,6 +197,7 @@ impl Agent {
             }
             Step::Add => return self.add(&facts).await,
         }
+
         None
     }
 
@@ -218,6 +227,7 @@ impl Agent {
         let is_checked = is_restored && step == Step::Start && !world.lacks("restored");
         let site = &mut world.sites[self.site];
         let Some(pod) = site.pods.get_mut(&self.ordinal) else { return step };
+
         pod.stamp.restored = None;
         let (true, Some(log), Some(view)) = (is_checked, log, facts.controller_view()) else { return step };
         let with_stamp = |sibling: &Sibling| {
@@ -226,6 +236,7 @@ impl Agent {
             let why = pod.and_then(|pod| Some(pod.report.as_ref()?.1.waiting.as_ref()?.why));
             (Sibling { why, ..sibling.clone() }, pod.map(|pod| pod.stamp.clone()).unwrap_or_default())
         };
+
         let members = world.clusters[&log.cluster].members(log.length);
         let voters = members.iter().filter(|member| !member.learner);
         let voters: Vec<_> =
@@ -240,8 +251,10 @@ impl Agent {
             voters: Voters::count(&voters),
             siblings: view.siblings.iter().map(with_stamp).collect(),
         };
+
         let pod = site.pods.get_mut(&self.ordinal).unwrap();
         let step = restored.decide(facts, &mut pod.stamp);
+
         // `confirm_report` ends the wait in the write that has the stamp.
         if step == Step::Start {
             let written = pod.report.as_mut().map(|(_, report)| report);
@@ -261,6 +274,7 @@ impl Agent {
         if before != request && before.is_some_and(|before| matches!(before.task, Action::Prepare(_))) {
             world.abandon_preparation(&self.volume);
         }
+
         let Some(ActionRequest { occasion, task, .. }) = request else { return false };
         let own = world.volumes[&self.volume].log.map(|log| log.cluster);
         let stops_etcd = matches!(&task, Action::Prepare(new) if new.from.is_some() && new.from == own);
@@ -271,6 +285,7 @@ impl Agent {
             let (kind, failed) = (task.kind().to_owned(), done.is_none());
             report.tasks = vec![TaskResult { kind, occasion, message: done.unwrap_or_default(), failed }];
         }
+
         stops_etcd
     }
 
@@ -333,6 +348,7 @@ impl Agent {
         let pod = world.sites[self.site].pods.get(&self.ordinal).filter(|pod| pod.uid == self.pod);
         let pod = pod.ok_or_else(unanswered)?;
         let report = pod.report.as_ref().map(|(_, report)| report.clone());
+
         Ok(OwnPod {
             version: pod.version,
             permit: pod.permit.clone(),
@@ -348,6 +364,7 @@ impl Agent {
         if let RecordState::Record(record) = &record {
             self.cluster = record.membership.cluster().or(self.cluster);
         }
+
         let mut cluster = self.observe_cluster();
         let last_config = match &record {
             RecordState::Record(record) => record.config.clone(),
@@ -358,19 +375,23 @@ impl Agent {
             (Err(blocked), Some(config)) => (config, Err(blocked)),
             (Err(blocked), None) => return Err(blocked),
         };
+
         if config.owner.namespace != self.world.borrow().sites[self.site].etcd.namespace {
             return Err(Blocked::new(WaitReason::Configuration, "its configuration is a copy"));
         }
+
         let view = match starts {
             Ok(starts) => self.controller_view(&config, &starts).await.map_err(|blocked| blocked.message),
             Err(blocked) => Err(blocked.message),
         };
+
         if let Some(formed) = view.as_ref().ok().and_then(|view| view.formed) {
             let is_news = self.cluster.replace(formed) != Some(formed);
             if is_news && cluster.is_err() {
                 cluster = self.observe_cluster();
             }
         }
+
         let data = self.volume(|volume| match volume.log {
             Some(log) => Data::Log { member: log.member, cluster: log.cluster },
             None => Data::None,
@@ -379,6 +400,7 @@ impl Agent {
         let peers = self.peers(&cluster);
         let now = self.world.borrow().now;
         self.unanswered_since = view.is_err().then(|| self.unanswered_since.unwrap_or(now));
+
         let unanswered_for = now.saturating_sub(self.unanswered_since.unwrap_or(now));
         Ok(Facts {
             config,
@@ -400,6 +422,7 @@ impl Agent {
         else {
             return Vec::new();
         };
+
         let peer = |(url, other): (String, Log)| crate::agent::etcd::peer::Peer {
             url,
             cluster: other.cluster,
@@ -433,6 +456,7 @@ impl Agent {
         let formed = self.world.borrow().sites[self.site].formed();
         let formed = formed.filter(|_| !self.world.borrow().lacks("cluster_record"));
         let own = self.own_pod().await?;
+
         let mut siblings = Vec::new();
         for other in (0..config.replicas).filter(|other| *other != self.ordinal) {
             self.call_api_server().await?;
@@ -442,12 +466,14 @@ impl Agent {
                 .get(&other)
                 .and_then(|pod| pod.report.clone())
                 .map(|(_, report)| report);
+
             siblings.push(Sibling {
                 pod: config.pod(other),
                 why: report.as_ref().and_then(|report| Some(report.waiting.as_ref()?.why)),
                 volume: report.map(|report| report.volume),
             });
         }
+
         let reported: Option<SeenStarts> = own.report.as_ref().and_then(Report::seen);
         Ok(ControllerView {
             formed,
@@ -471,9 +497,11 @@ impl Agent {
                 clusters.push(log.cluster);
             }
         }
+
         if let Some(known) = self.cluster.filter(|known| clusters.contains(known)) {
             clusters = vec![known];
         }
+
         clusters.dedup();
         let cluster = match clusters[..] {
             [cluster] => cluster,
@@ -488,11 +516,13 @@ impl Agent {
                 return Err(Unseen { why: WaitReason::SourceMismatch, message });
             }
         };
+
         let running: Vec<MemberId> = world.running_in(cluster).iter().map(|(_, log)| log.member).collect();
         self.healthy_since.retain(|id, _| running.contains(id));
         for id in running {
             self.healthy_since.entry(id).or_insert(world.now);
         }
+
         let member = |member: super::etcd::Member| Member {
             healthy_for: self.healthy_since.get(&member.id).map(|since| world.now.saturating_sub(*since)),
             unhealthy: None,
@@ -503,6 +533,7 @@ impl Agent {
             peer_urls: member.urls,
             learner: member.learner,
         };
+
         let members = world.members(cluster).into_iter().map(member).collect();
         Ok(Live {
             cluster,
@@ -517,16 +548,19 @@ impl Agent {
         let mut report =
             self.report.take().unwrap_or_else(|| Report::new(facts.config.owner.uid.clone(), began, name));
         describe_volume(&mut report, &facts.pod(), &facts.data, &facts.record, self.first_start.is_some());
+
         let origin = facts.record.copied_from(&facts.config.owner.namespace);
         report.id = report.id.filter(|_| origin.is_none());
         if let Some(pod) = self.world.borrow_mut().sites[self.site].pods.get_mut(&self.ordinal) {
             pod.stamp.copied_from = origin.map(str::to_owned);
         }
+
         report.role = None;
         report.alarms.clear();
         report.etcd_version =
             self.world.borrow().sites[self.site].pods.get(&self.ordinal).map(|pod| pod.release().to_owned());
         report.committed = report.committed.max(facts.last_entry);
+
         if let Some(live) = facts.live() {
             report.members = live.members.iter().map(Listed::from).collect();
         }
@@ -543,6 +577,7 @@ impl Agent {
         if self.is_mute() {
             return false;
         }
+
         let mut world = self.world.borrow_mut();
         let choice = world.choices.choose(3);
         let next = world.sites[self.site].next();
@@ -553,6 +588,7 @@ impl Agent {
         if choice == 2 {
             return false;
         }
+
         pod.version = next;
         pod.report = Some((self.container, report.clone()));
         choice == 0
@@ -566,6 +602,7 @@ impl Agent {
             message: blocked.message.clone(),
             since: String::new(),
         });
+
         let last =
             self.world.borrow().sites[self.site].pods.get(&self.ordinal).and_then(|pod| pod.report.clone());
         if last != Some((self.container, report.clone())) && self.send(&report, None).await {
@@ -585,9 +622,11 @@ impl Agent {
             Ok(pod) => pod,
             Err(blocked) => return Some(blocked),
         };
+
         if pod.permit.as_ref() != Some(&permit) {
             return Some(Blocked::new(WaitReason::AwaitingBootstrap, "the permit was revoked"));
         }
+
         if pod.report.and_then(|report| report.used_permit).as_ref() != Some(&permit.token) {
             let before = self.report.clone()?;
             let accepted = Report { used_permit: Some(permit.token.clone()), waiting: None, ..before };
@@ -596,6 +635,7 @@ impl Agent {
             }
             self.report = Some(accepted);
         }
+
         self.etcd(facts, record, StartMode::New(permit)).await
     }
 
@@ -608,15 +648,18 @@ impl Agent {
             let running = world.running_in(live.cluster);
             running.iter().any(|(_, log)| view(log).iter().all(|member| member.id != id))
         };
+
         if lags && !self.world.borrow().lacks("lags_behind_add") {
             return Some(Blocked::new(WaitReason::CatchingUp, "a member has not applied the add yet"));
         }
+
         let record = facts.next_record(MembershipState::Running { id, cluster: live.cluster });
         let report = Report { waiting: None, ..self.report.clone()? };
         if !self.send(&report, None).await {
             self.first_start = Some(first);
             return Some(unanswered());
         }
+
         self.report = Some(report);
         self.first_start = Some(FirstStart { id, tries: tries + 1 });
         let seen = self.world.borrow().now;
@@ -629,6 +672,7 @@ impl Agent {
         pause().await;
         self.write(&facts.next_record(MembershipState::Asked { cluster: live.cluster }));
         pause().await;
+
         let urls = facts.config.peer_urls(self.ordinal);
         let answer = self.world.borrow_mut().add_learner(live.cluster, &urls);
         match answer {
@@ -652,6 +696,7 @@ impl Agent {
         if live.members.iter().all(|member| member.id != id) {
             return None;
         }
+
         self.world.borrow_mut().note_removal(live.cluster, id);
         let _ = self.world.borrow_mut().remove(live.cluster, id, true);
         Some(Blocked::new(WaitReason::Removed, "was removed, and waits for the list that shows it"))
@@ -661,16 +706,19 @@ impl Agent {
         if self.lacks_memory() {
             return Some(Blocked::new(WaitReason::EtcdCrashLooping, "etcd lacks memory"));
         }
+
         record.starts += 1;
         self.volume(|volume| volume.claim = Some(self.volume.clone()));
         self.write(&record);
         pause().await;
+
         let urls = facts.config.peer_urls(self.ordinal);
         let started = self.world.borrow_mut().start(&self.volume, &facts.name(), &urls, &begin);
         if let Err(fault) = started {
             self.event(&format!("etcd ends at once: {fault}"));
             return Some(Blocked::new(WaitReason::EtcdCrashLooping, fault));
         }
+
         let ended = self.supervise(facts, record).await;
         self.set_withdrawn(false);
         ended
@@ -690,11 +738,13 @@ impl Agent {
         let Some(pod) = self.world.borrow().sites[self.site].pods.get(&self.ordinal).cloned() else {
             return false;
         };
+
         let defragments = pod.task_request.is_some_and(|request| {
             matches!(request.task, Action::Task(Task::Defragment { .. }))
                 && self.report.as_ref().unwrap().result_of(&request.occasion).is_none()
         });
         let leaving = [pod.removal_request.map(|it| it.member), pod.eviction_request.map(|it| it.member)];
+
         let is_needed = defragments || leaving.contains(&Some(log.member));
         if is_needed == (pod.withdrawn == Some(pod.container))
             || is_needed
@@ -707,11 +757,13 @@ impl Agent {
         {
             return false;
         }
+
         self.event(if is_needed { "restarts etcd without clients" } else { "restarts etcd for clients" });
         self.set_withdrawn(is_needed);
         self.world.borrow_mut().stop(&self.volume);
         self.world.borrow_mut().probe();
         pause().await;
+
         let urls = facts.config.peer_urls(self.ordinal);
         // The next check finds an etcd that hasn't started.
         let _ = self.world.borrow_mut().start(&self.volume, &facts.name(), &urls, &StartMode::Again);
@@ -730,26 +782,31 @@ impl Agent {
                 self.world.borrow_mut().stop(&self.volume);
                 return None;
             }
+
             let log = self.log()?;
             if matches!(record.membership, MembershipState::Bootstrapping { .. }) {
                 record.membership = MembershipState::Running { id: log.member, cluster: log.cluster };
                 self.write(&record);
             }
+
             self.first_start = None;
             let mut report = self.report.clone()?;
             let data = Data::Log { member: log.member, cluster: log.cluster };
             let pod = self.world.borrow().sites[self.site].pod(self.ordinal);
             describe_volume(&mut report, &pod, &data, &RecordState::Record(Box::new(record.clone())), false);
+
             let length = log.length as u64;
             if report.committed.is_none_or(|committed| length >= committed + COMMITTED_MORE) {
                 report.committed = Some(length);
             }
+
             self.report = Some(report);
             if log.length == 0 {
                 self.report_wait(Some(&Blocked::new(WaitReason::CatchingUp, "etcd does not answer yet")))
                     .await;
                 continue;
             }
+
             let leave = self.own_pod().await.ok().and_then(|pod| pod.removal_request);
             if self.withdraw(facts, log).await {
                 continue;
@@ -770,6 +827,7 @@ impl Agent {
                 }
                 continue;
             }
+
             let own = self.world.borrow().clusters[&log.cluster].members(log.length);
             let is_learner = own.iter().any(|member| member.id == log.member && member.learner);
             if !is_learner {
@@ -796,6 +854,7 @@ impl Agent {
                             || world.editing.as_ref().is_some_and(|it| it.dismissed.contains(&member.name));
                         let is_wanted = world.is_wanted(&member.name) && !was_dismissed;
                         drop(world);
+
                         if is_wanted {
                             self.world
                                 .borrow_mut()
@@ -817,6 +876,7 @@ impl Agent {
         if task.is_comparison() || self.report.as_ref().unwrap().result_of(&occasion).is_some() {
             return;
         }
+
         self.event(&format!("{task:?} for {occasion}"));
         let is_done = match task {
             Action::Task(Task::Defragment { .. }) => {
@@ -867,6 +927,7 @@ impl Agent {
         let world = &mut *self.world.borrow_mut();
         let site = &world.sites[self.site];
         let Some(pod) = site.pods.get(&self.ordinal).filter(|_| !site.secrets.is_empty()) else { return };
+
         let report = world.security_report(self.site, pod, cluster);
         if report != pod.security {
             world.sites[self.site].change_pod(self.ordinal).unwrap().security = report;
@@ -883,6 +944,7 @@ impl Agent {
                 self.carry_out(log, request).await;
             }
         }
+
         self.report.as_mut().unwrap().alarms = self.world.borrow().upkeep.alarms.iter().cloned().collect();
         let leader = self.world.borrow_mut().leader(log.cluster);
         let role = if leader.as_ref() == Some(&self.volume) { Role::Leader } else { Role::Voter };
@@ -898,6 +960,7 @@ impl Agent {
             }
             _ => Some(Blocked::new(WaitReason::Unhealthy, "there is no quorum")),
         };
+
         self.report.as_mut().unwrap().role = Some(role);
         self.report.as_mut().unwrap().holds_v2 = Some(self.world.borrow().holds_v2());
         self.report_security(log.cluster);
@@ -919,6 +982,7 @@ impl Agent {
                 return None;
             }
         };
+
         let now = self.world.borrow().now;
         let may_vote = promoted.is_some_and(|asked| now.saturating_sub(asked) < PROMOTION);
         if !may_vote && self.world.borrow_mut().choices.choose(2) == 1 && live.is_learner(log.member) {
@@ -926,14 +990,17 @@ impl Agent {
             record.membership = MembershipState::Rejoining { id: log.member, cluster: log.cluster };
             self.write(record);
             pause().await;
+
             let answer = self.world.borrow_mut().remove(log.cluster, log.member, true);
             if !matches!(answer, Answer::Rejected("unhealthy cluster")) {
                 self.world.borrow_mut().stop(&self.volume);
                 return Some(Blocked::new(WaitReason::CatchingUp, "its join has failed"));
             }
+
             record.membership = MembershipState::Running { id: log.member, cluster: log.cluster };
             self.write(record);
         }
+
         let committed = self.world.borrow().clusters[&log.cluster].length;
         let (learner, leader) = (status(log.member, log.length), status(MemberId(1), committed));
         let view = View {
@@ -944,11 +1011,13 @@ impl Agent {
             unreached: Vec::new(),
             rejected: None,
         };
+
         let blocker = promotion.blocker(&view, self.began + now);
         if let Some(blocked) = blocker.filter(|_| !self.world.borrow().lacks("promotion_gate")) {
             self.report_wait(Some(&blocked)).await;
             return None;
         }
+
         *promoted = Some(now);
         pause().await;
         let answer = self.world.borrow_mut().promote(log.cluster, log.member, now);

@@ -209,6 +209,7 @@ impl Change {
         let (time, site) = (world.time(), &mut world.sites[at]);
         let (replicas, number) = (site.etcd.spec.replicas, site.next());
         let second = site.pods.get(&u32::from(replicas != 1)).and_then(|pod| pod.report.as_ref()?.1.id);
+
         let mut raise = |kind: &str| {
             world.upkeep.alarms.extend(second.map(|member| Alarm { kind: kind.to_owned(), member }));
         };

@@ -39,6 +39,7 @@ impl Choices {
                     .extend((1..*options).filter(differs).map(|option| BTreeMap::from([(number, option)])));
             }
         }
+
         deviations
     }
 
@@ -62,6 +63,7 @@ impl Choices {
         if self.calm || options < 2 {
             return 0;
         }
+
         let number = self.made.len();
         self.made.push((options, self.state));
         let Some(random) = &mut self.random else {

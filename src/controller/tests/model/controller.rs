@@ -46,6 +46,7 @@ impl Drop for Alone {
 /// Reconciles one Etcd until its task is dropped.
 pub(super) async fn run(world: Shared, site: usize, disruption: Disruption) {
     const BACKOFF: Duration = Duration::from_secs(5);
+
     let known = world.borrow().sites.clone();
     let (mut controller, mut memory) = (Controller { world, site, disruption, known }, Memory::default());
     let (mut seen, mut due) = (0, Duration::ZERO);
@@ -54,10 +55,12 @@ pub(super) async fn run(world: Shared, site: usize, disruption: Disruption) {
         if controller.world.borrow_mut().choices.choose(2) == 0 {
             controller.refresh();
         }
+
         let version = controller.known.iter().map(Kubernetes::version).sum::<u64>();
         if seen == version && controller.world.borrow().now < due {
             continue;
         }
+
         let wait = match reconcile(&mut controller, &mut memory).await {
             Ok(Again::After(wait)) => wait,
             Ok(Again::WithBackoff(_) | Again::Never) | Err(()) => BACKOFF,
@@ -90,6 +93,7 @@ impl Controller {
             let (config, pods) = (config.and_then(|text| Config::read(text).ok()), other.read_pods());
             let budget =
                 other.object(Kind::PodDisruptionBudget, &other.etcd.name).map(|budget| &budget.object);
+
             RelatedEtcd::new(
                 &other.etcd,
                 config.as_ref(),
@@ -128,9 +132,11 @@ impl Controller {
             now: world.time(),
             ..Inputs::default()
         };
+
         if (inputs.inventory.is_some() || world.lacks("orphans")) && inputs.stateful_set().is_none() {
             inputs.pods.clear();
         }
+
         let read = |task: &Value| OpsTask::read(&serde_json::from_value(task.clone()).unwrap());
         inputs.tasks = (!world.has(Obstacle::NoTaskDefinition)).then(|| own.tasks.iter().map(read).collect());
         withhold(&mut inputs, world);
@@ -146,6 +152,7 @@ fn withhold(inputs: &mut Inputs, world: &World) {
         status.other_voters.clear();
         status.bootstrap_with_existing_cluster.iter_mut().for_each(|source| source.members.clear());
     }
+
     for pod in &mut inputs.pods {
         pod.task_requested.take_if(|_| world.lacks("open_requests"));
         if let ReportState::Current(report) = &mut pod.report_state {
@@ -175,6 +182,7 @@ impl Environment for Controller {
         if let Some(inputs) = in_outage {
             super::advice::assert_accepted(&inputs, &outcome.status);
         }
+
         self.world
             .borrow_mut()
             .seen
@@ -201,6 +209,7 @@ impl Environment for Controller {
         if is_checked && site.etcd.resource_version != etcd.resource_version || answer == 2 {
             return Err(());
         }
+
         site.etcd.resource_version = site.next().to_string();
         site.etcd.status = status.clone();
         if answer == 1 { Err(()) } else { Ok(None) }
@@ -217,6 +226,7 @@ impl Environment for Controller {
             self.world.borrow_mut().admit(write)?;
             self.world.borrow_mut().complete(self.site, write);
         }
+
         let site = &self.world.borrow().sites[self.site];
         let is_mutated =
             site.has_cost_policy && matches!(write, Write::Apply { kind: Kind::StatefulSet, .. });

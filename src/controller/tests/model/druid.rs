@@ -76,10 +76,12 @@ impl World {
         {
             return;
         }
+
         if site.stateful_set().is_none() {
             site.apply(Kind::StatefulSet, &site.etcd.name.clone(), None, site.set_of_druid());
             site.etcd.finalizers.push(DRUID_FINALIZER.to_owned());
         }
+
         if site.pods.values().filter(|pod| pod.ready || pod.agent().is_some()).count()
             < site.etcd.spec.replicas as usize
         {
@@ -89,6 +91,7 @@ impl World {
             site.delete_pod(ordinal);
             return self.event("etcd-druid replaces a pod");
         }
+
         let cluster = self.volumes[&site.claims[&0]].log.unwrap().cluster;
         site.change(|etcd| {
             etcd.annotations = [(TAKEOVER.to_owned(), cluster.to_string())].into();

@@ -103,6 +103,7 @@ impl Edits {
         let mut random = Rng::with_seed(self.seed);
         let (scenario, joiner) = self.cluster.scenario();
         let mut run = begin(&scenario, self, without);
+
         // The controller may stop the source's members by their StatefulSet.
         if scenario.sources > 0 && scenario.etcds.len() == 1 && self.seed % 4 == 1 {
             run.world.borrow_mut().source_replicas = Some(scenario.sources + 1);
@@ -110,10 +111,12 @@ impl Edits {
         if random.bool() {
             run.world.borrow_mut().sites.iter_mut().for_each(|site| Change::Nothing.prepare(site));
         }
+
         if let Some(replicas) = joiner {
             assert!(settle(&mut run), "no source is formed");
             run.world.borrow_mut().add_joiner(replicas);
         }
+
         if random.u8(..4) == 0 {
             (0..random.usize(..500)).for_each(|_| run.step());
         } else {
@@ -123,12 +126,14 @@ impl Edits {
                 (0..100).for_each(|_| run.step());
             }
         }
+
         {
             let world = &mut *run.world.borrow_mut();
             world.choices.calm = random.u8(..4) > 0;
             let editing = world.editing.as_mut().unwrap();
             (editing.is_calm, editing.has_slow_pods) = (world.choices.calm, random.u8(..3) == 0);
         }
+
         // With few kinds in a run, long sequences of them are likely.
         let any: Vec<Edit> = (0..random.usize(2..6)).map(|_| Edit::any(&mut random)).collect();
         let kinds = if self.kinds.is_empty() { &any } else { self.kinds };
@@ -137,10 +142,12 @@ impl Edits {
             random.choice(kinds).unwrap().make(&mut run.world.borrow_mut(), at, &mut random);
             let steps = [0, 0, random.usize(..30), random.usize(..300)][random.usize(..4)];
             (0..steps).for_each(|_| run.step());
+
             if steps > 30 || random.bool() {
                 run.world.borrow_mut().deliver_to_server();
             }
         }
+
         self.finish(run, &mut random)
     }
 
@@ -161,10 +168,12 @@ impl Edits {
                 }
             }
         }
+
         let world = &mut *run.world.borrow_mut();
         if !world.is_over() && waiting.iter().any(|at| world.sites[*at].is_yet_to_stop()) {
             world.violation("a wait outlasts its remedy".to_owned());
         }
+
         if world.violations.is_empty() {
             return Ok(std::mem::take(&mut world.seen));
         }
@@ -177,9 +186,11 @@ pub(super) fn begin(scenario: &Scenario, edits: Edits, without: &'static str) ->
     choices.calm = true;
     let mut run = Run::new(scenario, choices, without);
     run.only_crashes = true;
+
     let mut world = run.world.borrow_mut();
     (world.admission.enforcement, world.admission.is_late) = (edits.enforcement, true);
     world.editing.insert(Editing::default()).is_calm = true;
+
     // No log has entries of etcd 3.5.
     world.upkeep.v2_until = Some(Duration::ZERO);
     world.deliver_to_server();
@@ -206,6 +217,7 @@ impl Edit {
         if world.is_over() || world.sites[at].is_gone {
             return;
         }
+
         let etcd = world.sites[at].etcd.clone();
         let set = |world: &mut World, patch: Value| {
             world.event(format!("a person patches {}: {patch}", etcd.name));
@@ -216,6 +228,7 @@ impl Edit {
             let value = (!etcd.annotations.contains_key(key)).then_some("true");
             set(world, json!({"metadata": {"annotations": {key: value}}}))
         };
+
         let is_admitted = match self {
             Self::ScaleIn => world.resize(at, random.u32(1..etcd.spec.replicas.max(2)), random),
             Self::ScaleOut => world.resize(at, random.u32(etcd.spec.replicas.min(4) + 1..=5), random),
@@ -257,6 +270,7 @@ impl Edit {
                 world.update(at, |manifest| sample.write_into(&mut manifest["spec"]))
             }
         };
+
         world.seen.insert(format!("edit {self:?} {}", if is_admitted { "admitted" } else { "rejected" }));
         if is_admitted {
             let moments = [
@@ -267,10 +281,12 @@ impl Edit {
                 ),
                 (etcd.status.observed_generation != Some(etcd.generation), "another edit"),
             ];
+
             world
                 .seen
                 .extend(moments.iter().filter(|(is, _)| *is).map(|(_, what)| format!("edit during {what}")));
             world.note_dismissals(at);
+
             let spec = &world.sites[at].etcd.spec;
             if etcd.spec.replicas == 0 && spec.replicas == 0 && *spec != etcd.spec {
                 world.editing.as_mut().unwrap().has_edit_in_hibernation = true;
@@ -320,6 +336,7 @@ impl World {
         editing
             .dismissed
             .extend(first.into_iter().flat_map(|first| first..6).map(|ordinal| etcd.member(ordinal)));
+
         let kept = || etcd.spec.source().into_iter().flat_map(|source| &source.members);
         let joined = self.spec["etcd"][SOURCE]["members"].as_array();
         let joined = joined.into_iter().flatten().filter_map(|member| member["name"].as_str());
@@ -339,6 +356,7 @@ impl World {
                 self.violation(format!("{} keeps its members, and doesn't say why", etcd.name));
             }
         }
+
         waiting
     }
 
@@ -352,6 +370,7 @@ impl World {
                 return;
             }
         }
+
         if !self.sites[at].etcd.allows_quorum_loss() {
             Edit::AllowQuorumLoss.make(self, at, random);
         }

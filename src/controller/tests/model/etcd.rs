@@ -110,6 +110,7 @@ fn members<'a>(entries: impl Iterator<Item = &'a Entry>) -> Vec<Member> {
             Entry::Remove(id) => members.retain(|member| member.id != *id),
         }
     }
+
     members
 }
 
@@ -142,9 +143,11 @@ impl World {
                     other.member == **voter && other.length <= log.length && !is_cut_off(peer)
                 })
             };
+
             if !voters.contains(&log.member) || voters.iter().filter(agrees).count() < quorum(voters.len()) {
                 continue;
             }
+
             if log.length < committed {
                 let length = log.length;
                 self.violation(format!(
@@ -154,6 +157,7 @@ impl World {
                 leader = Some(volume.clone());
             }
         }
+
         leader
     }
 
@@ -164,21 +168,25 @@ impl World {
         if !is_valid(&members, &entry) {
             return true;
         }
+
         let voters: Vec<MemberId> =
             members.iter().filter(|member| !member.learner).map(|member| member.id).collect();
         let running = self.running_in(cluster).into_iter();
         let running = running.filter(|(_, log)| voters.contains(&log.member));
         let mut storing: Vec<String> = running.map(|(volume, _)| volume).collect();
         storing.sort_by_key(|volume| (*volume != leader, self.lags(volume)));
+
         let needed = quorum(voters.len());
         if storing.len() < needed {
             return false;
         }
+
         // The other members receive the entry later.
         let prompt = storing.iter().filter(|volume| !self.lags(volume)).count();
         storing.truncate(if self.choices.choose(2) == 1 { needed } else { prompt.max(needed) });
         let committed = self.clusters.get_mut(&cluster).unwrap();
         committed.push(entry);
+
         let length = committed.length;
         for volume in storing {
             self.store(&volume, length);
@@ -223,6 +231,7 @@ impl World {
             if self.leader(log.cluster).is_none() || self.lags(&volume) || self.choices.choose(2) == 1 {
                 continue;
             }
+
             self.store(&volume, self.clusters[&log.cluster].length);
             let members = self.members(log.cluster);
             if members.iter().any(|member| member.id == log.member && !member.started) {
@@ -246,11 +255,13 @@ impl World {
                 self.start_existing(urls, *cluster, *members, *seen)?
             }
         };
+
         let is_same = |other: &String| {
             self.volumes[other]
                 .log
                 .is_some_and(|other| (other.member, other.cluster) == (log.member, log.cluster))
         };
+
         if let Some(other) = self.running.keys().find(|other| is_same(other)).cloned() {
             // Two pods have the same URL, and both start the entry that one of them has just added. See docs/safety.md.
             if place(&other) != place(volume) {
@@ -260,11 +271,13 @@ impl World {
             }
             self.violation(format!("{volume} and {other} both run member {}", log.member));
         }
+
         let members = self.members(log.cluster);
         let own = members.iter().find(|member| member.id == log.member);
         if let Some(other) = own.filter(|own| !own.name.is_empty() && own.name != name) {
             self.violation(format!("{name} runs with the identity of {}", other.name));
         }
+
         self.event(format!("etcd starts on {volume} as member {} of {}", log.member, log.cluster));
         self.volumes.get_mut(volume).unwrap().log = Some(log);
         self.run(volume, name);
@@ -280,6 +293,7 @@ impl World {
                 return Err(format!("member {member} has already been bootstrapped"));
             }
         }
+
         let initial = initial(permit);
         let length = initial.length;
         self.clusters.entry(cluster).or_insert(initial);
@@ -298,15 +312,18 @@ impl World {
         if peers.is_empty() {
             return Err("no peer answers".to_owned());
         }
+
         let (volume, peer) = &peers[self.choices.choose(peers.len())];
         let view = self.clusters[&cluster].members(peer.length);
         if view.len() != count {
             return Err("member count is unequal".to_owned());
         }
+
         let own = view
             .iter()
             .find(|member| member.urls == without_tls(urls))
             .ok_or("unmatched member while checking PeerURLs")?;
+
         // The agent couldn't have asked a peer that has started since.
         if self.members(cluster).iter().all(|member| member.id != own.id)
             && self.is_unchanged_since(volume, seen)
@@ -322,6 +339,7 @@ impl World {
         let voters = self.members(cluster).iter().filter(|member| !member.learner).count();
         let had_quorum = voters > 1 && self.leader(cluster).is_some();
         let what = format!("{entry:?}");
+
         let done = self.commit(cluster, entry);
         if done && had_quorum && self.leader(cluster).is_none() {
             self.violation(format!("{what} cost the quorum of {cluster}"));
@@ -355,6 +373,7 @@ impl World {
         if members.iter().any(|member| member.urls.iter().any(|url| urls.contains(url))) {
             return Answer::Rejected("Peer URLs already exists");
         }
+
         self.last_id += 1;
         let id = MemberId(self.last_id);
         let member = Member { id, name: String::new(), urls: urls.clone(), learner: true, started: false };
@@ -371,6 +390,7 @@ impl World {
         let Some(member) = members.iter().find(|member| member.id == id) else {
             return Answer::Rejected("member not found");
         };
+
         let running = self.running_in(cluster);
         let runs = |id: MemberId| running.iter().any(|(_, log)| log.member == id);
         if !member.learner {
@@ -380,10 +400,12 @@ impl World {
             if runs(id) && active < quorum(all) {
                 return Answer::Rejected("unhealthy cluster");
             }
+
             if runs(id) && !own {
                 self.violation(format!("somebody else removes {}, a voter that runs", member.name));
             }
         }
+
         self.ask(cluster, Entry::Remove(id))
     }
 
@@ -400,12 +422,14 @@ impl World {
                 None => self.lost.get(&voter.id).is_some_and(|lost| *lost >= seen),
             }
         };
+
         let counted = voters.iter().filter(is_counted).count();
         if voters.len() > 1 && counted < quorum(voters.len() + 1) {
             self.violation(format!(
                 "{id} is promoted, and the cluster can't do without it: {counted} others run"
             ));
         }
+
         let length =
             self.running_in(cluster).iter().find(|(_, log)| log.member == id).map(|(_, log)| log.length);
         if length.unwrap_or_default() * 10 < self.clusters[&cluster].length * 9 {

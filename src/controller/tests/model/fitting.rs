@@ -24,6 +24,7 @@ impl World {
             (pod.release().starts_with("3.7") && self.holds_v2(), "etcd 3.7 starts on a log of 3.5"),
             (quota > site.volumes[&pod.claim].capacity(), "the quota is larger than a volume"),
         ];
+
         for (_, fault) in faults.into_iter().filter(|(applies, _)| *applies) {
             self.violation(fault.to_owned());
         }

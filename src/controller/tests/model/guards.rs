@@ -59,6 +59,7 @@ fn find_in_repair(guard: Safeguard, obstacle: Obstacle, change: Change, wrong: &
 #[allow(clippy::too_many_lines, reason = "one arm for each safeguard")]
 fn without_a_safeguard_of_the_controller_a_promise_is_broken() {
     use Change::{Lasting, Nothing};
+
     let single = one(0, 1, None);
     for guard in Safeguard::iter().take(at_most(1)) {
         let find = |scenario, changes, wrong| find_without(guard.into(), scenario, changes, wrong);
@@ -90,6 +91,7 @@ fn without_a_safeguard_of_the_controller_a_promise_is_broken() {
                         run.world.borrow_mut().upkeep.source_differs = true;
                         run.finish().borrow().violations.iter().any(|found| found.contains("lack keys"))
                     };
+
                     assert!(loses_keys(guard.into()));
                     assert!(!loses_keys(""));
                 }
@@ -116,6 +118,7 @@ fn without_a_safeguard_of_the_controller_a_promise_is_broken() {
                     [Lasting(Obstacle::LostNode), Nothing],
                     "says condition DataVolumesReady True",
                 );
+
                 find(
                     BOOTSTRAP,
                     [Lasting(Obstacle::NoTaskDefinition), RECOVER],
@@ -173,6 +176,7 @@ fn without_a_safeguard_of_the_controller_a_promise_is_broken() {
 const AROUND: [(&str, Past, Incident, Change, &str); 13] = {
     use Incident::{Object, RestoreNamespace};
     use Past::{Formed, Moved};
+
     let (claims, set) = (Object(Resource::Claim, Act::Delete), Resource::Object(Kind::StatefulSet));
     [
         ("KeepDeletedClaims", Formed(1), claims, Change::Nothing, "says condition DataVolumesReady True"),
@@ -231,9 +235,11 @@ fn without_a_guard_against_others_a_promise_is_broken() {
         assert!(found.as_ref().is_some_and(|found| found.contains(wrong)), "without {guard}: {found:?}");
         run.run("").unwrap_or_else(|too| panic!("with {guard}, too: {too}"));
     }
+
     if is_short() {
         return;
     }
+
     let found = first_line(hibernate_former_source("ProveConnection"));
     assert!(found.as_ref().is_some_and(|found| found.contains("blocks a restart")), "{found:?}");
 }
@@ -303,12 +309,14 @@ fn without_a_guard_a_promise_is_broken() {
         wanted.as_ref().is_none_or(|name| GUARDS.iter().any(|guard| guard.0 == name)),
         "no guard {wanted:?}"
     );
+
     for (guard, scenario, fault, wrong, first) in
         GUARDS.into_iter().take(if wanted.is_some() { usize::MAX } else { at_most(1) })
     {
         if wanted.as_ref().is_some_and(|wanted| wanted != guard) {
             continue;
         }
+
         assert!(!wrong.is_empty(), "any violation would satisfy {guard}");
         let seeds: Vec<u64> = seeds(300).into_iter().map(|seed| first + seed).collect();
         let found = search(&seeds, |seed| {
@@ -323,6 +331,7 @@ fn without_a_guard_a_promise_is_broken() {
                 Err(format!("seed {seed}: {found}\n{}", world.history.join("\n")))
             })
         });
+
         let lines = if wanted.is_some() { usize::MAX } else { 1 };
         let trace: Vec<&str> = found.as_deref().unwrap_or("nothing").lines().take(lines).collect();
         println!("{guard}: {}", trace.join("\n"));
@@ -342,6 +351,7 @@ fn without_the_wait_for_a_lagging_peer_a_removed_id_runs() {
         run.settle();
         run.world.borrow().violations.clone()
     });
+
     assert!(unguarded.iter().any(|found| found.contains("which was removed")), "{unguarded:?}");
     assert_eq!(guarded, [""; 0]);
 }

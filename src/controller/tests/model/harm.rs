@@ -80,13 +80,16 @@ impl World {
     fn excuse(&self, voters: usize, stopped: &[usize]) -> Option<&'static str> {
         let editing = self.editing.as_ref()?;
         let is_recent = |time: &Duration| self.now.saturating_sub(*time) < NEWS_TAKE;
+
         // Without admission, there are no warnings.
         let is_warned = |at: usize, id| {
             self.admission.enforcement == Enforcement::Warn || self.admission.warnings.contains(&(at, id))
         };
+
         if stopped.iter().any(|at| editing.allowed.get(at).is_some_and(is_recent)) {
             return Some("by annotation");
         }
+
         // The warning about a hibernation says nothing of the members of others.
         let owner = editing.alone.filter(|(time, owner)| is_recent(time) && stopped.contains(owner));
         match owner.map(|(_, owner)| (owner, &self.sites[owner])) {
@@ -96,6 +99,7 @@ impl World {
             }
             _ => {}
         }
+
         let restarts =
             (0..self.sites.len()).any(|at| is_warned(at, "restart")) || editing.has_edit_in_hibernation;
         (voters <= 2 && stopped.is_empty() && restarts).then_some("by restart")

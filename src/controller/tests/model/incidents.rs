@@ -163,6 +163,7 @@ impl Kubernetes {
                 Act::Delete | Act::Orphan | Act::Copy => {}
             }
         }
+
         if [Act::Delete, Act::Orphan].contains(&act) {
             all.retain(|live| live.kind != kind);
         }
@@ -196,9 +197,11 @@ impl World {
         copy.pods.clear();
         copy.last_reports.clear();
         Rc::make_mut(&mut copy.objects).retain(|live| is_copied(live.kind));
+
         if !with_secrets {
             copy.secrets = Rc::default();
         }
+
         for volume in copy.claims.values_mut() {
             let name = format!("{volume}-copy");
             self.volumes.insert(name.clone(), self.volumes[volume].clone());
@@ -208,6 +211,7 @@ impl World {
             self.damaged.insert(name.clone());
             *volume = name;
         }
+
         self.sites.push(copy);
     }
 }

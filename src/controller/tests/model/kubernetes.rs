@@ -137,6 +137,7 @@ impl Kubernetes {
         if found.map(|at| self.objects[at].uid.as_str()) != uid {
             return false;
         }
+
         if kind == Kind::StatefulSet {
             object["metadata"]["generation"] = 1.into();
             object["status"] = json!({"observedGeneration": 1, "updateRevision": revision(&object)});
@@ -144,20 +145,24 @@ impl Kubernetes {
                 object["spec"][RETENTION]["whenScaled"] = "Delete".into();
             }
         }
+
         // An apply leaves what a patch has written.
         if let Some(record) = found.and_then(|at| annotation(&self.objects[at].object, STATUS_RECORD)) {
             object["metadata"]["annotations"][STATUS_RECORD] = record.into();
         }
+
         self.next();
         if let (Kind::PodDisruptionBudget, Some(at)) = (kind, found) {
             object["status"] = self.objects[at].object["status"].clone();
         }
+
         let uid = uid.map_or_else(|| format!("object-{}", self.next()), str::to_owned);
         let is_terminating =
             found.is_some_and(|at| self.objects[at].is_terminating && kind != Kind::StatefulSet);
         if let Some(at) = found.filter(|_| is_terminating) {
             object["metadata"]["finalizers"] = self.objects[at].object["metadata"]["finalizers"].clone();
         }
+
         let live = LiveObject { kind, name: name.to_owned(), uid, is_terminating, object };
         let objects = Rc::make_mut(&mut self.objects);
         match found {
@@ -175,6 +180,7 @@ impl Kubernetes {
             objects.retain(|object| object.uid != uid);
             return;
         }
+
         for set in objects.iter_mut().filter(|object| object.uid == uid) {
             set.is_terminating = true;
         }
@@ -254,6 +260,7 @@ impl Kubernetes {
         let record = ClusterRecord::name(&self.etcd.name);
         let objects = Rc::make_mut(&mut self.objects);
         objects.retain(|object| object.name != record);
+
         for object in objects {
             if let Some(starts) = object.object.pointer_mut(&format!("/data/{}", Starts::KEY)) {
                 *starts = Starts::default().text().into();
@@ -344,6 +351,7 @@ impl Kubernetes {
             whole: Arc::clone(&pod.template),
             has_vertical_autoscaler: false,
         };
+
         let mut all: Vec<_> = self.pods.iter().map(read).collect();
         for pod in &mut all {
             pod.set_task(self.pods[&pod.ordinal].task_request.clone());
@@ -353,6 +361,7 @@ impl Kubernetes {
                 pod.stamp.unreached_since.extend(other.map(|id| (id, since.to_string())));
             }
         }
+
         all.iter_mut()
             .filter(|pod| self.pods[&pod.ordinal].placement == Placement::Lost)
             .for_each(|pod| pod.lose_node("lost"));

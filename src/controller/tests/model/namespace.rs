@@ -34,6 +34,7 @@ impl Kubernetes {
         let Some(limited) = self.quota.filter(|quota| used + requested > *quota) else {
             return Verdict::Admitted(pod.clone());
         };
+
         let error = format!(
             "pods \"main-dry-run\" is forbidden: exceeded quota: tight, requested: requests.memory={requested}, used: \
              requests.memory={used}, limited: requests.memory={limited}"

@@ -37,6 +37,7 @@ impl Pair {
         if world.violations.is_empty() {
             return Ok(world.seen.clone());
         }
+
         Err(format!(
             "{:?} of {}, seed {}: {}\n{}",
             self.changes,
@@ -79,6 +80,7 @@ impl Pair {
         {
             change.happen(&mut run.world.borrow_mut(), site);
             run.end_of_pods();
+
             // The second change meets the takeover.
             if change == Change::HandBack {
                 until(&mut run, |world| world.sites[0].etcd.status.phase.as_deref() == Some("TakingOver"));
@@ -109,10 +111,12 @@ impl Pair {
         if run.world.borrow().obstacles.is_empty() {
             return;
         }
+
         for (minutes, rounds) in [(0, 25), (6, 25), (3, 45)] {
             run.world.borrow_mut().now += Duration::from_mins(minutes);
             until_quiet(run, rounds);
         }
+
         let world = &mut *run.world.borrow_mut();
         if let Some(fault) = self.fault_in_stall(world).filter(|_| !world.is_over()) {
             world.violation(fault);
@@ -128,6 +132,7 @@ impl Pair {
             site.pods.values().filter(|pod| pod.ready).count(),
             world.obstacles.iter().map(|obstacle| obstacle.cost()).sum::<usize>(),
         );
+
         // A member that is between its removal and its return can't be taken back.
         let cost = cost + usize::from(!world.upkeep.replaced.is_empty());
         let needed = if site.etcd.spec.replicas == 2 && cost > 0 {
@@ -135,6 +140,7 @@ impl Pair {
         } else {
             (site.etcd.spec.replicas as usize).saturating_sub(cost)
         };
+
         let is_calm = self.seed.is_multiple_of(2);
         let names = |(kind, words): (&str, &str)| {
             status.condition(kind).is_some_and(|it| it.message.contains(words) && it.status != "Unknown")
@@ -276,6 +282,7 @@ fn delete_claim_on_advice(world: &mut World) -> bool {
         site.delete_pod(0);
         world.event("a person deletes claim and pod of main-0");
     }
+
     is_advised
 }
 
@@ -286,6 +293,7 @@ pub(super) fn is_at_rest(world: &mut World) -> bool {
             budget.object["metadata"]["annotations"]["etcd-warden.dev/evictions-held"].is_null()
         });
         let is_of_class = |pod: &super::pod::Pod| site.volumes[&pod.claim].class == etcd.spec.storage_class;
+
         allows_evictions
             && etcd.status.phase.as_deref() == Some("Running")
             && site.pods.values().all(is_of_class)

@@ -29,6 +29,7 @@ impl Run {
                 break;
             }
         }
+
         self.end_of_pods();
     }
 }
@@ -40,6 +41,7 @@ fn follow(world: &mut World, site: usize, pod: &Pod) -> bool {
         world.event(format!("a person creates it under another name, since {message}"));
         world.sites[site].change(|etcd| etcd.is_terminating = true);
         let (place, spec) = (world.sites[site].place, world.spec.clone());
+
         // A name that no other Etcd ever had.
         let name = format!("other{}", world.sites.len());
         if world.wished == site {
@@ -65,6 +67,7 @@ fn follow(world: &mut World, site: usize, pod: &Pod) -> bool {
     } else {
         return false;
     }
+
     true
 }
 
@@ -74,6 +77,7 @@ fn follow_condition(world: &mut World, site: usize) -> bool {
     else {
         return false;
     };
+
     if message.contains("raise spec.replicas") {
         world.sites[site].change(|etcd| etcd.spec.replicas = 3);
     } else if let Some((_, replicas)) =
@@ -83,6 +87,7 @@ fn follow_condition(world: &mut World, site: usize) -> bool {
     } else {
         return false;
     }
+
     world.event(format!("a person follows the advice: {message}"));
     true
 }

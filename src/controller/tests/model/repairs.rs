@@ -20,21 +20,25 @@ pub(super) fn repair(
     let mut run = Run::new(&BOOTSTRAP, Choices::given([].into()), without);
     run.world.borrow_mut().choices.calm = true;
     assert!(settle(&mut run), "no cluster is formed");
+
     run.world.borrow_mut().history.clear();
     if let Some(steps) = steps {
         change.happen(&mut run.world.borrow_mut(), 0);
         (0..steps).for_each(|_| run.step());
     }
+
     outlast(&mut run, Change::Lasting(obstacle));
     let (kind, words) = obstacle.cause().unwrap();
     let is_named = run.world.borrow().sites[0].etcd.status.condition(kind).unwrap().message.contains(words);
     if steps.is_none() {
         outlast(&mut run, change);
     }
+
     let obstacles = std::mem::take(&mut run.world.borrow_mut().obstacles);
     for obstacle in obstacles {
         obstacle.correct(&mut run.world.borrow_mut());
     }
+
     let is_repaired = settle(&mut run);
     let world = run.world.borrow();
     let fault = match world.violations.first() {
@@ -43,6 +47,7 @@ pub(super) fn repair(
         None if !is_named && steps.is_none() => "the status doesn't name the cause",
         None => return Ok(()),
     };
+
     Err(format!(
         "{obstacle:?}, {change:?}, {steps:?}: {fault}\n{:?}\n{}",
         world.sites[0].etcd.status,
@@ -61,6 +66,7 @@ fn outlast(run: &mut Run, change: Change) {
 #[test]
 fn each_obstacle_is_repaired_despite_a_change() {
     use Obstacle::{BrokenLink, EvictedFromLostNode, NewClaimWithoutRoom, OutOfMemory, ReadOnlyDisk};
+
     let changes = [REPLACE, Change::Lasting(OutOfMemory), Change::Drain, Change::Update, DEFRAGMENT, RESTART];
     for obstacle in
         [ReadOnlyDisk, EvictedFromLostNode, NewClaimWithoutRoom, BrokenLink].into_iter().take(at_most(1))

@@ -98,6 +98,7 @@ pub(super) fn may_hit(option: usize, scenario: &Scenario) -> bool {
     let replicas = scenario.etcds.iter().map(|(_, _, replicas)| *replicas);
     let wished = scenario.wish.map_or(0, |wish| if let Wish::Scale(replicas) = wish { replicas } else { 0 });
     let pods = replicas.clone().chain([wished]).max().unwrap_or_default();
+
     match FAULTS[option - 1] {
         Fault::Kill(pod)
         | Fault::Delete(pod)
@@ -196,11 +197,13 @@ impl Run {
                 return self.world;
             }
         }
+
         self.world.borrow_mut().choices.calm = true;
         self.world.borrow_mut().event("nothing goes wrong any more");
         self.world.borrow_mut().obstacles.clear();
         self.delayed.clear();
         self.doubled = Duration::ZERO;
+
         for _ in 0..=PERSONS {
             let is_settled = self.settle();
             if self.wish.is_some() {
@@ -208,14 +211,17 @@ impl Run {
             } else if is_settled {
                 break;
             }
+
             if !is_settled {
                 self.check_waits();
                 self.follow_advice();
             }
         }
+
         if self.wish.take().is_some() && self.world.borrow().must_complete() {
             self.world.borrow_mut().violation("what a person wants is never admitted".to_owned());
         }
+
         self.check_end();
         self.world
     }
@@ -234,18 +240,21 @@ impl Run {
         if world.shares_url {
             return;
         }
+
         world.describe();
         let messages = |kind: &str| {
             let sites =
                 world.sites.iter().filter_map(|site| Some(&site.etcd.status.condition(kind)?.message));
             sites.cloned().collect::<Vec<_>>().join("; ")
         };
+
         let (ready, all, left) = (messages("Ready"), messages("AllMembersReady"), messages("Left"));
         if !world.is_complete() && world.must_complete() && world.violations.is_empty() {
             world.violation(format!(
                 "it never comes about, though a quorum has its data: {ready} / {all} / {left}"
             ));
         }
+
         let clusters: Vec<ClusterId> = world.clusters.keys().copied().collect();
         if self.has_source && world.sites.iter().all(|site| site.is_gone) {
             let members = clusters.iter().flat_map(|cluster| world.members(*cluster));
@@ -271,6 +280,7 @@ impl Run {
                 manifest["spec"]["etcd"].as_object_mut().unwrap().remove("bootstrapWithExistingCluster");
             }),
         };
+
         if !is_admitted {
             self.wish = Some((wish, self.turn + STEPS / WISHES));
         }
@@ -285,12 +295,14 @@ impl Run {
             let rate = if self.often.is_empty() { FAULTS_OF_100 } else { OFTEN_OF_100 };
             world.choices.choose_by(FAULTS.len() + 1, rate).checked_sub(1).map(|fault| FAULTS[fault])
         };
+
         let is_crash = |fault: &Fault| {
             !matches!(
                 fault,
                 Fault::Lose(_) | Fault::Restore(_) | Fault::Swap(_) | Fault::Double | Fault::Stop(_)
             )
         };
+
         if let Some(fault) = fault.filter(|fault| !self.only_crashes || is_crash(fault)) {
             let of_kind: Vec<Fault> =
                 FAULTS.into_iter().filter(|fault| format!("{fault:?}").starts_with(self.often)).collect();
@@ -298,23 +310,28 @@ impl Run {
             let often = of_kind[usize::try_from(number).unwrap() % of_kind.len()];
             self.suffer(if self.often.is_empty() || number.is_multiple_of(10) { fault } else { often });
         }
+
         if self.wish.is_some_and(|(_, at)| at == self.turn) {
             self.ask();
         }
+
         let (sites, is_doubled) = (self.world.borrow().sites.len(), self.world.borrow().now < self.doubled);
         if !is_doubled {
             self.tasks.retain(|actor, _| !matches!(actor, Actor::Controller(_, true)));
         }
+
         let mut actors = vec![Actor::Kubernetes, Actor::Etcd, Actor::Writer];
         actors.extend((0..sites).map(|site| Actor::Controller(site, false)));
         actors.extend((0..sites).filter(|_| is_doubled).map(|site| Actor::Controller(site, true)));
         actors.extend(self.containers.keys().map(|(site, ordinal)| Actor::Agent(*site, *ordinal)));
+
         let actor = actors[self.turn % actors.len()];
         self.turn += 1;
         let now = self.world.borrow().now;
         if self.delayed.get(&actor).is_some_and(|until| now < *until) {
             return;
         }
+
         self.restart_source();
         match actor {
             Actor::Kubernetes => self.work_of_kubernetes(),
@@ -329,6 +346,7 @@ impl Run {
                 self.work(actor, |world| Box::pin(agent::run(world, site, ordinal)));
             }
         }
+
         self.end_of_pods();
     }
 
@@ -361,9 +379,11 @@ impl Run {
             }
             world.keep_up(site);
         }
+
         for claim in world.sites.iter().flat_map(|site| site.claims.values().cloned()).collect::<Vec<_>>() {
             world.volumes.entry(claim).or_insert_with(Volume::empty);
         }
+
         world.probe();
         world.check_statuses();
         for (number, site) in world.sites.iter().enumerate() {
@@ -388,9 +408,11 @@ impl Run {
                 self.containers.insert((site, ordinal), (container, claim));
                 continue;
             }
+
             self.tasks.remove(&Actor::Agent(site, ordinal));
             world.stop(&claim);
         }
+
         world.remove_unclaimed();
     }
 
@@ -426,6 +448,7 @@ impl Run {
                     .delayed
                     .extend((0..world.sites.len()).map(|site| (Actor::Controller(site, false), until))),
             }
+
             return;
         };
         if matches!(fault, Fault::Stop(_)) {
@@ -446,9 +469,11 @@ impl Run {
             }
             return;
         }
+
         let sites = world.sites.len();
         let site = world.choices.choose(sites);
         let Some(claim) = world.sites[site].pods.get(&ordinal).map(|pod| pod.claim.clone()) else { return };
+
         match fault {
             Fault::Delay(_) => {
                 self.delayed.insert(Actor::Agent(site, ordinal), until);
@@ -471,6 +496,7 @@ impl Run {
                 if older.is_empty() {
                     return;
                 }
+
                 let copy = older[world.choices.choose(older.len())].clone();
                 world.volumes.insert(claim.clone(), copy);
                 world.damaged.insert(claim);
@@ -480,6 +506,7 @@ impl Run {
                 world.sites[site].delete_pod(ordinal);
             }
         }
+
         world.event(format!("{fault:?}"));
         drop(world);
         self.end_of_pods();

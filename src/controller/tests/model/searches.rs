@@ -105,12 +105,15 @@ pub(super) fn search<T: Sync>(all: &[T], once: impl Fn(&T) -> Result<(), String>
                     last = Some("see above".to_owned());
                     continue;
                 }
+
                 next.store(all.len(), Ordering::Relaxed);
                 return Some(found);
             }
         }
+
         last
     };
+
     std::thread::scope(|scope| {
         let threads = [scope.spawn(work), scope.spawn(work)];
         threads.into_iter().find_map(|thread| thread.join().unwrap())
@@ -152,6 +155,7 @@ fn one_fault_at_any_step_breaks_no_promise() {
             let done = run(&scenario, Choices::given(deviation.clone()), "");
             done.map(drop).map_err(|found| format!("{name}, {deviation:?}: {found}"))
         };
+
         if let Some(found) = search(&tried, once) {
             panic!("{found}");
         }
@@ -172,6 +176,7 @@ fn two_faults_break_no_promise_of_a_single_member() {
         let every = all.len().div_ceil(by_depth(2, some, usize::MAX));
         all.into_iter().step_by(every.max(1))
     };
+
     let number = AtomicUsize::new(0);
     let once = |first: &BTreeMap<usize, usize>| {
         let (made, (at, _)) = (given(first.clone())?, first.first_key_value().unwrap_or((&0, &0)));
@@ -182,6 +187,7 @@ fn two_faults_break_no_promise_of_a_single_member() {
         }
         Ok(())
     };
+
     let first = deviations(&given(BTreeMap::new()).unwrap());
     if let Some(found) = search(&some(first, 40).collect::<Vec<_>>(), once) {
         panic!("{found}");
@@ -202,6 +208,7 @@ fn try_edits(enforcement: Enforcement, goals: impl IntoIterator<Item = Goal>) {
     if let Some(found) = search(&seeds, random) {
         panic!("{found}");
     }
+
     let mut directed = 0..40;
     for (goal, cluster, kinds) in goals.into_iter().take(at_most(1)) {
         while !covered.lock().unwrap().contains(&goal) {
@@ -215,6 +222,7 @@ fn try_edits(enforcement: Enforcement, goals: impl IntoIterator<Item = Goal>) {
 #[test]
 fn no_admitted_edits_break_a_promise() {
     use Edit::{AllowQuorumLoss, Delete, Hibernate, Image, Protect, ScaleIn};
+
     let goals: [(&str, Cluster, &[Edit]); 11] = [
         ("rule joined-hibernate", Cluster::ThreeJoinOne, &[Hibernate]),
         ("rule joined-delete", Cluster::TwoJoinAnEtcdOfTwo, &[Delete]),
@@ -228,6 +236,7 @@ fn no_admitted_edits_break_a_promise() {
         ("loss by annotation", Cluster::ThreeJoinOne, &[AllowQuorumLoss, Hibernate]),
         ("wait ScaleOperationComplete VotesNeeded", Cluster::TwoEtcdsJoin, &[Hibernate]),
     ];
+
     let of_kinds = <Edit as strum::VariantArray>::VARIANTS.iter().map(|edit| {
         let answer = if *edit == Edit::ForbiddenImage { "rejected" } else { "admitted" };
         (format!("edit {edit:?} {answer}"), Cluster::OneJoinsThree, std::slice::from_ref(edit))
@@ -262,6 +271,7 @@ fn every_kind_of_operation_is_in_the_pairs() {
 fn try_pairs(scenario: Scenario, first: &[Change], second: &[Change], share: usize) {
     let all = first.iter().flat_map(|first| second.iter().map(|second| [*first, *second]));
     let fits = |change: &Change| change.least_members() <= scenario.etcds.iter().map(|etcd| etcd.2).sum();
+
     // Budgets allow as many evictions as the cluster survives.
     let all: Vec<[Change; 2]> =
         all.filter(|pair| *pair != [Change::Drain; 2] && pair.iter().all(fits)).collect();
@@ -286,6 +296,7 @@ fn run_all(pairs: &[Pair]) -> BTreeMap<String, Pair> {
     }) {
         panic!("{found}");
     }
+
     let all = all.into_inner().unwrap().into_iter().rev();
     all.flat_map(|(number, seen)| seen.into_iter().map(move |one| (one, pairs[number]))).collect()
 }
@@ -366,6 +377,7 @@ fn no_change_in_a_takeover_breaks_a_promise() {
         image,
         limit,
     ];
+
     for members in [1, 3] {
         try_pairs(one(0, members, None), &[Change::HandBack], &changes, stride(5));
     }
@@ -391,9 +403,11 @@ fn write_that_keeps_failing_blocks_no_drain() {
     let mut run = Run::new(&BOOTSTRAP, Choices::given([].into()), "");
     run.world.borrow_mut().choices.calm = true;
     assert!(settle(&mut run), "no cluster is formed");
+
     for change in [Change::Lasting(Obstacle::Rejected("write ReplacePod")), Change::Update] {
         change.happen(&mut run.world.borrow_mut(), 0);
     }
+
     assert!(until(&mut run, |world| world.seen.contains("write ReplacePod")));
     Change::Drain.happen(&mut run.world.borrow_mut(), 0);
     assert!(until(&mut run, |world| world.upkeep.drained.is_empty()), "the drain never ends");
@@ -435,9 +449,11 @@ fn two_lost_disks_of_five_are_replaced() {
     choices.calm = true;
     let mut run = Run::new(&one(0, 5, None), choices, "");
     assert!(settle(&mut run), "no cluster is formed");
+
     for ordinal in [3, 4] {
         run.world.borrow_mut().lose_disk(0, ordinal);
     }
+
     run.end_of_pods();
     let is_settled = settle(&mut run);
     let world = run.world.borrow();
@@ -472,6 +488,7 @@ fn cover_forming(scenario: &Scenario) -> BTreeSet<String> {
         }
         run.step();
     }
+
     let world = run.finish();
     let world = world.borrow();
     assert!(world.violations.is_empty(), "{:?}\n{}", world.violations, world.history.join("\n"));
@@ -487,6 +504,7 @@ fn every_mechanism_write_and_statement_is_in_a_run() {
         .chain(OBSTACLES.map(Change::Lasting))
         .chain([Change::HandBack, Change::ForceHibernation]);
     let changes = all.map(|change| [change, Change::Nothing]).chain([[Change::Verify; 2]]);
+
     let mut pairs: Vec<Pair> =
         changes.map(|changes| Pair { scenario: BOOTSTRAP, changes, seed: 0 }).collect();
     if is_short() {
@@ -497,12 +515,14 @@ fn every_mechanism_write_and_statement_is_in_a_run() {
         }
         return;
     }
+
     // A member has a task and another request at once only at some moments.
     let both = |seed: u64| Pair {
         scenario: BOOTSTRAP,
         changes: [Change::Lasting(Obstacle::LostNode), Change::Fill],
         seed: 2 * seed,
     };
+
     pairs.extend((0..30).map(both).find(|pair| pair.run("").unwrap().contains("write RevokeTask")));
     let covered = run_all(&pairs);
     let mut seen: BTreeSet<String> = covered.keys().cloned().collect();
@@ -512,6 +532,7 @@ fn every_mechanism_write_and_statement_is_in_a_run() {
     for incident in [Incident::OneClaim, Incident::RestoreNamespace { has_data: true }] {
         seen.extend(Surrounded { past: Past::Formed(1), incident, change: Change::Nothing }.run("").unwrap());
     }
+
     let wanted = Mechanism::iter()
         .map(|mechanism| format!("mechanism {mechanism:?}"))
         .chain(Write::VARIANTS.iter().map(|write| format!("write {write}")))
@@ -545,6 +566,7 @@ fn no_write_that_is_rejected_while_a_cluster_forms_breaks_a_promise() {
             run.world.borrow_mut().obstacles.push(Obstacle::Rejected(write.clone().leak()));
             let world = run.finish();
             let world = world.borrow();
+
             world
                 .violations
                 .first()

@@ -104,6 +104,7 @@ impl Kubernetes {
         if stored.and_then(|stored| stored.version.as_ref()) != secret.version.as_ref() {
             return false;
         }
+
         let mut secret = secret.clone();
         secret.version = Some(self.next().to_string());
         let all = Rc::make_mut(&mut self.secrets);
@@ -126,6 +127,7 @@ impl World {
             && others.any(|other| {
                 self.rejects(&pod.claim, &other.claim) || self.rejects(&other.claim, &pod.claim)
             });
+
         let handshake = (fails && !self.has(Obstacle::BrokenPeers)).then(|| REJECTED.to_owned());
         let checked = self.sites[site].wanted_users().zip(self.upkeep.authenticated.get(&cluster));
         let checked = checked.map(|(wanted, present)| Logins {
@@ -133,6 +135,7 @@ impl World {
             revision: wanted.revision,
             auth_revision: 1,
         });
+
         let logins = pod.has_token_key().then(|| checked.unwrap_or_default());
         let peer_cas = fingerprints(&pod.trusted).map(|(hash, _)| hash).collect();
         SecurityReport { authentication, handshake, peer_cas, logins, ..SecurityReport::default() }
@@ -148,6 +151,7 @@ impl World {
                 [&ca.certificate, &ca.key, &ca.links, &ca.former].map(|it| it.as_bytes().to_vec().into());
             secret.data.extend(authority_keys(port).into_iter().zip(values));
         }
+
         site.write_secret(&secret);
         self.upkeep.has_other_ca = true;
     }
@@ -176,6 +180,7 @@ impl World {
         let is_broken = |pod: &Pod| self.upkeep.had_broken_peers && pod.peer_secret() == Some(MISFIT);
         let pods = || site.pods.values().filter(|pod| !pod.trusted.is_empty() && !is_broken(pod));
         let distrusts = |pod: &Pod, secret: &Secret| pod.distrusts(secret, self.time());
+
         // An agent keeps the former certificate if its own etcd would reject the new one.
         let used =
             |pod: &Pod| site.peer_secret(pod).filter(|it| !(self.upkeep.has_other_ca && distrusts(pod, it)));
@@ -196,6 +201,7 @@ impl World {
             .any(|(ca, both)| {
                 pods().any(|pod| !pod.has(ca)) && pods().any(|pod| pod.has(ca) && !pod.has(both))
             });
+
         let is_locked_out =
             self.upkeep.authenticated.contains_key(&cluster) && pods().any(|pod| !pod.has_token_key());
         if is_split {

@@ -32,6 +32,7 @@ fn restore_in_order(order: &[u32], without: &'static str) -> Result<(), String> 
     let replicas = order.iter().max().map_or(0, |last| last + 1);
     let mut run = begin(&one(0, replicas, None), without);
     assert!(settle(&mut run), "no cluster is formed");
+
     let cluster = run.world.borrow().sites[0].formed().unwrap();
     let members = run.world.borrow().members(cluster);
     for ordinal in 0..replicas {
@@ -40,6 +41,7 @@ fn restore_in_order(order: &[u32], without: &'static str) -> Result<(), String> 
         let claim = world.restore_volume(ordinal, snapshot);
         world.sites[0].stranded.insert(claim);
     }
+
     Incident::RestoreNamespace { has_data: true }.happen(&mut run.world.borrow_mut());
     for ordinal in order {
         {
@@ -50,6 +52,7 @@ fn restore_in_order(order: &[u32], without: &'static str) -> Result<(), String> 
         run.end_of_pods();
         until_quiet(&mut run, 18);
     }
+
     if !settle(&mut run) || run.world.borrow().members(cluster) != members {
         run.world.borrow_mut().violation("the members don't all return".to_owned());
     }
@@ -88,6 +91,7 @@ fn snapshot_in_a_running_cluster_joins_as_a_new_member() {
     let earlier = snapshot.log.unwrap().member;
     let claim = run.world.borrow_mut().restore_volume(1, snapshot);
     run.end_of_pods();
+
     assert!(settle(&mut run), "it doesn't return");
     conclude(&run, "one snapshot").unwrap();
     assert_ne!(run.world.borrow().volumes[&claim].log.unwrap().member, earlier);

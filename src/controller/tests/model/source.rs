@@ -25,18 +25,21 @@ impl World {
             {
                 return last;
             }
+
             let voters: Vec<_> = self.members(cluster).into_iter().filter(|member| !member.learner).collect();
             let mut groups = vec![Vec::new(), Vec::new()];
             for voter in &voters {
                 groups[usize::from(self.upkeep.source_differs && self.source.contains(&voter.name))]
                     .push(voter.id);
             }
+
             let all_run = voters.iter().all(|voter| self.running.values().any(|name| *name == voter.name));
             let verdict = match (all_run, groups[1].is_empty()) {
                 (false, _) => Verdict::Undecided,
                 (true, true) => Verdict::Equal,
                 (true, false) => Verdict::Different,
             };
+
             Comparison {
                 occasion: Some(request.occasion.clone()),
                 verdict,
@@ -45,6 +48,7 @@ impl World {
                 message: format!("{verdict:?}"),
             }
         });
+
         let site = &mut self.sites[site];
         if site.pods.get(&ordinal).is_some_and(|pod| pod.stamp.comparison != comparison) {
             let version = site.next();
@@ -71,6 +75,7 @@ impl World {
         let metadata = json!({"name": "source", "namespace": "shop", "annotations": {REPLACED_BY: format!("shop/{}", etcd.name)}});
         let object = json!({"metadata": metadata, "spec": {"replicas": replicas}});
         let all = leaving(etcd).into_iter();
+
         all.map(|member| SourceSet {
             member: member.name.clone(),
             ordinal: place(member).unwrap().2,
@@ -94,11 +99,13 @@ impl World {
                 self.run(&member, &member);
             }
         }
+
         for member in running {
             if self.is_dropped(&member) {
                 self.stop(&member);
             }
         }
+
         // A member that loses its disk at this moment is another fault.
         let voters: Vec<_> = self.members(SOURCE).into_iter().filter(|member| !member.learner).collect();
         if voters.iter().filter(|voter| !self.is_dropped(&voter.name)).count() < quorum(voters.len())

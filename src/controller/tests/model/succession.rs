@@ -42,6 +42,7 @@ impl World {
             (facts.controller_view().and_then(|view| view.formed), self.volumes.get_mut(volume).unwrap());
         let is_prepared = own.aside.prepared.as_ref().is_some_and(|(log, _)| Some(log.cluster) == recorded);
         let Some(next) = next_move(facts, &former, is_prepared) else { return false };
+
         match next {
             Move::Retire(cluster) => {
                 own.aside.former.extend(own.log.take().map(|log| (cluster, log)));
@@ -54,6 +55,7 @@ impl World {
                 self.upkeep.alarms.clear();
             }
         }
+
         self.event(format!("{volume}: {next:?}"));
         true
     }
@@ -84,12 +86,14 @@ impl World {
         if self.volumes[volume].aside.prepared.as_ref().is_some_and(|(log, _)| log.cluster == cluster) {
             return Some(());
         }
+
         let logs = self.volumes.values().filter_map(|volume| volume.log_of((*from)?));
         let longest = logs.map(|log| log.length).max().unwrap_or_default();
         let from = match from {
             Some(from) => Some(self.volumes[volume].log_of(*from)?),
             None => None,
         };
+
         self.upkeep.successors.insert(cluster, Successor { from, longest });
         let length = self.clusters.entry(cluster).or_insert_with(|| initial(permit)).length;
         let record = Record { starts: 0, ..facts.next_record(MembershipState::Running { id, cluster }) };
@@ -113,6 +117,7 @@ impl World {
                 from.length
             ));
         }
+
         true
     }
 }

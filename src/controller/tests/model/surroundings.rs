@@ -64,13 +64,16 @@ impl Surrounded {
         self.incident.happen(&mut run.world.borrow_mut());
         run.end_of_pods();
         until_quiet(&mut run, 18);
+
         if !run.world.borrow().sites[0].etcd.is_terminating {
             self.make_change(&mut run.world.borrow_mut());
             run.end_of_pods();
         }
+
         if (self.incident, self.change) == (Incident::OneClaim, Change::ScaleIn) {
             check_lasting_voters(&mut run);
         }
+
         self.follow_advice(&mut run);
         {
             let world = &mut *run.world.borrow_mut();
@@ -81,6 +84,7 @@ impl Surrounded {
             let has_work =
                 site.etcd.is_terminating || !world.upkeep.replaced.is_empty() || self.renews_secrets();
             let is_untouched = self.change == Change::Nothing && !self.incident.ends_pods() && !has_work;
+
             let affinity = |site: &super::kubernetes::Kubernetes| {
                 site.stateful_set().map(|set| set["spec"]["template"]["spec"]["affinity"].clone())
             };
@@ -105,15 +109,18 @@ impl Surrounded {
             if let Past::Formed(members) = self.past { one(0, members, None) } else { one(1, 3, None) };
         let mut run = begin(&scenario, without);
         self.change.prepare(&mut run.world.borrow_mut().sites[0]);
+
         assert!(settle(&mut run), "no cluster is formed");
         if self.past == Past::Moved {
             retire_source(&mut run.world.borrow_mut(), 0);
             assert!(settle(&mut run), "the source doesn't leave");
         }
+
         if [REVERT, DISCARD].contains(&self.change) {
             RESTORE.happen(&mut run.world.borrow_mut(), 0);
             assert!(settle(&mut run), "no cluster is restored");
         }
+
         let mut world = run.world.borrow_mut();
         world.history.clear();
         world.seen.clear();
@@ -128,6 +135,7 @@ impl Surrounded {
         if [REVERT, DISCARD].contains(&self.change) && site.etcd.status.former_clusters.is_empty() {
             return;
         }
+
         if self.change == Change::Drain {
             world.upkeep.drained.insert((0, 0));
         } else {
@@ -146,11 +154,13 @@ impl Surrounded {
                     return self.check_tasks(world);
                 }
             }
+
             if !follow(&mut run.world.borrow_mut()) {
                 break;
             }
             run.end_of_pods();
         }
+
         let world = &mut *run.world.borrow_mut();
         if !world.is_over() && !is_done(world) {
             world.violation("it waits, and Stalled names no step that works".to_owned());
@@ -172,6 +182,7 @@ fn check_lasting_voters(run: &mut Run) {
     let world = &mut *run.world.borrow_mut();
     let site = &world.sites[0];
     let members = world.members(site.formed().unwrap());
+
     let lasting =
         members.iter().filter(|member| site.claims.contains_key(&site.etcd.ordinal(&member.name).unwrap()));
     if lasting.count() < quorum(members.len()) {
@@ -190,6 +201,7 @@ fn follow(world: &mut World) -> bool {
     let (now, site) = (world.time(), &mut world.sites[0]);
     let stalled = site.etcd.status.condition("Stalled").filter(|stalled| stalled.status == "True");
     let Some(message) = stalled.map(|stalled| stalled.message.clone()) else { return false };
+
     site.next();
     if let Some((_, rest)) = message.split_once("Set spec.replicas to ") {
         let replicas = rest[..1].parse().unwrap();
@@ -212,6 +224,7 @@ fn follow(world: &mut World) -> bool {
     } else {
         return false;
     }
+
     world.event(format!("a person follows the advice: {message}"));
     true
 }
@@ -222,12 +235,15 @@ pub(super) fn hibernate_former_source(without: &'static str) -> Result<BTreeSet<
     assert!(settle(&mut run), "no source is formed");
     run.world.borrow_mut().editing.insert(Editing::default()).dismissed.insert("source-0".to_owned());
     run.world.borrow_mut().add_joiner(3);
+
     assert!(settle(&mut run), "no cluster is joined");
     retire_source(&mut run.world.borrow_mut(), 1);
     assert!(until(&mut run, |world| world.sites[1].etcd.status.is_true("SourcesLeft")));
+
     until_quiet(&mut run, 18);
     assert!(run.world.borrow_mut().scale(0, 0));
     assert!(until(&mut run, |world| world.sites[0].pods.is_empty()));
+
     RESTART.happen(&mut run.world.borrow_mut(), 1);
     if !until(&mut run, |world| world.sites[1].tasks[0]["status"]["state"] == "Succeeded") {
         run.world.borrow_mut().violation("a former source blocks a restart".to_owned());
@@ -241,6 +257,7 @@ pub(super) fn hibernate_without_reports(without: &'static str) -> Result<BTreeSe
     assert!(settle(&mut run), "no cluster is joined");
     Obstacle::DeadSource.begin(&mut run.world.borrow_mut());
     until_quiet(&mut run, 18);
+
     assert!(run.world.borrow_mut().scale(0, 0));
     until_quiet(&mut run, 18);
     {
@@ -250,6 +267,7 @@ pub(super) fn hibernate_without_reports(without: &'static str) -> Result<BTreeSe
     }
     run.end_of_pods();
     until_quiet(&mut run, 45);
+
     if run.world.borrow().sites[0].wanted_pods() == Some(0) {
         run.world.borrow_mut().violation("two of four voters are left".to_owned());
     }
@@ -290,6 +308,7 @@ fn no_change_after_an_incident_breaks_a_promise() {
             all.extend(Incident::all().into_iter().map(|incident| Surrounded { past, incident, change }));
         }
     }
+
     let share = by_depth(2999, 23, 1);
     let first = usize::try_from(seeds(1)[0]).unwrap() % share;
     match std::env::var("ONLY") {
@@ -308,6 +327,7 @@ fn no_member_restarts_with_a_ca_that_the_others_distrust() {
         (1, Incident::OtherCa, SYNC),
         (3, Incident::OtherCa, SYNC),
     ];
+
     let runs =
         runs.map(|(members, incident, change)| Surrounded { past: Past::Formed(members), incident, change });
     try_all(&runs[..by_depth(1, runs.len(), runs.len())]);
@@ -324,5 +344,6 @@ fn no_change_releases_a_deleted_claim_or_a_held_set() {
             all.extend([claims, set].map(|incident| Surrounded { past, incident, change }));
         }
     }
+
     try_all(&all.into_iter().step_by(stride(9)).collect::<Vec<_>>());
 }

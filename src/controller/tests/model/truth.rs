@@ -35,6 +35,7 @@ impl World {
         if !self.upkeep.rounds.is_multiple_of(PERIOD) || self.lacks("statuses") {
             return;
         }
+
         let before = std::mem::take(&mut self.untrue);
         for at in 0..self.sites.len() {
             // The last report counts until it is overdue.
@@ -43,6 +44,7 @@ impl World {
             if !self.choices.calm || self.sites[at].is_gone || is_mute {
                 continue;
             }
+
             for (statement, holds) in self.statements(at) {
                 let claim =
                     format!("the status of {} says {statement}, which is untrue", self.sites[at].etcd.uid);
@@ -65,18 +67,21 @@ impl World {
             .filter(|cluster| self.clusters.contains_key(cluster))
             .map(|cluster| self.members(cluster))
             .unwrap_or_default();
+
         let truth = Truth {
             world: self,
             site,
             voters: site.pods.values().filter(|pod| pod.ready && has_quorum).count(),
             members,
         };
+
         let conditions = status.conditions.iter().filter_map(|condition| {
             Some((
                 format!("condition {} {}", condition.kind, condition.status),
                 truth.condition(&condition.kind, &condition.status)?,
             ))
         });
+
         let wait = status.conditions.iter().find(|condition| condition.reason == "VotesNeeded");
         let others = [
             wait.map(|wait| (format!("wait {} VotesNeeded", wait.kind), truth.are_votes_needed())),

@@ -90,14 +90,17 @@ impl World {
         let Some(claim) = self.sites[site].pods.get(&ordinal).map(|pod| pod.claim.clone()) else {
             return false;
         };
+
         let other = self.upkeep.away.iter().find(|(place, _)| **place != (site, ordinal));
         let other =
             other.map(|((site, ordinal), away)| format!("{} {}", self.sites[*site].pod(*ordinal), away.why));
         let votes = self.votes(&claim);
+
         let is_known = |since| self.time().duration_since(since).as_secs() > 90;
         if votes && ordinal == 1 && self.sites[site].link_broken_since.is_some_and(is_known) {
             self.violation(format!("main-1 {why}, and the others can't reach each other"));
         }
+
         if let Some(other) = other.filter(|_| votes) {
             self.violation(format!(
                 "two voters are away on purpose: {} {why}, and {other}",
@@ -123,6 +126,7 @@ impl World {
         else {
             return;
         };
+
         if self.check_alone(site, ordinal, "leaves")
             && name.is_some_and(|name| self.upkeep.replaced.contains(&name))
         {
@@ -135,6 +139,7 @@ impl World {
         for ((site, ordinal), away) in std::mem::take(&mut self.upkeep.away) {
             let pod = self.sites[site].pods.get(&ordinal).map(|pod| (pod.container, pod.claim.clone()));
             let log = pod.as_ref().and_then(|(_, claim)| self.volumes.get(claim)?.log);
+
             // Another Etcd has removed it meanwhile.
             let is_removed = matches!(away.until, Until::Container(_))
                 && log.is_some_and(|log| {
@@ -147,6 +152,7 @@ impl World {
                 };
                 is_another && self.votes(&claim) || log.is_none() && self.has_alarm(NOSPACE)
             });
+
             if !is_over && !is_removed && self.is_wanted(&self.sites[site].pod(ordinal)) {
                 self.upkeep.away.insert((site, ordinal), away);
             }
@@ -199,6 +205,7 @@ impl World {
         self.report_backups(site);
         self.grow_volumes(site);
         self.work_of_druid(site);
+
         let kubernetes = &mut self.sites[site];
         if kubernetes.etcd.status.condition("Ready").is_some_and(|ready| ready.reason == "QuorumLost")
             && let Some(task) = self.upkeep.recoveries.pop()
@@ -206,6 +213,7 @@ impl World {
             kubernetes.tasks.push(task);
             kubernetes.next();
         }
+
         if kubernetes.pods.is_empty()
             && (!self.choices.calm
                 || self.seen.contains("phase Hibernated")
@@ -234,9 +242,11 @@ impl World {
                 self.sites[site].delete_pod(ordinal);
                 self.event(format!("{name} is evicted"));
             }
+
             self.upkeep.drained.remove(&(site, ordinal));
             return self.set_disrupted(site, Value::Null);
         }
+
         let others = kubernetes.pods.values().filter(|other| other.ready && other.uid != pod.uid).count();
         let least =
             if self.lacks("held_evictions") { 2 } else { budget["spec"]["minAvailable"].as_u64().unwrap() };
@@ -259,9 +269,11 @@ impl World {
             let taken = pod.backup.as_ref().and_then(|backup| Some(&backup.requested.as_ref()?.occasion));
             pod.runs() && pod.snapshot_request.is_some() && pod.snapshot_request.as_ref() != taken
         };
+
         if !self.sites[site].pods.values().any(is_due) {
             return;
         }
+
         let version = self.sites[site].next();
         let pod = self.sites[site].pods.values_mut().find(|pod| is_due(pod)).unwrap();
         let (kind, occasion, message) =
@@ -282,6 +294,7 @@ impl World {
         else {
             return;
         };
+
         let verified = until.clone().filter(|_| site.job.is_some());
         if (&before.until, &before.verified) != (&until, &verified) {
             let report = BackupReport { from: Some(BEGIN.to_string()), until, verified, ..before.clone() };

@@ -164,16 +164,19 @@ impl World {
             violations: Vec::new(),
             history: Vec::new(),
         };
+
         for number in 1..=sources {
             let (id, name) = (MemberId(SOURCE.0 + number), format!("source-{number}"));
             let urls = vec![format!("http://source-{number}.source.shop.svc:2380")];
             let member = Member { id, name: name.clone(), urls, learner: false, started: true };
             world.clusters.entry(SOURCE).or_default().push(Entry::Add(member));
+
             let log = Log { member: id, cluster: SOURCE, length: usize::try_from(sources).unwrap() };
             world.volumes.insert(name.clone(), Volume { log: Some(log), ..Volume::empty() });
             world.run(&name, &name);
             world.source.push(name);
         }
+
         world
     }
 
@@ -277,6 +280,7 @@ impl World {
                         .any(|claim| claim == name)
                 })
         };
+
         for (_, volume) in self.volumes.extract_if(.., |name, _| !is_kept(name)) {
             self.lost.extend(volume.log.map(|log| (log.member, *now)));
         }
@@ -289,6 +293,7 @@ impl World {
         let pods = pods.filter(|pod| pod.ready && self.running.contains_key(&pod.claim));
         let own: Vec<String> = pods.map(|pod| pod.claim.clone()).collect();
         let behind_service = own.get(self.choices.choose(own.len())).cloned();
+
         // A restore that doesn't know of the source forgets its endpoints, too.
         let is_forgotten =
             self.lacks("other_voters") && !self.sites[site].etcd.status.former_clusters.is_empty();
@@ -316,6 +321,7 @@ impl World {
                 self.violation("a working cluster has lost its quorum".to_owned());
             }
         }
+
         // A cluster that lost all its volumes right after its bootstrap, before the controller noticed it, doesn't
         // count.
         let holds = |volume: &Volume, cluster| volume.log.is_some_and(|log| log.cluster == cluster);
@@ -323,6 +329,7 @@ impl World {
             self.volumes.values().any(|volume| holds(volume, *cluster))
                 || self.sites.iter().any(|site| site.formed() == Some(*cluster))
         });
+
         // Once a successor is recorded, the members set the former data aside.
         let is_present = self.sites[0].formed().is_none_or(|formed| self.served.contains(&formed));
         if self.upkeep.must_keep_data
@@ -332,6 +339,7 @@ impl World {
         {
             self.violation("the data of a quorum is gone".to_owned());
         }
+
         if self.served.len() > 1 {
             self.violation(format!("there are {} clusters", self.served.len()));
         }
@@ -426,11 +434,13 @@ impl World {
         if site.etcd.is_terminating {
             return site.is_gone;
         }
+
         let claims: Vec<String> = site.pods.values().map(|pod| pod.claim.clone()).collect();
         let (status, wanted) = (&site.etcd.status, site.etcd.spec.replicas as usize);
         let settled =
             ["Ready", "AllMembersReady", "ScaleOperationComplete"].iter().all(|kind| status.is_true(kind));
         let Some(cluster) = site.formed().filter(|_| settled) else { return false };
+
         let has_only_wanted = self.members(cluster).iter().all(|member| self.is_wanted(&member.name));
         has_only_wanted && claims.len() == wanted && claims.iter().all(|claim| self.votes(claim))
     }
@@ -447,6 +457,7 @@ impl World {
             let intact = (0..).zip(volumes).filter(|volume| is_in_place(*volume)).count();
             return intact >= quorum(volumes.len());
         };
+
         let members = self.members(*cluster);
         let voters: Vec<&Member> = members.iter().filter(|member| !member.learner).collect();
         let has_it = |(name, volume): (&String, &Volume), id| {
@@ -462,6 +473,7 @@ fn spec(sources: u64, replicas: u32) -> Value {
     if sources == 0 {
         return json!({ "replicas": replicas });
     }
+
     let member = |number| json!({"name": format!("source-{number}"), "peerUrls": [format!("http://source-{number}.source.shop.svc:2380")]});
     let members: Vec<Value> = (1..=sources).map(member).collect();
     json!({"replicas": replicas, "etcd": {"bootstrapWithExistingCluster": {

@@ -34,9 +34,11 @@ impl World {
         let is_rejected = self.obstacles.iter().any(|obstacle| obstacle.rejects(&title));
         self.seen.insert(title);
         let is_lost = !is_rejected && self.choices.choose(2) == 1;
+
         if let Write::GrowVolume { claim, .. } = write {
             self.upkeep.ungrown.extend((is_rejected || is_lost).then(|| claim.uid.clone()));
         }
+
         if is_rejected {
             return Err(WriteError::Failed(DENIED.to_owned()));
         }
@@ -139,6 +141,7 @@ impl World {
             }
             Write::DeleteJob(_) => site.job = None,
         }
+
         self.event(match write {
             Write::Apply { kind, name, .. } => format!("controller: applies {} {name}", kind.name()),
             write => format!("controller of {}: {:.200}", etcd.name, format!("{write:?}")),
@@ -169,6 +172,7 @@ impl World {
         if pod.version.to_string() != seen.resource_version && !self.lacks("preconditions") {
             return None;
         }
+
         if pod.uid != seen.uid {
             self.violation(format!("a request for {} reaches the pod that has replaced it", seen.name));
         }
@@ -230,6 +234,7 @@ impl World {
             }
             _ => None,
         };
+
         if let Some(fault) = fault {
             self.violation(format!("{:.200}, although {fault}", format!("{write:?}")));
         }

@@ -131,6 +131,7 @@ fn bootstrap_settings_frozen() -> Vec<Validation> {
         };
         format!("{} == {}", port_of("self"), port_of("oldSelf"))
     };
+
     let presence = |port| format!("{} == {}", has_tls("self.spec", port), has_tls("oldSelf.spec", port));
     let same = |path: &str| {
         let (new, old) = (has("self", path), has("oldSelf", path));
@@ -169,6 +170,7 @@ fn same_advertised() -> String {
             has(object, ADVERTISED)
         )
     };
+
     let found = format!(
         "oldSelf.{ADVERTISED}.exists(o, has(o.memberName) && o.memberName == m.memberName && has(o.urls) == has(m.urls) && \
          (!has(m.urls) || {}))",
@@ -236,6 +238,7 @@ fn image_minor_jump() -> Validation {
             literal(r"3\.[0-9]{1,4}")
         )
     };
+
     Validation::change(
         "image-minor-jump",
         "spec.etcd",
@@ -259,6 +262,7 @@ fn image_minor_jump() -> Validation {
 
 fn immutable() -> Vec<Validation> {
     const IMMUTABLE: &str = "can't change after the Etcd was created. Restore the stored value, or remove the field if it had none";
+
     let replaces = (
         "has(self.replaceVolumes) && self.replaceVolumes || ",
         ". To move the members to new volumes, set replaceVolumes",

@@ -110,10 +110,12 @@ impl Validation {
         let mut json = Map::new();
         let mut insert = |key: &str, value: Value| json.insert(key.to_owned(), value);
         insert("rule", self.expression.clone().into());
+
         // The API server uses this message if it can't evaluate `messageExpression`.
         insert("message", format!("breaks the rule [{}]", self.rule).into());
         insert("messageExpression", format!("{} + ' [{}]'", self.message, self.rule).into());
         insert("reason", self.reason.name().into());
+
         if let Some(field) = self.field {
             insert("fieldPath", field.into());
         }

@@ -64,6 +64,7 @@ fn member_name_length() -> Validation {
     let same = "(oldSelf.hasValue() && has(oldSelf.value().spec.memberNamePrefix) && \
                 oldSelf.value().spec.memberNamePrefix == self.spec.memberNamePrefix && \
                 has(oldSelf.value().spec.replicas) && oldSelf.value().spec.replicas == self.spec.replicas)";
+
     Validation::new(
         "member-name-prefix",
         "",
@@ -85,6 +86,7 @@ fn labels() -> Vec<Validation> {
     const KEY: &str = "^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?\
                        [A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$";
     const VALUE: &str = "^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$";
+
     let keys = |path| {
         let good = format!("self.all(k, k.indexOf('/') <= 253 && {})", matches("k", KEY));
         Validation::new(
@@ -97,6 +99,7 @@ fn labels() -> Vec<Validation> {
             ),
         )
     };
+
     let value = |path| {
         let fault = " is no value for a label: write at most 63 characters of A-Z a-z 0-9 - _ . that begin and end with a \
                      letter or a digit";

@@ -116,6 +116,7 @@ fn client_endpoint_own() -> Validation {
 fn peer_url_advertised() -> Validation {
     const PEERS: &str = "bootstrapWithExistingCluster.members";
     const OWN_URLS: &str = "additionalAdvertisePeerURLs";
+
     Validation::new(
         "bootstrap-peer-url-own",
         "spec.etcd",

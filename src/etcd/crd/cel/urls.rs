@@ -70,6 +70,7 @@ fn syntax(urls: &Urls) -> Validation {
     let numeric = r"^[^:]+://([^:]*\.)?([0-9]+|0[xX][^.:]*)\.?(:|$)";
     let mapped = r"\[[0:]+:(?i:ffff):[^]]+\]";
     let is_ipv6 = format!("isIP({BRACKETED}) && ip({BRACKETED}).family() == 6");
+
     about_text(
         urls.syntax,
         urls.path,
@@ -95,6 +96,7 @@ fn host(urls: &Urls) -> Validation {
     let bracketed = r"^[^:]+://\[[0-9A-Fa-f:.]+\]";
     let mapped = r"\[[0:]+:(?i:ffff):(127\.|0\.0\.0\.0|169\.254\.|22[4-9]\.|23[0-9]\.|255\.255\.255\.255)";
     let reachable = |ip: &str| format!("(!isIP({ip}) || ip({ip}).isGlobalUnicast())");
+
     about_text(
         urls.host,
         urls.path,
@@ -149,6 +151,7 @@ fn scheme(
 ) -> Validation {
     let (has_tls, before) = (has_tls("self", port), has_tls("oldSelf.value()", port));
     let own = tls_field(port, TlsSource::Own);
+
     // Another rule reports URLs that can't be parsed.
     let fits =
         format!("!{} || {} == {has_tls}", matches("u", "^(?i)https?://"), matches("u", "^(?i)https://"));
@@ -158,12 +161,14 @@ fn scheme(
     } else {
         String::new()
     };
+
     let remedy = |is: &str, with: &str, scheme: &str, then: &str| {
         literal(&format!(
             "spec.{own} {is} set, so etcd connects {with} TLS: write \"{scheme}://\" in every URL, or {then} \
              spec.{own}"
         ))
     };
+
     Validation::new(
         rule,
         "spec",
@@ -193,6 +198,7 @@ fn unique_in_entries(rule: &'static str, path: &'static str, urls: &str) -> Vali
     let once = format!(
         "m.{urls}.exists_one(v, {same}) && self.exists_one(n, has(n.{urls}) && n.{urls}.exists(v, {same}))"
     );
+
     Validation::new(
         rule,
         path,

@@ -13,6 +13,7 @@ pub(super) fn validations() -> Vec<Validation> {
     for field in declared() {
         all.extend(field.check.map(|check| of_field(check, &field.path)).unwrap_or_default());
     }
+
     all.extend([different_ports(), auto_compaction_required(), auto_compaction(), auto_compaction_range()]);
     all.push(backup_periods());
     all.extend(backup_store());
@@ -48,6 +49,7 @@ fn of_field(check: Check, path: &'static str) -> Vec<Validation> {
 /// Checks that each reference to a Secret has a name. Where it can, the schema checks which references are required.
 fn tls_secret_refs() -> Vec<Validation> {
     const MISSING: &str = "write the name of the Secret; a pod without it can't start";
+
     let named = |path| {
         Validation::new("tls-secret-refs", path, "has(self.name) && self.name != ''", literal(MISSING))
             .because(Reason::Required)
@@ -66,6 +68,7 @@ fn tls_secret_refs() -> Vec<Validation> {
     .into_iter()
     .map(named)
     .collect();
+
     all.push(
         Validation::new(
             "tls-secret-refs",
@@ -104,6 +107,7 @@ fn different_ports() -> Validation {
         .map(|(path, default)| format!("({} ? {object}.{path} : {default})", has(object, path)))
         .join(", ")
     };
+
     let (new, old) = (ports_of("self"), ports_of("oldSelf.value()"));
     Validation::new(
         "ports",
@@ -167,6 +171,7 @@ const DURATION: &str = r"^([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))+$";
 fn duration(path: &'static str, zero: bool) -> Validation {
     // CEL can't convert longer durations, and the error would block every change of an object that is already stored.
     let shape = format!("self.matches({}) && !self.matches({})", literal(DURATION), literal(TOO_LONG));
+
     // A text without any digit from 1 to 9 is a duration of 0.
     let expression = if zero { shape } else { format!("{shape} && self.matches('[1-9]')") };
     let above = if zero { "" } else { " above 0" };
@@ -216,6 +221,7 @@ fn auto_compaction_required() -> Validation {
 
 fn auto_compaction() -> Validation {
     const RETENTION: &str = "self.autoCompactionRetention";
+
     // A number of 18 digits always fits 63 bits.
     let whole = matches(RETENTION, "^0*[0-9]{1,18}$");
     Validation::new(
@@ -240,6 +246,7 @@ fn auto_compaction() -> Validation {
 /// Checks a period that is longer than a century, or shorter than a second but not 0.
 fn auto_compaction_range() -> Validation {
     const RETENTION: &str = "self.autoCompactionRetention";
+
     let outside = [TOO_LONG, "^0*[1-9][0-9]{6,}$", r"^0*[1-9][0-9]{0,2}(ns|us|µs|ms)$"];
     Validation::new(
         "auto-compaction",

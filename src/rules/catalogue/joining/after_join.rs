@@ -12,6 +12,7 @@ pub(super) fn bootstrap_member_renamed(change: &Change<'_>, report: &mut Report)
     if leaving.is_empty() {
         return;
     }
+
     let stored_names: HashMap<usize, &str> =
         change.old.members.iter().filter_map(|(index, member)| Some((*index, member.name.text()?))).collect();
     let stored_urls = by_address(&change.old.peer_urls);
@@ -19,11 +20,13 @@ pub(super) fn bootstrap_member_renamed(change: &Change<'_>, report: &mut Report)
         let stored = stored_urls.get(&url.address()?.place())?;
         stored_names.get(&stored.place.owner()).copied()
     };
+
     let urls = change.new.urls_by_member();
     for (index, member) in &change.new.members {
         let Some(name) = member.name.text() else { continue };
         let mut former_names = urls.get(index).into_iter().flatten().filter_map(stored_name_of);
         let Some(former) = former_names.find(|former| leaving.contains(former)) else { continue };
+
         let problem =
             phrase!("has the peer URL of {}, which would be removed from the cluster", quote(former));
         let fix = phrase!(
@@ -48,6 +51,7 @@ pub(super) fn edit_after_join(change: &Change<'_>, warnings: &mut WarningCollect
     if new.members.is_wrong() || new.client_endpoints.is_wrong() {
         return;
     }
+
     let is_edited = members_edit(change).is_some() || endpoints_edit(change).is_some();
     if is_edited && !do_sources_leave(change) {
         warnings.announce(warning(
@@ -62,6 +66,7 @@ pub(super) fn leave_source(change: &Change<'_>, warnings: &mut WarningCollector)
     if leaving.is_empty() {
         return;
     }
+
     let names = Phrase::list(leaving.iter().map(bare));
     if change.takes_members_out() {
         let effect = phrase!("members of the source leave the cluster one by one: {}", names);

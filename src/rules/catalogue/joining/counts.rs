@@ -43,6 +43,7 @@ pub(super) fn bootstrap_peer_urls(view: &View<'_>, settings: &Settings, report: 
                 );
                 continue;
             }
+
             let problem = phrase!(
                 "must have at most {} entries, and etcd-druid's join fails if a URL is missing",
                 URLS_MAX
@@ -89,6 +90,7 @@ pub(super) fn even_voters(view: &View<'_>, warnings: &mut WarningCollector) {
     if !voters.is_multiple_of(2) {
         return;
     }
+
     let problem = phrase!(
         "{} source and {} own members make {} voters, which are no safer than {}",
         sources,
@@ -106,6 +108,7 @@ pub(super) fn many_voters(view: &View<'_>, warnings: &mut WarningCollector) {
     if voters <= VOTERS_MAX {
         return;
     }
+
     let problem = phrase!(
         "{} source and {} own members make {} voters: more than {} voters slow each write",
         sources,
@@ -113,6 +116,7 @@ pub(super) fn many_voters(view: &View<'_>, warnings: &mut WarningCollector) {
         voters,
         VOTERS_MAX
     );
+
     warnings.add(
         warning(REPLICAS, problem).fix("join with fewer replicas, or shrink the existing cluster first"),
     );

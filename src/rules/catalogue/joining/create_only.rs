@@ -9,6 +9,7 @@ pub(super) fn bootstrap_create_only(change: &Change<'_>, report: &mut Report) {
     if change.old.bootstrap().is_some() || change.new.bootstrap().is_none() {
         return;
     }
+
     let problem = "an existing cluster can be named only when the Etcd is created: this one has its own cluster, or has \
                    left the one that it joined";
     let fix = phrase!("{}, or create another Etcd with it", removal("remove the field"));

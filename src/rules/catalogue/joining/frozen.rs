@@ -21,11 +21,13 @@ pub(super) fn bootstrap_frozen(change: &Change<'_>, report: &mut Report) {
     if !change.old.is_joining() || is_emptied(new) || change.old.bootstrap() == Some(new) {
         return;
     }
+
     if !is_left_to(change, "bootstrap-members", &new.members)
         && let Some(edit) = members_edit(change)
     {
         report.add(frozen_list(change, "members", edit));
     }
+
     if !is_left_to(change, "bootstrap-client-endpoints", &new.client_endpoints)
         && let Some(edit) = endpoints_edit(change)
     {
@@ -60,6 +62,7 @@ pub(super) fn bootstrap_no_removal(change: &Change<'_>, report: &mut Report) {
     if !change.old.is_joining() || !is_source_removed(change) {
         return;
     }
+
     let problem = phrase!(
         "can't be removed or emptied {}: members may already be learners of the existing cluster",
         BEFORE_JOINED
@@ -92,6 +95,7 @@ pub(super) fn bootstrap_replicas_frozen(change: &Change<'_>, report: &mut Report
     if !change.old.is_joining() || old == 0 {
         return;
     }
+
     let problem = phrase!(
         "can't change from {} to {} {}: each new member changes the quorum of the existing cluster",
         old,
@@ -109,18 +113,21 @@ pub(super) fn bootstrap_settings_frozen(change: &Change<'_>, report: &mut Report
     if !change.old.is_joining() {
         return;
     }
+
     for ChangedPort { field, old, new } in changed_ports(change) {
         report.add(frozen_setting(field, phrase!("can't change from {} to {}", old, new)));
     }
     for port in Port::ALL {
         report.add(check_tls(change.old.tls(port), change.new.tls(port)));
     }
+
     if !new.additional_advertise_peer_urls.is_wrong()
         && new.additional_advertise_peer_urls != old.additional_advertise_peer_urls
         && let Some(edit) = advertised_edit(change)
     {
         report.add(frozen_setting(ADVERTISED, phrase!("can't change ({})", edit)));
     }
+
     if additional_peer_urls(old) != additional_peer_urls(new) {
         report.add(frozen_setting(ADDITIONAL_PEER_URLS, "can't change".into()));
     }

@@ -15,10 +15,12 @@ pub(super) fn deletion_protected(view: &View<'_>, settings: &Settings, _: &str, 
     if view.is_terminating() || !is_protected(view, settings) {
         return;
     }
+
     let is_annotated = view.annotation(DELETION_PROTECTION).is_some();
     if !is_annotated && is_confirmed_by_gardener(view) {
         return;
     }
+
     let by = if is_annotated { "its annotation" } else { "the server's --deletion-protection" };
     let fix =
         phrase!("annotate the Etcd {}: {} first", DELETION_PROTECTION, string("false").at(PROTECTION_FIELD));
@@ -35,6 +37,7 @@ pub(super) fn leaving(view: &View<'_>, settings: &Settings, warnings: &mut Warni
     if combined.targets == 0 || !leaves_first(view, settings) {
         return;
     }
+
     let members = match combined.targets {
         1 => "its member leaves the combined cluster".into(),
         more => phrase!("its {} members leave the combined cluster one by one", more),
@@ -53,6 +56,7 @@ pub(super) fn dead_members_remain(view: &View<'_>, settings: &Settings, warnings
     if view.is_terminating() || left_behind(view, settings).is_none() || is_rejected {
         return;
     }
+
     let members = view.status().into_iter().flat_map(|status| items(&status.members));
     let names = Phrase::list(members.filter_map(|(_, member)| member.name.text()).map(bare));
     let fix = if names.is_empty() {

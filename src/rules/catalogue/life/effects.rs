@@ -67,6 +67,7 @@ pub(super) fn restore_ignored(change: &Change<'_>, warnings: &mut WarningCollect
     if !has_cluster || change.new.annotation(RESTORE).is_none() {
         return;
     }
+
     let problem = phrase!("the annotation {} has no effect on a running cluster", RESTORE);
     let fix = phrase!(
         "{}: a later Etcd would go back to that moment. To go back now: etcd-warden restore {} -n {}",

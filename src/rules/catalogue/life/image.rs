@@ -13,11 +13,13 @@ pub(super) fn image_minor_jump(change: &Change<'_>, report: &mut Report) {
     let Some(image) = change.new.image() else { return };
     let Some(new) = Minor::of_image(image) else { return };
     let Some(old) = change.old.image().and_then(Minor::of_image) else { return };
+
     let allows_downgrade = change.new.config().is_some_and(|config| config.allow_downgrade.is_true());
     let is_allowed_downgrade = allows_downgrade && old.can_go_back_to(new) && !change.is_run_by_druid();
     if old.may_become(new) || is_allowed_downgrade {
         return;
     }
+
     let Mistake { problem, fix } = explain_jump(old, new, change);
     let problem = phrase!("{} can't follow etcd {}: {}", quote(image), plain(old), problem);
     report.add(forbidden(IMAGE).because(problem).fix(fix).reads(&[ALLOW_DOWNGRADE]));
@@ -44,6 +46,7 @@ pub(super) fn image_unusable(view: &View<'_>, settings: &Settings, report: &mut 
     if settings.operator() != Operator::Warden {
         return;
     }
+
     let tls = view.config().and_then(|config| config.peer_url_tls.get());
     let skips = tls.is_some_and(|tls| tls.skip_client_san_verification.is_true());
     if Release::of_image(image).is_some_and(Release::loses_promotions) {
@@ -62,12 +65,14 @@ pub(super) fn image_allowed(view: &View<'_>, settings: &Settings, report: &mut R
     if allowed.is_empty() {
         return;
     }
+
     let backup_image = view.backup().and_then(|backup| backup.image.text());
     for (field, image) in [(IMAGE, view.image()), ("spec.backup.image", backup_image)] {
         let Some(image) = image else { continue };
         if allowed.iter().any(|prefix| image.starts_with(prefix.as_str())) {
             continue;
         }
+
         let prefixes = Phrase::list(allowed.iter().map(|prefix| plain(quoted(prefix))));
         let draft = unsupported(field, image).because("the server's --allowed-images doesn't allow it");
         report.add(draft.fix(phrase!("write an image that begins with one of {}", prefixes)));
@@ -81,6 +86,7 @@ pub(super) fn image_version_unknown(change: &Change<'_>, warnings: &mut WarningC
     if old == new || is_unreadable {
         return;
     }
+
     let has_version = |image: Option<&str>| image.and_then(Minor::of_image).is_some();
     let Some(unknown) = [old, new].into_iter().find(|image| !has_version(*image)) else { return };
     let shown = unknown.map_or_else(|| "the default image".into(), quote);

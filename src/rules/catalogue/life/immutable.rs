@@ -18,10 +18,12 @@ pub(super) fn storage_class_immutable(change: &Change<'_>, report: &mut Report) 
     if replaces && !change.is_run_by_druid() {
         return;
     }
+
     let other_way = match change.settings.operator() {
         Operator::Warden => ", or set spec.replaceVolumes to move the members to new volumes",
         Operator::Druid => "",
     };
+
     if let Some(finding) = check_immutable(change, "spec.storageClass", |spec| &spec.storage_class, other_way)
     {
         report.add(finding.reads(&[REPLACE_VOLUMES]));
@@ -46,9 +48,11 @@ fn check_immutable(
         None if change.rejects("required") => return None,
         None => &Field::Absent,
     };
+
     if new.is_wrong() || old == new {
         return None;
     }
+
     let problem = phrase!(
         "is immutable: it was {} when the Etcd was created and can't become {}",
         show(old),

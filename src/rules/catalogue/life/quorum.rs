@@ -23,6 +23,7 @@ pub(super) fn leave_finalizer_held(change: &Change<'_>, report: &mut Report) {
     let is_removed = change.old.has_finalizer(LEAVE_FINALIZER) && !change.new.has_finalizer(LEAVE_FINALIZER);
     let is_unreadable = change.new.etcd.metadata.get().is_none_or(|metadata| metadata.finalizers.is_wrong());
     let is_left_to_others = is_unreadable && !change.waives_object_rules();
+
     // `--with-controller` names no user, and neither does a manifest or a short review.
     let is_by_controller =
         !change.user.is_empty() && change.settings.controller_user.as_deref() == Some(change.user);
@@ -30,6 +31,7 @@ pub(super) fn leave_finalizer_held(change: &Change<'_>, report: &mut Report) {
     {
         return;
     }
+
     let problem = phrase!(
         "{} can't be removed while status.members lists members: their cluster could lose its quorum, or keep them as \
          dead voters",
@@ -56,6 +58,7 @@ pub(super) fn joined_hibernate(change: &Change<'_>, report: &mut Report) {
     if combined.others == Others::PerhapsRemoved && are_sources_removed(change.new) {
         return;
     }
+
     let problem = phrase!("can't become 0: {}", describe_loss(combined));
     let first = first_step(combined, "keep it running until the source members have left the cluster".into());
     let fix = phrase!("{}, or {} if the cluster may stop", first, allow_loss());
@@ -72,9 +75,11 @@ pub(super) fn joined_delete(view: &View<'_>, settings: &Settings, user: &str, re
         return;
     }
     let Some(combined) = quorum_lost_by_deletion(view, settings) else { return };
+
     let lacks_controller = settings.operator() == Operator::Druid && view.has_finalizer(LEAVE_FINALIZER);
     let condition = if lacks_controller { " without etcd-warden's controller" } else { "" };
     let problem = phrase!("can't be deleted{}: {}", condition, describe_loss(combined));
+
     // No status shows that members were removed by hand, so the deletion needs the annotation even then.
     let remove = phrase!(
         "remove this Etcd's members from the cluster (etcdctl member remove), and then {}",

@@ -21,6 +21,7 @@ pub(super) fn replicas_range(view: &View<'_>, _: &Settings, report: &mut Report)
             .because(phrase!("a cluster has at most {} members", REPLICAS_MAX)),
         Field::Set(_) | Field::Wrong(_) => return,
     };
+
     let fix =
         phrase!("write the number of members, usually {}, {} or {}", value("1"), value("3"), value("5"));
     report.add(draft.fix(fix).or_stored_value());
@@ -34,6 +35,7 @@ pub(super) fn replicas_no_shrink(change: &Change<'_>, report: &mut Report) {
     if is_size_frozen(change) || new == 0 {
         return;
     }
+
     let KnownSize { members, source } = known_size(change.old);
     // etcd-druid takes no member out of an Etcd that is being deleted.
     let is_left_to_druid = change.is_run_by_druid() && !change.new.is_terminating();
@@ -45,6 +47,7 @@ pub(super) fn replicas_no_shrink(change: &Change<'_>, report: &mut Report) {
             old,
             new
         );
+
         let fix = if Combined::from_view(change.old).is_some_and(Combined::loses_quorum) {
             phrase!("write {} or more", value(old))
         } else {
@@ -70,6 +73,7 @@ pub(super) fn even_replicas(view: &View<'_>, warnings: &mut WarningCollector) {
     if !(1..=REPLICAS_MAX).contains(&replicas) || replicas % 2 != 0 || view.bootstrap().is_some() {
         return;
     }
+
     let problem = phrase!("{} members are no safer than {}", replicas, replicas - 1);
     // A hibernated cluster can't wake with fewer members than it has.
     let fix = if known_size(view).members >= replicas {
@@ -85,11 +89,13 @@ pub(super) fn scale_in(change: &Change<'_>, warnings: &mut WarningCollector) {
     if hibernates && change.settings.operator() == Operator::Warden {
         announce_hibernation(change, warnings);
     }
+
     let ordinals = &change.effects().leaving_members;
     let Some(own) = change.new.member_names() else { return };
     if ordinals.is_empty() || !(change.takes_members_out() || change.is_run_by_druid()) {
         return;
     }
+
     let first = phrase!("{}-{}", bare(own), ordinals.start);
     let last = phrase!("{}-{}", bare(own), ordinals.end - 1);
     let effect = match ordinals.end - ordinals.start {

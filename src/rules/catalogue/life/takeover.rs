@@ -14,16 +14,19 @@ pub(super) fn takeover_frozen(change: &Change<'_>, report: &mut Report) {
     if !old.status().is_some_and(Status::is_not_taken_over) || !old.has_finalizer(LEAVE_FINALIZER) {
         return;
     }
+
     let mut forbid = |field: &str| {
         let problem = "can't change during a takeover or the way back, while pods of etcd-druid and of etcd-warden work together";
         report
             .add(forbidden(field).because(problem).fix("restore the stored value, and change it afterwards"));
     };
+
     for port in Port::ALL {
         if old.own_tls(port).source != new.own_tls(port).source {
             forbid(port.field(TlsSource::Own));
         }
     }
+
     if replicas_changed(change).is_some() {
         forbid(REPLICAS);
     }

@@ -31,6 +31,7 @@ pub(super) fn advertise_peer_urls(view: &View<'_>, _: &Settings, report: &mut Re
             let problem = phrase!("{}[{}] is about this member already", ADVERTISED, first);
             report.add(duplicate(name_field, name).because(problem).fix("put all its URLs there"));
         }
+
         let urls_field = format_args!("{ADVERTISED}[{index}].urls");
         if is_empty(&entry.urls) {
             let fix = "list the further peer URLs of this member, 1 to 5 of them, or remove the entry";
@@ -38,6 +39,7 @@ pub(super) fn advertise_peer_urls(view: &View<'_>, _: &Settings, report: &mut Re
         }
         report.add(check_length(urls_field, &entry.urls, URLS_MAX));
     }
+
     let urls = &view.advertised_urls;
     check_syntax(view, urls, Urls::OwnPeers, report);
     check_scheme(urls, Urls::OwnPeers, view.tls(Port::Peers), report);
@@ -86,6 +88,7 @@ fn check_members<'a>(
     if is_empty(&list.members) {
         report.add(required(&path).fix("list 1 to 10 members, or remove the block"));
     }
+
     report.add(check_length(&path, &list.members, ENTRIES_MAX));
     let mut names = HashSet::default();
     let mut urls = Vec::new();
@@ -97,16 +100,19 @@ fn check_members<'a>(
             let draft = duplicate(name_field, name).because("another entry is about this member");
             report.add(draft.fix("put all its URLs there"));
         }
+
         let urls_field = format_args!("{path}[{index}].urls");
         if is_empty(&member.urls) {
             report.add(required(urls_field).fix("list 1 to 5 URLs, or remove the entry").with(name));
         }
+
         report.add(check_length(urls_field, &member.urls, URLS_MAX));
         for (url, text) in items(&member.urls) {
             let place = AdditionalUrl { block, member: index, url };
             urls.push(UrlAt { place, text, read: Address::with_port(text) });
         }
     }
+
     urls
 }
 
@@ -123,6 +129,7 @@ pub(super) fn external_members(view: &View<'_>, settings: &Settings, report: &mu
         report.add(forbidden(EXTERNAL).because(problem).fix(removal("remove the field")));
         return;
     }
+
     let mut seen = HashSet::default();
     for (index, text) in items(list) {
         let field = format_args!("{EXTERNAL}[{index}]");
@@ -134,11 +141,13 @@ pub(super) fn external_members(view: &View<'_>, settings: &Settings, report: &mu
             );
             continue;
         };
+
         if !seen.insert(host) {
             let draft = duplicate(field, text).because("etcd-druid would give two members this address");
             report.add(draft.fix("write the address of this member"));
         }
     }
+
     if let Some(replicas) = view.replicas().filter(|replicas| usize::try_from(*replicas) != Ok(listed)) {
         let draft = invalid_number(REPLICAS, replicas).because(phrase!(
             "etcd-druid requires the length of {}, which is {}",

@@ -22,6 +22,7 @@ pub(crate) fn not_allowed(
     if settings.operator() != Operator::Warden {
         return Vec::new();
     }
+
     let mut warnings = find_all(new, allowances);
     if let Some(old) = old
         && !warnings.is_empty()
@@ -45,6 +46,7 @@ fn find_all(view: &View<'_>, allowances: &Allowances) -> Vec<Finding> {
             );
         }
     }
+
     found.extend(check_local_store(view, allowances));
     found.into_iter().map(|finding| finding.with_id(ID)).collect()
 }
@@ -67,6 +69,7 @@ fn check_local_store(view: &View<'_>, allowances: &Allowances) -> Option<Finding
     {
         return None;
     }
+
     let problem = "spec.backup.store: no backups are taken, since the controller's --local-stores doesn't allow this Local store";
     Some(warning(STORE, problem).fix(or_ask("write an object store")).reads(&["./**"]))
 }

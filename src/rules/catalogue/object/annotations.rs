@@ -25,6 +25,7 @@ pub(super) fn annotations(view: &View<'_>, settings: &Settings, report: &mut Rep
         }
         check_labels("metadata.labels", &metadata.labels, report);
     }
+
     let Some(spec) = view.spec() else { return };
     check_labels("spec.labels", &spec.labels, report);
     for (name, value) in entries(&spec.annotations) {
@@ -43,6 +44,7 @@ fn check_own(name: &str, value: Option<&str>, view: &View<'_>) -> Option<Finding
         let draft = invalid(field, value).because("has no effect with this value");
         return Some(draft.fix(phrase!("write {}", known.values)));
     }
+
     let fix = match meant(name) {
         Some(meant) if meant.name == RESTORE && view.store().is_none() => {
             phrase!(
@@ -71,6 +73,7 @@ fn meant(key: &str) -> Option<&'static Annotation> {
     if !has_similar_domain(key) {
         return None;
     }
+
     let (_, name) = key.split_once('/')?;
     let name = name.to_ascii_lowercase();
     let likeness = |known: &Annotation| strsim::normalized_damerau_levenshtein(&name, short_name(known));
@@ -100,6 +103,7 @@ fn check_for_pods(name: &str, value: Option<&str>, view: &View<'_>, settings: &S
         if containers.contains(&container) {
             return check_profile(field, value?, "");
         }
+
         let fix = phrase!("write one of {}", Phrase::list(containers.into_iter().map(Phrase::from)));
         let finding = invalid(field, container)
             .because(phrase!("the pods of {} have no such container", settings.operator().name()))
@@ -122,6 +126,7 @@ fn check_profile(field: impl Display, profile: &str, further: &str) -> Option<Fi
     if ["runtime/default", "unconfined", further].contains(&profile) || profile.starts_with("localhost/") {
         return None;
     }
+
     let fix = phrase!(
         "write {}, {}, or localhost/ with the name of a profile",
         choice("runtime/default"),
@@ -153,5 +158,6 @@ fn containers(view: &View<'_>, settings: &Settings) -> Vec<&'static str> {
             }
         }
     }
+
     containers
 }

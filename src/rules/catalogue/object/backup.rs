@@ -19,6 +19,7 @@ pub(super) fn backup_periods(view: &View<'_>, _: &Settings, report: &mut Report)
     if delta.is_zero() || garbage.is_zero() || delta < garbage {
         return;
     }
+
     let problem = phrase!(
         "must be longer than {} ({}), or snapshots would be deleted too early",
         DELTA_PERIOD,
@@ -38,11 +39,13 @@ pub(super) fn backup_store(view: &View<'_>, _: &Settings, report: &mut Report) {
         );
         report.add(required(STORE_PREFIX).fix(fix));
     }
+
     if let Some(prefix) = store.prefix.text().filter(|prefix| prefix.split('/').any(|part| part == "..")) {
         report.add(
             invalid(STORE_PREFIX, prefix).because("a path in a store has no \"..\"").fix("remove that part"),
         );
     }
+
     if store.kind().is_some_and(|kind| kind != StoreType::Local) && store.container.is_absent() {
         report.add(required("spec.backup.store.container").fix("write the bucket of the backups"));
     }
@@ -60,6 +63,7 @@ pub(super) fn backup_store_shared(view: &View<'_>, _: &Settings, report: &mut Re
     } else {
         "write another prefix".into()
     };
+
     let draft =
         invalid(STORE_PREFIX, prefix).because(phrase!("the backups of {} are there already", bare(other)));
     report.add(draft.fix(fix).reads(&["spec.backup.store.**"]));
@@ -73,6 +77,7 @@ pub(super) fn backup_part_off(view: &View<'_>, warnings: &mut WarningCollector) 
         let draft = field_warning(DELTA_PERIOD, "is 0: changes between full snapshots are not saved");
         warnings.add(draft.fix(removal("remove the field for the default")));
     }
+
     if is_off(&backup.garbage_collection_period) {
         let draft = field_warning(GARBAGE_PERIOD, "is 0: old snapshots are never removed");
         warnings.add(draft.fix(removal("remove the field if they may be deleted")));

@@ -61,9 +61,11 @@ fn check_storage(view: &View<'_>, storage: &StorageBounds<'_>, report: &mut Repo
         Some(quota) if quota.amount > Quantity::gibibytes(8) => bare(&quota.text),
         _ => "8Gi".into(),
     };
+
     if storage.max_quota.is_absent() {
         report.add(required(MAX_QUOTA).fix(phrase!("write the highest quota, such as {}", value(&example))));
     }
+
     if let Some(most) = read_bound(MAX_QUOTA, &storage.max_quota, example, report) {
         if most.amount > QUOTA_MAX {
             report.add(invalid(MAX_QUOTA, &most.text).explain(above_quota_max()));
@@ -86,6 +88,7 @@ fn check_room(view: &View<'_>) -> Option<Finding> {
     if capacity.amount > quota.amount {
         return None;
     }
+
     let draft = invalid(CAPACITY, &capacity.text).because(phrase!(
         "has no room for {} ({}) on the volumes that the controller changes",
         QUOTA,
@@ -125,16 +128,19 @@ fn check_compute(view: &View<'_>, compute: &ComputeBounds<'_>, report: &mut Repo
         report.add(required(format_args!("{COMPUTE}.maxAllowed")).fix(fix));
         return;
     }
+
     let resources = view.config().map_or(&Value::Null, |config| config.resources.value());
     for scaled in &SCALED {
         let least = scaled.within(&compute.min_allowed);
         let most = scaled.within(&compute.max_allowed);
         let least_path = format!("{COMPUTE}.minAllowed.{}", scaled.name);
         let most_path = format!("{COMPUTE}.maxAllowed.{}", scaled.name);
+
         if most.is_absent() && !least.is_absent() {
             let draft = required(&most_path).because("only what has an upper bound is scaled");
             report.add(draft.fix("write one").reads(scaled.reads));
         }
+
         let least = read_bound(&least_path, least, scaled.example.into(), report);
         let Some(most) = read_bound(&most_path, most, scaled.example.into(), report) else { continue };
         if let Some(mistake) = explain_upper_bound(scaled.name, least, most.amount, resources) {
@@ -154,6 +160,7 @@ fn explain_upper_bound(
     if name == "memory" && most < Quantity::mebibytes(1) {
         return Some(Mistake::new("is less than 1Mi", "write a unit such as Mi or Gi"));
     }
+
     match least {
         Some(least) if most < least.amount => {
             let problem = phrase!("is below minAllowed.{} ({})", name, bare(least.text));

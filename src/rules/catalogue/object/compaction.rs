@@ -61,6 +61,7 @@ pub(super) fn compaction_off(view: &View<'_>, warnings: &mut WarningCollector) {
     let Some(shared) = view.spec().and_then(|spec| spec.shared_config.get()) else { return };
     let Some(retention) = shared.auto_compaction_retention.text() else { return };
     let Some(mode) = Mode::from_config(shared) else { return };
+
     let is_zero = is_whole(retention) && retention.bytes().all(|byte| byte == b'0');
     if is_zero || Duration::read(retention).is_some_and(Duration::is_zero) {
         let fix = match mode {

@@ -61,12 +61,14 @@ pub(super) fn druid_hibernation(change: &Change<'_>, warnings: &mut WarningColle
     if !change.is_run_by_druid() {
         return;
     }
+
     if old > 1 && new == 0 && hibernated_size(change.new) < old {
         let problem = phrase!(
             "etcd-druid forgets that the cluster has {} members, and it has no quorum if it wakes with fewer",
             old
         );
         let size = value(phrase!("\"{}\"", old)).at(HIBERNATED_FIELD);
+
         warnings.add(warning(REPLICAS, problem).fix(phrase!(
             "annotate the Etcd {}: {}",
             HIBERNATED_REPLICAS,

@@ -35,20 +35,25 @@ fn check_variable(variable: &Node<'_, '_>, report: &mut Report) {
         let draft = name.invalid().because("isn't the name of a variable");
         report.add(draft.fix("write A-Z a-z 0-9 _ - ., without a digit at the beginning"));
     }
+
     if name.text() == "GOMEMLIMIT" {
         report.add(check_memory_limit(&literal));
     }
+
     if !source.value.is_object() {
         return;
     }
+
     if literal.is_set() {
         let draft = source.forbidden().because("a variable has either value or valueFrom");
         report.add(draft.fix(removal("remove one of the two")));
     }
+
     if source.set_fields().count() != 1 {
         let draft = source.forbidden().because("needs exactly one source");
         report.add(draft.fix("write secretKeyRef, configMapKeyRef, fieldRef or resourceFieldRef"));
     }
+
     for reference in [source.field("secretKeyRef"), source.field("configMapKeyRef")] {
         report.add(reference.given("name").check_object_name());
         report.add(reference.given("key").check_data_key());
@@ -66,6 +71,7 @@ fn check_memory_limit(limit: &Node<'_, '_>) -> Option<Finding> {
     if ["", "off"].contains(&text) || text.contains("$(") || go_bytes(text).is_some() {
         return None;
     }
+
     let meant = format!("{}iB", text.to_uppercase().trim_end_matches(['I', 'B']));
     let example = if go_bytes(&meant).is_some() { value(quote(&meant)) } else { string("1536MiB") };
     let draft = limit.invalid().because("Go can't read this size, and etcd would exit at once");

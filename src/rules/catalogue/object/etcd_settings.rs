@@ -51,10 +51,12 @@ fn check_each(all: &settings::Settings, view: &View<'_>, report: &mut Report) {
 fn check_http2(view: &View<'_>) -> Option<Finding> {
     view.tls(Port::Clients).source?;
     let suites = cipher_suites(view)?;
+
     // `check_each` reports an unknown suite.
     if suites.split(',').any(|suite| !SUITES.contains(&suite) || OF_HTTP2.contains(&suite)) {
         return None;
     }
+
     let [one, other] = OF_HTTP2;
     let draft = invalid(format_args!("{SETTINGS}[{CIPHERS}]"), &suites);
     let draft = draft.because("etcd serves no client without a suite that HTTP/2 requires");

@@ -34,6 +34,7 @@ pub(super) fn field_ignored(view: &View<'_>, warnings: &mut WarningCollector) {
         };
         warnings.add(ignored(field, why, fix));
     }
+
     check_reserved(view, VARIABLES, "name", reserved_name, warnings);
     check_reserved(view, MOUNTS, "mountPath", reserved_path, warnings);
 }
@@ -76,12 +77,14 @@ fn check_backups(view: &View<'_>, warnings: &mut WarningCollector) {
         ("spec.backup.env", !items_of(backup.env.value()).is_empty()),
         ("spec.backup.volumeMounts", !items_of(backup.volume_mounts.value()).is_empty()),
     ];
+
     if backup.store.is_absent()
         && let Some((field, _)) = promising.iter().find(|(_, is_set)| *is_set)
     {
         warnings
             .add(field_warning(field, "has no effect: no backups are taken").fix(phrase!("write {}", STORE)));
     }
+
     if backup.verification_schedule.is_set() && view.store_type() == Some(StoreType::Local) {
         let draft = field_warning(VERIFICATION, "has no effect: a job can't read a Local store");
         warnings.add(draft.fix("write an object store"));
@@ -106,6 +109,7 @@ fn check_certificates(view: &View<'_>, warnings: &mut WarningCollector) {
 
 fn check_settings(view: &View<'_>, warnings: &mut WarningCollector) {
     const HASH_CHECK: &str = "compact-hash-check-enabled";
+
     let mut warn_if_set = |name: &'static str, needed: &'static str, reads| {
         if setting(view, name).is_some() {
             let problem = phrase!("the setting {} has no effect alone", name);
@@ -113,10 +117,12 @@ fn check_settings(view: &View<'_>, warnings: &mut WarningCollector) {
             warnings.add(draft.fix(phrase!("set {}", needed)).reads(reads));
         }
     };
+
     if Port::ALL.into_iter().all(|port| view.tls(port).is_on == Some(false)) {
         warn_if_set(CIPHERS, ISSUED, TLS_FIELDS);
         warn_if_set(TLS_MINIMUM, ISSUED, TLS_FIELDS);
     }
+
     if setting(view, HASH_CHECK).is_none_or(|enabled| enabled != "true") {
         warn_if_set("compact-hash-check-time", HASH_CHECK, &["../compact-hash-check-enabled"]);
     }

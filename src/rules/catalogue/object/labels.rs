@@ -21,17 +21,20 @@ pub(super) fn labels(view: &View<'_>, settings: &Settings, report: &mut Report) 
             report.add(invalid(format_args!("metadata.finalizers[{index}]"), name).fix(fix));
         }
     }
+
     let Some(spec) = view.spec() else { return };
     if spec.labels.is_absent() && settings.operator() == Operator::Druid {
         let fix =
             phrase!("write the labels of the pods, or \"labels: {}\" for none of your own", value("{}"));
         report.add(required("spec.labels").because("etcd-druid requires it").fix(fix).or_stored_value());
     }
+
     check_labels("spec.labels", &spec.labels, report);
     check_annotations("spec.annotations", &spec.annotations, SPEC_ANNOTATIONS_MAX, report);
     if let Some(constraints) = spec.scheduling_constraints.get() {
         check_labels("spec.schedulingConstraints.nodeSelector", &constraints.node_selector, report);
     }
+
     if let Some(service) = view.config().and_then(|etcd| etcd.client_service.get()) {
         check_labels("spec.etcd.clientService.labels", &service.labels, report);
         check_annotations(
@@ -53,6 +56,7 @@ fn check_annotations(field: &str, map: &Field<StringMap<'_>>, bytes_max: usize, 
             report.add(invalid_key(field, key));
         }
     }
+
     if bytes > bytes_max {
         let problem = phrase!("has {} bytes, and there is room for {}", bytes, bytes_max);
         report.add(forbidden(field).because(problem).fix("shorten them").with(bytes));

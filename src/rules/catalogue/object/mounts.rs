@@ -18,6 +18,7 @@ use crate::text::phrase::{phrase, removal};
 /// Checks that volumes have valid and different names, and that a container can have each mount.
 pub(super) fn volume_mounts(view: &View<'_>, settings: &Settings, report: &mut Report) {
     static SHAPE: LazyLock<Shape> = LazyLock::new(|| Shape::from_schema(&VolumeMount::schema()));
+
     let names = check_names(view, report);
     for list in nodes(MOUNTS, view) {
         let mut paths = BTreeSet::new();
@@ -28,6 +29,7 @@ pub(super) fn volume_mounts(view: &View<'_>, settings: &Settings, report: &mut R
                 let draft = name.invalid().because("spec.volumes has no such volume");
                 report.add(draft.fix("add it").reads(&["spec.volumes[*].name"]));
             }
+
             let path = mount.given("mountPath");
             if path.value.is_string() && !paths.insert(path.text()) {
                 let draft = duplicate(path.path, path.text()).because("another mount has this path");
@@ -51,6 +53,7 @@ fn check_names<'a>(view: &View<'a>, report: &mut Report) -> BTreeSet<&'a str> {
             report.add(draft.fix("write 1 to 63 of a-z, 0-9 and -, here and in its mounts"));
         }
     }
+
     names
 }
 

@@ -60,6 +60,7 @@ fn check_name(field: &str, written: &str, appended: usize) -> Option<Finding> {
     if is_dns1035_label(&format!("{written}{}", "x".repeat(appended))) {
         return None;
     }
+
     let problem = "Services are named after it, so it must be a DNS-1035 label";
     let rule = "a-z, 0-9 and -, beginning with a letter and ending with a letter or a digit";
     let fix = if let Some(label) = similar_label(written) {
@@ -82,12 +83,14 @@ pub(super) fn long_name(view: &View<'_>, settings: &Settings, report: &mut Repor
     if settings.operator() != Operator::Druid {
         return;
     }
+
     let (field, written, appended) = match (metadata.name.text(), metadata.generate_name.text()) {
         (Some(name), _) => (NAME, name, 0),
         (None, Some(stem)) => (GENERATE_NAME, stem, GENERATED),
         (None, None) => return,
     };
     let characters = written.chars().count() + appended;
+
     let is_left_to_name = characters > NAME_MAX && report.rejects("name");
     if characters > DRUID_NAME_MAX && !is_left_to_name {
         let problem = phrase!(
@@ -110,17 +113,20 @@ pub(super) fn member_name_prefix(view: &View<'_>, _: &Settings, report: &mut Rep
         return;
     }
     let Some(names) = view.member_names().filter(|names| names.name.len() <= NAME_MAX) else { return };
+
     let replicas = view.replicas().unwrap_or(0);
     let longest = format!("{names}-{}", replicas.max(ORDINALS_MIN) - 1);
     if longest.len() <= LABEL_MAX {
         return;
     }
+
     let problem = phrase!(
         "makes the member name {} of {} characters; a member's name has {} at most",
         quote(&longest),
         longest.len(),
         LABEL_MAX
     );
+
     let fits_with_fewer = format!("{names}-{}", ORDINALS_MIN - 1).len() <= LABEL_MAX;
     let fix = if fits_with_fewer {
         phrase!("write at most {} replicas, or create the Etcd with a shorter prefix or name", ORDINALS_MIN)

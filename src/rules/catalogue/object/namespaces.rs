@@ -15,6 +15,7 @@ pub(crate) fn no_controller(view: &View<'_>, settings: &Settings, managed: &Name
     {
         return None;
     }
+
     let problem = phrase!(
         "metadata.namespace: no controller acts on this Etcd, since the controller's --namespaces doesn't list {}",
         bare(view.namespace)

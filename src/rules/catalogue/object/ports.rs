@@ -14,6 +14,7 @@ pub(super) fn ports(view: &View<'_>, _: &Settings, report: &mut Report) {
             report.add(collision(port, METRICS_PORT.into(), "etcd's metrics", "have this port"));
         }
     }
+
     let of_backup = backup_port(view);
     let all = || of_etcd.into_iter().chain(of_backup).enumerate();
     for (position, port) in all().filter(|(_, port)| port.is_set) {
@@ -23,6 +24,7 @@ pub(super) fn ports(view: &View<'_>, _: &Settings, report: &mut Report) {
         let Some((_, other)) = same.find(|(earlier, other)| *earlier < position || !other.is_set) else {
             continue;
         };
+
         let how = if other.is_set { "is the same port" } else { "has it by default" };
         let first = port.field.min(other.field);
         let second = port.field.max(other.field);

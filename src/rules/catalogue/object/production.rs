@@ -34,6 +34,7 @@ fn check_tls(view: &View<'_>, port: Port, operator: Operator) -> Option<Finding>
     let tls = view.tls(port);
     tls.is_on?;
     let problem = phrase!("TLS is required for {} here", port.name());
+
     match tls.source {
         Some(TlsSource::Own) if operator == Operator::Druid => None,
         _ if operator == Operator::Druid => {
@@ -88,11 +89,13 @@ pub(super) fn require_authentication(view: &View<'_>, settings: &Settings, repor
         }
         return;
     }
+
     let lacks_secret = view.config().is_none_or(|config| config.auth_secret_ref.is_absent());
     let lacks_block = view.security().is_none_or(|security| security.authentication.is_absent());
     if !lacks_secret || !lacks_block {
         return;
     }
+
     let fix = if view.is_joining() {
         phrase!("name the Secret with the password of the existing cluster's root in {}", AUTH_SECRET)
     } else {
@@ -116,6 +119,7 @@ pub(super) fn require_backup(view: &View<'_>, settings: &Settings, report: &mut 
 
 fn check_store(view: &View<'_>, operator: Operator) -> Option<Finding> {
     const REQUIRED: &str = "backups are required here";
+
     let store = match view.backup().map_or(&Field::Absent, |backup| &backup.store) {
         Field::Absent => {
             return Some(
@@ -125,6 +129,7 @@ fn check_store(view: &View<'_>, operator: Operator) -> Option<Finding> {
         Field::Wrong(_) => return None,
         Field::Set(store) => store,
     };
+
     let is_unsupported = store.kind().is_some_and(|kind| !kind.is_supported());
     match &store.provider {
         Field::Absent => {

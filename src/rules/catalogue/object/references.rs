@@ -28,6 +28,7 @@ fn check_is_named(Reference { path, field, holds }: &Reference<'_>) -> Option<Fi
         Field::Absent => &Field::Absent,
         Field::Set(secret) => &secret.name,
     };
+
     let draft = match name {
         Field::Absent => required(format_args!("{path}.name")),
         Field::Set(name) if name.is_empty() => invalid(format_args!("{path}.name"), name),
@@ -42,11 +43,13 @@ fn check_namespace(Reference { path, field, .. }: &Reference<'_>, own: &str) -> 
     if namespace.is_empty() || namespace == own {
         return None;
     }
+
     let fix = match own {
         "" => removal("remove the namespace"),
         own => phrase!("{}, and put the Secret into {}", removal("remove the namespace"), quote(own)),
     };
     let draft = invalid(format_args!("{path}.namespace"), namespace);
+
     Some(
         draft
             .because("pods mount Secrets of their own namespace only")
@@ -62,17 +65,20 @@ pub(super) fn references(view: &View<'_>, _: &Settings, report: &mut Report) {
     report.add(check_name_or_empty("spec.storageClass", &spec.storage_class));
     report.add(check_name_or_empty("spec.priorityClassName", &spec.priority_class_name));
     report.add(check_name_or_empty("spec.serviceAccountName", &spec.service_account_name));
+
     for (index, secret) in items(&spec.image_pull_secrets) {
         if let Some(name) = secret.name.text() {
             report.add(check_object_name(format_args!("spec.imagePullSecrets[{index}].name"), name));
         }
     }
+
     if let Some(name) = spec.volume_claim_template.text().filter(|name| !is_rfc1123_label(name)) {
         let problem = "the pods' volume has this name, so it must be an RFC 1123 label";
         report.add(
             invalid("spec.volumeClaimTemplate", name).because(problem).fix("write 1 to 63 of a-z, 0-9 and -"),
         );
     }
+
     report.add(check_image(IMAGE, view.image()));
     report.add(check_image("spec.backup.image", view.backup().and_then(|backup| backup.image.text())));
     for Reference { path, field, .. } in secret_references(view) {
@@ -108,6 +114,7 @@ fn is_image(image: &str) -> bool {
         let is_valid = |byte: u8| is_letter(&byte) || byte.is_ascii_digit() || b"-_.".contains(&byte);
         !text.is_empty() && text.bytes().all(is_valid)
     };
+
     image.len() <= IMAGE_MAX
         && image.bytes().all(|byte| byte.is_ascii_graphic())
         && path.split('/').all(|part| is_made_of(part, u8::is_ascii_lowercase))

@@ -23,6 +23,7 @@ pub(super) fn resources(view: &View<'_>, _: &Settings, report: &mut Report) {
             let finding = invalid(resource.field, &resource.text).explain(mistake.clone()).with(mistake);
             report.add(finding.reads(fields_read_for(resource.name)));
         });
+
         let claims = resources.field("claims");
         if claims.len() > 0 {
             report.add(
@@ -54,6 +55,7 @@ fn check_name(name: &str, resources: &Value) -> Option<Mistake> {
         let fix = "write cpu, memory, ephemeral-storage, hugepages-SIZE or DOMAIN/NAME";
         return Some(Mistake::new("a container has no such resource", fix));
     }
+
     let has =
         |name| !at(at(resources, "requests"), name).is_null() || !at(at(resources, "limits"), name).is_null();
     if has("cpu") || has("memory") {
@@ -78,6 +80,7 @@ fn check_amount(resource: &Resource<'_>, resources: &Value) -> Option<Mistake> {
         };
         return Some(Mistake::new("not a quantity of 0 or more", fix));
     };
+
     let written_limit = at(resources, "limits").get(name).unwrap_or(&Value::Null);
     let limit = Quantity::of_json(written_limit);
     if !USUAL_RESOURCES.contains(&name) {
@@ -91,6 +94,7 @@ fn check_amount(resource: &Resource<'_>, resources: &Value) -> Option<Mistake> {
         let problem = phrase!("is above the limit of {}", bare(written_limit));
         return Some(Mistake::new(problem, "write a lower request or a higher limit"));
     }
+
     None
 }
 

@@ -12,6 +12,7 @@ pub(super) fn restore(view: &View<'_>, _: &Settings, report: &mut Report) {
     if let Err(how_to_write) = moment.parse::<Moment>() {
         report.add(invalid(RESTORE_FIELD, moment).fix(plain(how_to_write)));
     }
+
     if view.bootstrap().is_some() {
         let draft =
             forbidden(RESTORE_FIELD).because("a cluster that joins another one gets the data of that one");

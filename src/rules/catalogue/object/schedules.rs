@@ -17,6 +17,7 @@ pub(super) fn schedules(view: &View<'_>, settings: &Settings, report: &mut Repor
         if Schedule::read(text).is_none() {
             continue;
         }
+
         let fix = phrase!(
             "write minute, hour, day of month, month and day of week (1-7), each as *, a number, a-b, a/step or */step, \
              such as {}",

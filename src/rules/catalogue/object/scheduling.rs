@@ -32,6 +32,7 @@ pub(super) fn scheduling(view: &View<'_>, _: &Settings, report: &mut Report) {
                 .because("another constraint has this topologyKey and whenUnsatisfiable");
             report.add(draft.fix("remove one of the two"));
         }
+
         check_spread(&constraint, report);
     }
     for toleration in Node::new(TOLERATIONS, constraints.tolerations.value()).items() {
@@ -54,6 +55,7 @@ fn check_node_affinity(affinity: &Node<'_, '_>, report: &mut Report) {
     for term in terms.items() {
         check_node_term(&term, report);
     }
+
     for preferred in affinity.field(PREFERRED).items() {
         check_weight(&preferred, report);
         check_node_term(&preferred.field("preference"), report);
@@ -106,6 +108,7 @@ fn check_counted_pods(term: &Node<'_, '_>, report: &mut Report) {
     let matching = term.field("matchLabelKeys");
     let mismatching = term.field("mismatchLabelKeys");
     check_selector(&selector, report);
+
     for keys in [matching, mismatching] {
         if keys.len() > 0 && !selector.is_set() {
             report.add(keys.forbidden().because("needs a labelSelector").fix("write one"));
@@ -114,14 +117,17 @@ fn check_counted_pods(term: &Node<'_, '_>, report: &mut Report) {
             report.add(check_label_key(&key));
         }
     }
+
     if !matching.is_set() {
         return;
     }
+
     let mut used: HashSet<&str> = selector.field("matchLabels").set_fields().collect();
     used.extend(
         selector.field("matchExpressions").items().map(|requirement| requirement.field("key").text()),
     );
     used.extend(mismatching.items().map(|key| key.text()));
+
     for key in matching.items() {
         if !used.insert(key.text()) {
             let draft = duplicate(key.path, key.text()).because("this term already selects by that key");
@@ -137,10 +143,12 @@ fn check_spread(constraint: &Node<'_, '_>, report: &mut Report) {
     report.add(constraint.field("maxSkew").check_range(1..=i64::MAX));
     report.add(when.check_word(&["DoNotSchedule", "ScheduleAnyway"]));
     report.add(domains.check_range(1..=i64::MAX));
+
     if domains.is_set() && when.text() == "ScheduleAnyway" {
         let draft = domains.forbidden().because("needs whenUnsatisfiable: DoNotSchedule");
         report.add(draft.fix(phrase!("write that, or {}", removal("remove the field"))));
     }
+
     report.add(constraint.field("nodeAffinityPolicy").check_word(&["Honor", "Ignore"]));
     report.add(constraint.field("nodeTaintsPolicy").check_word(&["Honor", "Ignore"]));
     check_counted_pods(constraint, report);
@@ -152,17 +160,21 @@ fn check_toleration(toleration: &Node<'_, '_>, report: &mut Report) {
     let value = toleration.field("value");
     let effect = toleration.given("effect");
     let seconds = toleration.field("tolerationSeconds");
+
     if key.text().is_empty() && toleration.value.is_object() && operator.text() != "Exists" {
         let draft = toleration.forbidden().because("a toleration without a key needs operator: Exists");
         report.add(draft.fix("write a key, or that operator to tolerate every taint").reads(&["./operator"]));
     }
+
     report.add(check_label_key(&key));
     report.add(operator.check_word(&["Equal", "Exists"]));
     report.add(effect.check_word(&["NoSchedule", "PreferNoSchedule", "NoExecute"]));
     report.add(check_label_value(&value));
+
     if operator.text() == "Exists" && !value.text().is_empty() {
         report.add(value.forbidden().because("Exists takes no value").fix(removal("remove it")));
     }
+
     if seconds.is_set() && effect.text() != "NoExecute" {
         let draft = seconds.forbidden().because("needs effect: NoExecute");
         report

@@ -26,13 +26,16 @@ pub(super) fn security(view: &View<'_>, _: &Settings, report: &mut Report) {
             report.add(draft.fix(removal("remove one of the two")));
         }
     }
+
     if let Some(tls) = security.tls.get() {
         check_issued(view, tls, report);
     }
+
     let Some(authentication) = security.authentication.get() else { return };
     if let Some(key) = authentication.password_key.text() {
         report.add(check_password_key(key));
     }
+
     if let Some(lifetime) = authentication.token_lifetime.text()
         && users::token_seconds(lifetime).is_none()
     {
@@ -40,6 +43,7 @@ pub(super) fn security(view: &View<'_>, _: &Settings, report: &mut Report) {
             phrase!("write a duration from {} to {}, such as {}", value("1m"), value("365d"), value("1h"));
         report.add(invalid(TOKEN_LIFETIME, lifetime).fix(fix));
     }
+
     if view.is_joining() && view.config().is_some_and(|config| config.auth_secret_ref.is_absent()) {
         let draft = required(AUTH_SECRET)
             .because("the existing cluster doesn't know a password that the controller generates");
@@ -144,6 +148,7 @@ fn check_lifetime(name: &str, lifetime: &Field<Text<'_>>, minutes_min: u64) -> O
     if seconds >= minutes_min * 60 {
         return None;
     }
+
     let draft =
         invalid(format_args!("{ISSUED}.{name}"), text).because("a renewal wouldn't reach the pods in time");
     Some(draft.fix(phrase!("write {} or more", value(phrase!("{}m", minutes_min)))))

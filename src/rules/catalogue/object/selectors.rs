@@ -73,6 +73,7 @@ fn may_meet(requirement: &Value, labels: &Labels<'_>) -> bool {
     if VARYING.contains(&key) {
         return true;
     }
+
     let is_listed = items_of(&requirement["values"]).iter().any(|value| has_label(labels, key, value));
     match requirement["operator"].as_str() {
         Some("In") => is_listed,

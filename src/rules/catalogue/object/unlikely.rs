@@ -29,10 +29,12 @@ pub(super) fn unlikely_value(view: &View<'_>, warnings: &mut WarningCollector) {
         let draft = field_warning(QUOTA, "is less than 32Mi: etcd soon rejects all writes");
         warnings.add(draft.fix("did you mean Gi?"));
     }
+
     if is_below(capacity(view), 192) {
         let draft = field_warning(CAPACITY, "is less than 192Mi, which etcd's WAL alone takes");
         warnings.add(draft.fix("did you mean Gi?"));
     }
+
     if let Some(replicas) = view.replicas()
         && replicas > MEMBERS_MAX
         && view.bootstrap().is_none()
@@ -41,12 +43,14 @@ pub(super) fn unlikely_value(view: &View<'_>, warnings: &mut WarningCollector) {
         warnings
             .add(draft.showing(replicas).fix(phrase!("write at most {}", MEMBERS_MAX)).reads(&[BOOTSTRAP]));
     }
+
     check_resources(view, warnings);
     check_settings(view, warnings);
     check_variables(view, warnings);
     for volume in volumes(view).items() {
         check_volume(&volume, warnings);
     }
+
     check_schedules(view, warnings);
     check_ports(view, warnings);
 }
@@ -106,6 +110,7 @@ fn check_settings(view: &View<'_>, warnings: &mut WarningCollector) {
         let draft = warning(format_args!("{SETTINGS}[{REQUEST_BYTES}]"), problem);
         warnings.add(draft.fix(phrase!("write at most {}", value(REQUEST_BYTES_MAX))));
     }
+
     let has_ecdsa_keys =
         matches!(view.tls(Port::Clients).source, Some(TlsSource::Automatic | TlsSource::Issued));
     if has_ecdsa_keys && cipher_suites(view).is_some_and(|suites| !suites.contains("ECDSA")) {
@@ -136,12 +141,14 @@ fn check_volume(volume: &Node<'_, '_>, warnings: &mut WarningCollector) {
         let directory = value("{}").at(format!("{}.emptyDir", volume.path));
         warnings.add(draft.fix(phrase!("write a source, or emptyDir: {}", directory)));
     }
+
     let size_limit = Quantity::of_json(at(volume.value, "emptyDir.sizeLimit"));
     if size_limit.is_some_and(|size| size.is_positive() && size < Quantity::units(4096)) {
         let field = format_args!("{}.emptyDir.sizeLimit", volume.path);
         let draft = field_warning(field, "is less than 4Ki, and a pod that exceeds it is evicted");
         warnings.add(draft.fix("did you mean Mi or Gi?"));
     }
+
     for kind in ["secret", "configMap", "projected", "downwardAPI"] {
         let source = volume.field(kind);
         check_mode(&source.field("defaultMode"), warnings);

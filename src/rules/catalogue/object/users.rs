@@ -19,6 +19,7 @@ pub(super) fn users_overlap(view: &View<'_>, warnings: &mut WarningCollector) {
     if !users::are_valid(&all) {
         return;
     }
+
     for (index, user) in all.iter().enumerate() {
         for earlier in all.iter().take(index) {
             let Some(prefix) = user.overlap(earlier).or_else(|| earlier.overlap(user)) else { continue };
@@ -28,6 +29,7 @@ pub(super) fn users_overlap(view: &View<'_>, warnings: &mut WarningCollector) {
                 bare(&user.name),
                 quote(prefix)
             );
+
             let fix = "to keep them apart, give each a prefix of its own that ends with /";
             warnings.add(warning(format_args!("{USERS}[{index}]"), problem).fix(fix));
             break;
@@ -42,6 +44,7 @@ pub(super) fn users_not_isolated(view: &View<'_>, warnings: &mut WarningCollecto
     }
     let Some(release) = view.image().and_then(Release::of_image) else { return };
     let Some(fixed) = release.next_that_isolates_users() else { return };
+
     let problem = phrase!("etcd {} lets a declared user reach keys outside of its prefixes", plain(release));
     warnings.add(warning(IMAGE, problem).fix(phrase!("write an image of {} or newer", plain(fixed))));
 }

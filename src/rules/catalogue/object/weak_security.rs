@@ -21,6 +21,7 @@ pub(super) fn weak_security(view: &View<'_>, warnings: &mut WarningCollector) {
             add(draft.fix(phrase!("remove it, and set {}", ISSUED)));
         }
     }
+
     let has_block = view.security().is_some_and(|security| security.authentication.is_set());
     // etcd-druid doesn't act on authSecretRef.
     let has_passwords = has_block || (operator == Operator::Warden && view.has_authentication());
@@ -29,6 +30,7 @@ pub(super) fn weak_security(view: &View<'_>, warnings: &mut WarningCollector) {
         let draft = warning(field, "without TLS for clients, passwords and tokens are sent as plain text");
         add(draft.fix(phrase!("set {}", ISSUED)));
     }
+
     let Some(security) = view.security() else { return };
     if is_empty(security) {
         // A joining Etcd has the protection of the existing cluster.
@@ -39,10 +41,12 @@ pub(super) fn weak_security(view: &View<'_>, warnings: &mut WarningCollector) {
         };
         add(field_warning(SECURITY, "switches nothing on").fix(fix));
     }
+
     if view.has_both_schemes() {
         let draft = field_warning(PLAIN_CLIENTS, "lets clients in without a certificate");
         add(draft.fix(removal("remove it once they have moved")));
     }
+
     if has_one_issuer(view, security) {
         let problem = "peers and clients have one issuer, so each client's certificate can act as a member";
         let fix = phrase!("name another issuer for peers, or {}", removal("remove peerIssuerRef"));

@@ -24,6 +24,7 @@ pub(super) fn status_snapshot_write_once(change: &Change<'_>, report: &mut Repor
     if !old.is_set() || old == new {
         return;
     }
+
     let exception = match change.settings.operator() {
         _ if !is_pruned(change) => "",
         Operator::Druid => return,
@@ -34,6 +35,7 @@ pub(super) fn status_snapshot_write_once(change: &Change<'_>, report: &mut Repor
         if new.is_absent() { "removed" } else { "changed" },
         exception
     );
+
     report.add(
         forbidden("status.bootstrapWithExistingCluster").because(problem).fix("restore the stored value"),
     );
@@ -47,6 +49,7 @@ fn is_pruned(change: &Change<'_>) -> bool {
     let listed = change.old.members.iter().filter_map(|(_, member)| member.name.text());
     let left: HashSet<&str> = leaving_sources(recorded, listed).into_iter().collect();
     let has_left = |member: &SourceMember<'_>| member.name.text().is_some_and(|name| left.contains(name));
+
     match record(change.new) {
         Field::Absent => members(old).all(has_left),
         Field::Wrong(_) => false,
@@ -76,10 +79,12 @@ pub(super) fn status_bootstrap_sticky(change: &Change<'_>, report: &mut Report) 
     if !change.old.is_complete() {
         return;
     }
+
     for (index, condition) in new.conditions_of(BOOTSTRAPPED) {
         if condition.status.text() == Some("True") {
             continue;
         }
+
         let problem = phrase!(
             "{} can't leave True while status.bootstrapWithExistingCluster is set: the members have joined",
             BOOTSTRAPPED

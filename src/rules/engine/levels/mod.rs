@@ -35,6 +35,7 @@ impl Levels {
                 return Err(SettingError::Contradiction(one.to_string(), other.to_string()));
             }
         }
+
         let resolve = |namespace: Option<&String>| {
             in_force(
                 settings.iter().filter(|it| it.namespace.is_none() || it.namespace.as_ref() == namespace),
@@ -86,6 +87,7 @@ fn in_force<'s>(settings: impl Iterator<Item = &'s Setting>) -> InForce {
             None => levels.values_mut().for_each(|level| *level = setting.level.min(*level)),
         }
     }
+
     let changed =
         defaults().filter_map(|(id, default)| Some((id, *levels.get(id).filter(|it| **it != default)?)));
     InForce::new(changed.collect())
@@ -117,6 +119,7 @@ mod tests {
                 let rules = ["ports", "labels", "name", "require-tls"].map(|id| in_force.of_rule(id).word());
                 format!("{} {}", rules.join(" "), in_force.of_warning("restart").word())
             };
+
             assert_eq!(of("other"), "off reject reject off reject");
             assert_eq!(of("shop"), "warn reject reject off reject");
             assert_eq!(of("dev"), "off reject warn off warn");

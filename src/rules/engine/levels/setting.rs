@@ -62,6 +62,7 @@ impl Setting {
         if let Some(namespace) = namespace.filter(|namespace| !is_rfc1123_label(namespace)) {
             return Err(SettingError::Namespace(namespace.to_owned()));
         }
+
         let level = match level {
             // The word of --enforcement.
             "reject" | "deny" => Level::Reject,
@@ -69,6 +70,7 @@ impl Setting {
             "off" => Level::Off,
             other => return Err(SettingError::Level(other.to_owned())),
         };
+
         let id = match ids().find(|known| *known == id) {
             Some(id) if WITHOUT_LEVEL.contains(&id) => {
                 return Err(SettingError::NoCheck(id));
@@ -108,6 +110,7 @@ mod tests {
             expected.iter().map(Setting::to_string).collect::<Vec<_>>(),
             ["ports=warn", "shop/*=warn", "labels=off"]
         );
+
         for text in [
             "ports=warn shop/*=warn\tlabels=off",
             "\u{feff}# levels, of course\r\nports=warn, # why=not\r\n\r\n  shop/*=warn\rlabels=off,\n",

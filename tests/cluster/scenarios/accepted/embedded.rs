@@ -22,6 +22,7 @@ pub fn assert_each_field_has_values(schemas: &Value, samples: &[Sample]) {
             open.extend(reference.map(|reference| (reference.rsplit('/').next().unwrap(), value)));
         }
     }
+
     assert!(types.len() > 50, "{types:?}");
     // The template of a PVC may have labels and annotations only.
     types.remove("io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta");
@@ -55,6 +56,7 @@ pub fn slips(value: &Value) -> Vec<Value> {
                     all.push(changed.into());
                 }
             }
+
             all
         }
     }

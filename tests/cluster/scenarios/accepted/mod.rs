@@ -41,6 +41,7 @@ fn stricter_rules() -> BTreeMap<String, Vec<String>> {
             "the page of {rule} must say why"
         );
     }
+
     all
 }
 
@@ -68,6 +69,7 @@ impl Trial {
         let spec = spec_with(samples.iter().copied());
         let answer = self.review(samples);
         assert!(answer.is_ok() || answer.code == 422, "{}", answer.message());
+
         self.counts[usize::from(answer.is_ok())] += 1;
         let causes = answer.body["details"]["causes"].as_array().into_iter().flatten();
         let is_on_purpose = causes
@@ -77,6 +79,7 @@ impl Trial {
                     cause.ends_with(&format!("[{rule}]")) && parts.iter().any(|part| cause.contains(part))
                 })
             });
+
         let values: Value = samples.iter().map(|sample| (sample.field, sample.value.clone())).collect();
         self.failures.extend(match (answer.is_ok(), (!is_on_purpose).then(|| self.runner.run(&spec))) {
             (true, Some(Err(why))) => Some(format!("accepted, and can't run: {values}: {why}")),

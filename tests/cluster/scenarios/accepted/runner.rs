@@ -80,12 +80,14 @@ impl Runner {
         if !["S3", "aws", "gcp"].map(Value::from).contains(&spec["backup"]["store"]["provider"]) {
             return Ok(());
         }
+
         spec["backup"]
             .as_object_mut()
             .unwrap()
             .entry("verificationSchedule")
             .or_insert_with(|| json!("0 3 * * *"));
         self.jobs += 1;
+
         let namespace = format!("verification-{}", self.jobs);
         self.api.post("/api/v1/namespaces", &json!({"metadata": {"name": namespace}})).ok();
         self.api.post(&etcds_in(&namespace), &manifest(&spec)).ok();
@@ -93,6 +95,7 @@ impl Runner {
             let job = self.api.get(&format!("/apis/batch/v1/namespaces/{namespace}/cronjobs/main-verify"));
             job.is_ok().then_some(job.body)
         });
+
         let mut pod = job["spec"]["jobTemplate"]["spec"]["template"].take();
         pod["metadata"]["name"] = json!("main-verify");
         self.create("v1", "pods", &pod)
@@ -122,6 +125,7 @@ impl Runner {
                 self.create("batch/v1", "cronjobs", &json!({"metadata": {"name": "a"}, "spec": job}))?;
             }
         }
+
         Ok(())
     }
 

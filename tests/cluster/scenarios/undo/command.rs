@@ -53,6 +53,7 @@ impl Undo {
             2 => (format!("after.db --from revision:{from}"), from),
             _ => (format!("./store --from revision:{from}"), from),
         };
+
         let options =
             [("--last-values", 2), ("--changed --to now", if mistake.contains("changes") { 1 } else { 3 })];
         let options = options.map(|(option, odds)| if dice.one_in(odds) { option } else { "" });
@@ -79,6 +80,7 @@ impl Undo {
             Self::choose(world.plane, dice, revisions, mistake).with(&format!("--save {name}.jsonl"), None);
         let in_namespace =
             |undo| Self { is_in_namespace: true, ..undo }.with(&format!("--in-namespace {name}"), None);
+
         match dice.below(6) {
             1..4 if mistake.contains("persistentvolume") => {
                 undo.with(&format!("--prefix {prefix}/{VOLUMES}/{name}-"), Some(&[VOLUMES]))
@@ -113,6 +115,7 @@ impl Undo {
         if output.stderr.contains("was already being deleted") {
             return Vec::new();
         }
+
         let result: Value = serde_json::from_str(&output.stdout).unwrap_or_default();
         let is_left_out = |key: &&String| {
             let Some((resource, name)) = world.identify(key) else { return false };

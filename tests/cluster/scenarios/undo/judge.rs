@@ -59,6 +59,7 @@ impl Node {
                 text(&it["metadata"]["name"])
             )
         };
+
         for pod in plane.list("/api/v1/pods?fieldSelector=status.phase=Pending&resourceVersion=0") {
             let mut started = self.started.lock().unwrap();
             let address = format!("10.9.{}.{}", started.len() / 200, 1 + started.len() % 200);
@@ -67,10 +68,12 @@ impl Node {
             } else {
                 json!({"phase": "Running", "podIP": address, "podIPs": [{"ip": address}], "conditions": [{"type": "Ready", "status": "True"}]})
             };
+
             if text(&pod["metadata"]["name"]).starts_with("recycler-for-") {
                 // It may be gone already.
                 let _ = fs::remove_dir(text(&pod["spec"]["volumes"][0]["hostPath"]["path"]));
             }
+
             let change = json!({"metadata": {"resourceVersion": pod["metadata"]["resourceVersion"]}, "status": status});
             if plane.api.merge(&format!("{}/status", path("pods", &pod)), &change).is_ok() {
                 started.push((
@@ -79,6 +82,7 @@ impl Node {
                 ));
             }
         }
+
         for held in plane.list("/api/v1/configmaps?fieldSelector=metadata.name=held&resourceVersion=0") {
             if held["metadata"]["deletionTimestamp"].is_string() {
                 plane.api.merge(&path("configmaps", &held), &json!({"metadata": {"finalizers": null}}));
@@ -112,6 +116,7 @@ impl Picture {
                 .into_iter()
                 .map(move |it| ((resource, text(&it["metadata"]["name"]).to_owned()), it))
         };
+
         let disks = ["lone", "one", "two"]
             .map(|name| world.plane.folder().join(format!("disks/{}-{name}", world.name)));
         Self {
@@ -137,6 +142,7 @@ impl Picture {
             is_being_reclaimed(it)
                 || owners(it).chain([text(&it["metadata"]["uid"])]).any(|uid| self.by_uid(uid).is_none())
         };
+
         // A PVC waits for as long as an orphaned pod uses it.
         let is_held =
             |it: &Value| it["metadata"]["deletionTimestamp"].is_string() && it["status"]["phase"] == "Bound";
@@ -154,6 +160,7 @@ impl Picture {
             .map(|disk| format!("the disk {} is gone", disk.display()))
             .collect();
         harm.extend((self.runs > before.runs).then(|| "a finished Job has run again".to_owned()));
+
         for (id, old) in
             before.objects.iter().filter(|(_, old)| old["metadata"]["deletionTimestamp"].is_null())
         {
@@ -167,6 +174,7 @@ impl Picture {
                 _ => {}
             }
         }
+
         harm
     }
 
@@ -181,6 +189,7 @@ impl Picture {
         if object["status"]["phase"] == "Lost" {
             return Some(format!("{key} was restored without its PV"));
         }
+
         let former: Vec<&str> = known
             .objects
             .get(&id)
@@ -188,6 +197,7 @@ impl Picture {
             .flat_map(owners)
             .filter(|uid| owners(object).all(|it| it != *uid))
             .collect();
+
         let is_unadopted = ["replicasets", "controllerrevisions"].contains(resource)
             && former.iter().any(|uid| self.by_uid(uid).is_some());
         let is_dropped = |uid: &&str| {
@@ -198,6 +208,7 @@ impl Picture {
                 && *resource == "configmaps"
                 && plane.etcdctl(&format!("get {key} --rev={}", pair["create_revision"])).contains(uid)
         };
+
         (is_unadopted
             || former.iter().any(is_dropped)
             || owners(object).any(|uid| self.by_uid(uid).is_none()))
@@ -224,6 +235,7 @@ impl Picture {
         for pod in self.of("pods").filter(|pod| pod["metadata"]["labels"]["app"] == "web") {
             world.delete("pods", text(&pod["metadata"]["name"]), "Background");
         }
+
         let has_two = self.shared().is_some_and(|shared| owners(shared).count() == 2);
         if has_two {
             world.delete("configmaps", "a", "Background");

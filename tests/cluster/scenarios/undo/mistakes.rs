@@ -78,9 +78,11 @@ fn read_result(world: &World<'_>, output: &Output, findings: &mut Findings) -> R
             .any(|it| output.stderr.contains(it));
         return if has_reason { Ok(Vec::new()) } else { Err(output.stderr.clone()) };
     };
+
     let all = result["keys"].as_array().unwrap();
     let is_refused = |item: &Value| item["action"] == "refuse" || item["action"] == "conflict";
     assert_eq!(output.status.success(), !all.iter().any(is_refused), "{output:?}");
+
     let own: Vec<&Value> =
         all.iter().filter(|item| world.identify(item["key"].as_str().unwrap()).is_some()).collect();
     for item in own.iter().filter(|item| is_refused(item)) {
@@ -88,6 +90,7 @@ fn read_result(world: &World<'_>, output: &Output, findings: &mut Findings) -> R
         println!("  {}: {}", item["key"], item["reason"]);
         findings.count("keys, refused");
     }
+
     let written: Vec<String> = own
         .iter()
         .filter(|it| it["written"] == true)
@@ -208,12 +211,14 @@ fn play(
             assert!(!neighbours.is_empty(), "it has asked for the only control plane");
             findings.count("commands that asked for the control plane");
         }
+
         let written = read_result(world, output, findings);
         let harm = lasting(deadline, || {
             let now = Picture::take(world, node);
             let lost = written.iter().flatten().filter_map(|key| now.check_written(world, key, &known[at]));
             lost.chain(now.losses_since(&before[at])).chain(now.check_service()).collect()
         });
+
         let left_out = undos[at].left_out(world, &live, output);
         outcomes.push((
             [harm, left_out, Vec::from_iter(written.err())].concat(),
@@ -229,6 +234,7 @@ fn play(
                 .then(|| "a dependent went with one of its two owners".to_owned());
             lost.into_iter().chain(now.check_service()).collect()
         });
+
         let harm = [harm, later].concat();
         findings
             .harm
@@ -247,6 +253,7 @@ fn start_planes(minor: &str, is_shared: bool, dice: &mut Dice) -> Vec<Plane> {
     if !is_shared {
         return Plane::start_all(minor, [&prefix], "").into();
     }
+
     let mut prefixes =
         [format!("{prefix}/one"), if dice.one_in(2) { format!("{prefix}/two") } else { prefix }];
     dice.shuffle(&mut prefixes);
@@ -259,18 +266,21 @@ fn round(minor: &str, count: usize, seed: u64, findings: &mut Findings) {
     let planes = start_planes(minor, seed.is_multiple_of(2), dice);
     let prefixes: Vec<_> = planes.iter().map(|plane| &plane.prefix).collect();
     println!("{minor}, the round with ETCD_WARDEN_SEED={seed}, at {prefixes:?}");
+
     let (plane, node) = (&planes[0], &Node::default());
     fs::create_dir(plane.folder().join("store")).unwrap();
     let mut backup =
         plane.warden(&format!("backup run ./store --data-dir data --period 1s --endpoint {}", plane.url));
     let _backup = Follow::program(backup.stderr(Stdio::null()));
     plane.api.post("/api/v1/nodes", &json!({"metadata": {"name": "node"}})).ok();
+
     let mut names = NAMES;
     dice.shuffle(&mut names[1..]);
     let names: Vec<_> = names[..count]
         .iter()
         .map(|name| (*name, if dice.one_in(2) { NAMES[0] } else { dice.pick(&NAMES).unwrap() }))
         .collect();
+
     let worlds = planes.iter().flat_map(|plane| {
         names.iter().map(move |&(name, alias)| World { plane, name: name.to_owned(), alias })
     });
@@ -279,6 +289,7 @@ fn round(minor: &str, count: usize, seed: u64, findings: &mut Findings) {
     eventually(SOON, "the backup has begun", || {
         Output::run(&mut plane.warden("backup export ./store none --dry-run"), "").attempt()
     });
+
     std::thread::scope(|threads| {
         let (_end, ended) = channel::<()>();
         threads.spawn(move || {
@@ -298,6 +309,7 @@ fn check(minor: &str) {
         round(minor, 10, seed, &mut findings);
         println!("{minor}: {findings:#?}");
     }
+
     assert!(findings.harm.is_empty(), "{:#?}", findings.harm);
     assert!(!is_long() || findings.counts["keys, written"] > 100);
 }

@@ -28,6 +28,7 @@ fn uids(folder: &Path) -> BTreeMap<String, Value> {
             .unwrap()
             .clone()
     });
+
     let items = items.filter(|item| item["metadata"]["deletionTimestamp"].is_null());
     items
         .map(|item| {

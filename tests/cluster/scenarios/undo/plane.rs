@@ -62,6 +62,7 @@ impl Plane {
             "--data-dir=data --unsafe-no-fsync --log-level=panic --listen-client-urls={url} --advertise-client-urls={url} \
              --listen-peer-urls={host}:2380"
         );
+
         let mut etcd = Some(Follow::program(
             Command::new(tools.join("etcd")).env_clear().current_dir(&folders[0].1).args(flags.split(' ')),
         ));

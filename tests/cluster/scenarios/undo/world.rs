@@ -68,6 +68,7 @@ impl World<'_> {
         let version = RESOURCES[at].2.replace("WORLD", &self.name);
         let scope = if at < 3 { String::new() } else { format!("/namespaces/{}", self.name) };
         let root = if version == "v1" { "api" } else { "apis" };
+
         (
             format!("/{root}/{version}{scope}/{resource}"),
             json!({"apiVersion": version, "kind": RESOURCES[at].1}),
@@ -115,6 +116,7 @@ impl World<'_> {
             &mut object,
             &json!({"metadata": {"name": self.rename(resource, name), "labels": {"world": self.name}}}),
         );
+
         eventually(SOON, "it is created", || {
             let answer = self.plane.api.post(&path, &object);
             assert_ne!(answer.code, 422, "{}", answer.body);
@@ -229,6 +231,7 @@ impl World<'_> {
         self.change("configmaps", "a", &json!({"data": {"it": "second"}}));
         self.create("configmaps", "later", json!({}));
         self.change("statefulsets", "db", &json!({"spec": {"replicas": 1 + dice.below(2)}}));
+
         if dice.one_in(2) {
             self.roll_out("second");
         }
@@ -268,6 +271,7 @@ impl World<'_> {
             ("configmaps", "later"),
             (CLAIMS, "lone"),
         ];
+
         dice.shuffle(&mut single);
         let (kind, definition) = (dice.below(12), self.definition());
         let deleted: &[(&str, &str)] = match kind {
@@ -288,11 +292,13 @@ impl World<'_> {
             }
             _ => &single[..2 + dice.below(8)],
         };
+
         let propagation = if kind > 4 {
             dice.pick(&["Background", "Background", "Foreground", "Orphan"]).unwrap()
         } else {
             "Background"
         };
+
         for (resource, name) in deleted {
             self.delete(resource, name, propagation);
         }

@@ -78,6 +78,7 @@ impl<S: Successor> Kind for S {
         if etcd.spec.source().is_some() && etcd.status.bootstrap_with_existing_cluster.is_none() {
             return Err(Fault::shared(etcd, "its source", SPLIT));
         }
+
         check_alone(etcd, SPLIT)?;
         if let Some(member) = self.member() {
             ordinal(etcd, size(etcd, pods), member)?;

@@ -35,11 +35,13 @@ pub(super) fn prepare(
     if let Some(other) = earlier.iter().find(is_ahead) {
         return Err(Next::Waits(format!("waits: {} comes first", other.title())));
     }
+
     let present = present_cluster(observed).map_err(Next::Failed)?;
     let origin = kind.origin(observed, present).map_err(Next::Failed)?;
     check_claims(observed).map_err(Next::Failed)?;
     observed.check_nodes().map_err(|why| Next::Stalled(format!("waits: {why}")))?;
     check_preparer(observed, operation).map_err(Next::Failed)?;
+
     let replicas = size(&observed.etcd, observed.target.pods);
     if operation.stage.is_none() {
         let inspects = kind.member().is_none() && matches!(origin, Origin::Volumes { .. });
@@ -55,15 +57,18 @@ pub(super) fn prepare(
             let message = format!("{}: {}; the cluster wasn't replaced", result.member, result.message);
             return Err(Next::Failed(Fault::new(MEMBER_FAILED, message)));
         }
+
         check_complete(observed, operation, &origin).map_err(Next::Failed)?;
         if let Some(wait) = failing_template(observed)
             && observed.pods.iter().any(Pod::proves_quorum)
         {
             return Err(wait);
         }
+
         for pod in &observed.pods {
             observed.check_deletion(&pod.name).map_err(|why| Next::Stalled(format!("waits: {why}")))?;
         }
+
         let least = observed.etcd.ordinal(&result.member).unwrap_or_default().saturating_add(1);
         let stage = Entry::new(Stage::Stop, None, "all members stop".to_owned());
         return Ok(Next::Enter(Entry { replicas: Some(replicas.max(least)), ..stage }, None));
@@ -71,6 +76,7 @@ pub(super) fn prepare(
     if let Some(next) = follow_task(observed, operation, Stage::Prepare, &operation.occasion()) {
         return Ok(next);
     }
+
     let chosen = operation.member.as_deref().or_else(|| kind.member());
     let pod = match (chosen, &origin) {
         (Some(member), _) => {
@@ -87,6 +93,7 @@ fn check_preparer(observed: &Observed, operation: &Operation) -> Result<(), Faul
     let has_prepared = operation.results_of(Stage::Prepare).map(|result| &result.member).next();
     let pod = operation.member.as_ref().or(has_prepared).and_then(|member| observed.pod_of(member));
     let Some(pod) = pod else { return Ok(()) };
+
     let is_old = pod.created.is_some_and(|created| observed.now.duration_since(created) >= ANSWER);
     let has_lost_node = observed.is_stranded(pod) && is_old;
     if pod.has_failing_disk() || has_lost_node {
@@ -111,6 +118,7 @@ fn present_cluster(observed: &Observed) -> Result<ClusterId, Fault> {
     if observed.target.others.all > 0 {
         return Err(Fault::shared(etcd, "its source, or other voters", SPLIT));
     }
+
     match &observed.record {
         Some(Ok(record)) => Ok(record.cluster),
         Some(Err(why)) => {
@@ -155,6 +163,7 @@ fn least_needed(observed: &Observed) -> Option<&Pod> {
             && answers
             && pod.report().is_some_and(|report| !matches!(report.volume, Volume::Unreadable(_)))
     };
+
     let usable = observed.pods.iter().filter(is_usable).filter(|pod| !observed.is_to_leave(pod));
     usable.min_by_key(|pod| {
         (pod.has_unusable_volume(), pod.is_ready, pod.role() == Some(Role::Leader), pod.ordinal)
@@ -173,6 +182,7 @@ fn newest<'a>(
     if let Some(note @ Next::Note(_)) = follow_task(observed, operation, Stage::Inspect, &occasion) {
         return Err(note);
     }
+
     let has_answered = |ordinal: u32| {
         operation.results_of(Stage::Inspect).any(|result| result.member == etcd.member(ordinal))
     };
@@ -185,15 +195,18 @@ fn newest<'a>(
         let task = Write::task(pod, occasion, Action::Inspect { cluster });
         return Err(ask(observed, operation, pod, stage, task, !pod.proves_quorum()));
     }
+
     let is_expected = |ordinal: &u32| {
         !has_answered(*ordinal)
             && observed.pod(*ordinal).is_none_or(|pod| pod.trouble.is_none() && !pod.has_failing_disk())
     };
+
     if let Some(ordinal) = (0..observed.target.pods).find(is_expected)
         && !has_waited(observed, operation)
     {
         return Err(Next::Waits(format!("{} has not answered yet", etcd.member(ordinal))));
     }
+
     let member = member_with_newest_log(operation, cluster, needed).map_err(Next::Failed)?;
     observed.pod_of(member).ok_or_else(|| Next::Waits(why_no_voter(observed, member)))
 }
@@ -217,6 +230,7 @@ fn member_with_newest_log(operation: &Operation, cluster: ClusterId, needed: usi
         );
         return Err(Fault::new(NO_DATA, message));
     }
+
     Ok(member)
 }
 
@@ -227,6 +241,7 @@ fn check_complete(observed: &Observed, operation: &Operation, origin: &Origin) -
     if !were_compared {
         return Ok(());
     }
+
     let has_returned = |pod: &&Pod| {
         let has_data = pod.report().is_some_and(
             |report| matches!(report.volume, Volume::Data { cluster: of, .. } if of == *cluster),
@@ -242,6 +257,7 @@ fn check_complete(observed: &Observed, operation: &Operation, origin: &Origin) -
         has_data && was_missed
     };
     let Some(pod) = observed.pods.iter().find(has_returned) else { return Ok(()) };
+
     Err(Fault::new(NOT_READY, format!("{} has returned with data: the cluster wasn't replaced", pod.name)))
 }
 
@@ -263,6 +279,7 @@ fn ask_to_prepare(
         Origin::Backup(backup) => (Some(backup), None),
         Origin::Volumes { cluster, .. } => (None, Some(cluster)),
     };
+
     let permit = BootstrapPermit {
         token: format!("{}/{}", observed.etcd.uid, operation.id),
         initial_cluster: config.initial_entries(pod.ordinal),
@@ -300,8 +317,10 @@ fn ask(
     {
         return stall;
     }
+
     let restart = Write::restart(pod, "it helps to prepare a new cluster");
     let cost = if pod.proves_quorum() { Cost::Voter } else { Cost::Nothing };
+
     // A member that is down may never return, and the cluster is about to stop anyway.
     let all = (0..observed.target.pods).map(|ordinal| observed.etcd.member(ordinal));
     let excused = if has_waited(observed, operation) { all.collect() } else { Vec::new() };

@@ -22,6 +22,7 @@ pub(super) fn switch(observed: &Observed, operation: &Operation) -> Next {
     {
         return Next::Failed(fault);
     }
+
     let is_off = |set: &LiveObject| current_revision(&set.object).is_some() && set.replicas() == Some(0);
     if observed.stateful_set().is_some_and(is_off) && observed.pods.is_empty() {
         let stage = if observed.is_new {
@@ -31,6 +32,7 @@ pub(super) fn switch(observed: &Observed, operation: &Operation) -> Next {
         };
         return Next::Enter(stage, None);
     }
+
     match observed.check_nodes() {
         Ok(()) => Next::Waits("all members stop".to_owned()),
         Err(why) => Next::Stalled(why),
@@ -45,6 +47,7 @@ pub(super) fn start(observed: &Observed, operation: &Operation) -> Next {
             .and_then(|report| report.cluster)
             .is_some_and(|of| of.to_string() == cluster)
     };
+
     if operation.is_at(&[Stage::Start]) {
         let first = operation.results_of(Stage::Prepare).next().map_or("", |result| &result.member);
         if !votes(first) {
@@ -52,15 +55,18 @@ pub(super) fn start(observed: &Observed, operation: &Operation) -> Next {
         }
         return Next::Enter(Entry::new(Stage::Join, None, format!("cluster {cluster} serves")), None);
     }
+
     let absent: Vec<String> = (0..observed.target.members)
         .map(|ordinal| observed.etcd.member(ordinal))
         .filter(|member| !votes(member))
         .collect();
+
     // A member without a node or a usable volume needs a person, who would otherwise wait for this operation.
     let needs_person = |pod: &Pod| {
         (observed.is_broken(pod) || pod.placement == Placement::Unschedulable)
             && pod.created.is_some_and(|created| observed.now.duration_since(created) > SCHEDULED_WITHIN)
     };
+
     let Some(first) = absent.first() else {
         return Next::Succeeded(format!("cluster {cluster} runs with all members"));
     };
@@ -68,6 +74,7 @@ pub(super) fn start(observed: &Observed, operation: &Operation) -> Next {
         let why = why_no_voter(observed, first);
         return Next::Succeeded(format!("cluster {cluster} serves without {}: {why}", absent.join(", ")));
     }
+
     let message =
         format!("cluster {cluster} serves, and the others join it: {}", progress_of(observed, first));
     Next::Enter(Entry::new(Stage::Join, Some(first.clone()), message), None)

@@ -35,6 +35,7 @@ fn check_access_modes(spec: &Node<'_, '_>, report: &mut Report) {
     for mode in modes.items() {
         report.add(mode.check_word(&["ReadWriteOnce", "ReadOnlyMany", "ReadWriteMany", ONE_POD]));
     }
+
     let for_one_pod = modes.items().filter(|mode| mode.text() == ONE_POD).count();
     if for_one_pod > 0 && for_one_pod < modes.len() {
         let draft = modes.forbidden().because("ReadWriteOncePod excludes the other modes");
@@ -60,6 +61,7 @@ fn check_data_sources(spec: &Node<'_, '_>, report: &mut Report) {
         report.add(one.given("namespace").check_object_name());
         report.add(check_core_kind(&one));
     }
+
     if source.is_set() && reference.is_set() && source.value != reference.value {
         let draft = source.forbidden().because("differs from dataSourceRef");
         report.add(draft.fix(removal("remove one of the two")).reads(&["./**", "../dataSourceRef.**"]));

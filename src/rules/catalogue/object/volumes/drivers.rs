@@ -104,6 +104,7 @@ fn check_demand(source: &Node<'_, '_>, name: &'static str, demand: &Demand) -> O
         let field = source.given(name);
         field.is_set() && field.value != false && !field.is_empty_list()
     };
+
     match demand {
         Required => source.require(name),
         RequiredBy(other) if has(other) => {
@@ -131,6 +132,7 @@ fn check_azure_disk(disk: &Node<'_, '_>) -> Option<Finding> {
     if !uri.fails(|uri| uri.starts_with(start)) {
         return None;
     }
+
     Some(
         uri.invalid()
             .fix(phrase!("write a URI that begins with {}, or another kind", start))

@@ -25,6 +25,7 @@ fn check_source(source: &Node<'_, '_>, report: &mut Report) {
     report.add(source.given("secretName").check_object_name());
     report.add(check_mode(&source.field("defaultMode")));
     let is_downward = matches!(source.path, Path::Field(_, "downwardAPI"));
+
     for file in source.field("items").items().filter(|file| file.value.is_object()) {
         report.add(file.given("key").check_data_key());
         report.add(check_file_name(&file.given("path")));
@@ -42,6 +43,7 @@ fn check_downward(file: &Node<'_, '_>, report: &mut Report) {
             file.forbidden().because("needs exactly one source").fix("write fieldRef or resourceFieldRef"),
         );
     }
+
     report.add(resource.require("containerName"));
     downward::check(file, downward::OF_FILES, report);
 }
@@ -69,6 +71,7 @@ fn check_projected(projected: &Node<'_, '_>, report: &mut Report) {
         if source.set_fields().count() > 1 {
             report.add(source.forbidden().because("an entry has one source").fix("write an entry for each"));
         }
+
         for kind in SOURCES {
             let files = source.field(kind);
             check_source(&files, report);
@@ -76,12 +79,14 @@ fn check_projected(projected: &Node<'_, '_>, report: &mut Report) {
                 report.add(check_unique(&file.given("path"), &mut paths));
             }
         }
+
         let token = source.field("serviceAccountToken");
         let bundle = source.field("clusterTrustBundle");
         for path in [token.given("path"), bundle.given("path")] {
             report.add(check_file_name(&path));
             report.add(check_unique(&path, &mut paths));
         }
+
         report.add(token.field("expirationSeconds").check_range(600..=1 << 32));
         if bundle.value.is_object() && bundle.given("name").is_set() == bundle.given("signerName").is_set() {
             report

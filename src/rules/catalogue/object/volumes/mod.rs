@@ -30,6 +30,7 @@ pub(super) fn volumes(view: &View<'_>, settings: &Settings, report: &mut Report)
         if let Some(draft) = volume.field("secret").lacks("secretName") {
             report.add(draft.fix("write the name of the Secret"));
         }
+
         files::check(&volume, report);
         check_empty_dir(&volume.field("emptyDir"), report);
         claim::check(&volume.field("ephemeral"), report);
