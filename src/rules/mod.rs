@@ -1,11 +1,11 @@
 //! The catalogue of rules: pure functions from (old, new, settings) to findings.
 //!
-//! Each part imports only those above it, and no rule imports another. `tests/project/layers.rs` checks both.
+//! Each part imports only the parts above it in this table, and no rule imports another. `tests/project/layers.rs` checks both.
 //!
 //! | part | contents |
 //! |---|---|
-//! | `finding` | a finding as data, the one function that prints it, and the reports that collect findings |
-//! | `input` | what rules read: an Etcd, its change, the settings, and what is derived from them |
+//! | `finding` | a finding as data, the one function that prints findings, and the reports that collect findings |
+//! | `input` | what rules read: an Etcd, its change, the settings, and derived values |
 //! | `common` | checks that several rules share |
 //! | `catalogue` | the rules and warnings, with a folder for each chapter of the manual |
 //! | `engine` | runs the catalogue on a request, at the administrator's levels |

@@ -3,7 +3,7 @@
 use std::fmt::Display;
 
 use super::engine::{Request, find};
-use super::finding::{Cause, Finding, Findings, InForce, Origin, Report, warning};
+use super::finding::{Cause, EffectiveLevels, Finding, Findings, Origin, Report, warning};
 use super::input::Settings;
 use crate::text::WOULD_BE_REJECTED;
 use crate::text::phrase::plain;
@@ -13,33 +13,34 @@ use crate::text::phrase::plain;
 pub struct Verdict {
     /// The violations, sorted by field. If there are none, the request is allowed.
     pub violations: Vec<Violation>,
-    /// Number of further violations, beyond those that a report keeps.
+    /// Number of further violations, beyond the limit of a report.
     pub more_violations: usize,
     /// All warnings.
     pub warnings: Vec<Warning>,
-    /// Warnings about violations that the old object already had with the same value. They are given only if the
+    /// Warnings about violations that the old object already had with the same value. These warnings are given only if the
     /// request changes `spec`.
     pub ratcheted: Vec<Warning>,
 }
 
 /// Validates a request of `user`, with the default levels.
 pub fn validate(request: &Request<'_>, settings: &Settings, user: &str) -> Verdict {
-    Verdict::from_findings(&find(request, settings, user, &InForce::default(), Vec::new()))
+    Verdict::from_findings(&find(request, settings, user, &EffectiveLevels::default(), Vec::new()))
 }
 
 impl Verdict {
     fn from_findings(findings: &Findings) -> Self {
-        let warnings = |origin| {
-            let found = findings.warnings().filter(|finding| finding.origin == origin);
-            found.map(|finding| Warning::from_finding(finding, "")).collect()
-        };
         Self {
             violations: findings.rejecting().map(Violation::from_finding).collect(),
             more_violations: findings.left_out,
-            warnings: warnings(Origin::Warning),
-            ratcheted: warnings(Origin::Ratcheted),
+            warnings: print_warnings(findings, Origin::Warning),
+            ratcheted: print_warnings(findings, Origin::Ratcheted),
         }
     }
+}
+
+fn print_warnings(findings: &Findings, origin: Origin) -> Vec<Warning> {
+    let warnings = findings.warnings().filter(|finding| finding.origin == origin);
+    warnings.map(|finding| Warning::from_finding(finding, "")).collect()
 }
 
 impl From<Report> for Verdict {

@@ -19,7 +19,7 @@ pub enum Field<T> {
 }
 
 impl<T> Field<T> {
-    /// Returns the value, or `None` if it is absent or has the wrong type.
+    /// Returns the value, or `None` if the field is absent or has the wrong type.
     pub fn get(&self) -> Option<&T> {
         match self {
             Self::Set(value) => Some(value),
@@ -27,7 +27,7 @@ impl<T> Field<T> {
         }
     }
 
-    /// Returns the value, to change it in place.
+    /// Returns the value for a change in place.
     pub fn get_mut(&mut self) -> Option<&mut T> {
         match self {
             Self::Set(value) => Some(value),
@@ -75,12 +75,20 @@ impl Wrong {
     pub fn new(expected: &'static str, json: &Json<'_>) -> Box<Self> {
         Box::new(Self { expected, found: json.kind(), shown: json.shown() })
     }
+
+    /// Whether the value that was found is neither a list nor an object.
+    pub(crate) fn is_scalar(&self) -> bool {
+        self.found != LIST_TYPE && self.found != OBJECT_TYPE
+    }
 }
+
+const LIST_TYPE: &str = "a list";
+const OBJECT_TYPE: &str = "an object";
 
 /// A scalar, or a list or an object without its content.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Json<'a> {
-    /// `null` in a list, where it doesn't count as absent.
+    /// `null` in a list, where `null` doesn't count as absent.
     Null,
     /// `true` or `false`.
     Bool(bool),
@@ -103,8 +111,8 @@ impl Json<'_> {
             Self::Bool(_) => "a boolean",
             Self::Integer(_) | Self::Number(_) => "a number",
             Self::Text(_) => "a string",
-            Self::List => "a list",
-            Self::Object => "an object",
+            Self::List => LIST_TYPE,
+            Self::Object => OBJECT_TYPE,
         }
     }
 
@@ -121,7 +129,7 @@ impl Json<'_> {
     }
 }
 
-/// A type that is read from one JSON type. For any other, reading it returns [`Field::Wrong`].
+/// A type that is read from one JSON type. Any other JSON type is read as [`Field::Wrong`].
 pub trait Decode<'de>: Sized {
     /// The type's name with its article, for messages: "a string".
     const EXPECTED: &'static str;
@@ -202,7 +210,7 @@ impl<'de, T: Decode<'de>> Visitor<'de> for FieldVisitor<T> {
     }
 }
 
-/// Serializes the value for the parameters of a [`validator::ValidationError`], from which ratcheting reads it.
+/// Serializes the value for the parameters of a [`validator::ValidationError`], which ratcheting compares.
 impl<T: Serialize> Serialize for Field<T> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match self {

@@ -1,4 +1,4 @@
-//! Rules and warnings in a common form, to look them up by id.
+//! Rules and warnings in a common form, for lookups by id.
 
 use super::page::Page;
 use super::row::{Group, Rule, WarningRule};
@@ -9,15 +9,15 @@ use super::{RULES, WARNINGS};
 pub struct Entry {
     /// The stable id.
     pub id: &'static str,
-    /// Whether it rejects a request or only warns.
+    /// Whether the entry rejects a request or only warns.
     pub kind: Kind,
     /// The chapter of the documentation.
     pub group: Group,
-    /// The operations that it runs on, in the notation of the documentation.
+    /// The operations that the rule or warning runs on, in the notation of the documentation.
     pub runs: String,
     /// What the rule requires, or when the warning is given, in one sentence.
     pub summary: &'static str,
-    /// What the CRD can't enforce of the rule. `None` if the CRD enforces all of it, and for warnings, which a CRD
+    /// What the CRD can't enforce of the rule. `None` if the CRD enforces the whole rule, and for warnings, which a CRD
     /// doesn't have.
     pub beyond_crd: Option<&'static str>,
     page: &'static str,
@@ -43,7 +43,7 @@ impl Entry {
         Self { id, kind, group: Group::Files, runs: "lint".to_owned(), summary, beyond_crd: None, page }
     }
 
-    /// Returns the page that explains it.
+    /// Returns the page that explains the rule or warning.
     pub fn page(&self) -> Page<'static> {
         Page::read(self.page)
     }

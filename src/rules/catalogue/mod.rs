@@ -20,7 +20,7 @@ pub use row::{Check, Group, Rule, WarningCheck, WarningRule};
 pub(crate) const TYPE: &str = "type";
 /// Id of the rule about two Etcds.
 pub(crate) const BACKUP_STORE_SHARED: &str = "backup-store-shared";
-/// Id of the warning that mutation gives for each URL whose spelling it changes.
+/// Id of the warning that mutation gives for each URL whose spelling was changed.
 pub const CANONICAL_URL: &str = "canonical-url";
 /// Id of the warning about a key without a value, which only kubectl's copy of the manifest may show.
 pub(crate) const BARE_KEY: &str = "bare-key";
@@ -42,10 +42,10 @@ pub(crate) const WITHOUT_LEVEL: [&str; 5] =
 /// Ids of the warnings that only announce what an ordinary change is meant to do.
 pub(crate) const ANNOUNCEMENTS: [&str; 2] = ["restart", "scale-in"];
 
-/// Every rule, in the order in which the documentation lists them.
+/// Every rule, in the order of the documentation.
 pub const RULES: &[Rule] = row::join!(Rule: joining::RULES, life::RULES, object::RULES, status::RULES);
 
-/// Every warning, in the order in which they are given.
+/// Every warning, in the order in which responses list warnings.
 pub const WARNINGS: &[WarningRule] =
     row::join!(WarningRule: joining::WARNINGS, life::WARNINGS, object::WARNINGS);
 

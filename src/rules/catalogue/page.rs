@@ -1,7 +1,7 @@
-//! Parses the pages in `docs/rules/` that explain the rules. Supports only the part of Markdown that they use.
+//! Parses the pages in `docs/rules/` that explain the rules. Supports only the part of Markdown that these pages use.
 //!
 //! A page begins with the rule's id as its title, and has the sections *Example*, *Fix*, *Why* and *Related*. If there is
-//! something to say, it also has *What happens without it* (for a warning: *If you ignore it*) and *Applies to*.
+//! something to say, a page also has *What happens without it* (for a warning: *If you ignore it*) and *Applies to*.
 //! Code after *Example* and *Fix* is YAML that is merged into a small Etcd. The second
 //! word after the opening fence is the purpose of the code: `create`, `stored`, `update`, `status` or `delete`.
 
@@ -10,11 +10,11 @@ use std::fmt;
 /// A page, split into sections.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Page<'a> {
-    /// The sections. The first one belongs to the title.
+    /// The sections. The first section belongs to the title.
     pub sections: Vec<Section<'a>>,
 }
 
-/// A heading and the text below it.
+/// A heading with its text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Section<'a> {
     /// The heading's text.

@@ -1,4 +1,4 @@
-//! The rows of the catalogue's tables, and the macros that declare them.
+//! The rows of the catalogue's tables, and the macros that declare rows.
 
 use crate::rules::finding::{Report, WarningCollector};
 use crate::rules::input::{Change, Settings, View};
@@ -10,19 +10,19 @@ pub struct Rule {
     pub id: &'static str,
     /// The chapter of the documentation.
     pub group: Group,
-    /// What it checks. A rule has several checks if its parts are of different kinds.
+    /// What the rule checks. A rule has several checks if its parts are of different kinds.
     pub checks: &'static [Check],
-    /// Whether it also runs on an `autoscaling/v1` Scale, of which only `replicas` is known.
+    /// Whether the rule also runs on an `autoscaling/v1` Scale, of which only `replicas` is known.
     pub scale: bool,
-    /// What it requires, in one sentence.
+    /// What the rule requires, in one sentence.
     pub summary: &'static str,
-    /// What the CRD can't enforce of it and why, in half a sentence. `None` if the CRD enforces all of it.
+    /// What the CRD can't enforce of the rule and why, in half a sentence. `None` if the CRD enforces the whole rule.
     pub beyond_crd: Option<&'static str>,
-    /// The page that explains it, in Markdown: `docs/rules/<id>.md`.
+    /// The page that explains the rule, in Markdown: `docs/rules/<id>.md`.
     pub page: &'static str,
 }
 
-/// What a rule checks, and the function that does it.
+/// What a rule checks, with the checking function.
 #[derive(Clone, Copy, Debug)]
 pub enum Check {
     /// The value of one field: on CREATE and UPDATE. The resource's own validation runs the check, see
@@ -117,16 +117,16 @@ pub struct WarningRule {
     pub id: &'static str,
     /// The chapter of the documentation.
     pub group: Group,
-    /// What it checks.
+    /// What the warning checks.
     pub check: WarningCheck,
-    /// When it is given, in one sentence.
+    /// When the warning is given, in one sentence.
     pub summary: &'static str,
-    /// The page that explains it, in Markdown: `docs/rules/<id>.md`.
+    /// The page that explains the warning, in Markdown: `docs/rules/<id>.md`.
     pub page: &'static str,
 }
 
 impl WarningRule {
-    /// Returns the operations that it is given on, in the notation of the documentation.
+    /// Returns the operations that the warning is given on, in the notation of the documentation.
     pub const fn runs(&self) -> &'static str {
         match self.check {
             WarningCheck::Object(_) => "CREATE, UPDATE",
@@ -137,7 +137,7 @@ impl WarningRule {
     }
 }
 
-/// What a warning checks, and the function that does it.
+/// What a warning checks, with the checking function.
 #[derive(Clone, Copy, Debug)]
 pub enum WarningCheck {
     /// The object: on CREATE, and on UPDATE unless the warning applied to the old object already.
@@ -146,7 +146,7 @@ pub enum WarningCheck {
     Changed(fn(&Change<'_>, &mut WarningCollector)),
     /// The object that is deleted: on DELETE.
     Deleted(fn(&View<'_>, &Settings, &mut WarningCollector)),
-    /// Nothing here: mutation gives the warning, it is about several Etcds, or it summarizes others.
+    /// No check in the catalogue: the warning comes from mutation, is about several Etcds, or summarizes other warnings.
     Elsewhere,
 }
 
@@ -165,7 +165,7 @@ macro_rules! rule {
     };
 }
 
-/// Declares a warning in the same way.
+/// Declares a warning of the chapter `GROUP`. A warning without its page doesn't compile.
 macro_rules! warning {
     ($id:literal, $check:expr, $summary:literal $(,)?) => {
         WarningRule {
@@ -179,7 +179,7 @@ macro_rules! warning {
 }
 
 /// Limits a warning to the clusters of one operator.
-macro_rules! under {
+macro_rules! only_under {
     ($operator:ident, $check:path) => {
         |subject, warnings| {
             if warnings.operator == $crate::etcd::Operator::$operator {
@@ -189,7 +189,7 @@ macro_rules! under {
     };
 }
 
-/// Joins tables when the program is compiled. It copies each row by its fields, since a released type must not become `Copy`.
+/// Joins tables at compile time. Each row is copied field by field, since a released type must not become `Copy`.
 macro_rules! join {
     ($row:ident: $($table:path),+) => {{
         #[allow(clippy::indexing_slicing, reason = "it runs when the program is compiled")]
@@ -213,4 +213,4 @@ macro_rules! join {
     }};
 }
 
-pub(super) use {join, rule, under, warning};
+pub(super) use {join, only_under, rule, warning};

@@ -4,11 +4,11 @@ use crate::etcd::checks::Quantity;
 use crate::etcd::desired::{BACKUP_CONTAINER, CONTAINER};
 use crate::etcd::is_qualified_name;
 use crate::rules::finding::{Finding, Report};
-use crate::rules::input::node::Node;
+use crate::rules::input::node::JsonNode;
 use crate::rules::input::sizes::{HUGE_PAGES, USUAL_RESOURCES};
 use crate::text::phrase::{choice, phrase, string, value};
 
-pub(in crate::rules) const OF_VARIABLES: &[&str] = &[
+pub(in crate::rules) const VARIABLE_FIELD_PATHS: &[&str] = &[
     "metadata.name",
     "metadata.namespace",
     "metadata.uid",
@@ -19,16 +19,16 @@ pub(in crate::rules) const OF_VARIABLES: &[&str] = &[
     "status.podIP",
     "status.podIPs",
 ];
-pub(in crate::rules) const OF_FILES: &[&str] =
+pub(in crate::rules) const FILE_FIELD_PATHS: &[&str] =
     &["metadata.name", "metadata.namespace", "metadata.uid", "metadata.labels", "metadata.annotations"];
 
 const CPU_DIVISORS: &[&str] = &["1m", "1"];
 const BYTE_DIVISORS: &[&str] =
     &["1", "1k", "1M", "1G", "1T", "1P", "1E", "1Ki", "1Mi", "1Gi", "1Ti", "1Pi", "1Ei"];
 
-/// Checks `fieldRef` and `resourceFieldRef` of an object. `fields` are the pod's fields that it may name, next to single labels
+/// Checks `fieldRef` and `resourceFieldRef` of an object. `fields` are the pod's fields that a reference may name, besides single labels
 /// and annotations.
-pub(in crate::rules) fn check(source: &Node<'_, '_>, fields: &[&'static str], report: &mut Report) {
+pub(in crate::rules) fn check(source: &JsonNode<'_, '_>, fields: &[&'static str], report: &mut Report) {
     let field = source.field("fieldRef");
     report.add(field.given("apiVersion").check_word(&["v1"]));
     report.add(check_field_path(&field.given("fieldPath"), fields));
@@ -40,13 +40,14 @@ pub(in crate::rules) fn check(source: &Node<'_, '_>, fields: &[&'static str], re
         let fix = phrase!("write one such as {} or {}", choice("limits.memory"), choice("requests.cpu"));
         report.add(resource.invalid().because("a container has no such resource").fix(fix));
     }
+
     let is_cpu = resource.text().ends_with("cpu");
     if let Some(finding) = check_divisor(&reference.given("divisor"), is_cpu) {
         report.add(finding.reads(&["../resource"]));
     }
 }
 
-fn check_field_path(path: &Node<'_, '_>, fields: &[&'static str]) -> Option<Finding> {
+fn check_field_path(path: &JsonNode<'_, '_>, fields: &[&'static str]) -> Option<Finding> {
     match path.text().strip_suffix("']").and_then(|path| path.split_once("['")) {
         Some(("metadata.labels", key)) if is_qualified_name(key) => None,
         Some(("metadata.annotations", key)) if is_qualified_name(&key.to_lowercase()) => None,
@@ -58,15 +59,10 @@ fn check_field_path(path: &Node<'_, '_>, fields: &[&'static str]) -> Option<Find
     }
 }
 
-fn check_divisor(divisor: &Node<'_, '_>, is_cpu: bool) -> Option<Finding> {
+fn check_divisor(divisor: &JsonNode<'_, '_>, is_cpu: bool) -> Option<Finding> {
     let divisors = if is_cpu { CPU_DIVISORS } else { BYTE_DIVISORS };
-    // Kubernetes writes an absent divisor as 0, and takes 1024 for another one than 1Ki.
-    let is_spelling_of = |known: &&str| {
-        Quantity::read(known) == Quantity::of_json(divisor.value)
-            && known.ends_with('i') == divisor.text().ends_with('i')
-    };
-
-    if divisors.iter().chain(&["0"]).any(is_spelling_of) {
+    // Kubernetes writes an absent divisor as 0.
+    if divisors.iter().chain(&["0"]).any(|known| is_same_divisor(known, divisor)) {
         return None;
     }
     if divisor.value.is_string() {
@@ -79,6 +75,12 @@ fn check_divisor(divisor: &Node<'_, '_>, is_cpu: bool) -> Option<Finding> {
         string("1"),
         string(if is_cpu { "1m" } else { "1Mi" })
     )))
+}
+
+/// Whether Kubernetes takes two divisors for the same. For Kubernetes, 1024 differs from 1Ki.
+fn is_same_divisor(known: &str, divisor: &JsonNode<'_, '_>) -> bool {
+    Quantity::read(known) == Quantity::of_json(divisor.value)
+        && known.ends_with('i') == divisor.text().ends_with('i')
 }
 
 fn is_resource(name: &str) -> bool {

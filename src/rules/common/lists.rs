@@ -1,4 +1,4 @@
-//! Checks the lengths of lists. The limits are those of etcd-druid.
+//! Checks the lengths of lists. The limits are etcd-druid's.
 
 use std::fmt::{Debug, Display};
 

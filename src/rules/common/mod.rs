@@ -1,4 +1,4 @@
-//! Checks that several rules share. Each passes over a value of the wrong type, which the rule `type` reports.
+//! Checks that several rules share. Each check skips a value of the wrong type, which the rule `type` reports.
 
 pub(super) mod downward;
 pub(super) mod effects;

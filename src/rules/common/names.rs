@@ -9,7 +9,7 @@ use crate::rules::input::{MEMBER_NAME_PREFIX, NAME, View};
 use crate::text::phrase::{bare, phrase, quote, value};
 
 /// Maximum length of a key in a Secret.
-const KEY_MAX: usize = 253;
+const KEY_LENGTH_MAX: usize = 253;
 
 /// Finds a name that no object can have.
 pub(in crate::rules) fn check_object_name(field: impl Display, name: &str) -> Option<Finding> {
@@ -23,7 +23,7 @@ pub(in crate::rules) fn check_object_name(field: impl Display, name: &str) -> Op
 /// Whether a Secret or a ConfigMap can have a key.
 pub(in crate::rules) fn is_key(key: &str) -> bool {
     let is_plain = key.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
-    is_plain && (1..=KEY_MAX).contains(&key.len()) && key != "." && !key.starts_with("..")
+    is_plain && (1..=KEY_LENGTH_MAX).contains(&key.len()) && key != "." && !key.starts_with("..")
 }
 
 /// Finds an entry of advertised URLs that names no member at the Etcd's present size.
@@ -46,7 +46,7 @@ pub(in crate::rules) fn check_member_name(
             phrase!("is no member of this Etcd: they are called {}-0, {}-1, …", bare(own), bare(own));
         let finding =
             invalid(field, name).because(problem).fix("write one of these names, or remove the entry");
-        return Some(finding.with(own).about(MEMBER_NAME_PREFIX).reads(&[NAME]));
+        return Some(finding.depends_on(own).related_to(MEMBER_NAME_PREFIX).reads(&[NAME]));
     };
 
     let replicas = view.replicas().unwrap_or(0);
@@ -61,5 +61,5 @@ pub(in crate::rules) fn check_member_name(
         replicas - 1
     );
     let finding = invalid(field, name).because(problem).fix("remove the entry, or raise spec.replicas");
-    Some(finding.with(replicas).about(REPLICAS).reads(&[NAME]))
+    Some(finding.depends_on(replicas).related_to(REPLICAS).reads(&[NAME]))
 }

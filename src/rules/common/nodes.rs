@@ -5,26 +5,26 @@ use std::ops::RangeInclusive;
 use super::names::{check_object_name, is_key};
 use crate::etcd::checks::Quantity;
 use crate::rules::finding::{Draft, Finding, forbidden, invalid, invalid_number, required, unsupported};
-use crate::rules::input::node::Node;
+use crate::rules::input::node::JsonNode;
 use crate::text::phrase::{Phrase, choices, phrase, string, value};
 
-impl Node<'_, '_> {
-    /// Begins a finding about its text.
+impl JsonNode<'_, '_> {
+    /// Begins a finding about the node's text.
     pub(in crate::rules) fn invalid(&self) -> Draft {
         invalid(self.path, self.text())
     }
 
-    /// Begins a finding about it as a whole.
+    /// Begins a finding about the node as a whole.
     pub(in crate::rules) fn forbidden(&self) -> Draft {
         forbidden(self.path)
     }
 
-    /// Whether it is a string that isn't valid.
+    /// Whether the node is a string that isn't valid.
     pub(in crate::rules) fn fails(&self, is_valid: impl FnOnce(&str) -> bool) -> bool {
         self.value.as_str().is_some_and(|text| !is_valid(text))
     }
 
-    /// Begins a finding if it is an object that lacks a field, or has it empty.
+    /// Begins a finding if the node is an object in which a field is absent or empty.
     pub(in crate::rules) fn lacks(&self, name: &'static str) -> Option<Draft> {
         let field = self.given(name);
         let is_missing = !field.is_set() || field.is_empty_list();
@@ -36,7 +36,7 @@ impl Node<'_, '_> {
         self.lacks(name).map(required_by_kubernetes)
     }
 
-    /// Finds a string that is none of these words.
+    /// Finds a string that is none of `words`.
     pub(in crate::rules) fn check_word(&self, words: &[&'static str]) -> Option<Finding> {
         if !self.fails(|text| words.contains(&text)) {
             return None;
@@ -44,7 +44,7 @@ impl Node<'_, '_> {
         Some(unsupported(self.path, self.text()).fix(phrase!("write one of {}", choices(words))))
     }
 
-    /// Begins a finding if it is a number outside of a range.
+    /// Begins a finding if the node is a number outside of a range.
     pub(in crate::rules) fn outside(&self, valid: &RangeInclusive<i64>) -> Option<Draft> {
         let number = self.value.as_i64()?;
         (!valid.contains(&number)).then(|| invalid_number(self.path, number))
@@ -79,11 +79,12 @@ impl Node<'_, '_> {
         Some(draft.fix("write it without / at the beginning, and without .."))
     }
 
-    /// Finds a size that is invalid or too small. It may be written as text or as a number.
+    /// Finds a size that is invalid or too small. A size may be written as text or as a number.
     pub(in crate::rules) fn check_size(&self, least: Quantity) -> Option<Finding> {
         if Quantity::of_json(self.value).is_some_and(|size| size >= least) {
             return None;
         }
+
         let draft = if self.value.is_string() { self.invalid() } else { self.outside(&(1..=i64::MAX))? };
         let fix = phrase!("write a number with a unit, such as {} or {}", string("1Gi"), string("500M"));
         Some(draft.because("is no size").fix(fix))

@@ -2,22 +2,22 @@
 
 use crate::etcd::{is_label_value, is_qualified_name};
 use crate::rules::finding::{Draft, Finding, Report, invalid};
-use crate::rules::input::node::Node;
+use crate::rules::input::node::JsonNode;
 use crate::text::phrase::{Phrase, key, phrase, removal, string};
 
 const LABEL_OPERATORS: [&str; 4] = ["In", "NotIn", "Exists", "DoesNotExist"];
 
 /// Checks a label selector.
-pub(in crate::rules) fn check_selector(selector: &Node<'_, '_>, report: &mut Report) {
+pub(in crate::rules) fn check_selector(selector: &JsonNode<'_, '_>, report: &mut Report) {
     check_labels(&selector.field("matchLabels"), report);
     for requirement in selector.field("matchExpressions").items() {
         check_requirement(&requirement, &LABEL_OPERATORS, report);
     }
 }
 
-/// Checks one requirement of a selector, which may have these operators.
+/// Checks one requirement of a selector, whose operator must be one of `operators`.
 pub(in crate::rules) fn check_requirement(
-    requirement: &Node<'_, '_>,
+    requirement: &JsonNode<'_, '_>,
     operators: &[&'static str],
     report: &mut Report,
 ) {
@@ -43,12 +43,12 @@ pub(in crate::rules) fn check_requirement(
     }
 }
 
-fn check_comparison(values: &Node<'_, '_>, report: &mut Report) {
+fn check_comparison(values: &JsonNode<'_, '_>, report: &mut Report) {
     if values.len() != 1 {
         report.add(values.forbidden().because("this operator needs one number").fix("write exactly one"));
     }
     for value in values.items() {
-        // The caller reports what is no value of a label.
+        // The caller reports a text that isn't a valid label value.
         if value.fails(|text| text.parse::<i64>().is_ok() || !is_label_value(text)) {
             report.add(value.invalid().because("no node matches it").fix("write a whole number"));
         }
@@ -56,26 +56,30 @@ fn check_comparison(values: &Node<'_, '_>, report: &mut Report) {
 }
 
 /// Checks a map of labels.
-pub(in crate::rules) fn check_labels(labels: &Node<'_, '_>, report: &mut Report) {
+pub(in crate::rules) fn check_labels(labels: &JsonNode<'_, '_>, report: &mut Report) {
     for (name, value) in labels.entries() {
         if !is_qualified_name(name) {
-            report.add(no_label_key(invalid(value.path, name), key("\"kubernetes.io/hostname\"")).at_key());
+            report.add(
+                explain_invalid_label_key(invalid(value.path, name), key("\"kubernetes.io/hostname\""))
+                    .at_key(),
+            );
         }
         report.add(check_label_value(&value));
     }
 }
 
-/// Finds a string that is no key of a label.
-pub(in crate::rules) fn check_label_key(node: &Node<'_, '_>) -> Option<Finding> {
-    node.fails(is_qualified_name).then(|| no_label_key(node.invalid(), string("kubernetes.io/hostname")))
+/// Finds a string that isn't a valid label key.
+pub(in crate::rules) fn check_label_key(node: &JsonNode<'_, '_>) -> Option<Finding> {
+    node.fails(is_qualified_name)
+        .then(|| explain_invalid_label_key(node.invalid(), string("kubernetes.io/hostname")))
 }
 
-fn no_label_key(draft: Draft, example: Phrase) -> Finding {
+fn explain_invalid_label_key(draft: Draft, example: Phrase) -> Finding {
     draft.because("is no key of a label").fix(phrase!("write one such as {}", example))
 }
 
-/// Finds a string that is no value of a label.
-pub(in crate::rules) fn check_label_value(node: &Node<'_, '_>) -> Option<Finding> {
+/// Finds a string that isn't a valid label value.
+pub(in crate::rules) fn check_label_value(node: &JsonNode<'_, '_>) -> Option<Finding> {
     if !node.fails(is_label_value) {
         return None;
     }

@@ -6,22 +6,22 @@ use crate::etcd::shape::{Misfit, QUANTITY, Shape};
 use crate::etcd::{Decode as _, Int32, Int64, IntOrText, Operator, Path, Text, Wrong};
 use crate::rules::finding::{Cause, Draft, Finding, Report, forbidden, required};
 use crate::rules::input::Settings;
-use crate::rules::input::node::Node;
+use crate::rules::input::node::JsonNode;
 use crate::text::nearest;
 use crate::text::phrase::{Phrase, bare, key, phrase, quote, removal, value};
 
 /// Returns the finding about a value whose JSON type isn't that of its field.
 pub(crate) fn wrong_type(path: &Path<'_>, wrong: &Wrong) -> Finding {
     let mut finding =
-        draft(path, wrong).because(phrase!("this is {}", wrong.found)).fix(fix_type(path, wrong));
+        type_draft(path, wrong).because(phrase!("this is {}", wrong.found)).fix(fix_type(path, wrong));
     finding.needs_string = wrong.expected == Text::EXPECTED;
     match path {
-        Path::Entry(_, key) => finding.with(key),
+        Path::Entry(_, key) => finding.depends_on(key),
         _ => finding,
     }
 }
 
-fn draft(path: &Path<'_>, wrong: &Wrong) -> Draft {
+fn type_draft(path: &Path<'_>, wrong: &Wrong) -> Draft {
     Draft::new(Cause::TypeInvalid, path, bare(&wrong.shown), &wrong.shown)
 }
 
@@ -42,22 +42,22 @@ fn fix_type(path: &Path<'_>, wrong: &Wrong) -> Phrase {
     phrase!("write {}", wrong.expected)
 }
 
-/// Returns the number in a string, if it fits every field for a number.
+/// Returns the number in a string, if the number fits every numeric field.
 fn number_in_quotes(json: &str) -> Option<i32> {
     json.strip_prefix('"')?.strip_suffix('"')?.parse().ok()
 }
 
 /// Checks an entry of a list against its schema, of which the CRD has only the name.
 pub(in crate::rules) fn check_shape(
-    entry: &Node<'_, '_>,
+    entry: &JsonNode<'_, '_>,
     shape: &Shape,
     settings: &Settings,
     report: &mut Report,
 ) {
     shape.find_misfits(entry.value, &entry.path, &mut |path, misfit| match misfit {
-        Misfit::Type(wrong) if wrong.expected == Text::EXPECTED && !wrong.shown.contains('…') => {
+        Misfit::Type(wrong) if wrong.expected == Text::EXPECTED && wrong.is_scalar() => {
             let problem = phrase!("is read as {}", wrong.found);
-            report.add(draft(path, &wrong).because(problem).fix("write it in quotes"));
+            report.add(type_draft(path, &wrong).because(problem).fix("write it in quotes"));
         }
         Misfit::Type(wrong) => report.add(wrong_type(path, &wrong)),
         Misfit::Missing | Misfit::Empty => report.add(required_by_kubernetes(required(path))),
@@ -71,13 +71,16 @@ pub(in crate::rules) fn check_shape(
     });
 }
 
-fn fix_unknown_field(name: &str, known: &[(&'static str, Shape)]) -> Phrase {
-    let has_field = |shape: &Shape| match shape {
+fn has_field(shape: &Shape, name: &str) -> bool {
+    match shape {
         Shape::Object { fields, .. } => fields.iter().any(|(field, _)| *field == name),
         _ => false,
-    };
+    }
+}
+
+fn fix_unknown_field(name: &str, known: &[(&'static str, Shape)]) -> Phrase {
     let parents: Vec<&'static str> =
-        known.iter().filter(|(_, shape)| has_field(shape)).map(|(parent, _)| *parent).collect();
+        known.iter().filter(|(_, shape)| has_field(shape, name)).map(|(parent, _)| *parent).collect();
 
     let meant = nearest(name, known.iter().map(|(known, _)| *known));
     match (parents.as_slice(), meant) {

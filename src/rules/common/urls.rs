@@ -1,4 +1,4 @@
-//! Checks lists of URLs: those of a source cluster, and those that the Etcd's own members advertise.
+//! Checks lists of URLs: a source cluster's URLs, and the URLs that the Etcd's own members advertise.
 
 use std::fmt::Display;
 
@@ -10,17 +10,17 @@ use crate::rules::input::security::{CLIENT_AUTO_TLS, ISSUED, PEER_AUTO_TLS, PLAI
 use crate::rules::input::{CLIENT_TLS, PEER_TLS, UrlAt, View};
 use crate::text::phrase::{Phrase, phrase, plain, quote, value};
 
-/// What the URLs of a list lead to. The fix depends on it: those of a source can't be chosen, since the join compares them
-/// with the ones that the cluster has.
+/// What the URLs of a list lead to, which decides the fix. A source's URLs can't be chosen freely, since the join
+/// compares them with the cluster's member list.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(in crate::rules) enum Urls {
+pub(in crate::rules) enum UrlKind {
     SourcePeers,
     SourceClients,
     OwnPeers,
     OwnClients,
 }
 
-impl Urls {
+impl UrlKind {
     fn are_for_clients(self) -> bool {
         matches!(self, Self::SourceClients | Self::OwnClients)
     }
@@ -30,7 +30,7 @@ impl Urls {
 pub(in crate::rules) fn check_syntax(
     view: &View<'_>,
     urls: &[UrlAt<'_, impl Display>],
-    kind: Urls,
+    kind: UrlKind,
     report: &mut Report,
 ) {
     let port = if kind.are_for_clients() { Port::Clients } else { Port::Peers };
@@ -60,7 +60,7 @@ pub(in crate::rules) fn check_syntax(
 /// Reports every URL whose scheme doesn't match the TLS of its port.
 pub(in crate::rules) fn check_scheme(
     urls: &[UrlAt<'_, impl Display>],
-    kind: Urls,
+    kind: UrlKind,
     tls: TlsUse,
     report: &mut Report,
 ) {
@@ -89,13 +89,14 @@ pub(in crate::rules) fn check_scheme(
 
         let fix = fix_scheme(advised, kind, has_tls, tls.field());
         let finding = invalid(&url.place, url.text).because(problem).fix(fix);
-        report.add(finding.with(has_tls).about(tls.field()).reads(reads));
+        report.add(finding.depends_on(has_tls).related_to(tls.field()).reads(reads));
     }
 }
 
-/// Names both ways. For a source, only the one that matches the existing cluster lets members join.
-fn fix_scheme(url: Phrase, kind: Urls, has_tls: bool, field: &'static str) -> Phrase {
-    let is_source = matches!(kind, Urls::SourcePeers | Urls::SourceClients);
+/// Names both fixes: another scheme, or other TLS settings. For a source, members can join only with the fix that
+/// matches the existing cluster.
+fn fix_scheme(url: Phrase, kind: UrlKind, has_tls: bool, field: &'static str) -> Phrase {
+    let is_source = matches!(kind, UrlKind::SourcePeers | UrlKind::SourceClients);
     match (is_source, has_tls) {
         (true, true) => phrase!("write {} if the existing cluster uses TLS, or else remove {}", url, field),
         (true, false) => phrase!("set {} if the existing cluster uses TLS, or else write {}", field, url),
@@ -104,10 +105,10 @@ fn fix_scheme(url: Phrase, kind: Urls, has_tls: bool, field: &'static str) -> Ph
     }
 }
 
-/// Reports every URL that has the same address as an earlier one. `is_same_list` says whether two places are in one list.
+/// Reports every URL that has the same address as an earlier URL. `is_same_list` says whether two places are in one list.
 pub(in crate::rules) fn check_unique<P: Display>(
     urls: &[UrlAt<'_, P>],
-    kind: Urls,
+    kind: UrlKind,
     is_same_list: impl Fn(&P, &P) -> bool,
     report: &mut Report,
 ) {
@@ -125,7 +126,7 @@ pub(in crate::rules) fn check_unique<P: Display>(
 
         let fix = match kind {
             _ if is_same_list(&first.place, &url.place) => "remove one of the two",
-            Urls::SourcePeers => "write the peer URLs that each member has (etcdctl member list)",
+            UrlKind::SourcePeers => "write the peer URLs that each member has (etcdctl member list)",
             _ => "give each member an address of its own",
         };
         let problem = phrase!("{} already has this address", plain(&first.place));
@@ -134,10 +135,10 @@ pub(in crate::rules) fn check_unique<P: Display>(
 }
 
 /// Reports every URL whose host other pods can't reach.
-pub(in crate::rules) fn check_host(urls: &[UrlAt<'_, impl Display>], kind: Urls, report: &mut Report) {
+pub(in crate::rules) fn check_host(urls: &[UrlAt<'_, impl Display>], kind: UrlKind, report: &mut Report) {
     for url in urls {
         let Some(host) = url.address().and_then(Address::unreachable) else { continue };
-        let fix: Phrase = if kind == Urls::SourcePeers {
+        let fix: Phrase = if kind == UrlKind::SourcePeers {
             "give the member a peer URL that every pod can reach (etcdctl member update), and write that"
                 .into()
         } else {

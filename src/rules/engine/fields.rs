@@ -13,29 +13,33 @@ use crate::text::phrase::{bare, quote};
 /// Runs the checks that need only one field.
 pub(super) fn check(etcd: &Etcd<'_>, report: &mut Report) {
     if let Err(errors) = etcd.validate() {
-        convert("", &errors, report);
+        report_errors("", &errors, report);
     }
 }
 
-fn convert(path: &str, errors: &ValidationErrors, report: &mut Report) {
+fn report_errors(path: &str, errors: &ValidationErrors, report: &mut Report) {
     for (name, kind) in errors.errors() {
         let path = match path {
             "" => json_name(name).to_owned(),
             path => format!("{path}.{}", json_name(name)),
         };
         match kind {
-            ValidationErrorsKind::Struct(nested) => convert(&path, nested, report),
+            ValidationErrorsKind::Struct(nested) => report_errors(&path, nested, report),
             ValidationErrorsKind::List(items) => {
                 for (index, nested) in items {
-                    convert(&format!("{path}[{index}]"), nested, report);
+                    report_errors(&format!("{path}[{index}]"), nested, report);
                 }
             }
-            ValidationErrorsKind::Field(errors) => errors.iter().for_each(|error| add(&path, error, report)),
+            ValidationErrorsKind::Field(errors) => {
+                for error in errors {
+                    report_error(&path, error, report);
+                }
+            }
         }
     }
 }
 
-fn add(path: &str, error: &ValidationError, report: &mut Report) {
+fn report_error(path: &str, error: &ValidationError, report: &mut Report) {
     // `etcd::checks` writes every code as a literal. Any other code wouldn't be a rule's id, and the fixtures would
     // fail.
     let Cow::Borrowed(rule) = error.code else { return };

@@ -1,4 +1,4 @@
-//! Adapts the fixes of the rules about an object to an update. These rules don't see the stored object.
+//! Adapts the fixes of the rules about an object to an update. Such rules don't see the stored object.
 
 use serde_json::Value;
 
@@ -11,15 +11,15 @@ use crate::rules::input::{ADDITIONAL_PEER_URLS, ADVERTISED, BOOTSTRAP, Change, M
 use crate::text::phrase::{Phrase, bare, phrase, value};
 
 /// The fields that no update of a valid Etcd can correct.
-const IMMUTABLE: [&str; 3] = [NAME, MEMBER_NAME_PREFIX, "spec.volumeClaimTemplate"];
+const IMMUTABLE_FIELDS: [&str; 3] = [NAME, MEMBER_NAME_PREFIX, "spec.volumeClaimTemplate"];
 const STORAGE_CLASS: &str = "spec.storageClass";
 
-pub(super) fn adapt(found: &mut Findings, change: &Change<'_>) {
+pub(super) fn adapt_to_update(found: &mut Findings, change: &Change<'_>) {
     for finding in &mut found.all {
         let fix = if finding.origin == Origin::Ratcheted {
-            fix_kept(finding, change).map(Phrase::from)
+            fix_for_ratcheted(finding, change).map(Phrase::from)
         } else if finding.prefers_stored_value {
-            restore(&finding.field, change)
+            advise_stored_value(&finding.field, change)
         } else {
             None
         };
@@ -29,10 +29,11 @@ pub(super) fn adapt(found: &mut Findings, change: &Change<'_>) {
     }
 }
 
-/// Returns the fix for a tolerated mistake, if another rule would reject its own one, or if that would disturb a running cluster.
-fn fix_kept(finding: &Finding, change: &Change<'_>) -> Option<&'static str> {
+/// Returns another fix for a ratcheted violation, if a rule would reject the usual fix, or if the usual fix would
+/// disturb a running cluster.
+fn fix_for_ratcheted(finding: &Finding, change: &Change<'_>) -> Option<&'static str> {
     let field = finding.field.as_str();
-    if IMMUTABLE.contains(&field) {
+    if IMMUTABLE_FIELDS.contains(&field) {
         Some("leave it, since no update can change it")
     } else if field == STORAGE_CLASS && change.settings.operator() == Operator::Warden {
         Some(
@@ -55,8 +56,8 @@ fn is_frozen_by_join(field: &str, change: &Change<'_>) -> bool {
     frozen.iter().any(|frozen| is_within(field, frozen))
 }
 
-/// Advises the stored value, if there is one to go back to.
-fn restore(field: &str, change: &Change<'_>) -> Option<Phrase> {
+/// Advises going back to the stored value, if the field had a usable one.
+fn advise_stored_value(field: &str, change: &Change<'_>) -> Option<Phrase> {
     let stored =
         field.split('.').try_fold(change.old.etcd as &dyn Walk, |parent, name| parent.field(name))?;
     match stored.json() {

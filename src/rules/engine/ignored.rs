@@ -1,4 +1,4 @@
-//! The fields that only etcd-warden's CRD has. For etcd-druid, they change no verdict on another field.
+//! The fields that only etcd-warden's CRD has. For etcd-druid, these fields don't affect the verdict on any other field.
 
 use crate::etcd::json::path::is_within;
 use crate::etcd::{Etcd, Field};
@@ -27,7 +27,7 @@ macro_rules! ignored {
 }
 
 /// A property test derives these fields from the CRD.
-const IGNORED: [IgnoredField; 11] = [
+const IGNORED_FIELDS: [IgnoredField; 11] = [
     ignored!("spec.autoscaling", autoscaling),
     ignored!("spec.backup.verificationSchedule", backup.verification_schedule),
     ignored!("spec.etcd.allowDowngrade", etcd.allow_downgrade),
@@ -42,17 +42,19 @@ const IGNORED: [IgnoredField; 11] = [
 ];
 
 pub(super) fn is_ignored(path: &str) -> bool {
-    IGNORED.iter().any(|field| is_within(path, field.path))
+    IGNORED_FIELDS.iter().any(|field| is_within(path, field.path))
 }
 
 pub(super) fn list_ignored_fields(view: &View<'_>) -> Vec<&'static str> {
-    let present = IGNORED.iter().filter(|field| (field.is_present)(view.etcd) == Some(true));
+    let present = IGNORED_FIELDS.iter().filter(|field| (field.is_present)(view.etcd) == Some(true));
     present.map(|field| field.path).collect()
 }
 
-/// Names the ignored fields in each violation that they would have prevented. `whole` has the findings with them.
-pub(super) fn explain_violations(found: &mut Findings, whole: &Findings, ignored: &[&str]) {
-    let shared: HashSet<_> = whole.all.iter().map(|finding| (finding.id, finding.field.as_str())).collect();
+/// Names the ignored fields in each violation that those fields would have prevented. `with_ignored` has the findings
+/// for the Etcd as it is written.
+pub(super) fn explain_violations(found: &mut Findings, with_ignored: &Findings, ignored: &[&str]) {
+    let shared: HashSet<_> =
+        with_ignored.all.iter().map(|finding| (finding.id, finding.field.as_str())).collect();
     for finding in found.all.iter_mut().filter(|finding| finding.is_violation()) {
         if !ignored.is_empty() && !shared.contains(&(finding.id, finding.field.as_str())) {
             finding.problem =
@@ -64,7 +66,7 @@ pub(super) fn explain_violations(found: &mut Findings, whole: &Findings, ignored
 /// Returns the Etcd as etcd-druid sees it.
 pub(super) fn without_ignored_fields<'a>(view: &View<'a>) -> Etcd<'a> {
     let mut etcd = view.etcd.clone();
-    for field in &IGNORED {
+    for field in &IGNORED_FIELDS {
         (field.remove)(&mut etcd);
     }
     etcd

@@ -1,4 +1,4 @@
-//! Runs the catalogue on a request. If several rules find the same mistake, only one reports it.
+//! Runs the catalogue on a request. If several rules find the same mistake, only one rule reports the mistake.
 
 mod fields;
 mod fixes;
@@ -9,7 +9,7 @@ mod warnings;
 
 pub(crate) use levels::{Levels, Setting, SettingError, list_enforcers, still_enforced};
 
-use super::finding::{Finding, Findings, InForce, Report};
+use super::finding::{EffectiveLevels, Finding, Findings, Report};
 use super::input::{Change, Settings, View};
 use crate::etcd::{LEAVE_FINALIZER, Operator};
 use ignored::{explain_violations, is_ignored, list_ignored_fields, without_ignored_fields};
@@ -44,12 +44,12 @@ pub enum Request<'a> {
     Delete(&'a View<'a>),
 }
 
-/// Validates a request of `user`. `more_warnings` are those that need more than the objects.
+/// Validates a request of `user`. `more_warnings` are the warnings that need more than the objects.
 pub(crate) fn find(
     request: &Request<'_>,
     settings: &Settings,
     user: &str,
-    levels: &InForce,
+    levels: &EffectiveLevels,
     more_warnings: Vec<Finding>,
 ) -> Findings {
     let (old, new) = match *request {
@@ -59,11 +59,12 @@ pub(crate) fn find(
             return run_catalogue(request, settings, user, levels, more_warnings);
         }
     };
+
     // The finalizer shows that etcd-warden's controller runs the cluster, whatever the flags say.
-    let is_druids =
+    let is_run_by_druid =
         settings.operator() == Operator::Druid && !old.is_some_and(|old| old.has_finalizer(LEAVE_FINALIZER));
     let ignored = list_ignored_fields(new);
-    if !is_druids || (ignored.is_empty() && old.is_none_or(|old| list_ignored_fields(old).is_empty())) {
+    if !is_run_by_druid || (ignored.is_empty() && old.is_none_or(|old| list_ignored_fields(old).is_empty())) {
         return run_catalogue(request, settings, user, levels, more_warnings);
     }
 
@@ -71,19 +72,20 @@ pub(crate) fn find(
     let old_etcd = old.map(without_ignored_fields);
     let new = &View { backup_place_of: new.backup_place_of.clone(), ..View::new(&new_etcd, new.namespace) };
     let old = old_etcd.as_ref().map(|old| View::new(old, new.namespace));
-    let for_druid = match (request, &old) {
+
+    let druid_request = match (request, &old) {
         (Request::UpdateScale { .. }, Some(old)) => Request::UpdateScale { old, new },
         (_, Some(old)) => Request::Update { old, new },
         (_, None) => Request::Create(new),
     };
-    let mut found = run_catalogue(&for_druid, settings, user, levels, more_warnings);
+    let mut found = run_catalogue(&druid_request, settings, user, levels, more_warnings);
 
     // The ignored fields keep their own findings, since a takeover would use them.
-    let whole = run_catalogue(request, settings, user, levels, Vec::new());
+    let with_ignored = run_catalogue(request, settings, user, levels, Vec::new());
     found.all.retain(|finding| !is_ignored(&finding.field));
-    explain_violations(&mut found, &whole, &ignored);
-    found.all.extend(whole.all.into_iter().filter(|finding| is_ignored(&finding.field)));
-    found.left_out = found.left_out.max(whole.left_out);
+    explain_violations(&mut found, &with_ignored, &ignored);
+    found.all.extend(with_ignored.all.into_iter().filter(|finding| is_ignored(&finding.field)));
+    found.left_out = found.left_out.max(with_ignored.left_out);
     found.sort();
     found
 }
@@ -92,30 +94,30 @@ fn run_catalogue(
     request: &Request<'_>,
     settings: &Settings,
     user: &str,
-    levels: &InForce,
+    levels: &EffectiveLevels,
     more_warnings: Vec<Finding>,
 ) -> Findings {
     let change = |old, new| Change::new(old, new, settings, user, levels, rules::check_object);
-    let report = Report::at(levels);
+    let report = Report::with_levels(levels);
     let mut found = match *request {
         Request::Create(new) => {
             let mut found = rules::check_creation(new, settings, report);
-            found.all.extend(warnings::of_object(new, settings));
+            found.all.extend(warnings::check_object(new, settings));
             found
         }
         Request::Update { old, new } => {
             let change = change(old, new);
             let mut found = rules::check_update(&change);
-            found.all.extend(warnings::of_update(&change));
+            found.all.extend(warnings::check_update(&change));
             found
         }
         Request::UpdateStatus { old, new } => rules::check_status(&change(old, new), report),
         Request::UpdateScale { old, new } => rules::check_scale(&change(old, new), report),
         Request::Delete(old) => {
             let mut found = rules::check_deletion(old, settings, user, report);
-            // These warnings describe the effects of the deletion, so they are given only if it is allowed.
+            // A rejected deletion has no effects to warn about.
             if !found.rejects() {
-                found.all.extend(warnings::of_deletion(old, settings));
+                found.all.extend(warnings::check_deletion(old, settings));
             }
             found
         }
@@ -123,11 +125,11 @@ fn run_catalogue(
 
     found.all.extend(more_warnings);
     if !levels.is_default() {
-        let standing = match *request {
-            Request::Update { old, new } => warnings::Standing::new(&change(old, old), new),
-            _ => warnings::Standing::default(),
+        let preexisting = match *request {
+            Request::Update { old, new } => warnings::PreexistingWarnings::new(&change(old, old), new),
+            _ => warnings::PreexistingWarnings::default(),
         };
-        warnings::apply_levels(&mut found, levels, &standing);
+        warnings::apply_levels(&mut found, levels, &preexisting);
     }
 
     found.sort();

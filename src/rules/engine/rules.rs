@@ -6,7 +6,7 @@ use crate::rules::catalogue::{Check, RULES};
 use crate::rules::finding::{Finding, Findings, Report};
 use crate::rules::input::{Change, Settings, View};
 
-fn run(report: &mut Report, mut run_check: impl FnMut(Check, &mut Report)) {
+fn run_checks(report: &mut Report, mut run_check: impl FnMut(Check, &mut Report)) {
     for rule in RULES {
         report.begin(rule.id);
         for check in rule.checks {
@@ -18,7 +18,7 @@ fn run(report: &mut Report, mut run_check: impl FnMut(Check, &mut Report)) {
 /// Runs the rules about an object.
 pub(super) fn check_object(view: &View<'_>, settings: &Settings, mut report: Report) -> Report {
     fields::check(view.etcd, &mut report);
-    run(&mut report, |check, report| {
+    run_checks(&mut report, |check, report| {
         if let Check::Object(function) = check
             && !report.is_off()
         {
@@ -30,7 +30,7 @@ pub(super) fn check_object(view: &View<'_>, settings: &Settings, mut report: Rep
 
 pub(super) fn check_creation(new: &View<'_>, settings: &Settings, report: Report) -> Findings {
     let mut report = check_object(new, settings, report);
-    run(&mut report, |check, report| {
+    run_checks(&mut report, |check, report| {
         if let Check::Created(function) = check {
             function(new, report);
         }
@@ -39,25 +39,27 @@ pub(super) fn check_creation(new: &View<'_>, settings: &Settings, report: Report
 }
 
 pub(super) fn check_update(change: &Change<'_>) -> Findings {
-    let mut frozen = Report::at(change.levels);
-    run(&mut frozen, |check, report| {
+    let mut frozen = Report::with_levels(change.levels);
+    run_checks(&mut frozen, |check, report| {
         if let Check::Frozen(function) = check {
             function(change, report);
         }
     });
-    let mut changed = Report::at(change.levels);
-    run(&mut changed, |check, report| {
+
+    let mut changed = Report::with_levels(change.levels);
+    run_checks(&mut changed, |check, report| {
         if let Check::Changed(function) = check {
             function(change, report);
         }
     });
-    let mut of_object = check_new_object(change);
-    of_object.all.retain(|finding| !is_silenced(finding, &frozen.found, &changed.found));
-    fixes::adapt(&mut of_object, change);
+
+    let mut object_findings = check_new_object(change);
+    object_findings.all.retain(|finding| !is_silenced(finding, &frozen.found, &changed.found));
+    fixes::adapt_to_update(&mut object_findings, change);
 
     let mut found = frozen.found;
     found.append(changed.found);
-    found.append(of_object);
+    found.append(object_findings);
     found
 }
 
@@ -67,26 +69,27 @@ fn check_new_object(change: &Change<'_>) -> Findings {
         return Findings::default();
     }
 
-    let report = check_object(change.new, change.settings, Report::at(change.levels));
+    let report = check_object(change.new, change.settings, Report::with_levels(change.levels));
     if report.is_empty() || change.old_report().is_empty() {
         return report.found;
     }
     check_object(change.new, change.settings, Report::ratcheting(change.old_report())).found
 }
 
-/// Whether a violation is the same mistake as an edit that is rejected: an edit of the same immutable value, or of the
-/// other value that the violation depends on.
+/// Whether a violation only repeats the mistake of a rejected edit. That is the case if the edit changes the same
+/// immutable value, or the other value that the violation depends on.
 fn is_silenced(finding: &Finding, frozen: &Findings, changed: &Findings) -> bool {
     if !finding.is_violation() {
         return false;
     }
+
     let is_at_frozen_field = frozen.rejecting().any(|edit| is_within(&finding.field, &edit.field));
     let mut edits = frozen.rejecting().chain(changed.rejecting());
     is_at_frozen_field || edits.any(|edit| finding.related == Some(&edit.field))
 }
 
 pub(super) fn check_status(change: &Change<'_>, mut report: Report) -> Findings {
-    run(&mut report, |check, report| {
+    run_checks(&mut report, |check, report| {
         if let Check::Status(function) = check {
             function(change, report);
         }
@@ -106,7 +109,7 @@ pub(super) fn check_scale(change: &Change<'_>, mut report: Report) -> Findings {
         }
     }
 
-    fixes::adapt(&mut report.found, change);
+    fixes::adapt_to_update(&mut report.found, change);
     report.found
 }
 
@@ -116,7 +119,7 @@ pub(super) fn check_deletion(
     user: &str,
     mut report: Report,
 ) -> Findings {
-    run(&mut report, |check, report| {
+    run_checks(&mut report, |check, report| {
         if let Check::Deleted(function) = check {
             function(old, settings, user, report);
         }

@@ -1,16 +1,16 @@
-//! Runs the warnings that apply to each kind of request, and gives them their levels.
+//! Runs the warnings that apply to each kind of request, and applies the administrator's levels.
 
 use crate::rules::catalogue::{WARNINGS, WarningCheck};
-use crate::rules::finding::{Finding, Findings, InForce, Level, Origin, WarningCollector};
+use crate::rules::finding::{EffectiveLevels, Finding, Findings, Level, Origin, WarningCollector};
 use crate::rules::input::hash::HashSet;
-use crate::rules::input::replicas::{REPLICAS, wakes_as_it_was};
+use crate::rules::input::replicas::{REPLICAS, wakes_with_same_size};
 use crate::rules::input::{Change, Settings, View};
 
 /// The fixes of a raised warning that only announces an effect.
-const UNDO_CHANGE: &str = "undo this change, or ask the administrator to allow it (--rule-levels)";
-const KEEP_ETCD: &str = "keep the Etcd, or ask the administrator to allow its deletion (--rule-levels)";
+const UNDO_CHANGE_FIX: &str = "undo this change, or ask the administrator to allow it (--rule-levels)";
+const KEEP_ETCD_FIX: &str = "keep the Etcd, or ask the administrator to allow its deletion (--rule-levels)";
 
-fn collect(
+fn collect_warnings(
     settings: &Settings,
     mut run_check: impl FnMut(WarningCheck, &mut WarningCollector),
 ) -> Vec<Finding> {
@@ -23,41 +23,36 @@ fn collect(
 }
 
 /// Returns the warnings about an object.
-pub(super) fn of_object(view: &View<'_>, settings: &Settings) -> Vec<Finding> {
-    collect(settings, |check, warnings| {
+pub(super) fn check_object(view: &View<'_>, settings: &Settings) -> Vec<Finding> {
+    collect_warnings(settings, |check, warnings| {
         if let WarningCheck::Object(function) = check {
             function(view, warnings);
         }
     })
 }
 
-/// Returns the warnings that an update causes. A warning about the new object is omitted if the old object had the
-/// same one.
-pub(super) fn of_update(change: &Change<'_>) -> Vec<Finding> {
-    let mut found = of_object(change.new, change.settings);
+/// Returns the warnings that an update causes. A warning about the new object is omitted if the old object had the same
+/// warning.
+pub(super) fn check_update(change: &Change<'_>) -> Vec<Finding> {
+    let mut found = check_object(change.new, change.settings);
     if !found.is_empty() {
-        let before = collect(change.settings, |check, warnings| {
+        let before = collect_warnings(change.settings, |check, warnings| {
             if let WarningCheck::Object(function) = check
                 && found.iter().any(|new| new.id == warnings.id)
             {
                 function(change.old, warnings);
             }
         });
-        let before: HashSet<_> = before.iter().map(statement).collect();
-        found.retain(|new| !before.contains(&statement(new)));
+        let before: HashSet<_> = before.iter().map(Finding::warning_key).collect();
+        found.retain(|new| !before.contains(&new.warning_key()));
     }
 
-    found.extend(of_change(change));
+    found.extend(check_change(change));
     found
 }
 
-/// Returns what makes two warnings the same. The fix doesn't count, since it may depend on other fields.
-fn statement(warning: &Finding) -> (&'static str, String) {
-    (warning.id, warning.describe_problem())
-}
-
-fn of_change(change: &Change<'_>) -> Vec<Finding> {
-    collect(change.settings, |check, warnings| {
+fn check_change(change: &Change<'_>) -> Vec<Finding> {
+    collect_warnings(change.settings, |check, warnings| {
         if let WarningCheck::Changed(function) = check {
             function(change, warnings);
         }
@@ -65,65 +60,74 @@ fn of_change(change: &Change<'_>) -> Vec<Finding> {
 }
 
 /// Returns the warnings about a deletion.
-pub(super) fn of_deletion(view: &View<'_>, settings: &Settings) -> Vec<Finding> {
-    collect(settings, |check, warnings| {
+pub(super) fn check_deletion(view: &View<'_>, settings: &Settings) -> Vec<Finding> {
+    collect_warnings(settings, |check, warnings| {
         if let WarningCheck::Deleted(function) = check {
             function(view, settings, warnings);
         }
     })
 }
 
-/// The warnings of an update that are about an old mistake. They never reject, so that they block no controller.
+/// The warnings of an update that are about an old mistake. Such warnings never reject, so that no controller is blocked.
 #[derive(Default)]
-pub(super) struct Standing {
-    /// Those that an update without any change would get too.
+pub(super) struct PreexistingWarnings {
+    /// The warnings that an update without any change would get too.
     unchanged: Vec<Finding>,
     /// Whether a cluster wakes with the size that it had before its hibernation.
     keeps_size: bool,
 }
 
-impl Standing {
+impl PreexistingWarnings {
     pub(super) fn new(no_change: &Change<'_>, new: &View<'_>) -> Self {
-        Self { unchanged: of_change(no_change), keeps_size: wakes_as_it_was(no_change.old, new) }
+        Self { unchanged: check_change(no_change), keeps_size: wakes_with_same_size(no_change.old, new) }
     }
 
     fn contains(&self, warning: &Finding) -> bool {
-        let is_same = |old: &Finding| old.field == warning.field && statement(old) == statement(warning);
-        self.unchanged.iter().any(is_same) || (self.keeps_size && warning.field == REPLICAS)
+        let key = warning.warning_key();
+        let is_unchanged =
+            self.unchanged.iter().any(|old| old.field == warning.field && old.warning_key() == key);
+        is_unchanged || (self.keeps_size && warning.field == REPLICAS)
     }
 }
 
-/// Removes the warnings that are off, and raises those with the level `reject`.
-pub(super) fn apply_levels(found: &mut Findings, levels: &InForce, standing: &Standing) {
+/// Removes the warnings that are off, and raises the warnings with the level `reject`.
+pub(super) fn apply_levels(
+    found: &mut Findings,
+    levels: &EffectiveLevels,
+    preexisting: &PreexistingWarnings,
+) {
     found
         .all
         .retain(|finding| finding.origin != Origin::Warning || levels.of_warning(finding.id) != Level::Off);
+
     for warning in found.all.iter_mut().filter(|finding| finding.origin == Origin::Warning) {
-        if levels.of_warning(warning.id) == Level::Reject && !standing.contains(warning) {
-            let is_about_deletion = matches!(check_of(warning.id), Some(WarningCheck::Deleted(_)));
-            warning.raise(if is_about_deletion { KEEP_ETCD } else { UNDO_CHANGE });
+        if levels.of_warning(warning.id) == Level::Reject && !preexisting.contains(warning) {
+            let is_about_deletion = matches!(find_check(warning.id), Some(WarningCheck::Deleted(_)));
+            warning.raise(if is_about_deletion { KEEP_ETCD_FIX } else { UNDO_CHANGE_FIX });
         }
     }
 }
 
-fn check_of(id: &str) -> Option<WarningCheck> {
+fn find_check(id: &str) -> Option<WarningCheck> {
     WARNINGS.iter().find(|rule| rule.id == id).map(|rule| rule.check)
 }
 
 impl Findings {
-    /// Removes the warnings about the effects of a request if it is rejected, since it then has none.
+    /// Removes the warnings about the effects of a rejected request, which has no effects.
     pub(crate) fn enforce(&mut self) {
-        if self.rejects() {
-            // Advice on a number of replicas that is rejected would contradict the rejection.
-            let rejects_replicas = self.rejecting().any(|finding| finding.field == REPLICAS);
-            self.all.retain(|finding| {
-                finding.is_violation()
-                    || !(is_about_effects(finding.id) || (rejects_replicas && finding.field == REPLICAS))
-            });
+        if !self.rejects() {
+            return;
         }
+
+        // Advice on a number of replicas that is rejected would contradict the rejection.
+        let rejects_replicas = self.rejecting().any(|finding| finding.field == REPLICAS);
+        self.all.retain(|finding| {
+            finding.is_violation()
+                || !(is_about_effects(finding.id) || (rejects_replicas && finding.field == REPLICAS))
+        });
     }
 }
 
 fn is_about_effects(id: &str) -> bool {
-    matches!(check_of(id), Some(WarningCheck::Changed(_) | WarningCheck::Deleted(_)))
+    matches!(find_check(id), Some(WarningCheck::Changed(_) | WarningCheck::Deleted(_)))
 }

@@ -17,7 +17,9 @@ impl Report {
     }
 
     fn change_last(&mut self, change: impl FnOnce(&mut Finding)) -> &mut Self {
-        self.found.all.last_mut().map(change);
+        if let Some(last) = self.found.all.last_mut() {
+            change(last);
+        }
         self
     }
 
@@ -31,7 +33,7 @@ impl Report {
         self.change_last(|last| last.identity.add(value))
     }
 
-    /// Gives the last violation, which is about two values, the same identity whichever of them comes first.
+    /// Gives the last violation, which is about two values, the same identity in either order.
     pub fn between(&mut self, one: &str, other: &str) -> &mut Self {
         self.change_last(|last| last.identity.set_pair(one, other))
     }
@@ -39,7 +41,7 @@ impl Report {
     /// Gives the last violation the same identity at whichever field of a relation it is reported. `value` combines the
     /// values of all these fields.
     pub fn same_at(&mut self, place: &'static str, value: String) -> &mut Self {
-        self.change_last(|last| last.identity = Identity::at(place, value))
+        self.change_last(|last| last.identity = Identity::at_place(place, value))
     }
 
     /// Reports an invalid value.

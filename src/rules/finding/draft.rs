@@ -1,4 +1,4 @@
-//! Begins a finding. It is complete when it has its fix.
+//! Builds a finding, which is complete only with a fix.
 
 use std::fmt::{Debug, Display};
 
@@ -7,7 +7,7 @@ use super::message::printable;
 use super::{Cause, Finding, Level, Origin};
 use crate::text::phrase::{Mistake, Phrase, bare, plain, quote};
 
-/// A finding that lacks its fix. No report takes it.
+/// A finding that still lacks its fix. A report doesn't accept a draft.
 #[must_use]
 pub(crate) struct Draft(Finding);
 
@@ -51,7 +51,7 @@ impl Draft {
         Self(Finding { value: value.into(), ..self.0 })
     }
 
-    /// Says what to do. It begins with a verb in lower case.
+    /// Says what to do. A fix begins with a verb in lower case.
     pub(crate) fn fix(self, fix: impl Into<Phrase>) -> Finding {
         Finding { fix: fix.into(), ..self.0 }
     }
@@ -107,13 +107,13 @@ pub(in crate::rules) fn too_many(field: impl Display, list: &[impl Debug]) -> Dr
     Draft::new(Cause::TooMany, field, plain(list.len()), fingerprint(&list))
 }
 
-/// Begins a warning about a field. Its problem is a whole sentence, since kubectl shows a warning without the field.
+/// Begins a warning about a field. `problem` is a whole sentence, since kubectl shows a warning without the field.
 pub(crate) fn warning(field: impl Display, problem: impl Into<Phrase>) -> Draft {
     let Draft(finding) = forbidden(field).because(problem);
     Draft(Finding { origin: Origin::Warning, level: Level::Warn, ..finding })
 }
 
-/// Begins a warning whose message has the path of its field before the problem.
+/// Begins a warning whose message has the field path before the problem.
 pub(in crate::rules) fn field_warning(field: impl Display, problem: impl Into<Phrase>) -> Draft {
     let Draft(finding) = warning(field, problem);
     Draft(Finding { names_field: true, ..finding })

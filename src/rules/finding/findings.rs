@@ -8,13 +8,13 @@ use super::{Finding, Level, Origin};
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Findings {
     pub(crate) all: Vec<Finding>,
-    /// Number of further violations that reject, beyond those that a report keeps.
+    /// Number of further violations that reject, beyond the limit of a report.
     pub(crate) left_out: usize,
 }
 
 /// What a finding means for its request. Findings are sorted in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) enum Class {
+pub(super) enum FindingClass {
     Rejecting,
     Tolerated,
     Warning,
@@ -22,38 +22,38 @@ pub(super) enum Class {
 }
 
 impl Finding {
-    pub(super) fn class(&self) -> Class {
+    pub(super) fn class(&self) -> FindingClass {
         match self.origin {
-            _ if self.level == Level::Reject => Class::Rejecting,
-            Origin::Rule => Class::Tolerated,
-            Origin::Warning => Class::Warning,
-            Origin::Ratcheted => Class::Ratcheted,
+            _ if self.level == Level::Reject => FindingClass::Rejecting,
+            Origin::Rule => FindingClass::Tolerated,
+            Origin::Warning => FindingClass::Warning,
+            Origin::Ratcheted => FindingClass::Ratcheted,
         }
     }
 
-    /// Whether it rejects the request, or would with the default level of its rule.
+    /// Whether the finding rejects the request, or would reject at the rule's default level.
     pub(crate) fn is_violation(&self) -> bool {
-        self.class() <= Class::Tolerated
+        self.class() <= FindingClass::Tolerated
     }
 }
 
 impl Findings {
-    /// Lists the findings that reject, among them the warnings with the level `reject`.
+    /// Lists the findings that reject, including the warnings with the level `reject`.
     pub(crate) fn rejecting(&self) -> impl Iterator<Item = &Finding> {
-        self.all.iter().filter(|finding| finding.class() == Class::Rejecting)
+        self.all.iter().filter(|finding| finding.class() == FindingClass::Rejecting)
     }
 
     /// Lists the violations of the rules with the level `warn`.
     pub(crate) fn tolerated(&self) -> impl Iterator<Item = &Finding> {
-        self.all.iter().filter(|finding| finding.class() == Class::Tolerated)
+        self.all.iter().filter(|finding| finding.class() == FindingClass::Tolerated)
     }
 
-    /// Lists both.
+    /// Lists the rejecting findings and the tolerated violations.
     pub(crate) fn violations(&self) -> impl Iterator<Item = &Finding> {
         self.all.iter().filter(|finding| finding.is_violation())
     }
 
-    /// Lists all others: the warnings, and the violations that ratcheting tolerates.
+    /// Lists the warnings, and the violations that ratcheting tolerates.
     pub(crate) fn warnings(&self) -> impl Iterator<Item = &Finding> {
         self.all.iter().filter(|finding| !finding.is_violation())
     }
@@ -68,7 +68,7 @@ impl Findings {
         self.all.iter().any(|finding| finding.origin == Origin::Ratcheted)
     }
 
-    /// Removes the violations that ratcheting tolerates. They are worth a warning only if a request changes `spec`.
+    /// Removes the violations that ratcheting tolerates. Such a violation is worth a warning only if a request changes `spec`.
     pub(crate) fn remove_ratcheted(&mut self) {
         self.all.retain(|finding| finding.origin != Origin::Ratcheted);
     }
@@ -78,11 +78,11 @@ impl Findings {
         self.left_out += other.left_out;
     }
 
-    /// Sorts them by what they mean for the request, and the violations by field. Warnings keep their order.
+    /// Sorts the findings by class, and the violations of one class by field. Warnings keep their order.
     pub(in crate::rules) fn sort(&mut self) {
         self.all.sort_by(|one, other| match one.class().cmp(&other.class()) {
-            Ordering::Equal if one.class() != Class::Warning => {
-                pieces(&one.field).cmp(pieces(&other.field)).then(one.id.cmp(other.id))
+            Ordering::Equal if one.class() != FindingClass::Warning => {
+                path_segments(&one.field).cmp(path_segments(&other.field)).then(one.id.cmp(other.id))
             }
             order => order,
         });
@@ -90,7 +90,7 @@ impl Findings {
 }
 
 /// Splits a field path so that list indices compare as numbers: `members[2]` before `members[10]`.
-fn pieces(field: &str) -> impl Iterator<Item = (u64, &str)> {
-    let pieces = field.split_inclusive(['.', '[', ']']);
-    pieces.map(|piece| (piece.trim_end_matches(']').parse().unwrap_or(0), piece))
+fn path_segments(field: &str) -> impl Iterator<Item = (u64, &str)> {
+    let path_segments = field.split_inclusive(['.', '[', ']']);
+    path_segments.map(|segment| (segment.trim_end_matches(']').parse().unwrap_or(0), segment))
 }

@@ -8,7 +8,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 pub(super) struct Identity {
     /// Replaces the field if the violation can be reported at one of several fields.
     place: Option<&'static str>,
-    /// A hash of the values that violate the rule, so that a large one isn't copied.
+    /// A hash of the values that violate the rule, so that a large value isn't copied.
     values: u64,
 }
 
@@ -17,7 +17,7 @@ impl Identity {
         Self { place: None, values: hash_text(0, value) }
     }
 
-    pub(super) fn at(place: &'static str, value: impl Display) -> Self {
+    pub(super) fn at_place(place: &'static str, value: impl Display) -> Self {
         Self { place: Some(place), ..Self::from_value(value) }
     }
 
@@ -25,7 +25,7 @@ impl Identity {
         self.values = hash_text(self.values, value);
     }
 
-    /// Replaces the values by two whose order doesn't count.
+    /// Replaces the values by a pair whose order doesn't count.
     pub(super) fn set_pair(&mut self, one: &str, other: &str) {
         self.values = hash_text(0, one.min(other));
         self.add(one.max(other));
@@ -65,7 +65,7 @@ fn hash_text(earlier: u64, text: impl Display) -> u64 {
 }
 
 /// Removes list indices from a field path, because a value may move within its list. A key of a map may look like an
-/// index, so a rule about its value adds the key to the value.
+/// index, so a rule about a map's value adds the key to the identity.
 fn without_indices(field: &str) -> String {
     let mut out = String::with_capacity(field.len());
     let mut rest = field;

@@ -19,7 +19,7 @@ pub(crate) enum Level {
 }
 
 impl Level {
-    /// Returns the level as flags, records and metrics spell it.
+    /// Returns the level in the spelling of flags, records and metrics.
     pub(crate) const fn word(self) -> &'static str {
         match self {
             Self::Off => "off",
@@ -33,12 +33,12 @@ impl Level {
     }
 }
 
-/// The levels in one namespace. It holds those that differ from the defaults, so the usual case costs no lookup.
+/// The levels in one namespace. Only levels that differ from the defaults are stored, so the usual case costs no lookup.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct InForce(Option<Arc<BTreeMap<&'static str, Level>>>);
+pub(crate) struct EffectiveLevels(Option<Arc<BTreeMap<&'static str, Level>>>);
 
-impl InForce {
-    /// Creates them from the levels that differ from the defaults.
+impl EffectiveLevels {
+    /// Stores the levels that differ from the defaults.
     pub(in crate::rules) fn new(changed: BTreeMap<&'static str, Level>) -> Self {
         Self((!changed.is_empty()).then(|| Arc::new(changed)))
     }
@@ -48,7 +48,7 @@ impl InForce {
         self.0.is_none()
     }
 
-    /// Returns the level of an id if it isn't the default.
+    /// Returns the level of an id, or `None` if the id has its default level.
     pub(crate) fn changed(&self, id: &str) -> Option<Level> {
         self.0.as_ref()?.get(id).copied()
     }

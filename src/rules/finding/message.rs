@@ -5,21 +5,21 @@ use crate::text::{escaped, is_plain, shortened};
 
 /// Maximum length of a violation's message without its id, in characters.
 const MESSAGE_MAX: usize = 700;
-/// Maximum length of a warning in characters, to which an API server truncates it.
+/// Maximum length of a warning in characters. The API server truncates longer warnings.
 const WARNING_MAX: usize = 256;
 /// Length to which a problem is shortened so that its fix stays whole, in characters.
 const PROBLEM_MIN: usize = 16;
 /// Length of a problem if its fix must be shortened anyway.
-const PROBLEM_SHARE: usize = 48;
+const PROBLEM_FALLBACK_LENGTH: usize = 48;
 /// Precedes a violation that ratcheting tolerates.
-const KEPT: &str = "kept as it was: ";
+const RATCHETED_PREFIX: &str = "kept as it was: ";
 /// Follows the problem of a warning with the level `reject`.
-const RAISED: &str = " (the administrator has made this warning an error)";
+const RAISED_SUFFIX: &str = " (the administrator has made this warning an error)";
 
 impl Finding {
     /// Returns what is wrong, without the fix and the id.
     pub(crate) fn describe_problem(&self) -> String {
-        printable(self.problem_after(String::new()))
+        printable(self.append_problem(String::new()))
     }
 
     /// Returns what to do, or `None` for a warning that only announces an effect.
@@ -27,12 +27,12 @@ impl Finding {
         (!self.fix.is_empty()).then(|| printable(self.fix.as_str().to_owned()))
     }
 
-    /// Returns the message of a violation. Kubernetes shows it after the field.
+    /// Returns the message of a violation. Kubernetes shows the message after the field.
     pub(crate) fn message(&self) -> String {
         self.print(String::with_capacity(WARNING_MAX), MESSAGE_MAX)
     }
 
-    /// Returns it as a warning that begins with `prefix`.
+    /// Prints the finding as a warning that begins with `prefix`.
     pub(crate) fn warning(&self, prefix: &str) -> String {
         let mut start = String::with_capacity(WARNING_MAX);
         start.push_str(prefix);
@@ -48,8 +48,9 @@ impl Finding {
 
     /// Prints problem and fix after `start`, within `max` characters, and then the id in brackets.
     fn print(&self, start: String, max: usize) -> String {
-        let start_bytes = start.len() + if self.origin == Origin::Ratcheted { KEPT.len() } else { 0 };
-        let mut text = self.problem_after(start);
+        let start_bytes =
+            start.len() + if self.origin == Origin::Ratcheted { RATCHETED_PREFIX.len() } else { 0 };
+        let mut text = self.append_problem(start);
         let problem_bytes = text.len();
         if !self.fix.is_empty() {
             let separator = if self.problem.is_empty() { ": " } else { "; " };
@@ -68,14 +69,14 @@ impl Finding {
             let omits_value = is_long_warning && !self.value.is_empty();
             let problem = if omits_value { self.problem.as_str() } else { problem };
             let shorten = if is_long_warning { first_words } else { shortened };
-            text = fit(&escaped(start), &escaped(problem), &escaped(fix), max, shorten);
+            text = fit_message(&escaped(start), &escaped(problem), &escaped(fix), max, shorten);
         }
 
         text.extend([" [", self.id, "]"]);
         text
     }
 
-    fn problem_after(&self, mut text: String) -> String {
+    fn append_problem(&self, mut text: String) -> String {
         if self.is_plain_warning() {
             if self.names_field {
                 text.extend([&self.field, " "]);
@@ -87,7 +88,7 @@ impl Finding {
         }
 
         if self.origin == Origin::Ratcheted {
-            text.push_str(KEPT);
+            text.push_str(RATCHETED_PREFIX);
         }
         if let Some(field) = &self.found_at {
             text.extend(["the Etcd's ", field, ": "]);
@@ -102,7 +103,7 @@ impl Finding {
             text.extend([": ", self.problem.as_str()]);
         }
         if self.origin == Origin::Warning {
-            text.push_str(RAISED);
+            text.push_str(RAISED_SUFFIX);
         }
 
         text
@@ -110,13 +111,22 @@ impl Finding {
 }
 
 /// Joins the parts of a message within `max` characters. Field and fix matter most, so the problem is shortened first.
-fn fit(start: &str, problem: &str, fix: &str, max: usize, shorten: fn(&str, usize) -> String) -> String {
+fn fit_message(
+    start: &str,
+    problem: &str,
+    fix: &str,
+    max: usize,
+    shorten: fn(&str, usize) -> String,
+) -> String {
     let length = |text: &str| text.chars().count();
     let start = shortened(start, max / 2);
     let room = max - length(&start);
+
     let before_fix = room.saturating_sub(length(fix));
-    let problem = shorten(problem, if before_fix < PROBLEM_MIN { PROBLEM_SHARE } else { before_fix });
+    let problem =
+        shorten(problem, if before_fix < PROBLEM_MIN { PROBLEM_FALLBACK_LENGTH } else { before_fix });
     let fix = shortened(fix, room.saturating_sub(length(&problem)));
+
     start + &problem + &fix
 }
 
@@ -129,7 +139,7 @@ fn first_words(text: &str, max: usize) -> String {
     start.rsplit_once(' ').map_or_else(|| shortened(text, max), |(words, _)| format!("{words}…"))
 }
 
-/// Escapes a text, and shortens it to the length of a message.
+/// Returns a text escaped, and shortened to the length of a message.
 pub(super) fn printable(text: String) -> String {
     if text.len() <= MESSAGE_MAX && is_plain(&text) {
         return text;

@@ -1,6 +1,6 @@
 //! A finding as data: the field, its value, the problem and the fix.
 //!
-//! A rule begins one with a function that is named after its cause, and gets a [`Finding`] only by giving its fix:
+//! A rule begins a draft with a function that is named after the cause, and gets a [`Finding`] only by giving a fix:
 //!
 //! ```text
 //! report.add(invalid(field, name).because("is reserved").fix("write another name"));
@@ -23,7 +23,7 @@ pub(super) use draft::{
 };
 pub(crate) use findings::Findings;
 pub(super) use identity::fingerprint;
-pub(crate) use level::{InForce, Level};
+pub(crate) use level::{EffectiveLevels, Level};
 pub use report::{Report, WarningCollector};
 
 use std::fmt::Display;
@@ -38,14 +38,14 @@ pub(crate) struct Finding {
     /// The id of the rule or the warning.
     pub(crate) id: &'static str,
     pub(crate) origin: Origin,
-    /// Whether it rejects the request, or only warns.
+    /// Whether the finding rejects the request, or only warns.
     pub(crate) level: Level,
     /// Kubernetes field path.
     pub(crate) field: String,
     pub(crate) cause: Cause,
-    /// The value as messages show it. Empty if they show none.
+    /// The value as the message shows it. Empty if the message shows no value.
     pub(crate) value: Phrase,
-    /// What is wrong. Empty if cause and value say it all.
+    /// What is wrong. Empty if cause and value are enough.
     pub(crate) problem: Phrase,
     /// What to do. Empty only in a warning that announces the effect of a request.
     pub(crate) fix: Phrase,
@@ -53,24 +53,35 @@ pub(crate) struct Finding {
     pub(crate) is_at_key: bool,
     /// Whether the field needs a string, and has another type.
     pub(crate) needs_string: bool,
-    /// Whether its fix is for a new Etcd, and would change a running cluster. An update then gets the advice to go back.
+    /// Whether the fix is for a new Etcd, and would change a running cluster. An update then gets the advice to restore the stored value.
     pub(super) prefers_stored_value: bool,
-    /// The fix for a cluster that already runs with the mistake, if it needs more steps.
+    /// The fix for a cluster that already runs with the mistake, if such a cluster needs more steps.
     pub(super) fix_if_kept: Option<&'static str>,
-    /// The other fields that it depends on, so that `lint` doesn't report it if one has a placeholder.
+    /// The other fields that the finding depends on. `lint` omits the finding if one of these fields has a placeholder.
     ///
     /// `./` is the finding's field and `../` its parent. `[*]` is each item, and `.**` everything within.
     pub(crate) reads: &'static [&'static str],
     /// The other field of a rule about two fields. If an edit of that field is rejected, this finding isn't reported as
     /// a second mistake.
     pub(crate) related: Option<&'static str>,
-    /// The field at which it was found, if it is reported at another one.
+    /// The original field, if the finding is reported at another field.
     pub(crate) found_at: Option<String>,
-    /// Whether it is a warning that begins with its field.
+    /// Whether the finding is a warning whose message begins with the field path.
     names_field: bool,
-    /// Whether it is a warning about the effect of a request. Its fix then prepares for the effect, and doesn't prevent it.
+    /// Whether the finding is a warning about the effect of a request. The fix then prepares for the effect instead of
+    /// preventing the effect.
     is_announcement: bool,
     identity: Identity,
+}
+
+/// The parts that make two warnings the same. The fix doesn't count, since a fix may depend on other fields.
+#[derive(PartialEq, Eq, Hash)]
+pub(super) struct WarningKey<'f> {
+    id: &'static str,
+    /// `None` if the warning doesn't name its field, so that an entry may move within a list.
+    field: Option<&'f str>,
+    value: &'f str,
+    problem: &'f str,
 }
 
 /// What has led to a finding.
@@ -95,46 +106,56 @@ impl Finding {
         Self { is_at_key: true, ..self }
     }
 
-    /// Says that its fix is only for a new Etcd.
+    /// Says that the fix is only for a new Etcd.
     pub(super) fn or_stored_value(self) -> Self {
         Self { prefers_stored_value: true, ..self }
     }
 
-    /// Gives it another fix for a cluster that already runs with the mistake.
+    /// Sets another fix for a cluster that already runs with the mistake.
     pub(super) fn if_kept(self, fix: &'static str) -> Self {
         Self { fix_if_kept: Some(fix), ..self }
     }
 
-    /// Names the other fields that it depends on. `PLACEHOLDER_CHANCE=1 cargo test --test lint any_field` finds missing ones.
+    /// Names the other fields that the finding depends on. `PLACEHOLDER_CHANCE=1 cargo test --test lint any_field` finds missing ones.
     pub(super) fn reads(self, fields: &'static [&'static str]) -> Self {
         Self { reads: fields, ..self }
     }
 
-    /// Says that it is about a second field too.
-    pub(super) fn about(self, field: &'static str) -> Self {
+    /// Says that the finding is about a second field too.
+    pub(super) fn related_to(self, field: &'static str) -> Self {
         Self { related: Some(field), ..self }
     }
 
-    /// Adds a second value that it depends on. If that changes, ratcheting doesn't tolerate the finding any more.
-    pub(super) fn with(mut self, value: impl Display) -> Self {
+    /// Adds a second value that the finding depends on. If the value changes, ratcheting doesn't tolerate the finding any more.
+    pub(super) fn depends_on(mut self, value: impl Display) -> Self {
         self.identity.add(value);
         self
     }
 
-    /// Makes a finding about two values the same for ratcheting, whichever of them comes first.
+    /// Makes a finding about two values the same for ratcheting, in either order.
     pub(super) fn between(mut self, one: &str, other: &str) -> Self {
         self.identity.set_pair(one, other);
         self
     }
 
-    /// Makes it the same for ratcheting at whichever field of a relation it is reported. `value` combines the values of
+    /// Makes the finding the same for ratcheting, at whichever field of a relation the finding is reported. `value` combines the values of
     /// all these fields.
     pub(super) fn same_at(mut self, place: &'static str, value: impl Display) -> Self {
-        self.identity = Identity::at(place, value);
+        self.identity = Identity::at_place(place, value);
         self
     }
 
-    /// Turns a warning into an error. `way_out` is the fix if it only announces an effect.
+    /// Returns the key by which a warning is recognized among the warnings of the old object.
+    pub(super) fn warning_key(&self) -> WarningKey<'_> {
+        WarningKey {
+            id: self.id,
+            field: self.names_field.then_some(self.field.as_str()),
+            value: self.value.as_str(),
+            problem: self.problem.as_str(),
+        }
+    }
+
+    /// Turns a warning into an error. `way_out` replaces the fix of a warning that only announces an effect.
     pub(super) fn raise(&mut self, way_out: &'static str) {
         self.level = Level::Reject;
         if self.is_announcement {
@@ -142,19 +163,19 @@ impl Finding {
         }
     }
 
-    /// Reports it at another field. Its message then names the present one.
+    /// Moves the finding to another field. The message then names the original field.
     pub(crate) fn move_to(&mut self, field: &str) {
         if self.field != field {
             self.found_at = Some(std::mem::replace(&mut self.field, field.to_owned()));
         }
     }
 
-    /// Whether its message quotes the manifest.
+    /// Whether the message quotes the manifest.
     pub(crate) fn has_quotes(&self) -> bool {
         self.value.has_quotes() || self.problem.has_quotes() || self.fix.has_quotes()
     }
 
-    /// Returns it with each quote replaced for which `replace` returns another text.
+    /// Returns a copy in which each quote is replaced by the text that `replace` returns for the quote, if any.
     pub(crate) fn replace_quotes<'r>(&self, replace: impl Fn(&str) -> Option<&'r str>) -> Self {
         Self {
             // The manifest shows its keys as they are.

@@ -2,49 +2,49 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use super::findings::Class;
-use super::{Draft, Finding, Findings, InForce, Level, Origin};
+use super::findings::FindingClass;
+use super::{Draft, EffectiveLevels, Finding, Findings, Level, Origin};
 use crate::etcd::Operator;
 
 /// Maximum number of violations of one class that a report keeps. The limit is many times what a response has room for,
 /// and prevents a manifest from filling gigabytes of memory.
-const KEPT_MAX: usize = 2000;
+const KEPT_VIOLATIONS_MAX: usize = 2000;
 
 /// Collects the violations of one rule after the other.
 #[derive(Debug, Default)]
 pub struct Report {
     rule: &'static str,
-    levels: InForce,
+    levels: EffectiveLevels,
     pub(in crate::rules) found: Findings,
-    /// How many violations of each class there are. Each class has its own limit, so that it displaces no other.
-    counts: BTreeMap<Class, usize>,
+    /// How many violations of each class there are. Each class has its own limit, so that no class displaces another.
+    counts: BTreeMap<FindingClass, usize>,
     /// The identities of all violations, whether kept or not.
     identities: Vec<u64>,
     /// The identities of the old object's violations, and how often each may still occur.
-    before: HashMap<u64, usize>,
+    tolerated: HashMap<u64, usize>,
 }
 
 impl Report {
     /// Creates a report that gives each violation the level of its rule.
-    pub(in crate::rules) fn at(levels: &InForce) -> Self {
+    pub(in crate::rules) fn with_levels(levels: &EffectiveLevels) -> Self {
         Self { levels: levels.clone(), ..Self::default() }
     }
 
     /// Creates a report that tolerates the violations of `old`.
     pub(in crate::rules) fn ratcheting(old: &Self) -> Self {
-        let mut before = HashMap::new();
+        let mut tolerated = HashMap::new();
         for identity in &old.identities {
-            *before.entry(*identity).or_default() += 1;
+            *tolerated.entry(*identity).or_default() += 1;
         }
-        Self { before, ..Self::at(&old.levels) }
+        Self { tolerated, ..Self::with_levels(&old.levels) }
     }
 
-    /// Whether a rule rejects here. Only then may another rule leave a mistake to it.
+    /// Whether a rule rejects here. Only then may another rule leave a mistake to that rule.
     pub(in crate::rules) fn rejects(&self, rule: &str) -> bool {
         self.levels.of_rule(rule) == Level::Reject
     }
 
-    /// Whether the present rule is off, so that it needn't run.
+    /// Whether the current rule is off, and so needn't run.
     pub(in crate::rules) fn is_off(&self) -> bool {
         self.levels.of_rule(self.rule) == Level::Off
     }
@@ -59,7 +59,7 @@ impl Report {
         self.rule = rule;
     }
 
-    /// Adds a violation of the present rule, if there is one.
+    /// Adds a violation of the current rule. Does nothing for `None`.
     #[inline]
     pub(in crate::rules) fn add(&mut self, finding: impl Into<Option<Finding>>) {
         if let Some(finding) = finding.into() {
@@ -76,7 +76,7 @@ impl Report {
 
         let identity = finding.identity.hash_with(finding.id, &finding.field);
         self.identities.push(identity);
-        if let Some(remaining @ 1..) = self.before.get_mut(&identity) {
+        if let Some(remaining @ 1..) = self.tolerated.get_mut(&identity) {
             *remaining -= 1;
             finding.origin = Origin::Ratcheted;
             finding.level = Level::Warn;
@@ -84,7 +84,7 @@ impl Report {
 
         let count = self.counts.entry(finding.class()).or_default();
         *count += 1;
-        if *count <= KEPT_MAX {
+        if *count <= KEPT_VIOLATIONS_MAX {
             self.found.all.push(finding);
         } else if finding.level == Level::Reject {
             self.found.left_out += 1;
@@ -112,7 +112,7 @@ impl WarningCollector {
         self.announce_with_advice(effect.without_fix());
     }
 
-    /// Adds such a warning whose fix says how to prepare for the effect.
+    /// Adds a warning about the effect of a request, with a fix that says how to prepare for the effect.
     pub(in crate::rules) fn announce_with_advice(&mut self, finding: Finding) {
         self.add(Finding { is_announcement: true, ..finding });
     }
@@ -148,17 +148,17 @@ mod tests {
     #[test]
     fn new_violation_is_found_after_many_old_ones() {
         let fill = |report: &mut Report| {
-            for number in 0..KEPT_MAX + 10 {
+            for number in 0..KEPT_VIOLATIONS_MAX + 10 {
                 add(report, number, &number.to_string());
             }
         };
         let mut old = Report::default();
         fill(&mut old);
 
-        assert_eq!((counts(&old).1, old.found.left_out), (KEPT_MAX, 10));
+        assert_eq!((old.found.rejecting().count(), old.found.left_out), (KEPT_VIOLATIONS_MAX, 10));
         let mut new = Report::ratcheting(&old);
         fill(&mut new);
         add(&mut new, 0, "new");
-        assert_eq!((counts(&new).1, new.found.left_out), (1, 0));
+        assert_eq!((new.found.rejecting().count(), new.found.left_out), (1, 0));
     }
 }

@@ -5,7 +5,7 @@ use super::view::{View, items};
 use crate::etcd::effects::{Cluster, Edit, Effects, effects};
 use crate::etcd::json::path::is_within;
 use crate::etcd::{Operator, Status};
-use crate::rules::finding::{InForce, Level, Report};
+use crate::rules::finding::{EffectiveLevels, Level, Report};
 use std::cell::OnceCell;
 
 /// Runs the rules about an object, regardless of its earlier state.
@@ -23,12 +23,12 @@ pub struct Change<'a> {
     /// The user who sent the request.
     pub user: &'a str,
     /// The levels in the object's namespace.
-    pub(in crate::rules) levels: &'a InForce,
+    pub(in crate::rules) levels: &'a EffectiveLevels,
     /// Runs the rules about an object.
     validate_object: ValidateObject,
     /// The violations of the old object, computed on first use.
     old_report: OnceCell<Report>,
-    /// What it does to the cluster, computed on first use.
+    /// What the update does to the cluster, computed on first use.
     effects: OnceCell<Effects>,
 }
 
@@ -39,7 +39,7 @@ impl<'a> Change<'a> {
         new: &'a View<'a>,
         settings: &'a Settings,
         user: &'a str,
-        levels: &'a InForce,
+        levels: &'a EffectiveLevels,
         validate_object: ValidateObject,
     ) -> Self {
         Self {
@@ -57,31 +57,31 @@ impl<'a> Change<'a> {
     /// Returns the violations of the old object.
     pub(in crate::rules) fn old_report(&self) -> &Report {
         self.old_report
-            .get_or_init(|| (self.validate_object)(self.old, self.settings, Report::at(self.levels)))
+            .get_or_init(|| (self.validate_object)(self.old, self.settings, Report::with_levels(self.levels)))
     }
 
-    /// Whether a rule rejects here. Only then may another rule leave a mistake to it.
+    /// Whether a rule rejects here. Only then may another rule leave a mistake to that rule.
     pub(in crate::rules) fn rejects(&self, rule: &str) -> bool {
         self.levels.of_rule(rule) == Level::Reject
     }
 
-    /// Whether the old value of a field, or of a field below it, violated a rule.
+    /// Whether the old value of a field, or of a nested field, violated a rule.
     pub(in crate::rules) fn was_wrong(&self, field: &str) -> bool {
         self.old_report().found.rejecting().any(|violation| is_within(&violation.field, field))
     }
 
-    /// Whether a controller takes members out of the cluster when the spec no longer wants them: that of this program, or
-    /// another one that reports such changes in the status.
+    /// Whether a controller removes the members that the spec no longer has from the cluster. That is etcd-warden's
+    /// controller, or another controller that reports such changes in the status.
     pub fn takes_members_out(&self) -> bool {
         self.settings.operator() == Operator::Warden || self.old.status().is_some_and(Status::can_scale_in)
     }
 
-    /// Whether etcd-druid runs the cluster. Its release isn't known.
+    /// Whether etcd-druid runs the cluster. The release of etcd-druid isn't known.
     pub(in crate::rules) fn is_run_by_druid(&self) -> bool {
         self.settings.operator() == Operator::Druid && self.old.is_run_by_druid()
     }
 
-    /// Whether the cluster has members. A manifest from Git has no status, and then its replicas count.
+    /// Whether the cluster has members. A manifest from Git has no status, so `spec.replicas` decides then.
     pub(in crate::rules) fn has_members(&self) -> bool {
         match self.old.status().and_then(|status| status.members.get()) {
             Some(members) => !members.is_empty(),
@@ -97,6 +97,7 @@ impl<'a> Change<'a> {
     fn find_effects(&self) -> Option<Effects> {
         let operator = self.settings.operator();
         let edit = Edit::between(self.new.name(), self.old.spec()?, self.new.spec()?, operator)?;
+
         let other_voters = self.old.status().and_then(|status| status.other_voters.get());
         let cluster = Cluster {
             has_members: self.has_members(),
@@ -107,7 +108,7 @@ impl<'a> Change<'a> {
         Some(effects(&edit, &cluster))
     }
 
-    /// Returns the source members of a complete join. Without its record, as in Git, the stored spec names them.
+    /// Returns the source members of a complete join. If the status has no record of the join, as in Git, the stored spec names the members.
     fn recorded_sources(&self) -> Vec<&'a str> {
         let Some(status) = self.old.status() else { return Vec::new() };
         if !status.bootstrapped() || status.sources_left() {
@@ -120,7 +121,7 @@ impl<'a> Change<'a> {
     }
 
     /// Whether the rules about the new object are waived, so that the finalizers of a terminating Etcd can always be removed.
-    /// A changed spec gets all rules, since the controller still applies it to repair members that must leave.
+    /// A changed spec gets all rules, since the controller still applies the spec to repair members that must leave.
     pub fn waives_object_rules(&self) -> bool {
         self.new.is_terminating() && self.old.etcd.spec == self.new.etcd.spec
     }

@@ -1,52 +1,50 @@
-//! The combined cluster that an Etcd is part of, and what a deletion does to it.
+//! The combined cluster that an Etcd is part of, and how a deletion affects that cluster.
 
 use super::settings::Settings;
 use super::view::{View, items};
 use crate::etcd::annotations::SOURCES_REMOVED;
-use crate::etcd::{ALLOW_QUORUM_LOSS, DELETION_PROTECTION, Field, LEAVE_FINALIZER, Operator, Status, Text};
+use crate::etcd::{
+    ALLOW_QUORUM_LOSS, DELETION_PROTECTION, Field, LEAVE_FINALIZER, Operator, Snapshot, Status, Text,
+};
 
 /// The numbers of voters in a combined cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::rules) struct Combined {
+pub(in crate::rules) struct CombinedCluster {
     /// Number of members that don't belong to this Etcd.
     pub(in crate::rules) sources: usize,
     /// Number of this Etcd's own members.
     pub(in crate::rules) targets: usize,
     /// Whom the other members belong to.
-    pub(in crate::rules) others: Others,
+    pub(in crate::rules) others: OtherVoters,
 }
 
 /// Whose members vote next to this Etcd's own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::rules) enum Others {
-    /// Those of the source cluster that this Etcd has joined.
+pub(in crate::rules) enum OtherVoters {
+    /// The members of the source cluster that this Etcd has joined.
     Joined,
-    /// The same, by a record that nothing keeps up to date, and the spec no longer names them.
+    /// Source members that the spec no longer names. Only the record of the join lists these members, and nothing updates that record.
     PerhapsRemoved,
-    /// Those of other Etcds that have joined this Etcd's cluster.
+    /// The members of other Etcds that have joined this Etcd's cluster.
     Joiners,
 }
 
-impl Combined {
+impl CombinedCluster {
     /// Returns the combined cluster that an Etcd is part of, or may be part of while its join isn't complete.
     pub(in crate::rules) fn from_view(view: &View<'_>) -> Option<Self> {
-        Self::of_status(view).or_else(|| Self::while_joining(view))
+        Self::from_status(view).or_else(|| Self::while_joining(view))
     }
 
-    /// Returns the combined cluster that an Etcd is part of after its join, or after others have joined it. Whom it counts
-    /// are the voters that the controller sees (`status.otherVoters`). Without a controller it is the record of the join,
-    /// until the source members have left. The record counts even if the condition of a complete join is missing.
-    fn of_status(view: &View<'_>) -> Option<Self> {
+    /// Returns the combined cluster of an Etcd that has joined a source, or that other Etcds have joined. The other
+    /// members are the voters that the controller sees (`status.otherVoters`). Without a controller, the record of the
+    /// join counts until the source members have left, even if the condition of a complete join is missing.
+    fn from_status(view: &View<'_>) -> Option<Self> {
         let status = view.status()?;
         let record = status.bootstrap_with_existing_cluster.get();
         if record.is_none() && view.is_joining() {
             return None;
         }
 
-        let is_source = |voter: &Field<Text<'_>>| {
-            let mut recorded = record.into_iter().flat_map(|record| items(&record.members));
-            recorded.any(|(_, member)| member.name.text() == voter.text())
-        };
         let have_left = status.sources_left() || are_sources_removed(view);
         let sources = match status.other_voters.get() {
             Some(voters) => voters.len(),
@@ -55,9 +53,11 @@ impl Combined {
         };
 
         let others = match status.other_voters.get() {
-            Some(voters) if !voters.iter().all(is_source) => Others::Joiners,
-            _ if status.other_voters.is_absent() && view.bootstrap().is_none() => Others::PerhapsRemoved,
-            _ => Others::Joined,
+            Some(voters) if !voters.iter().all(|voter| is_recorded_source(record, voter)) => {
+                OtherVoters::Joiners
+            }
+            _ if status.other_voters.is_absent() && view.bootstrap().is_none() => OtherVoters::PerhapsRemoved,
+            _ => OtherVoters::Joined,
         };
         let replicas = usize::try_from(view.replicas().unwrap_or(0)).unwrap_or(0);
 
@@ -72,7 +72,7 @@ impl Combined {
             return None;
         }
         let sources = view.bootstrap()?.members.get().map_or(0, Vec::len);
-        Some(Self { sources, targets, others: Others::Joined })
+        Some(Self { sources, targets, others: OtherVoters::Joined })
     }
 
     pub(in crate::rules) fn quorum(self) -> usize {
@@ -85,6 +85,11 @@ impl Combined {
     }
 }
 
+fn is_recorded_source(record: Option<&Snapshot<'_>>, voter: &Field<Text<'_>>) -> bool {
+    let Some(record) = record else { return false };
+    items(&record.members).any(|(_, member)| member.name.text() == voter.text())
+}
+
 /// Whether the user says that the members of the source were removed by hand.
 pub(in crate::rules) fn are_sources_removed(view: &View<'_>) -> bool {
     view.annotation(SOURCES_REMOVED) == Some("true")
@@ -94,9 +99,11 @@ pub(in crate::rules) fn allows_quorum_loss(view: &View<'_>) -> bool {
     view.annotation(ALLOW_QUORUM_LOSS) == Some("true")
 }
 
-/// Returns the combined cluster that would lose its quorum if the Etcd were deleted. Returns `None` if an annotation
-/// allows that, or if the Etcd is terminating already.
-pub(in crate::rules) fn quorum_lost_by_deletion(view: &View<'_>, settings: &Settings) -> Option<Combined> {
+/// Returns the combined cluster that would lose its quorum if the Etcd were deleted. Returns `None` if an annotation allows the loss, or if the Etcd is terminating already.
+pub(in crate::rules) fn quorum_lost_by_deletion(
+    view: &View<'_>,
+    settings: &Settings,
+) -> Option<CombinedCluster> {
     if view.is_terminating() || allows_quorum_loss(view) {
         return None;
     }
@@ -104,8 +111,8 @@ pub(in crate::rules) fn quorum_lost_by_deletion(view: &View<'_>, settings: &Sett
 }
 
 /// Returns the combined cluster whose member list would keep the Etcd's members after its deletion.
-pub(in crate::rules) fn left_behind(view: &View<'_>, settings: &Settings) -> Option<Combined> {
-    if leaves_first(view, settings) { None } else { Combined::from_view(view) }
+pub(in crate::rules) fn left_behind(view: &View<'_>, settings: &Settings) -> Option<CombinedCluster> {
+    if leaves_first(view, settings) { None } else { CombinedCluster::from_view(view) }
 }
 
 /// Whether the controller removes the members from the cluster before the Etcd is deleted. The members of a source stay.
@@ -113,7 +120,7 @@ pub(in crate::rules) fn leaves_first(view: &View<'_>, settings: &Settings) -> bo
     settings.operator() == Operator::Warden && view.has_finalizer(LEAVE_FINALIZER) && is_target(view)
 }
 
-/// Whether the Etcd is joining a source cluster, or has joined one whose members haven't left.
+/// Whether the Etcd is joining a source cluster, or has joined a source whose members haven't left.
 fn is_target(view: &View<'_>) -> bool {
     match view.status() {
         Some(status) if status.bootstrap_with_existing_cluster.is_set() => !status.sources_left(),
@@ -123,6 +130,6 @@ fn is_target(view: &View<'_>) -> bool {
 
 /// Whether an Etcd is protected from deletion.
 pub(in crate::rules) fn is_protected(view: &View<'_>, settings: &Settings) -> bool {
-    // A value such as "True" may have been stored before there was a rule about it.
+    // A value such as "True" may have been stored before a rule checked this annotation.
     view.annotation(DELETION_PROTECTION).map_or(settings.deletion_protection, |value| value != "false")
 }

@@ -6,13 +6,13 @@ pub(in crate::rules) const RETENTION: &str = "spec.sharedConfig.autoCompactionRe
 
 /// The compaction mode, which determines how `autoCompactionRetention` is read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::rules) enum Mode {
+pub(in crate::rules) enum CompactionMode {
     Periodic,
     Revision,
 }
 
-impl Mode {
-    /// Returns the mode, or `None` if its value is invalid.
+impl CompactionMode {
+    /// Returns the mode, or `None` if the field is invalid.
     pub(in crate::rules) fn from_config(shared: &SharedConfig<'_>) -> Option<Self> {
         match &shared.auto_compaction_mode {
             Field::Wrong(_) => None,

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::node::Node;
+use super::node::JsonNode;
 use super::view::View;
 use crate::etcd::{Field, Raw};
 
@@ -15,25 +15,25 @@ const VOLUMES: &str = "spec.volumes";
 pub(in crate::rules) const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
 pub(in crate::rules) const PREFERRED: &str = "preferredDuringSchedulingIgnoredDuringExecution";
 
-/// The path of a field, and the function that finds it.
-pub(in crate::rules) type Row = (&'static str, for<'a> fn(&View<'a>) -> Option<&'a Field<Raw>>);
+/// The path of a field, and the function that finds the field.
+pub(in crate::rules) type EmbeddedField = (&'static str, for<'a> fn(&View<'a>) -> Option<&'a Field<Raw>>);
 
-pub(in crate::rules) const RESOURCES: &[Row] = &[
+pub(in crate::rules) const RESOURCES: &[EmbeddedField] = &[
     ("spec.etcd.resources", |view| Some(&view.config()?.resources)),
     ("spec.backup.resources", |view| Some(&view.backup()?.resources)),
     ("spec.backup.snapshotCompaction.resources", |view| {
         Some(&view.backup()?.snapshot_compaction.get()?.resources)
     }),
 ];
-pub(in crate::rules) const VARIABLES: &[Row] = &[
+pub(in crate::rules) const VARIABLES: &[EmbeddedField] = &[
     ("spec.etcd.env", |view| Some(&view.config()?.env)),
     ("spec.backup.env", |view| Some(&view.backup()?.env)),
 ];
-pub(in crate::rules) const MOUNTS: &[Row] = &[
+pub(in crate::rules) const MOUNTS: &[EmbeddedField] = &[
     ("spec.etcd.volumeMounts", |view| Some(&view.config()?.volume_mounts)),
     ("spec.backup.volumeMounts", |view| Some(&view.backup()?.volume_mounts)),
 ];
-const OTHERS: &[Row] = &[
+const OTHER_FIELDS: &[EmbeddedField] = &[
     ("spec.selector", |view| Some(&view.spec()?.selector)),
     (VOLUMES, |view| Some(&view.spec()?.volumes)),
     (AFFINITY, |view| Some(&view.spec()?.scheduling_constraints.get()?.affinity)),
@@ -41,25 +41,25 @@ const OTHERS: &[Row] = &[
     (SPREADS, |view| Some(&view.spec()?.scheduling_constraints.get()?.topology_spread_constraints)),
 ];
 
-/// Lists all these fields.
-pub(in crate::rules) fn all() -> Vec<Row> {
-    [OTHERS, VARIABLES, MOUNTS, RESOURCES].concat()
+/// Lists all fields that have one of Kubernetes' own types.
+pub(in crate::rules) fn all_fields() -> Vec<EmbeddedField> {
+    [OTHER_FIELDS, VARIABLES, MOUNTS, RESOURCES].concat()
 }
 
-/// Returns those of these fields that are set.
+/// Returns a node for each of `fields` that is set.
 pub(in crate::rules) fn nodes<'a>(
-    rows: &'static [Row],
+    fields: &'static [EmbeddedField],
     view: &View<'a>,
-) -> impl Iterator<Item = Node<'static, 'a>> {
-    rows.iter().filter_map(|(path, find)| Some(Node::new(path, find(view)?.get()?.parsed())))
+) -> impl Iterator<Item = JsonNode<'static, 'a>> {
+    fields.iter().filter_map(|(path, find)| Some(JsonNode::new(path, find(view)?.get()?.parsed())))
 }
 
-pub(in crate::rules) fn volumes<'a>(view: &View<'a>) -> Node<'static, 'a> {
-    Node::new(VOLUMES, view.spec().map_or(&Value::Null, |spec| spec.volumes.value()))
+pub(in crate::rules) fn volumes<'a>(view: &View<'a>) -> JsonNode<'static, 'a> {
+    JsonNode::new(VOLUMES, view.spec().map_or(&Value::Null, |spec| spec.volumes.value()))
 }
 
 /// Parses a number of bytes in a variable, as Go's runtime does.
-pub(in crate::rules) fn go_bytes(text: &str) -> Option<i64> {
+pub(in crate::rules) fn parse_go_bytes(text: &str) -> Option<i64> {
     let digits = text.find(|letter: char| !letter.is_ascii_digit()).unwrap_or(text.len());
     let (number, unit) = text.split_at(digits);
     let bits = match unit {

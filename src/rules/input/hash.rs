@@ -1,4 +1,4 @@
-//! Maps for the names and URLs of one review. Their hash has a random seed, and is several times as fast as the default one.
+//! Maps for the names and URLs of one review. The hasher has a random seed, and is several times as fast as the default hasher.
 
 use foldhash::fast::RandomState;
 

@@ -1,4 +1,4 @@
-//! What rules read: an Etcd, its change, the administrator's settings, and what is derived from them. Nothing here
+//! What rules read: an Etcd, its change, the administrator's settings, and derived values. Nothing here
 //! reports a finding.
 
 mod change;

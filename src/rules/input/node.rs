@@ -7,39 +7,39 @@ use crate::etcd::raw::items_of;
 
 /// A value and its path, which becomes text only for a finding.
 #[derive(Clone, Copy)]
-pub(in crate::rules) struct Node<'p, 'v> {
+pub(in crate::rules) struct JsonNode<'p, 'v> {
     pub(in crate::rules) path: Path<'p>,
     pub(in crate::rules) value: &'v Value,
 }
 
-impl<'v> Node<'_, 'v> {
+impl<'v> JsonNode<'_, 'v> {
     pub(in crate::rules) const fn new(path: &'static str, value: &'v Value) -> Self {
         Self { path: Path::Field(&Path::Root, path), value }
     }
 
-    pub(in crate::rules) fn field(&self, name: &'static str) -> Node<'_, 'v> {
-        Node { path: Path::Field(&self.path, name), value: &self.value[name] }
+    pub(in crate::rules) fn field(&self, name: &'static str) -> JsonNode<'_, 'v> {
+        JsonNode { path: Path::Field(&self.path, name), value: &self.value[name] }
     }
 
-    /// Returns a field, or `null` if it is an empty string. Kubernetes takes that for absent.
-    pub(in crate::rules) fn given(&self, name: &'static str) -> Node<'_, 'v> {
+    /// Returns a field, or `null` for an empty string, which Kubernetes treats as absent.
+    pub(in crate::rules) fn given(&self, name: &'static str) -> JsonNode<'_, 'v> {
         let field = self.field(name);
-        if field.value == "" { Node { value: &Value::Null, ..field } } else { field }
+        if field.value == "" { JsonNode { value: &Value::Null, ..field } } else { field }
     }
 
-    pub(in crate::rules) fn items(&self) -> impl Iterator<Item = Node<'_, 'v>> {
+    pub(in crate::rules) fn items(&self) -> impl Iterator<Item = JsonNode<'_, 'v>> {
         let items = items_of(self.value).iter().enumerate();
-        items.map(|(index, value)| Node { path: Path::Index(&self.path, index), value })
+        items.map(|(index, value)| JsonNode { path: Path::Index(&self.path, index), value })
     }
 
-    /// Returns the items that have a name. The rules `type` and `required` report the others.
-    pub(in crate::rules) fn named_items(&self) -> impl Iterator<Item = Node<'_, 'v>> {
+    /// Returns the items that have a name. The rules `type` and `required` report the other items.
+    pub(in crate::rules) fn named_items(&self) -> impl Iterator<Item = JsonNode<'_, 'v>> {
         self.items().filter(|item| item.value["name"].is_string())
     }
 
-    pub(in crate::rules) fn entries(&self) -> impl Iterator<Item = (&'v str, Node<'_, 'v>)> {
+    pub(in crate::rules) fn entries(&self) -> impl Iterator<Item = (&'v str, JsonNode<'_, 'v>)> {
         let entries = self.value.as_object().into_iter().flatten();
-        entries.map(|(key, value)| (key.as_str(), Node { path: Path::Entry(&self.path, key), value }))
+        entries.map(|(key, value)| (key.as_str(), JsonNode { path: Path::Entry(&self.path, key), value }))
     }
 
     /// Returns the names of the fields that have a value.

@@ -10,7 +10,7 @@ pub(in crate::rules) struct OwnNames<'a> {
 }
 
 impl OwnNames<'_> {
-    /// Whether a host name is one of them: `<name>-client`, `<name>-members`, `<name>-peer` or a pod below one, alone or followed by the
+    /// Whether a host name is one of the Etcd's own: `<name>-client`, `<name>-members`, `<name>-peer` or a pod below such a Service, alone or followed by the
     /// Etcd's namespace and optionally `svc…`. The host name must be in lower case and without a trailing dot.
     pub(in crate::rules) fn contains(&self, host: &str) -> bool {
         if self.name.is_empty() || !host.contains(self.name) {
@@ -18,11 +18,11 @@ impl OwnNames<'_> {
         }
 
         let labels: Vec<&str> = host.split('.').collect();
-        (0..labels.len()).any(|at| {
-            let service = labels.get(at).and_then(|label| label.strip_prefix(self.name));
-            let own =
-                matches!(service, Some("-peer" | "-members")) || (at == 0 && service == Some("-client"));
-            own && self.is_in_namespace(labels.get(at + 1..).unwrap_or_default())
+        (0..labels.len()).any(|index| {
+            let service = labels.get(index).and_then(|label| label.strip_prefix(self.name));
+            let is_own =
+                matches!(service, Some("-peer" | "-members")) || (index == 0 && service == Some("-client"));
+            is_own && self.is_in_namespace(labels.get(index + 1..).unwrap_or_default())
         })
     }
 

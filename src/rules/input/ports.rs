@@ -9,7 +9,7 @@ use crate::etcd::{BACKUP_PORT, CLIENT_PORT, Field, Int32, PEER_PORT, READINESS_P
 pub(in crate::rules) struct PodPort {
     pub(in crate::rules) field: &'static str,
     pub(in crate::rules) is_set: bool,
-    /// The default if the field is absent, and `None` if it has the wrong type.
+    /// The default if the field is absent, and `None` if the field has the wrong type.
     pub(in crate::rules) number: Option<i64>,
 }
 
@@ -46,9 +46,10 @@ pub(in crate::rules) struct ChangedPort {
 pub(in crate::rules) fn changed_ports(change: &Change<'_>) -> impl Iterator<Item = ChangedPort> {
     let [old_peers, old_clients, _] = etcd_ports(change.old);
     let [new_peers, new_clients, _] = etcd_ports(change.new);
-    let compare = |old: PodPort, new: PodPort| {
-        let port = ChangedPort { field: new.field, old: old.number?, new: new.number? };
-        (port.old != port.new).then_some(port)
-    };
-    [compare(old_peers, new_peers), compare(old_clients, new_clients)].into_iter().flatten()
+    [compare_ports(old_peers, new_peers), compare_ports(old_clients, new_clients)].into_iter().flatten()
+}
+
+fn compare_ports(old: PodPort, new: PodPort) -> Option<ChangedPort> {
+    let port = ChangedPort { field: new.field, old: old.number?, new: new.number? };
+    (port.old != port.new).then_some(port)
 }

@@ -15,9 +15,9 @@ pub(crate) fn hibernated_size(view: &View<'_>) -> i64 {
 
 /// The number of members that a cluster is known to have.
 pub(in crate::rules) struct KnownSize {
-    /// 0 if it isn't known.
+    /// 0 if the size isn't known.
     pub(in crate::rules) members: i64,
-    /// The field or the annotation that says so.
+    /// The field or the annotation that records the size.
     pub(in crate::rules) source: &'static str,
 }
 
@@ -30,18 +30,18 @@ pub(in crate::rules) fn known_size(view: &View<'_>) -> KnownSize {
 }
 
 /// Whether a hibernated cluster wakes with the members that it had.
-pub(in crate::rules) fn wakes_as_it_was(old: &View<'_>, new: &View<'_>) -> bool {
+pub(in crate::rules) fn wakes_with_same_size(old: &View<'_>, new: &View<'_>) -> bool {
     old.replicas() == Some(0) && new.replicas().is_some_and(|new| new > 0 && new == known_size(old).members)
 }
 
-/// Returns the old and the new number if they differ and no rule about the object rejects the new one.
+/// Returns the old and the new number of replicas, if the numbers differ and no rule about the object rejects the new number.
 pub(in crate::rules) fn replicas_changed(change: &Change<'_>) -> Option<(i64, i64)> {
     let old = change.old.replicas()?;
     let new = new_replicas(change)?;
     (new >= 0 && new != old).then_some((old, new))
 }
 
-/// An operator takes a missing number for 0, if no rule rejects it.
+/// Returns the new number of replicas. A missing number that no rule rejects counts as 0, as for an operator.
 fn new_replicas(change: &Change<'_>) -> Option<i64> {
     match change.new.spec() {
         None if !change.rejects("required") => Some(0),

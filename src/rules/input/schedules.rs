@@ -16,7 +16,7 @@ pub(in crate::rules) fn druid_schedules<'a>(
     all.into_iter().filter_map(|(field, value)| Some((field, value?.text()?)))
 }
 
-/// Returns all schedules but that of the maintenance window.
+/// Returns all schedules except the maintenance window's.
 pub(in crate::rules) fn schedules<'a>(
     view: &View<'a>,
 ) -> impl Iterator<Item = (&'static str, &'a str)> + use<'a> {

@@ -4,15 +4,15 @@ use super::view::{CLIENT_TLS, PEER_TLS, View};
 use crate::etcd::{Field, SecretRef, Tls};
 
 /// A field that names a Secret for the pods.
-pub(in crate::rules) struct Reference<'a> {
+pub(in crate::rules) struct SecretReference<'a> {
     pub(in crate::rules) path: String,
     pub(in crate::rules) field: &'a Field<SecretRef<'a>>,
-    /// What the Secret holds, if a pod can't start without it.
+    /// What the Secret holds, if a pod needs the Secret to start.
     pub(in crate::rules) holds: Option<&'static str>,
 }
 
 /// Lists the references that a spec has, or that its TLS blocks may have.
-pub(in crate::rules) fn secret_references<'a>(view: &View<'a>) -> Vec<Reference<'a>> {
+pub(in crate::rules) fn secret_references<'a>(view: &View<'a>) -> Vec<SecretReference<'a>> {
     let mut found = Vec::new();
     if let Some(etcd) = view.config() {
         add_tls(&mut found, CLIENT_TLS, &etcd.client_url_tls, Some("the client certificate of the members"));
@@ -23,23 +23,33 @@ pub(in crate::rules) fn secret_references<'a>(view: &View<'a>) -> Vec<Reference<
         add_tls(&mut found, "spec.backup.tls", &backup.tls, None);
     }
 
-    let mut add_if_set = |path: &str, field: &'a Field<SecretRef<'a>>, holds| {
-        if field.is_set() {
-            found.push(Reference { path: path.to_owned(), field, holds: Some(holds) });
-        }
-    };
-
     if let Some(etcd) = view.config() {
-        add_if_set("spec.etcd.authSecretRef", &etcd.auth_secret_ref, "the password of root");
+        add_if_set(&mut found, "spec.etcd.authSecretRef", &etcd.auth_secret_ref, "the password of root");
     }
     if let Some(store) = view.store() {
-        add_if_set("spec.backup.store.secretRef", &store.secret_ref, "the credentials of the store");
+        add_if_set(
+            &mut found,
+            "spec.backup.store.secretRef",
+            &store.secret_ref,
+            "the credentials of the store",
+        );
     }
     found
 }
 
+fn add_if_set<'a>(
+    found: &mut Vec<SecretReference<'a>>,
+    path: &str,
+    field: &'a Field<SecretRef<'a>>,
+    holds: &'static str,
+) {
+    if field.is_set() {
+        found.push(SecretReference { path: path.to_owned(), field, holds: Some(holds) });
+    }
+}
+
 fn add_tls<'a>(
-    found: &mut Vec<Reference<'a>>,
+    found: &mut Vec<SecretReference<'a>>,
     block: &str,
     tls: &'a Field<Tls<'a>>,
     client_secret_holds: Option<&'static str>,
@@ -50,6 +60,6 @@ fn add_tls<'a>(
         ("serverTLSSecretRef", &tls.server_tls_secret_ref, Some("the serving certificate")),
         ("clientTLSSecretRef", &tls.client_tls_secret_ref, client_secret_holds),
     ] {
-        found.push(Reference { path: format!("{block}.{name}"), field, holds });
+        found.push(SecretReference { path: format!("{block}.{name}"), field, holds });
     }
 }

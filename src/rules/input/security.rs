@@ -23,14 +23,14 @@ pub(in crate::rules) const TLS_FIELDS: &[&str] =
 #[derive(Clone, Copy)]
 pub(in crate::rules) struct TlsUse {
     port: Port,
-    /// Whether it has TLS. That isn't known if the field for the user's own Secrets has the wrong type.
+    /// Whether the port has TLS. `None` if the field for the user's own Secrets has the wrong type.
     pub(in crate::rules) is_on: Option<bool>,
-    /// Where its certificates come from, if it is known to have any.
+    /// Where the certificates come from, if the port is known to have TLS.
     pub(in crate::rules) source: Option<TlsSource>,
 }
 
 impl TlsUse {
-    /// Returns the field that decides it.
+    /// Returns the field that decides whether the port has TLS.
     pub(in crate::rules) fn field(self) -> &'static str {
         self.port.field(self.source.unwrap_or(TlsSource::Own))
     }
@@ -45,7 +45,7 @@ impl<'a> View<'a> {
         self.tls_with(port, self.security())
     }
 
-    /// Returns the same for etcd-druid, which ignores `spec.security`.
+    /// Returns the TLS of a port under etcd-druid, which ignores `spec.security`.
     pub(in crate::rules) fn own_tls(&self, port: Port) -> TlsUse {
         self.tls_with(port, None)
     }

@@ -15,7 +15,7 @@ pub struct Settings {
 }
 
 impl Settings {
-    /// Returns the program that runs the clusters. Without etcd-warden's controller, that is etcd-druid.
+    /// Returns the program that runs the clusters. Without etcd-warden's controller, etcd-druid is assumed.
     pub(crate) const fn operator(&self) -> Operator {
         if self.controller_user.is_some() { Operator::Warden } else { Operator::Druid }
     }

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::fmt;
 
-use super::node::Node;
+use super::node::JsonNode;
 use super::view::View;
 use crate::etcd::checks::Quantity;
 use crate::etcd::{DEFAULT_CAPACITY, DEFAULT_QUOTA, Field, IntOrText, Path};
@@ -55,7 +55,7 @@ pub(in crate::rules) fn capacity<'a>(view: &View<'a>) -> SizeField<'a> {
 }
 
 /// One request or limit.
-pub(in crate::rules) struct Resource<'v> {
+pub(in crate::rules) struct ResourceAmount<'v> {
     pub(in crate::rules) field: Path<'v>,
     pub(in crate::rules) is_limit: bool,
     pub(in crate::rules) name: &'v str,
@@ -63,17 +63,20 @@ pub(in crate::rules) struct Resource<'v> {
     pub(in crate::rules) amount: Option<Quantity>,
 }
 
-/// Visits the requests and limits in `resources`, without those of the wrong type.
-pub(in crate::rules) fn visit_resources(resources: &Node<'_, '_>, mut visit: impl FnMut(Resource<'_>)) {
+/// Visits the requests and limits in `resources`, except values of the wrong type.
+pub(in crate::rules) fn visit_resources(
+    resources: &JsonNode<'_, '_>,
+    mut visit: impl FnMut(ResourceAmount<'_>),
+) {
     for kind in ["requests", "limits"] {
-        for (name, Node { path, value }) in resources.field(kind).entries() {
+        for (name, JsonNode { path, value }) in resources.field(kind).entries() {
             let text = match value.as_str() {
                 Some(text) => Cow::Borrowed(text),
                 None if value.is_i64() => Cow::Owned(value.to_string()),
                 None => continue,
             };
             let amount = Quantity::of_json(value);
-            visit(Resource { field: path, is_limit: kind == "limits", name, text, amount });
+            visit(ResourceAmount { field: path, is_limit: kind == "limits", name, text, amount });
         }
     }
 }

@@ -7,8 +7,8 @@ use crate::etcd::Bootstrap;
 use crate::text::counted;
 use crate::text::phrase::{Phrase, phrase, plain, quote};
 
-/// Describes how the source members differ from the stored ones. Returns `None` if they don't.
-pub(in crate::rules) fn members_edit(change: &Change<'_>) -> Option<Phrase> {
+/// Describes how an update edits the source members. Returns `None` if there is no edit.
+pub(in crate::rules) fn describe_members_edit(change: &Change<'_>) -> Option<Phrase> {
     let old_names = member_names(change.old.bootstrap()?);
     let new_names = member_names(change.new.bootstrap()?);
     if old_names.len() != new_names.len() {
@@ -30,7 +30,7 @@ pub(in crate::rules) fn members_edit(change: &Change<'_>) -> Option<Phrase> {
     for (member, name) in new_names.iter().enumerate() {
         let old = old_urls.get(&member).map(Vec::as_slice).unwrap_or_default();
         let new = new_urls.get(&member).map(Vec::as_slice).unwrap_or_default();
-        if let Some(edit) = urls_edit(old, new) {
+        if let Some(edit) = describe_urls_edit(old, new) {
             return Some(phrase!("peer URLs of {}: {}", show_name(*name), edit));
         }
     }
@@ -46,28 +46,28 @@ fn show_name(name: Option<&str>) -> Phrase {
     name.map_or_else(|| "a member without a name".into(), quote)
 }
 
-/// Describes how the client endpoints differ from the stored ones. Returns `None` if they don't.
-pub(in crate::rules) fn endpoints_edit(change: &Change<'_>) -> Option<Phrase> {
+/// Describes how an update edits the client endpoints. Returns `None` if there is no edit.
+pub(in crate::rules) fn describe_endpoints_edit(change: &Change<'_>) -> Option<Phrase> {
     let old: Vec<_> = change.old.client_endpoints.iter().collect();
     let new: Vec<_> = change.new.client_endpoints.iter().collect();
-    urls_edit(&old, &new)
+    describe_urls_edit(&old, &new)
 }
 
-/// Describes how the advertised URLs differ from the stored ones. Returns `None` if they don't.
-pub(in crate::rules) fn advertised_edit(change: &Change<'_>) -> Option<Phrase> {
+/// Describes how an update edits the advertised URLs. Returns `None` if there is no edit.
+pub(in crate::rules) fn describe_advertised_edit(change: &Change<'_>) -> Option<Phrase> {
     let old = change.old.urls_by_name();
     let new = change.new.urls_by_name();
     let mut names: Vec<&str> = old.keys().chain(new.keys()).copied().collect();
     names.sort_unstable();
 
     names.into_iter().find_map(|name| match (old.get(name), new.get(name)) {
-        (Some(old), Some(new)) => Some(phrase!("URLs of {}: {}", quote(name), urls_edit(old, new)?)),
+        (Some(old), Some(new)) => Some(phrase!("URLs of {}: {}", quote(name), describe_urls_edit(old, new)?)),
         (None, _) => Some(phrase!("URLs of {} would be added", quote(name))),
         (_, None) => Some(phrase!("URLs of {} would be removed", quote(name))),
     })
 }
 
-fn urls_edit(old: &[&UrlAt<'_>], new: &[&UrlAt<'_>]) -> Option<Phrase> {
+fn describe_urls_edit(old: &[&UrlAt<'_>], new: &[&UrlAt<'_>]) -> Option<Phrase> {
     let added = first_missing(new, old);
     let removed = first_missing(old, new);
     match (added, removed) {

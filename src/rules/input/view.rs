@@ -1,10 +1,10 @@
-//! An Etcd prepared for the rules: the parsed object, and values that are derived from it once.
+//! An Etcd prepared for the rules: the parsed object, and values that are derived only once.
 
 use super::hash::{HashMap, map_with_capacity};
 use crate::etcd::desired::{Port, TlsSource};
 use crate::etcd::{
-    Address, AdvertisedUrls, Backup, BackupPlace, Bootstrap, DRUID_FINALIZER, Etcd, EtcdConfig, Fault, Field,
-    MemberNames, Place, SourceMember, Spec, Status, Store, StoreType, Text, is_rfc1123_label,
+    Address, Backup, BackupPlace, Bootstrap, DRUID_FINALIZER, Etcd, EtcdConfig, Fault, Field, MemberNames,
+    Place, SourceMember, Spec, Status, Store, StoreType, Text, is_rfc1123_label,
 };
 use std::fmt;
 use std::sync::LazyLock;
@@ -33,7 +33,7 @@ pub struct View<'a> {
     pub client_endpoints: Vec<UrlAt<'a>>,
     /// The further peer URLs of the Etcd's own members.
     pub advertised_urls: Vec<UrlAt<'a>>,
-    /// Another Etcd whose backups are already at the place that this one names, if the caller has looked for one.
+    /// Another Etcd whose backups are already at this Etcd's backup place, if the caller has looked for such an Etcd.
     pub backup_place_of: Option<String>,
 }
 
@@ -44,20 +44,27 @@ pub struct UrlAt<'a, P = UrlPlace> {
     pub place: P,
     /// The URL as written.
     pub text: &'a str,
-    /// The parsed URL, or what is wrong with it.
+    /// The parsed URL, or the reason why the text is invalid.
     pub read: Result<Address, Fault>,
 }
 
 impl<P> UrlAt<'_, P> {
-    /// Returns the parsed URL, or `None` if it is invalid.
+    /// Returns the parsed URL, or `None` for an invalid URL.
     pub(in crate::rules) fn address(&self) -> Option<&Address> {
         self.read.as_ref().ok()
     }
 
-    /// Returns the URL for comparison with others: parsed, or its text if it can't be parsed.
-    pub(in crate::rules) fn comparable(&self) -> Result<&Address, &str> {
-        self.read.as_ref().map_err(|_| self.text)
+    /// Returns the URL in a form that can be compared with other URLs.
+    pub(in crate::rules) fn comparable(&self) -> ComparableUrl<'_> {
+        self.address().map_or(ComparableUrl::Invalid(self.text), ComparableUrl::Parsed)
     }
+}
+
+/// A URL for comparisons. An invalid URL is compared by its text.
+#[derive(PartialEq, Eq, Hash)]
+pub(in crate::rules) enum ComparableUrl<'u> {
+    Parsed(&'u Address),
+    Invalid(&'u str),
 }
 
 /// The place of a URL in the manifest. Displays as the field path.
@@ -114,25 +121,24 @@ impl<'a> View<'a> {
 
     fn read_bootstrap(&mut self, bootstrap: &'a Bootstrap<'a>) {
         self.members = items(&bootstrap.members).collect();
-        let peers_of = |&(member, source): &(usize, &'a SourceMember<'a>)| {
-            urls(
-                &source.peer_urls,
-                move |url| UrlPlace::Peer(member, url),
-                |url| Address::with_underscores(url, Address::with_port),
-            )
-        };
-
-        self.peer_urls = self.members.iter().flat_map(peers_of).collect();
-        let read_endpoint = |url: &str| Address::with_underscores(url, Address::read);
-        self.client_endpoints = urls(&bootstrap.client_endpoints, UrlPlace::Client, read_endpoint).collect();
+        self.peer_urls = self
+            .members
+            .iter()
+            .flat_map(|&(member, source)| {
+                parse_urls(&source.peer_urls, move |url| UrlPlace::Peer(member, url), parse_source_peer_url)
+            })
+            .collect();
+        self.client_endpoints =
+            parse_urls(&bootstrap.client_endpoints, UrlPlace::Client, parse_client_endpoint).collect();
     }
 
     fn read_advertised(&mut self) {
         let Some(etcd) = self.config() else { return };
-        let urls_of = |(entry, advertised): (usize, &'a AdvertisedUrls<'a>)| {
-            urls(&advertised.urls, move |url| UrlPlace::Advertised(entry, url), Address::with_port)
-        };
-        self.advertised_urls = items(&etcd.additional_advertise_peer_urls).flat_map(urls_of).collect();
+        self.advertised_urls = items(&etcd.additional_advertise_peer_urls)
+            .flat_map(|(entry, advertised)| {
+                parse_urls(&advertised.urls, move |url| UrlPlace::Advertised(entry, url), Address::with_port)
+            })
+            .collect();
     }
 
     /// Returns `spec`.
@@ -140,7 +146,7 @@ impl<'a> View<'a> {
         self.etcd.spec.get()
     }
 
-    /// Returns `spec.etcd`. If a spec omits the block, it counts as empty, as in the CRD.
+    /// Returns `spec.etcd`. An omitted block counts as empty, as in the CRD.
     pub fn config(&self) -> Option<&'a EtcdConfig<'a>> {
         static EMPTY: LazyLock<EtcdConfig<'static>> = LazyLock::new(EtcdConfig::default);
         let config = &self.spec()?.etcd;
@@ -152,7 +158,7 @@ impl<'a> View<'a> {
         self.config()?.image.text()
     }
 
-    /// Returns `spec.backup`. If a spec omits the block, it counts as empty, as in the CRD.
+    /// Returns `spec.backup`. An omitted block counts as empty, as in the CRD.
     pub fn backup(&self) -> Option<&'a Backup<'a>> {
         static EMPTY: LazyLock<Backup<'static>> = LazyLock::new(Backup::default);
         let backup = &self.spec()?.backup;
@@ -164,7 +170,7 @@ impl<'a> View<'a> {
         self.backup()?.store.get()
     }
 
-    /// Returns the type of that store, if its provider is known.
+    /// Returns the type of the backup store, if the provider is known.
     pub(in crate::rules) fn store_type(&self) -> Option<StoreType> {
         self.store()?.kind()
     }
@@ -205,7 +211,7 @@ impl<'a> View<'a> {
         self.etcd.metadata.get()?.annotations.get()?.value(key)
     }
 
-    /// Returns the place of the Etcd's backups if it is new: the Etcd replaces none, or one with its backups elsewhere.
+    /// Returns the place of the Etcd's backups, unless the old Etcd already had the same place.
     pub fn new_backup_place(&self, old: Option<&View<'_>>) -> Option<BackupPlace> {
         let place = |view: &View<'_>| BackupPlace::of(view.etcd, view.namespace);
         let new = place(self)?;
@@ -224,7 +230,7 @@ impl<'a> View<'a> {
         self.has_finalizer(DRUID_FINALIZER)
     }
 
-    /// Whether the object is terminating, which means that it has a deletion timestamp.
+    /// Whether the object is terminating, which the deletion timestamp shows.
     pub fn is_terminating(&self) -> bool {
         self.etcd.metadata.get().is_some_and(|metadata| !metadata.deletion_timestamp.is_absent())
     }
@@ -266,8 +272,16 @@ impl<'a> View<'a> {
     }
 }
 
-/// Parses the URLs of a list with `read`, and gives each its `place`.
-fn urls<'a>(
+fn parse_source_peer_url(url: &str) -> Result<Address, Fault> {
+    Address::with_underscores(url, Address::with_port)
+}
+
+fn parse_client_endpoint(url: &str) -> Result<Address, Fault> {
+    Address::with_underscores(url, Address::read)
+}
+
+/// Parses the URLs of a list with `read`. `place` turns an index into the URL's place in the manifest.
+fn parse_urls<'a>(
     list: &'a Field<Vec<Field<Text<'a>>>>,
     place: impl Fn(usize) -> UrlPlace,
     read: fn(&str) -> Result<Address, Fault>,
@@ -275,7 +289,7 @@ fn urls<'a>(
     items(list).map(move |(index, text)| UrlAt { place: place(index), text, read: read(text) })
 }
 
-/// Returns the valid URLs by address. If several have the same address, the first one counts.
+/// Returns the valid URLs by address. Of several URLs with one address, the first counts.
 pub(in crate::rules) fn by_address<'u, 'a>(urls: &'u [UrlAt<'a>]) -> HashMap<Place<'u>, &'u UrlAt<'a>> {
     let mut places = map_with_capacity(urls.len());
     for url in urls {

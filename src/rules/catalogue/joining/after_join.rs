@@ -2,8 +2,8 @@
 
 use crate::rules::finding::{Report, WarningCollector, invalid, warning};
 use crate::rules::input::hash::{HashMap, HashSet};
-use crate::rules::input::source_edits::{endpoints_edit, members_edit};
-use crate::rules::input::{BOOTSTRAP, Change, STORE, UrlAt, View, by_address};
+use crate::rules::input::source_edits::{describe_endpoints_edit, describe_members_edit};
+use crate::rules::input::{BOOTSTRAP, Change, STORE, View, by_address};
 use crate::text::phrase::{Phrase, bare, phrase, quote, value};
 
 /// Rejects another name for a source member that keeps a peer URL: the member would be removed from the cluster.
@@ -16,16 +16,18 @@ pub(super) fn bootstrap_member_renamed(change: &Change<'_>, report: &mut Report)
     let stored_names: HashMap<usize, &str> =
         change.old.members.iter().filter_map(|(index, member)| Some((*index, member.name.text()?))).collect();
     let stored_urls = by_address(&change.old.peer_urls);
-    let stored_name_of = |url: &&UrlAt<'_>| {
-        let stored = stored_urls.get(&url.address()?.place())?;
-        stored_names.get(&stored.place.owner()).copied()
-    };
 
     let urls = change.new.urls_by_member();
     for (index, member) in &change.new.members {
         let Some(name) = member.name.text() else { continue };
-        let mut former_names = urls.get(index).into_iter().flatten().filter_map(stored_name_of);
-        let Some(former) = former_names.find(|former| leaving.contains(former)) else { continue };
+        let former = urls
+            .get(index)
+            .into_iter()
+            .flatten()
+            .filter_map(|url| stored_urls.get(&url.address()?.place()))
+            .filter_map(|stored| stored_names.get(&stored.place.owner()).copied())
+            .find(|former| leaving.contains(former));
+        let Some(former) = former else { continue };
 
         let problem =
             phrase!("has the peer URL of {}, which would be removed from the cluster", quote(former));
@@ -52,7 +54,7 @@ pub(super) fn edit_after_join(change: &Change<'_>, warnings: &mut WarningCollect
         return;
     }
 
-    let is_edited = members_edit(change).is_some() || endpoints_edit(change).is_some();
+    let is_edited = describe_members_edit(change).is_some() || describe_endpoints_edit(change).is_some();
     if is_edited && !do_sources_leave(change) {
         warnings.announce(warning(
             BOOTSTRAP,

@@ -1,10 +1,11 @@
 //! The numbers of source members, peer URLs and client endpoints, and of the voters after the join.
 
+use crate::etcd::Operator;
 use crate::rules::common::lists::{ENTRIES_MAX, URLS_MAX, check_length, is_empty, longer_than};
 use crate::rules::finding::{Report, WarningCollector, field_warning, required, too_many, warning};
 use crate::rules::input::replicas::REPLICAS;
 use crate::rules::input::{BOOTSTRAP, Settings, View};
-use crate::text::phrase::phrase;
+use crate::text::phrase::{Mistake, phrase};
 
 /// The most voters that etcd's documentation advises.
 const VOTERS_MAX: usize = 7;
@@ -32,28 +33,29 @@ pub(super) fn bootstrap_peer_urls(view: &View<'_>, settings: &Settings, report: 
         if is_empty(&member.peer_urls) {
             let fix = "list all peer URLs of this member, 1 to 5, such as \"SCHEME://HOST:2380\": etcd compares them \
                        with those that the existing cluster knows";
-            report.add(required(field).fix(fix).with(member.name.text().unwrap_or_default()));
+            report.add(required(field).fix(fix).depends_on(member.name.text().unwrap_or_default()));
         } else if let Some(urls) = longer_than(&member.peer_urls, URLS_MAX) {
-            if settings.operator() != crate::etcd::Operator::Druid {
-                let problem = phrase!("must have at most {} entries", URLS_MAX);
-                report.add(
-                    too_many(field, urls)
-                        .because(problem)
-                        .fix("leave the others out: the agents read them from the member list"),
-                );
-                continue;
-            }
+            report.add(too_many(field, urls).explain(explain_too_many_peer_urls(settings.operator())));
+        }
+    }
+}
 
-            let problem = phrase!(
+fn explain_too_many_peer_urls(operator: Operator) -> Mistake {
+    match operator {
+        Operator::Warden => Mistake::new(
+            phrase!("must have at most {} entries", URLS_MAX),
+            "leave the others out: the agents read them from the member list",
+        ),
+        Operator::Druid => Mistake::new(
+            phrase!(
                 "must have at most {} entries, and etcd-druid's join fails if a URL is missing",
                 URLS_MAX
-            );
-            let fix = phrase!(
+            ),
+            phrase!(
                 "give the member at most {} peer URLs first (etcdctl member update), then list them all",
                 URLS_MAX
-            );
-            report.add(too_many(field, urls).because(problem).fix(fix));
-        }
+            ),
+        ),
     }
 }
 
@@ -70,13 +72,13 @@ pub(super) fn bootstrap_client_endpoints(view: &View<'_>, _: &Settings, report: 
 }
 
 /// The members of a combined cluster.
-struct Voters {
+struct VoterCounts {
     sources: usize,
     own: usize,
 }
 
-impl Voters {
-    /// Returns `None` if the Etcd names no existing cluster, or if one of the numbers is 0.
+impl VoterCounts {
+    /// Returns `None` if the Etcd names no existing cluster, or if either number is 0.
     fn from_view(view: &View<'_>) -> Option<Self> {
         let sources = view.bootstrap()?.members.get()?.len();
         let own = usize::try_from(view.replicas()?).ok()?;
@@ -85,7 +87,7 @@ impl Voters {
 }
 
 pub(super) fn even_voters(view: &View<'_>, warnings: &mut WarningCollector) {
-    let Some(Voters { sources, own }) = Voters::from_view(view) else { return };
+    let Some(VoterCounts { sources, own }) = VoterCounts::from_view(view) else { return };
     let voters = sources + own;
     if !voters.is_multiple_of(2) {
         return;
@@ -103,7 +105,7 @@ pub(super) fn even_voters(view: &View<'_>, warnings: &mut WarningCollector) {
 }
 
 pub(super) fn many_voters(view: &View<'_>, warnings: &mut WarningCollector) {
-    let Some(Voters { sources, own }) = Voters::from_view(view) else { return };
+    let Some(VoterCounts { sources, own }) = VoterCounts::from_view(view) else { return };
     let voters = sources + own;
     if voters <= VOTERS_MAX {
         return;

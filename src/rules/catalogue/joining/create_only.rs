@@ -1,4 +1,4 @@
-//! An Etcd joins an existing cluster only when it is created.
+//! Only a new Etcd can join an existing cluster.
 
 use crate::rules::finding::{Report, forbidden};
 use crate::rules::input::{BOOTSTRAP, Change};

@@ -7,11 +7,13 @@ use crate::etcd::desired::Port;
 use crate::etcd::{BEFORE_JOINED, Bootstrap, EtcdConfig, Field, UrlsOfMembers};
 use crate::rules::common::lists::is_empty;
 use crate::rules::finding::{Finding, Report, forbidden};
-use crate::rules::input::combined::{Combined, left_behind};
+use crate::rules::input::combined::{CombinedCluster, left_behind};
 use crate::rules::input::ports::{ChangedPort, changed_ports};
 use crate::rules::input::replicas::{REPLICAS, replicas_changed};
 use crate::rules::input::security::{TLS_FIELDS, TlsUse};
-use crate::rules::input::source_edits::{advertised_edit, endpoints_edit, members_edit};
+use crate::rules::input::source_edits::{
+    describe_advertised_edit, describe_endpoints_edit, describe_members_edit,
+};
 use crate::rules::input::{ADDITIONAL_PEER_URLS, ADVERTISED, BOOTSTRAP, Change};
 use crate::text::phrase::{Phrase, phrase, value};
 
@@ -22,25 +24,26 @@ pub(super) fn bootstrap_frozen(change: &Change<'_>, report: &mut Report) {
         return;
     }
 
-    if !is_left_to(change, "bootstrap-members", &new.members)
-        && let Some(edit) = members_edit(change)
+    if !is_reported_by_other_rule(change, "bootstrap-members", &new.members)
+        && let Some(edit) = describe_members_edit(change)
     {
-        report.add(frozen_list(change, "members", edit));
+        report.add(forbid_list_edit(change, "members", edit));
     }
 
-    if !is_left_to(change, "bootstrap-client-endpoints", &new.client_endpoints)
-        && let Some(edit) = endpoints_edit(change)
+    if !is_reported_by_other_rule(change, "bootstrap-client-endpoints", &new.client_endpoints)
+        && let Some(edit) = describe_endpoints_edit(change)
     {
-        report.add(frozen_list(change, "clientEndpoints", edit));
+        report.add(forbid_list_edit(change, "clientEndpoints", edit));
     }
 }
 
-/// Whether another rule reports a list: `type` one of the wrong type, and `rule` an empty one.
-fn is_left_to<T>(change: &Change<'_>, rule: &str, list: &Field<Vec<T>>) -> bool {
+/// Whether another rule already reports a list: the rule `type` reports a list of the wrong type, and `rule` an empty
+/// list.
+fn is_reported_by_other_rule<T>(change: &Change<'_>, rule: &str, list: &Field<Vec<T>>) -> bool {
     list.is_wrong() || (is_empty(list) && change.rejects(rule))
 }
 
-fn frozen_list(change: &Change<'_>, list: &str, edit: Phrase) -> Finding {
+fn forbid_list_edit(change: &Change<'_>, list: &str, edit: Phrase) -> Finding {
     let field = format!("{BOOTSTRAP}.{list}");
     let fix = if are_votes_needed(change) {
         "restore the stored value, and let the join complete: the existing cluster already needs this Etcd's votes"
@@ -54,7 +57,7 @@ fn frozen_list(change: &Change<'_>, list: &str, edit: Phrase) -> Finding {
 
 /// Whether deleting the Etcd would cost the existing cluster its quorum.
 fn are_votes_needed(change: &Change<'_>) -> bool {
-    left_behind(change.old, change.settings).is_some_and(Combined::loses_quorum)
+    left_behind(change.old, change.settings).is_some_and(CombinedCluster::loses_quorum)
 }
 
 /// Rejects removing the existing cluster before the join is complete.
@@ -115,21 +118,21 @@ pub(super) fn bootstrap_settings_frozen(change: &Change<'_>, report: &mut Report
     }
 
     for ChangedPort { field, old, new } in changed_ports(change) {
-        report.add(frozen_setting(field, phrase!("can't change from {} to {}", old, new)));
+        report.add(forbid_setting_edit(field, phrase!("can't change from {} to {}", old, new)));
     }
     for port in Port::ALL {
-        report.add(check_tls(change.old.tls(port), change.new.tls(port)));
+        report.add(check_tls_switch(change.old.tls(port), change.new.tls(port)));
     }
 
     if !new.additional_advertise_peer_urls.is_wrong()
         && new.additional_advertise_peer_urls != old.additional_advertise_peer_urls
-        && let Some(edit) = advertised_edit(change)
+        && let Some(edit) = describe_advertised_edit(change)
     {
-        report.add(frozen_setting(ADVERTISED, phrase!("can't change ({})", edit)));
+        report.add(forbid_setting_edit(ADVERTISED, phrase!("can't change ({})", edit)));
     }
 
     if additional_peer_urls(old) != additional_peer_urls(new) {
-        report.add(frozen_setting(ADDITIONAL_PEER_URLS, "can't change".into()));
+        report.add(forbid_setting_edit(ADDITIONAL_PEER_URLS, "can't change".into()));
     }
 }
 
@@ -137,16 +140,16 @@ fn additional_peer_urls<'c, 'a>(config: &'c EtcdConfig<'a>) -> Option<&'c UrlsOf
     config.additional_advertised_urls.get()?.peer_urls.get()
 }
 
-fn check_tls(old: TlsUse, new: TlsUse) -> Option<Finding> {
+fn check_tls_switch(old: TlsUse, new: TlsUse) -> Option<Finding> {
     let finding = match (old.is_on?, new.is_on?) {
-        (false, true) => frozen_setting(new.field(), "TLS can't be switched on".into()),
-        (true, false) => frozen_setting(old.field(), "TLS can't be switched off".into()),
+        (false, true) => forbid_setting_edit(new.field(), "TLS can't be switched on".into()),
+        (true, false) => forbid_setting_edit(old.field(), "TLS can't be switched off".into()),
         _ => return None,
     };
     Some(finding.reads(TLS_FIELDS))
 }
 
-fn frozen_setting(field: impl Display, edit: Phrase) -> Finding {
+fn forbid_setting_edit(field: impl Display, edit: Phrase) -> Finding {
     let problem = phrase!(
         "{} {}: the existing cluster may already know members by these addresses",
         edit,

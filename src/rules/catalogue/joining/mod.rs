@@ -1,13 +1,4 @@
 //! Joining an existing cluster: the rules that this program exists for.
-//!
-//! | file | what it checks |
-//! |---|---|
-//! | `create_only` | an Etcd joins only when it is created |
-//! | `frozen` | what can't change until the join is complete |
-//! | `counts` | the numbers of members, URLs and voters |
-//! | `member_names` | RFC 1123 names that no other member has |
-//! | `urls` | syntax, scheme against TLS, and hosts |
-//! | `after_join` | edits after the join |
 
 mod after_join;
 mod counts;

@@ -1,29 +1,29 @@
-//! The peer URLs and client endpoints of the source cluster.
+//! The peer URLs and client endpoints of the source cluster: their syntax, their scheme against TLS, and their hosts.
 
 use crate::etcd::desired::Port;
 use crate::etcd::{Address, Operator};
-use crate::rules::common::urls::{Urls, check_host, check_scheme, check_syntax, check_unique};
+use crate::rules::common::urls::{UrlKind, check_host, check_scheme, check_syntax, check_unique};
 use crate::rules::finding::{Finding, Report, WarningCollector, field_warning, invalid, warning};
 use crate::rules::input::own_names::OwnNames;
 use crate::rules::input::{Settings, UrlAt, View, by_address};
 use crate::text::phrase::{phrase, plain, quote, value};
 
 pub(super) fn bootstrap_peer_url_syntax(view: &View<'_>, settings: &Settings, report: &mut Report) {
-    check_syntax(view, &view.peer_urls, Urls::SourcePeers, report);
+    check_syntax(view, &view.peer_urls, UrlKind::SourcePeers, report);
     check_underscores(&view.peer_urls, settings, report);
 }
 
 /// Checks that peer URLs use `https` exactly when peers use TLS.
 pub(super) fn bootstrap_peer_url_scheme(view: &View<'_>, _: &Settings, report: &mut Report) {
-    check_scheme(&view.peer_urls, Urls::SourcePeers, view.tls(Port::Peers), report);
+    check_scheme(&view.peer_urls, UrlKind::SourcePeers, view.tls(Port::Peers), report);
 }
 
 pub(super) fn bootstrap_peer_url_unique(view: &View<'_>, _: &Settings, report: &mut Report) {
-    check_unique(&view.peer_urls, Urls::SourcePeers, |one, other| one.owner() == other.owner(), report);
+    check_unique(&view.peer_urls, UrlKind::SourcePeers, |one, other| one.owner() == other.owner(), report);
 }
 
 pub(super) fn bootstrap_peer_url_host(view: &View<'_>, _: &Settings, report: &mut Report) {
-    check_host(&view.peer_urls, Urls::SourcePeers, report);
+    check_host(&view.peer_urls, UrlKind::SourcePeers, report);
 }
 
 /// Checks that no peer URL is an address of this Etcd itself.
@@ -35,29 +35,29 @@ pub(super) fn bootstrap_peer_url_own(view: &View<'_>, _: &Settings, report: &mut
         } else if let Some(own) = url.address().and_then(|address| advertised.get(&address.place())) {
             let problem = phrase!("{} advertises this address for a member of this Etcd", plain(own.place));
             let draft = invalid(url.place, url.text).because(problem);
-            report.add(draft.fix("write the address of the source member").with(own.text));
+            report.add(draft.fix("write the address of the source member").depends_on(own.text));
         }
     }
 }
 
 pub(super) fn bootstrap_client_endpoint_syntax(view: &View<'_>, settings: &Settings, report: &mut Report) {
-    check_syntax(view, &view.client_endpoints, Urls::SourceClients, report);
+    check_syntax(view, &view.client_endpoints, UrlKind::SourceClients, report);
     check_underscores(&view.client_endpoints, settings, report);
 }
 
 /// Checks that client endpoints use `https` exactly when clients use TLS.
 pub(super) fn bootstrap_client_endpoint_scheme(view: &View<'_>, _: &Settings, report: &mut Report) {
     if !view.has_both_schemes() {
-        check_scheme(&view.client_endpoints, Urls::SourceClients, view.tls(Port::Clients), report);
+        check_scheme(&view.client_endpoints, UrlKind::SourceClients, view.tls(Port::Clients), report);
     }
 }
 
 pub(super) fn bootstrap_client_endpoint_unique(view: &View<'_>, _: &Settings, report: &mut Report) {
-    check_unique(&view.client_endpoints, Urls::SourceClients, |_, _| true, report);
+    check_unique(&view.client_endpoints, UrlKind::SourceClients, |_, _| true, report);
 }
 
 pub(super) fn bootstrap_client_endpoint_host(view: &View<'_>, _: &Settings, report: &mut Report) {
-    check_host(&view.client_endpoints, Urls::SourceClients, report);
+    check_host(&view.client_endpoints, UrlKind::SourceClients, report);
 }
 
 /// Checks that no client endpoint is an address of this Etcd itself.
@@ -71,7 +71,7 @@ fn host_with_underscore<'u>(url: &'u UrlAt<'_>) -> Option<&'u str> {
     url.address()?.name().filter(|host| host.contains('_'))
 }
 
-/// Only etcd-warden's agent is known to join a host that is no DNS name.
+/// Rejects underscores in hosts under etcd-druid. Only etcd-warden's agent is known to join a host that isn't a DNS name.
 fn check_underscores(urls: &[UrlAt<'_>], settings: &Settings, report: &mut Report) {
     if settings.operator() != Operator::Druid {
         return;
@@ -96,9 +96,11 @@ pub(super) fn host_underscore(view: &View<'_>, warnings: &mut WarningCollector) 
 
 fn check_own_name(view: &View<'_>, url: &UrlAt<'_>) -> Option<Finding> {
     let own = OwnNames { name: view.name(), namespace: view.namespace };
-    if !own.contains(url.address().and_then(Address::name)?) {
+    let host = url.address().and_then(Address::name)?;
+    if !own.contains(host) {
         return None;
     }
+
     let draft = invalid(url.place, url.text).because("is an address of this Etcd itself");
     Some(draft.fix("write an address of the existing cluster, or give this Etcd another name if that cluster has the same"))
 }

@@ -3,7 +3,7 @@
 use crate::etcd::{ALLOW_QUORUM_LOSS, DELETION_PROTECTION, GARDENER_CONFIRMATION, Status};
 use crate::rules::finding::{Report, WarningCollector, forbidden, warning};
 use crate::rules::input::combined::{
-    Combined, is_protected, leaves_first, left_behind, quorum_lost_by_deletion,
+    CombinedCluster, is_protected, leaves_first, left_behind, quorum_lost_by_deletion,
 };
 use crate::rules::input::{NAME, Settings, View, items};
 use crate::text::phrase::{Phrase, bare, phrase, string};
@@ -21,19 +21,19 @@ pub(super) fn deletion_protected(view: &View<'_>, settings: &Settings, _: &str, 
         return;
     }
 
-    let by = if is_annotated { "its annotation" } else { "the server's --deletion-protection" };
+    let protector = if is_annotated { "its annotation" } else { "the server's --deletion-protection" };
     let fix =
         phrase!("annotate the Etcd {}: {} first", DELETION_PROTECTION, string("false").at(PROTECTION_FIELD));
-    report.add(forbidden(NAME).because(phrase!("is protected from deletion by {}", by)).fix(fix));
+    report.add(forbidden(NAME).because(phrase!("is protected from deletion by {}", protector)).fix(fix));
 }
 
-/// Whether the Etcd has the annotation that Gardener writes just before it deletes an object.
+/// Whether the Etcd has the annotation that Gardener writes just before deleting an object.
 fn is_confirmed_by_gardener(view: &View<'_>) -> bool {
     view.annotation(GARDENER_CONFIRMATION) == Some("true")
 }
 
 pub(super) fn leaving(view: &View<'_>, settings: &Settings, warnings: &mut WarningCollector) {
-    let Some(combined) = Combined::from_view(view) else { return };
+    let Some(combined) = CombinedCluster::from_view(view) else { return };
     if combined.targets == 0 || !leaves_first(view, settings) {
         return;
     }

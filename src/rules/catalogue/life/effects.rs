@@ -8,12 +8,12 @@ use crate::rules::input::sizes::{QUOTA, quota};
 use crate::rules::input::{Change, RESTORE_FIELD, STORE};
 use crate::text::phrase::{Phrase, bare, phrase, plain, removal};
 
-/// Most fields that a warning lists. It has room for 256 characters.
-const LISTED_MAX: usize = 4;
+/// Maximum number of fields in a warning, which has room for 256 characters.
+const LISTED_FIELDS_MAX: usize = 4;
 
-fn list(fields: &[String]) -> Phrase {
-    let shown = Phrase::list(fields.iter().take(LISTED_MAX).map(plain));
-    match fields.len().saturating_sub(LISTED_MAX) {
+fn list_fields(fields: &[String]) -> Phrase {
+    let shown = Phrase::list(fields.iter().take(LISTED_FIELDS_MAX).map(plain));
+    match fields.len().saturating_sub(LISTED_FIELDS_MAX) {
         0 => shown,
         more => phrase!("{} and {} more", shown, more),
     }
@@ -28,10 +28,10 @@ pub(super) fn restart(change: &Change<'_>, warnings: &mut WarningCollector) {
         } else {
             "the members restart one at a time"
         };
-        warnings.announce(warning(first, phrase!("{} ({} changed)", what, list(&effects.restart))));
+        warnings.announce(warning(first, phrase!("{} ({} changed)", what, list_fields(&effects.restart))));
     } else if let Some(first) = effects.resize.first() {
         let what = "the members get other CPU or memory one at a time, and restart if Kubernetes can't resize their pods";
-        warnings.announce(warning(first, phrase!("{} ({} changed)", what, list(&effects.resize))));
+        warnings.announce(warning(first, phrase!("{} ({} changed)", what, list_fields(&effects.resize))));
     } else {
         announce(Effect::Restart, change, warnings);
         announce(Effect::Autoscaling, change, warnings);

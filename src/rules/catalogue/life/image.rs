@@ -48,12 +48,14 @@ pub(super) fn image_unusable(view: &View<'_>, settings: &Settings, report: &mut 
     }
 
     let tls = view.config().and_then(|config| config.peer_url_tls.get());
-    let skips = tls.is_some_and(|tls| tls.skip_client_san_verification.is_true());
+    let skips_san_verification = tls.is_some_and(|tls| tls.skip_client_san_verification.is_true());
     if Release::of_image(image).is_some_and(Release::loses_promotions) {
         let problem =
             "releases of 3.5 before 3.5.20 lose promotions, and the controller starts no member with them";
         report.add(invalid(IMAGE, image).because(problem).fix("write 3.5.33 or newer"));
-    } else if skips && Minor::of_image(image).is_some_and(|minor| !minor.can_skip_client_san_verification()) {
+    } else if skips_san_verification
+        && Minor::of_image(image).is_some_and(|minor| !minor.can_skip_client_san_verification())
+    {
         let problem = "the controller can't give this release peerUrlTls.skipClientSANVerification";
         report.add(invalid(IMAGE, image).because(problem).fix("write 3.6 or newer, or remove that field"));
     }
@@ -79,6 +81,10 @@ pub(super) fn image_allowed(view: &View<'_>, settings: &Settings, report: &mut R
     }
 }
 
+fn has_version(image: Option<&str>) -> bool {
+    image.and_then(Minor::of_image).is_some()
+}
+
 pub(super) fn image_version_unknown(change: &Change<'_>, warnings: &mut WarningCollector) {
     let old = change.old.image();
     let new = change.new.image();
@@ -87,7 +93,6 @@ pub(super) fn image_version_unknown(change: &Change<'_>, warnings: &mut WarningC
         return;
     }
 
-    let has_version = |image: Option<&str>| image.and_then(Minor::of_image).is_some();
     let Some(unknown) = [old, new].into_iter().find(|image| !has_version(*image)) else { return };
     let shown = unknown.map_or_else(|| "the default image".into(), quote);
     let draft = warning(IMAGE, phrase!("no etcd version in the tag of {}", shown));

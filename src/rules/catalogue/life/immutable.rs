@@ -35,7 +35,7 @@ pub(super) fn volume_claim_template_immutable(change: &Change<'_>, report: &mut 
     report.add(check_immutable(change, "spec.volumeClaimTemplate", |spec| &spec.volume_claim_template, ""));
 }
 
-/// `other_way` ends the fix.
+/// Finds a change of an immutable field. `other_way` is appended to the fix.
 fn check_immutable(
     change: &Change<'_>,
     field: &str,
@@ -55,8 +55,8 @@ fn check_immutable(
 
     let problem = phrase!(
         "is immutable: it was {} when the Etcd was created and can't become {}",
-        show(old),
-        show(new)
+        show_value(old),
+        show_value(new)
     );
     let undo = match old.text() {
         Some(old) => phrase!("write {} again", value(quote(old))),
@@ -65,7 +65,7 @@ fn check_immutable(
     Some(forbidden(field).because(problem).fix(phrase!("{}{}", undo, other_way)))
 }
 
-fn show(field: &Field<Text<'_>>) -> Phrase {
+fn show_value(field: &Field<Text<'_>>) -> Phrase {
     match field {
         Field::Set(text) => quote(text),
         Field::Absent => "absent".into(),

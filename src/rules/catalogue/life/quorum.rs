@@ -4,7 +4,7 @@ use crate::etcd::annotations::SOURCES_REMOVED;
 use crate::etcd::{ALLOW_QUORUM_LOSS, LEAVE_FINALIZER, Operator};
 use crate::rules::finding::{Report, forbidden};
 use crate::rules::input::combined::{
-    Combined, Others, allows_quorum_loss, are_sources_removed, quorum_lost_by_deletion,
+    CombinedCluster, OtherVoters, allows_quorum_loss, are_sources_removed, quorum_lost_by_deletion,
 };
 use crate::rules::input::replicas::{REPLICAS, is_size_frozen, replicas_changed};
 use crate::rules::input::{Change, NAME, Settings, View};
@@ -22,12 +22,16 @@ pub(super) fn leave_finalizer_held(change: &Change<'_>, report: &mut Report) {
     let has_members = change.old.status().is_some_and(|status| status.member_count() > 0);
     let is_removed = change.old.has_finalizer(LEAVE_FINALIZER) && !change.new.has_finalizer(LEAVE_FINALIZER);
     let is_unreadable = change.new.etcd.metadata.get().is_none_or(|metadata| metadata.finalizers.is_wrong());
-    let is_left_to_others = is_unreadable && !change.waives_object_rules();
+    let is_reported_by_other_rule = is_unreadable && !change.waives_object_rules();
 
     // `--with-controller` names no user, and neither does a manifest or a short review.
     let is_by_controller =
         !change.user.is_empty() && change.settings.controller_user.as_deref() == Some(change.user);
-    if !has_members || !is_removed || is_left_to_others || is_by_controller || allows_quorum_loss(change.new)
+    if !has_members
+        || !is_removed
+        || is_reported_by_other_rule
+        || is_by_controller
+        || allows_quorum_loss(change.new)
     {
         return;
     }
@@ -41,7 +45,7 @@ pub(super) fn leave_finalizer_held(change: &Change<'_>, report: &mut Report) {
         Operator::Warden => {
             "keep the finalizer: the controller removes it after the members, and the condition Left says what it waits for".into()
         }
-        Operator::Druid => phrase!("remove the members first (etcdctl member remove), and then {}", allow_loss()),
+        Operator::Druid => phrase!("remove the members first (etcdctl member remove), and then {}", advise_allowing_loss()),
     };
     report.add(forbidden("metadata.finalizers").because(problem).fix(fix).reads(&[ALLOW_QUORUM_LOSS_FIELD]));
 }
@@ -52,16 +56,18 @@ pub(super) fn joined_hibernate(change: &Change<'_>, report: &mut Report) {
     if !hibernates || is_size_frozen(change) || allows_quorum_loss(change.new) {
         return;
     }
-    let Some(combined) = Combined::from_view(change.old).filter(|combined| combined.loses_quorum()) else {
+    let Some(combined) = CombinedCluster::from_view(change.old).filter(|combined| combined.loses_quorum())
+    else {
         return;
     };
-    if combined.others == Others::PerhapsRemoved && are_sources_removed(change.new) {
+    if combined.others == OtherVoters::PerhapsRemoved && are_sources_removed(change.new) {
         return;
     }
 
     let problem = phrase!("can't become 0: {}", describe_loss(combined));
-    let first = first_step(combined, "keep it running until the source members have left the cluster".into());
-    let fix = phrase!("{}, or {} if the cluster may stop", first, allow_loss());
+    let first =
+        advise_first_step(combined, "keep it running until the source members have left the cluster".into());
+    let fix = phrase!("{}, or {} if the cluster may stop", first, advise_allowing_loss());
     let finding = forbidden(REPLICAS).because(problem).fix(fix);
     report.add(finding.reads(&[ALLOW_QUORUM_LOSS_FIELD, SOURCES_REMOVED_FIELD]));
 }
@@ -83,19 +89,21 @@ pub(super) fn joined_delete(view: &View<'_>, settings: &Settings, user: &str, re
     // No status shows that members were removed by hand, so the deletion needs the annotation even then.
     let remove = phrase!(
         "remove this Etcd's members from the cluster (etcdctl member remove), and then {}",
-        allow_loss()
+        advise_allowing_loss()
     );
     let fix = match combined.others {
-        Others::Joined | Others::PerhapsRemoved => first_step(combined, remove),
-        Others::Joiners => phrase!("{}, or {} if the cluster may be lost", LET_JOINERS_LEAVE, allow_loss()),
+        OtherVoters::Joined | OtherVoters::PerhapsRemoved => advise_first_step(combined, remove),
+        OtherVoters::Joiners => {
+            phrase!("{}, or {} if the cluster may be lost", LET_JOINERS_LEAVE_FIX, advise_allowing_loss())
+        }
     };
     report.add(forbidden(NAME).because(problem).fix(fix));
 }
 
-fn describe_loss(combined: Combined) -> Phrase {
+fn describe_loss(combined: CombinedCluster) -> Phrase {
     let others = match combined.others {
-        Others::Joined | Others::PerhapsRemoved => "source",
-        Others::Joiners => "joined",
+        OtherVoters::Joined | OtherVoters::PerhapsRemoved => "source",
+        OtherVoters::Joiners => "joined",
     };
     phrase!(
         "the cluster of this Etcd has {} {} and {} own members, and the {} members alone are fewer than its quorum of {}",
@@ -107,23 +115,23 @@ fn describe_loss(combined: Combined) -> Phrase {
     )
 }
 
-const LET_JOINERS_LEAVE: &str =
+const LET_JOINERS_LEAVE_FIX: &str =
     "let the joined members leave first: delete the Etcds that they belong to (status.otherVoters)";
 
 /// Returns what to do first: `if_joined` if this Etcd has joined a source cluster.
-fn first_step(combined: Combined, if_joined: Phrase) -> Phrase {
+fn advise_first_step(combined: CombinedCluster, if_joined: Phrase) -> Phrase {
     match combined.others {
-        Others::Joined => if_joined,
-        Others::PerhapsRemoved => phrase!(
+        OtherVoters::Joined => if_joined,
+        OtherVoters::PerhapsRemoved => phrase!(
             "if you have removed the source members, annotate the Etcd {}: {}. Otherwise {}",
             SOURCES_REMOVED,
             string("true").at(SOURCES_REMOVED_FIELD),
             if_joined
         ),
-        Others::Joiners => LET_JOINERS_LEAVE.into(),
+        OtherVoters::Joiners => LET_JOINERS_LEAVE_FIX.into(),
     }
 }
 
-fn allow_loss() -> Phrase {
+fn advise_allowing_loss() -> Phrase {
     phrase!("annotate the Etcd {}: {}", ALLOW_QUORUM_LOSS, string("true").at(ALLOW_QUORUM_LOSS_FIELD))
 }

@@ -4,7 +4,7 @@ use crate::etcd::{Field, Operator, REPLICAS_MAX, Status};
 use crate::rules::finding::{
     Report, WarningCollector, field_warning, forbidden, invalid_number, required, warning,
 };
-use crate::rules::input::combined::Combined;
+use crate::rules::input::combined::CombinedCluster;
 use crate::rules::input::replicas::{KnownSize, REPLICAS, is_size_frozen, known_size, replicas_changed};
 use crate::rules::input::{BOOTSTRAP, Change, Settings, View};
 use crate::text::phrase::{bare, phrase, value};
@@ -27,9 +27,9 @@ pub(super) fn replicas_range(view: &View<'_>, _: &Settings, report: &mut Report)
     report.add(draft.fix(fix).or_stored_value());
 }
 
-/// Checks that `replicas` shrinks only to 0, or where a controller takes members out of the cluster. etcd-druid does
-/// since 0.39, and the CRD of earlier releases rejects the change. When a hibernated cluster wakes up, checks that it gets
-/// at least as many members as it is known to have.
+/// Checks that `replicas` shrinks only to 0, or where a controller takes members out of the cluster. etcd-druid removes
+/// members since 0.39, and the CRD of earlier releases rejects the change. Also checks that a hibernated cluster wakes
+/// with at least its known number of members.
 pub(super) fn replicas_no_shrink(change: &Change<'_>, report: &mut Report) {
     let Some((old, new)) = replicas_changed(change) else { return };
     if is_size_frozen(change) || new == 0 {
@@ -48,7 +48,7 @@ pub(super) fn replicas_no_shrink(change: &Change<'_>, report: &mut Report) {
             new
         );
 
-        let fix = if Combined::from_view(change.old).is_some_and(Combined::loses_quorum) {
+        let fix = if CombinedCluster::from_view(change.old).is_some_and(CombinedCluster::loses_quorum) {
             phrase!("write {} or more", value(old))
         } else {
             phrase!("write {} or more, or {} to hibernate the cluster", value(old), value("0"))

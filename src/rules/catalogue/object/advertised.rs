@@ -7,20 +7,21 @@ use crate::etcd::desired::Port;
 use crate::etcd::{Address, Field, Operator, UrlsOfMembers};
 use crate::rules::common::lists::{ENTRIES_MAX, URLS_MAX, check_length, is_empty};
 use crate::rules::common::names::check_member_name;
-use crate::rules::common::urls::{Urls, check_host, check_scheme, check_syntax, check_unique};
+use crate::rules::common::urls::{UrlKind, check_host, check_scheme, check_syntax, check_unique};
 use crate::rules::finding::{Report, duplicate, forbidden, invalid, invalid_number, required};
 use crate::rules::input::hash::{HashMap, HashSet};
 use crate::rules::input::replicas::REPLICAS;
 use crate::rules::input::{ADDITIONAL_URLS, ADVERTISED, Settings, UrlAt, View, items};
 use crate::text::phrase::{phrase, removal};
 
-const EXTERNAL: &str = "spec.externallyManagedMemberAddresses";
+const EXTERNAL_ADDRESSES: &str = "spec.externallyManagedMemberAddresses";
 
 /// Checks `additionalAdvertisePeerURLs`: the number of entries, their member names and their URLs.
 pub(super) fn advertise_peer_urls(view: &View<'_>, _: &Settings, report: &mut Report) {
     let Some(config) = view.config() else { return };
     let list = &config.additional_advertise_peer_urls;
     report.add(check_length(ADVERTISED, list, ENTRIES_MAX));
+
     let mut seen = HashMap::default();
     for (index, entry) in items(list) {
         let name = entry.member_name.text().unwrap_or_default();
@@ -35,42 +36,42 @@ pub(super) fn advertise_peer_urls(view: &View<'_>, _: &Settings, report: &mut Re
         let urls_field = format_args!("{ADVERTISED}[{index}].urls");
         if is_empty(&entry.urls) {
             let fix = "list the further peer URLs of this member, 1 to 5 of them, or remove the entry";
-            report.add(required(urls_field).fix(fix).with(name));
+            report.add(required(urls_field).fix(fix).depends_on(name));
         }
         report.add(check_length(urls_field, &entry.urls, URLS_MAX));
     }
 
     let urls = &view.advertised_urls;
-    check_syntax(view, urls, Urls::OwnPeers, report);
-    check_scheme(urls, Urls::OwnPeers, view.tls(Port::Peers), report);
-    check_host(urls, Urls::OwnPeers, report);
-    check_unique(urls, Urls::OwnPeers, |one, other| one.owner() == other.owner(), report);
+    check_syntax(view, urls, UrlKind::OwnPeers, report);
+    check_scheme(urls, UrlKind::OwnPeers, view.tls(Port::Peers), report);
+    check_host(urls, UrlKind::OwnPeers, report);
+    check_unique(urls, UrlKind::OwnPeers, |one, other| one.owner() == other.owner(), report);
 }
 
-/// Checks `additionalAdvertisedURLs` in the same way. etcd-druid has that field since 0.39.
+/// Checks `additionalAdvertisedURLs` like `additionalAdvertisePeerURLs`. etcd-druid has the field since 0.39.
 pub(super) fn advertised_urls(view: &View<'_>, _: &Settings, report: &mut Report) {
     let Some(all) = view.config().and_then(|config| config.additional_advertised_urls.get()) else { return };
     // Clients may reach several members through one load balancer, so their URLs needn't differ.
     let clients = check_members(view, "clientURLs", &all.client_urls, report);
-    check_syntax(view, &clients, Urls::OwnClients, report);
-    check_scheme(&clients, Urls::OwnClients, view.own_tls(Port::Clients), report);
-    check_host(&clients, Urls::OwnClients, report);
+    check_syntax(view, &clients, UrlKind::OwnClients, report);
+    check_scheme(&clients, UrlKind::OwnClients, view.own_tls(Port::Clients), report);
+    check_host(&clients, UrlKind::OwnClients, report);
 
     let peers = check_members(view, "peerURLs", &all.peer_urls, report);
-    check_syntax(view, &peers, Urls::OwnPeers, report);
-    check_scheme(&peers, Urls::OwnPeers, view.own_tls(Port::Peers), report);
-    check_host(&peers, Urls::OwnPeers, report);
-    check_unique(&peers, Urls::OwnPeers, |one, other| one.member == other.member, report);
+    check_syntax(view, &peers, UrlKind::OwnPeers, report);
+    check_scheme(&peers, UrlKind::OwnPeers, view.own_tls(Port::Peers), report);
+    check_host(&peers, UrlKind::OwnPeers, report);
+    check_unique(&peers, UrlKind::OwnPeers, |one, other| one.member == other.member, report);
 }
 
 /// The place of a URL in `additionalAdvertisedURLs`. Displays as the field path.
-struct AdditionalUrl {
+struct AdditionalUrlPlace {
     block: &'static str,
     member: usize,
     url: usize,
 }
 
-impl fmt::Display for AdditionalUrl {
+impl fmt::Display for AdditionalUrlPlace {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "{ADDITIONAL_URLS}.{}.members[{}].urls[{}]", self.block, self.member, self.url)
     }
@@ -82,7 +83,7 @@ fn check_members<'a>(
     block: &'static str,
     list: &'a Field<UrlsOfMembers<'_>>,
     report: &mut Report,
-) -> Vec<UrlAt<'a, AdditionalUrl>> {
+) -> Vec<UrlAt<'a, AdditionalUrlPlace>> {
     let Some(list) = list.get() else { return Vec::new() };
     let path = format!("{ADDITIONAL_URLS}.{block}.members");
     if is_empty(&list.members) {
@@ -90,6 +91,7 @@ fn check_members<'a>(
     }
 
     report.add(check_length(&path, &list.members, ENTRIES_MAX));
+
     let mut names = HashSet::default();
     let mut urls = Vec::new();
     for (index, member) in items(&list.members) {
@@ -103,12 +105,12 @@ fn check_members<'a>(
 
         let urls_field = format_args!("{path}[{index}].urls");
         if is_empty(&member.urls) {
-            report.add(required(urls_field).fix("list 1 to 5 URLs, or remove the entry").with(name));
+            report.add(required(urls_field).fix("list 1 to 5 URLs, or remove the entry").depends_on(name));
         }
 
         report.add(check_length(urls_field, &member.urls, URLS_MAX));
         for (url, text) in items(&member.urls) {
-            let place = AdditionalUrl { block, member: index, url };
+            let place = AdditionalUrlPlace { block, member: index, url };
             urls.push(UrlAt { place, text, read: Address::with_port(text) });
         }
     }
@@ -126,13 +128,13 @@ pub(super) fn external_members(view: &View<'_>, settings: &Settings, report: &mu
     }
     if settings.operator() == Operator::Warden {
         let problem = "only etcd-druid supports this: the controller would start other members";
-        report.add(forbidden(EXTERNAL).because(problem).fix(removal("remove the field")));
+        report.add(forbidden(EXTERNAL_ADDRESSES).because(problem).fix(removal("remove the field")));
         return;
     }
 
     let mut seen = HashSet::default();
     for (index, text) in items(list) {
-        let field = format_args!("{EXTERNAL}[{index}]");
+        let field = format_args!("{EXTERNAL_ADDRESSES}[{index}]");
         let Some(host) = read_host(text) else {
             report.add(
                 invalid(field, text)
@@ -151,7 +153,7 @@ pub(super) fn external_members(view: &View<'_>, settings: &Settings, report: &mu
     if let Some(replicas) = view.replicas().filter(|replicas| usize::try_from(*replicas) != Ok(listed)) {
         let draft = invalid_number(REPLICAS, replicas).because(phrase!(
             "etcd-druid requires the length of {}, which is {}",
-            EXTERNAL,
+            EXTERNAL_ADDRESSES,
             listed
         ));
         report.add(draft.fix("list one address for each replica"));

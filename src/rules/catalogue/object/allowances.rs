@@ -10,7 +10,7 @@ use crate::rules::input::embedded::volumes;
 use crate::rules::input::{NAME, NAMESPACE, STORE, Settings, View};
 use crate::text::phrase::{Phrase, phrase, removal};
 
-const ID: &str = "not-allowed";
+const WARNING_ID: &str = "not-allowed";
 
 /// Returns a warning for each thing that an object newly asks for, and the administrator doesn't allow.
 pub(crate) fn not_allowed(
@@ -23,17 +23,18 @@ pub(crate) fn not_allowed(
         return Vec::new();
     }
 
-    let mut warnings = find_all(new, allowances);
+    let mut warnings = find_disallowed(new, allowances);
     if let Some(old) = old
         && !warnings.is_empty()
     {
-        let before: HashSet<String> = find_all(old, allowances).iter().map(|old| old.warning("")).collect();
-        warnings.retain(|new| !before.contains(&new.warning("")));
+        let old_warnings = find_disallowed(old, allowances);
+        let before: HashSet<_> = old_warnings.iter().map(Finding::warning_key).collect();
+        warnings.retain(|new| !before.contains(&new.warning_key()));
     }
     warnings
 }
 
-fn find_all(view: &View<'_>, allowances: &Allowances) -> Vec<Finding> {
+fn find_disallowed(view: &View<'_>, allowances: &Allowances) -> Vec<Finding> {
     let mut found = Vec::from_iter(check_account(view, allowances));
     for volume in volumes(view).items() {
         let Some(problem) = allowances.refuse_volume(volume.value) else { continue };
@@ -41,14 +42,14 @@ fn find_all(view: &View<'_>, allowances: &Allowances) -> Vec<Finding> {
         if malformed_volume(volume.value).is_none() {
             found.push(
                 warning(volume.path, problem)
-                    .fix(or_ask("remove the volume and its mounts"))
+                    .fix(or_ask_administrator("remove the volume and its mounts"))
                     .reads(&["./**"]),
             );
         }
     }
 
     found.extend(check_local_store(view, allowances));
-    found.into_iter().map(|finding| finding.with_id(ID)).collect()
+    found.into_iter().map(|finding| finding.with_id(WARNING_ID)).collect()
 }
 
 fn check_account(view: &View<'_>, allowances: &Allowances) -> Option<Finding> {
@@ -56,7 +57,7 @@ fn check_account(view: &View<'_>, allowances: &Allowances) -> Option<Finding> {
     let problem = allowances.refuse_account(view.namespace, view.name(), account)?;
     Some(
         warning("spec.serviceAccountName", problem)
-            .fix(or_ask(removal("remove the field")))
+            .fix(or_ask_administrator(removal("remove the field")))
             .reads(&[NAME, NAMESPACE]),
     )
 }
@@ -71,9 +72,9 @@ fn check_local_store(view: &View<'_>, allowances: &Allowances) -> Option<Finding
     }
 
     let problem = "spec.backup.store: no backups are taken, since the controller's --local-stores doesn't allow this Local store";
-    Some(warning(STORE, problem).fix(or_ask("write an object store")).reads(&["./**"]))
+    Some(warning(STORE, problem).fix(or_ask_administrator("write an object store")).reads(&["./**"]))
 }
 
-fn or_ask(fix: impl Into<Phrase>) -> Phrase {
+fn or_ask_administrator(fix: impl Into<Phrase>) -> Phrase {
     phrase!("{}, or ask the administrator", fix.into())
 }

@@ -26,10 +26,10 @@ pub(super) fn backup_periods(view: &View<'_>, _: &Settings, report: &mut Report)
         quote(delta_text)
     );
     let draft = invalid(GARBAGE_PERIOD, garbage_text).because(problem);
-    report.add(draft.fix("write a longer period here or a shorter one there").with(delta_text));
+    report.add(draft.fix("write a longer period here or a shorter one there").depends_on(delta_text));
 }
 
-/// Checks that the store has a prefix and a container. Its other fields are checked one by one in `etcd::checks`.
+/// Checks that the store has a prefix and a container. The store's other fields are checked one by one in `etcd::checks`.
 pub(super) fn backup_store(view: &View<'_>, _: &Settings, report: &mut Report) {
     let Some(store) = view.store() else { return };
     if store.prefix.is_absent() {
@@ -71,17 +71,20 @@ pub(super) fn backup_store_shared(view: &View<'_>, _: &Settings, report: &mut Re
 
 pub(super) fn backup_part_off(view: &View<'_>, warnings: &mut WarningCollector) {
     let Some(backup) = view.backup() else { return };
-    let is_off =
-        |period: &Field<Text<'_>>| period.text().and_then(Duration::read).is_some_and(Duration::is_zero);
-    if is_off(&backup.delta_snapshot_period) {
+
+    if is_zero_period(&backup.delta_snapshot_period) {
         let draft = field_warning(DELTA_PERIOD, "is 0: changes between full snapshots are not saved");
         warnings.add(draft.fix(removal("remove the field for the default")));
     }
 
-    if is_off(&backup.garbage_collection_period) {
+    if is_zero_period(&backup.garbage_collection_period) {
         let draft = field_warning(GARBAGE_PERIOD, "is 0: old snapshots are never removed");
         warnings.add(draft.fix(removal("remove the field if they may be deleted")));
     }
+}
+
+fn is_zero_period(period: &Field<Text<'_>>) -> bool {
+    period.text().and_then(Duration::read).is_some_and(Duration::is_zero)
 }
 
 pub(super) fn store_without_provider(view: &View<'_>, warnings: &mut WarningCollector) {

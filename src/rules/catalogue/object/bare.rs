@@ -1,4 +1,4 @@
-//! The warning about keys without a value, such as `authentication:`. The parsed object takes them for absent, so this reads JSON.
+//! The warning about keys without a value, such as `authentication:`. The parsed object treats such keys as absent, so this module reads the JSON.
 
 use serde_json::Value;
 
@@ -10,13 +10,13 @@ use crate::rules::finding::{Finding, field_warning};
 use crate::rules::input::security::{AUTHENTICATION, ISSUED, SECURITY};
 use crate::text::phrase::{phrase, value};
 
-/// Returns a warning for each bare key of an object, unless the object that it replaces had it.
+/// Returns a warning for each bare key of an object, unless the old object had the same bare key.
 pub(crate) fn bare_keys(new: &Value, old: Option<&Value>) -> Vec<Finding> {
-    let before = old.map(find).unwrap_or_default();
-    find(new).into_iter().filter(|field| !before.contains(field)).map(bare_key).collect()
+    let before = old.map(find_bare_keys).unwrap_or_default();
+    find_bare_keys(new).into_iter().filter(|field| !before.contains(field)).map(warn_of_bare_key).collect()
 }
 
-fn bare_key(field: &str) -> Finding {
+fn warn_of_bare_key(field: &str) -> Finding {
     let switch_on = match field {
         SECURITY => "write tls: {} and authentication: {} below it".into(),
         ISSUED => phrase!("write tls: {}", value("{}")),
@@ -27,7 +27,7 @@ fn bare_key(field: &str) -> Finding {
     draft.fix(phrase!("{}, or remove the key", switch_on)).with_id(BARE_KEY)
 }
 
-fn find(object: &Value) -> Vec<&'static str> {
+fn find_bare_keys(object: &Value) -> Vec<&'static str> {
     // `kubectl apply` drops such keys from the object, but not from its copy of the manifest.
     let applied = at(object, "metadata.annotations")[LAST_APPLIED].as_str();
     let applied: Value = applied.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();

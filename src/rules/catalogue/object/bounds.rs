@@ -10,15 +10,15 @@ use crate::rules::input::sizes::{CAPACITY, MAX_QUOTA, QUOTA, capacity, quota};
 use crate::rules::input::{Settings, View};
 use crate::text::phrase::{Mistake, Phrase, bare, phrase, value};
 
-const COMPUTE: &str = "spec.autoscaling.compute";
+const COMPUTE_FIELD: &str = "spec.autoscaling.compute";
 
 /// A size, as it is written and as a quantity.
-struct Size {
+struct WrittenSize {
     text: String,
     amount: Quantity,
 }
 
-impl Size {
+impl WrittenSize {
     fn read(text: &str) -> Option<Self> {
         Some(Self { amount: Quantity::read(text)?, text: text.to_owned() })
     }
@@ -40,15 +40,16 @@ pub(super) fn bounds(view: &View<'_>, _: &Settings, report: &mut Report) {
     }
 }
 
-/// Reads a bound, and reports it if it is no size.
+/// Parses a bound. Reports a bound that isn't a valid size.
 fn read_bound(
     path: &str,
     field: &Field<IntOrText<'_>>,
     example: Phrase,
     report: &mut Report,
-) -> Option<Size> {
+) -> Option<WrittenSize> {
     let text = field.get()?.as_text();
-    let size = Size::read(&text).filter(|size| size.amount.is_positive() && size.amount < Quantity::TOO_MANY);
+    let size =
+        WrittenSize::read(&text).filter(|size| size.amount.is_positive() && size.amount < Quantity::TOO_MANY);
     if size.is_none() {
         report.add(invalid(path, &text).fix(phrase!("write a quantity above 0, such as {}", value(example))));
     }
@@ -56,7 +57,7 @@ fn read_bound(
 }
 
 fn check_storage(view: &View<'_>, storage: &StorageBounds<'_>, report: &mut Report) {
-    let quota = Size::read(&quota(view).text());
+    let quota = WrittenSize::read(&quota(view).text());
     let example = match &quota {
         Some(quota) if quota.amount > Quantity::gibibytes(8) => bare(&quota.text),
         _ => "8Gi".into(),
@@ -83,8 +84,8 @@ fn check_storage(view: &View<'_>, storage: &StorageBounds<'_>, report: &mut Repo
 }
 
 fn check_room(view: &View<'_>) -> Option<Finding> {
-    let quota = Size::read(&quota(view).text())?;
-    let capacity = Size::read(&capacity(view).text())?;
+    let quota = WrittenSize::read(&quota(view).text())?;
+    let capacity = WrittenSize::read(&capacity(view).text())?;
     if capacity.amount > quota.amount {
         return None;
     }
@@ -98,17 +99,22 @@ fn check_room(view: &View<'_>) -> Option<Finding> {
 }
 
 /// A resource that is scaled.
-struct Scaled {
+struct ScaledResource {
     name: &'static str,
     bound: for<'b, 'a> fn(&'b Compute<'a>) -> &'b Field<IntOrText<'a>>,
     example: &'static str,
-    /// What a finding about its upper bound depends on.
+    /// The other fields that a finding about the upper bound depends on.
     reads: &'static [&'static str],
 }
 
-const SCALED: [Scaled; 2] = [
-    Scaled { name: "cpu", bound: |bounds| &bounds.cpu, example: "500m", reads: &["../../minAllowed.cpu"] },
-    Scaled {
+const SCALED_RESOURCES: [ScaledResource; 2] = [
+    ScaledResource {
+        name: "cpu",
+        bound: |bounds| &bounds.cpu,
+        example: "500m",
+        reads: &["../../minAllowed.cpu"],
+    },
+    ScaledResource {
         name: "memory",
         bound: |bounds| &bounds.memory,
         example: "2Gi",
@@ -116,25 +122,25 @@ const SCALED: [Scaled; 2] = [
     },
 ];
 
-impl Scaled {
-    fn within<'b, 'a>(&self, bounds: &'b Field<Compute<'a>>) -> &'b Field<IntOrText<'a>> {
+impl ScaledResource {
+    fn bound_in<'b, 'a>(&self, bounds: &'b Field<Compute<'a>>) -> &'b Field<IntOrText<'a>> {
         bounds.get().map_or(&Field::Absent, self.bound)
     }
 }
 
 fn check_compute(view: &View<'_>, compute: &ComputeBounds<'_>, report: &mut Report) {
-    if SCALED.iter().all(|scaled| scaled.within(&compute.max_allowed).is_absent()) {
+    if SCALED_RESOURCES.iter().all(|scaled| scaled.bound_in(&compute.max_allowed).is_absent()) {
         let fix = "write the highest request for cpu, memory or both";
-        report.add(required(format_args!("{COMPUTE}.maxAllowed")).fix(fix));
+        report.add(required(format_args!("{COMPUTE_FIELD}.maxAllowed")).fix(fix));
         return;
     }
 
     let resources = view.config().map_or(&Value::Null, |config| config.resources.value());
-    for scaled in &SCALED {
-        let least = scaled.within(&compute.min_allowed);
-        let most = scaled.within(&compute.max_allowed);
-        let least_path = format!("{COMPUTE}.minAllowed.{}", scaled.name);
-        let most_path = format!("{COMPUTE}.maxAllowed.{}", scaled.name);
+    for scaled in &SCALED_RESOURCES {
+        let least = scaled.bound_in(&compute.min_allowed);
+        let most = scaled.bound_in(&compute.max_allowed);
+        let least_path = format!("{COMPUTE_FIELD}.minAllowed.{}", scaled.name);
+        let most_path = format!("{COMPUTE_FIELD}.maxAllowed.{}", scaled.name);
 
         if most.is_absent() && !least.is_absent() {
             let draft = required(&most_path).because("only what has an upper bound is scaled");
@@ -151,7 +157,7 @@ fn check_compute(view: &View<'_>, compute: &ComputeBounds<'_>, report: &mut Repo
 
 fn explain_upper_bound(
     name: &'static str,
-    least: Option<Size>,
+    least: Option<WrittenSize>,
     most: Quantity,
     resources: &Value,
 ) -> Option<Mistake> {

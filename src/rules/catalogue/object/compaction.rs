@@ -3,35 +3,35 @@
 use crate::etcd::Field;
 use crate::etcd::checks::Duration;
 use crate::rules::finding::{Finding, Report, WarningCollector, field_warning, invalid, required};
-use crate::rules::input::compaction::{Mode, RETENTION};
+use crate::rules::input::compaction::{CompactionMode, RETENTION};
 use crate::rules::input::{Settings, View};
 use crate::text::phrase::{phrase, removal, string};
 
 /// Checks that the retention is valid in the compaction mode.
 pub(super) fn auto_compaction(view: &View<'_>, _: &Settings, report: &mut Report) {
     let Some(shared) = view.spec().and_then(|spec| spec.shared_config.get()) else { return };
-    let Some(mode) = Mode::from_config(shared) else { return };
+    let Some(mode) = CompactionMode::from_config(shared) else { return };
     match (&shared.auto_compaction_retention, mode) {
-        (Field::Absent, Mode::Revision) => {
+        (Field::Absent, CompactionMode::Revision) => {
             let problem = "the default, 30m, is no number of revisions, and etcd would never compact";
             let fix = phrase!("write how many revisions to keep, such as {}", string("1000"));
             report.add(required(RETENTION).because(problem).fix(fix));
         }
-        (Field::Set(retention), Mode::Periodic) => report.add(check_period(retention)),
-        (Field::Set(retention), Mode::Revision) if !is_whole(retention) => {
+        (Field::Set(retention), CompactionMode::Periodic) => report.add(check_period(retention)),
+        (Field::Set(retention), CompactionMode::Revision) if !is_whole_number(retention) => {
             let problem = "in mode revision, etcd reads a duration as a huge number, and never compacts";
             let fix = phrase!(
                 "write a number of revisions such as {}, or set autoCompactionMode: periodic",
                 string("1000")
             );
-            report.add(invalid(RETENTION, retention).because(problem).fix(fix).with("revision"));
+            report.add(invalid(RETENTION, retention).because(problem).fix(fix).depends_on("revision"));
         }
         _ => {}
     }
 }
 
 fn check_period(retention: &str) -> Option<Finding> {
-    let finding = if !is_whole(retention) && Duration::read(retention).is_none() {
+    let finding = if !is_whole_number(retention) && Duration::read(retention).is_none() {
         let fix =
             phrase!("write a duration such as {}, or whole hours such as {}", string("30m"), string("1"));
         invalid(RETENTION, retention).because("is no period, which mode periodic needs").fix(fix)
@@ -42,15 +42,15 @@ fn check_period(retention: &str) -> Option<Finding> {
             .because("must be at least 1s and below 1000000h, or etcd can crash");
         draft.fix(phrase!("write a duration such as {}", string("30m")))
     };
-    Some(finding.with("periodic"))
+    Some(finding.depends_on("periodic"))
 }
 
 /// Whether a text is a whole number that etcd can parse: at most 63 bits.
-fn is_whole(text: &str) -> bool {
+fn is_whole_number(text: &str) -> bool {
     text.bytes().all(|byte| byte.is_ascii_digit()) && text.parse::<i64>().is_ok()
 }
 
-/// Whether etcd's compactor can calculate with a period: it divides by a tenth of it, and counts in 63 bits.
+/// Whether etcd's compactor can calculate with a period: the compactor divides by a tenth of the period, and counts in 63 bits.
 fn is_usable_period(retention: &str) -> bool {
     const SECOND: Duration = Duration { nanoseconds: 1_000_000_000 };
     let period = Duration::read(retention).or_else(|| Duration::read(&format!("{retention}h")));
@@ -60,13 +60,15 @@ fn is_usable_period(retention: &str) -> bool {
 pub(super) fn compaction_off(view: &View<'_>, warnings: &mut WarningCollector) {
     let Some(shared) = view.spec().and_then(|spec| spec.shared_config.get()) else { return };
     let Some(retention) = shared.auto_compaction_retention.text() else { return };
-    let Some(mode) = Mode::from_config(shared) else { return };
+    let Some(mode) = CompactionMode::from_config(shared) else { return };
 
-    let is_zero = is_whole(retention) && retention.bytes().all(|byte| byte == b'0');
+    let is_zero = is_whole_number(retention) && retention.bytes().all(|byte| byte == b'0');
     if is_zero || Duration::read(retention).is_some_and(Duration::is_zero) {
         let fix = match mode {
-            Mode::Periodic => removal("remove the field for the default"),
-            Mode::Revision => phrase!("write how many revisions to keep, such as {}", string("1000")),
+            CompactionMode::Periodic => removal("remove the field for the default"),
+            CompactionMode::Revision => {
+                phrase!("write how many revisions to keep, such as {}", string("1000"))
+            }
         };
         warnings.add(field_warning(RETENTION, "is 0: etcd never compacts, and grows to its quota").fix(fix));
     }

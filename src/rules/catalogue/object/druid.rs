@@ -84,7 +84,7 @@ pub(super) fn druid_hibernation(change: &Change<'_>, warnings: &mut WarningColle
     }
 }
 
-/// Returns the warning that the prefix of a store overlaps that of another Etcd.
+/// Returns the warning that the prefix of a store overlaps another Etcd's prefix.
 pub(crate) fn overlapping_prefix(other: &str) -> Finding {
     let problem = phrase!(
         "under etcd-druid, a restore can pick a snapshot of {}, since one prefix begins with the other",

@@ -1,5 +1,4 @@
-//! Further environment variables. The API server checks most of this only when a pod is created, and by then its
-//! predecessor is gone.
+//! Further environment variables. The API server checks most of their rules only when a pod is created, and by then the old pod is gone.
 
 use std::sync::LazyLock;
 
@@ -11,12 +10,12 @@ use crate::rules::common::downward;
 use crate::rules::common::names::is_key;
 use crate::rules::common::types::check_shape;
 use crate::rules::finding::{Finding, Report};
-use crate::rules::input::embedded::{VARIABLES, go_bytes, nodes};
-use crate::rules::input::node::Node;
+use crate::rules::input::embedded::{VARIABLES, nodes, parse_go_bytes};
+use crate::rules::input::node::JsonNode;
 use crate::rules::input::{Settings, View};
 use crate::text::phrase::{phrase, quote, removal, string, value};
 
-/// Checks that a pod can have each variable, and that etcd starts with it.
+/// Checks that a pod can have each variable, and that etcd starts with the variable.
 pub(super) fn env(view: &View<'_>, settings: &Settings, report: &mut Report) {
     static SHAPE: LazyLock<Shape> = LazyLock::new(|| Shape::from_schema(&EnvVar::schema()));
     for list in nodes(VARIABLES, view) {
@@ -27,11 +26,11 @@ pub(super) fn env(view: &View<'_>, settings: &Settings, report: &mut Report) {
     }
 }
 
-fn check_variable(variable: &Node<'_, '_>, report: &mut Report) {
+fn check_variable(variable: &JsonNode<'_, '_>, report: &mut Report) {
     let name = variable.given("name");
     let literal = variable.given("value");
     let source = variable.given("valueFrom");
-    if name.fails(is_name) {
+    if name.fails(is_variable_name) {
         let draft = name.invalid().because("isn't the name of a variable");
         report.add(draft.fix("write A-Z a-z 0-9 _ - ., without a digit at the beginning"));
     }
@@ -58,22 +57,22 @@ fn check_variable(variable: &Node<'_, '_>, report: &mut Report) {
         report.add(reference.given("name").check_object_name());
         report.add(reference.given("key").check_data_key());
     }
-    downward::check(&source, downward::OF_VARIABLES, report);
+    downward::check(&source, downward::VARIABLE_FIELD_PATHS, report);
 }
 
-fn is_name(name: &str) -> bool {
+fn is_variable_name(name: &str) -> bool {
     is_key(name) && !name.starts_with(|first: char| first.is_ascii_digit())
 }
 
-fn check_memory_limit(limit: &Node<'_, '_>) -> Option<Finding> {
+fn check_memory_limit(limit: &JsonNode<'_, '_>) -> Option<Finding> {
     let text = limit.text();
     // The kubelet replaces $(NAME).
-    if ["", "off"].contains(&text) || text.contains("$(") || go_bytes(text).is_some() {
+    if ["", "off"].contains(&text) || text.contains("$(") || parse_go_bytes(text).is_some() {
         return None;
     }
 
     let meant = format!("{}iB", text.to_uppercase().trim_end_matches(['I', 'B']));
-    let example = if go_bytes(&meant).is_some() { value(quote(&meant)) } else { string("1536MiB") };
+    let example = if parse_go_bytes(&meant).is_some() { value(quote(&meant)) } else { string("1536MiB") };
     let draft = limit.invalid().because("Go can't read this size, and etcd would exit at once");
     Some(draft.fix(phrase!("write a whole number with B, KiB, MiB, GiB or TiB, such as {}", example)))
 }

@@ -1,4 +1,4 @@
-//! etcd's further settings, and those of the health check.
+//! etcd's further settings, and the settings of the health check.
 
 use serde_json::Value;
 
@@ -16,14 +16,14 @@ use crate::text::shortened;
 /// Maximum length of a setting's name in a field path, in characters.
 const NAME_MAX: usize = 80;
 /// What a finding about the cipher suites depends on.
-const OF_CIPHERS: &[&str] = &["./**", "../tls-min-version"];
+const CIPHER_DEPENDENCIES: &[&str] = &["./**", "../tls-min-version"];
 
 /// Checks name, type and range of each setting for the image's minor, and the ranges of the health check.
 pub(super) fn etcd_settings(view: &View<'_>, _: &Settings, report: &mut Report) {
     match view.config().map(|config| config.settings.value()) {
         None | Some(Value::Null) => {}
         Some(Value::Object(all)) => {
-            check_each(&all.clone().into_iter().collect(), view, report);
+            check_each_setting(&all.clone().into_iter().collect(), view, report);
             report.add(check_http2(view));
         }
         Some(other) => {
@@ -31,6 +31,7 @@ pub(super) fn etcd_settings(view: &View<'_>, _: &Settings, report: &mut Report) 
             report.add(invalid(SETTINGS, &other.to_string()).fix(fix).reads(&["./**"]));
         }
     }
+
     if let Some(check) = view.spec().and_then(|spec| spec.health_check.get()) {
         report.add(check_health("periodSeconds", &check.period_seconds, 60));
         report.add(check_health("timeoutSeconds", &check.timeout_seconds, 60));
@@ -38,21 +39,22 @@ pub(super) fn etcd_settings(view: &View<'_>, _: &Settings, report: &mut Report) 
     }
 }
 
-fn check_each(all: &settings::Settings, view: &View<'_>, report: &mut Report) {
+fn check_each_setting(all: &settings::Settings, view: &View<'_>, report: &mut Report) {
     for (name, mistake) in settings::faults(all, view.image().and_then(Minor::of_image)) {
         let Some(written) = all.get(name) else { continue };
         let text = settings::text(written).unwrap_or_else(|| written.to_string());
         let finding =
             invalid(format_args!("{SETTINGS}[{}]", shortened(name, NAME_MAX)), &text).explain(mistake);
-        report.add(finding.reads(if name == CIPHERS { OF_CIPHERS } else { &["./**"] }));
+        report.add(finding.reads(if name == CIPHERS { CIPHER_DEPENDENCIES } else { &["./**"] }));
     }
 }
 
 fn check_http2(view: &View<'_>) -> Option<Finding> {
+    // Only a client port with TLS negotiates a cipher suite.
     view.tls(Port::Clients).source?;
     let suites = cipher_suites(view)?;
 
-    // `check_each` reports an unknown suite.
+    // `check_each_setting` reports an unknown suite.
     if suites.split(',').any(|suite| !SUITES.contains(&suite) || OF_HTTP2.contains(&suite)) {
         return None;
     }
@@ -60,7 +62,7 @@ fn check_http2(view: &View<'_>) -> Option<Finding> {
     let [one, other] = OF_HTTP2;
     let draft = invalid(format_args!("{SETTINGS}[{CIPHERS}]"), &suites);
     let draft = draft.because("etcd serves no client without a suite that HTTP/2 requires");
-    Some(draft.fix(phrase!("add {} or {}", one, other)).reads(OF_CIPHERS))
+    Some(draft.fix(phrase!("add {} or {}", one, other)).reads(CIPHER_DEPENDENCIES))
 }
 
 fn check_health(name: &str, field: &Field<Int32>, most: i64) -> Option<Finding> {

@@ -1,4 +1,4 @@
-//! Warnings about fields that have no effect: the controller ignores them, or they need another one.
+//! Warnings about fields that have no effect: the controller ignores the field, or the field needs another field.
 
 use std::collections::BTreeSet;
 use std::fmt::Display;
@@ -13,7 +13,7 @@ use crate::etcd::fields::Walk;
 use crate::etcd::raw::items_of;
 use crate::etcd::settings::{CIPHERS, TLS_MINIMUM};
 use crate::rules::finding::{Finding, WarningCollector, field_warning, warning};
-use crate::rules::input::embedded::{MOUNTS, Row, VARIABLES, nodes, volumes};
+use crate::rules::input::embedded::{EmbeddedField, MOUNTS, VARIABLES, nodes, volumes};
 use crate::rules::input::etcd_settings::{SETTINGS, setting};
 use crate::rules::input::schedules::VERIFICATION;
 use crate::rules::input::security::{ISSUED, TLS_FIELDS};
@@ -21,28 +21,30 @@ use crate::rules::input::{STORE, STORE_PROVIDER, View};
 use crate::text::phrase::{Phrase, phrase, plain, quote, removal};
 
 pub(super) fn field_ignored(view: &View<'_>, warnings: &mut WarningCollector) {
-    let written = |names: &[&str]| {
-        let field = names.iter().try_fold(view.etcd as &dyn Walk, |parent, name| parent.field(name));
-        field.map(Walk::json).unwrap_or_default()
-    };
     let provider = view.store().and_then(|store| store.provider.text());
-    for (field, why) in ignored_fields(written, provider) {
+    for (field, why) in ignored_fields(|names| written_value(view, names), provider) {
         let fix = if field == STORE_PROVIDER {
             "write aws, azure, gcp or Local".into()
         } else {
             removal("remove the field")
         };
-        warnings.add(ignored(field, why, fix));
+        warnings.add(warn_of_ignored(field, why, fix));
     }
 
     check_reserved(view, VARIABLES, "name", reserved_name, warnings);
     check_reserved(view, MOUNTS, "mountPath", reserved_path, warnings);
 }
 
+/// Returns the value that a sequence of JSON names leads to in the Etcd, or `null`.
+fn written_value(view: &View<'_>, names: &[&str]) -> Value {
+    let field = names.iter().try_fold(view.etcd as &dyn Walk, |parent, name| parent.field(name));
+    field.map(Walk::json).unwrap_or_default()
+}
+
 /// Warns of the entries that the controller leaves out because of their field `key`.
 fn check_reserved(
     view: &View<'_>,
-    lists: &'static [Row],
+    lists: &'static [EmbeddedField],
     key: &'static str,
     why_reserved: fn(&Value) -> Option<Phrase>,
     warnings: &mut WarningCollector,
@@ -51,13 +53,17 @@ fn check_reserved(
         // Rules reject the entries without that field.
         for entry in list.items().filter(|entry| !entry.field(key).text().is_empty()) {
             if let Some(why) = why_reserved(entry.value) {
-                warnings.add(ignored(entry.path, why, phrase!("remove the entry, or write another {}", key)));
+                warnings.add(warn_of_ignored(
+                    entry.path,
+                    why,
+                    phrase!("remove the entry, or write another {}", key),
+                ));
             }
         }
     }
 }
 
-fn ignored(field: impl Display, why: Phrase, fix: Phrase) -> Finding {
+fn warn_of_ignored(field: impl Display, why: Phrase, fix: Phrase) -> Finding {
     warning(&field, phrase!("the controller ignores {}: {}", plain(&field), why)).fix(fix)
 }
 
@@ -70,7 +76,7 @@ pub(super) fn needs_field(view: &View<'_>, warnings: &mut WarningCollector) {
 
 fn check_backups(view: &View<'_>, warnings: &mut WarningCollector) {
     let Some(backup) = view.backup() else { return };
-    let promising = [
+    let dependent_fields = [
         (VERIFICATION, backup.verification_schedule.is_set()),
         ("spec.backup.fullSnapshotSchedule", backup.full_snapshot_schedule.is_set()),
         ("spec.backup.deltaSnapshotPeriod", backup.delta_snapshot_period.is_set()),
@@ -79,7 +85,7 @@ fn check_backups(view: &View<'_>, warnings: &mut WarningCollector) {
     ];
 
     if backup.store.is_absent()
-        && let Some((field, _)) = promising.iter().find(|(_, is_set)| *is_set)
+        && let Some((field, _)) = dependent_fields.iter().find(|(_, is_set)| *is_set)
     {
         warnings
             .add(field_warning(field, "has no effect: no backups are taken").fix(phrase!("write {}", STORE)));
@@ -110,21 +116,34 @@ fn check_certificates(view: &View<'_>, warnings: &mut WarningCollector) {
 fn check_settings(view: &View<'_>, warnings: &mut WarningCollector) {
     const HASH_CHECK: &str = "compact-hash-check-enabled";
 
-    let mut warn_if_set = |name: &'static str, needed: &'static str, reads| {
-        if setting(view, name).is_some() {
-            let problem = phrase!("the setting {} has no effect alone", name);
-            let draft = warning(format_args!("{SETTINGS}[{name}]"), problem);
-            warnings.add(draft.fix(phrase!("set {}", needed)).reads(reads));
-        }
-    };
-
     if Port::ALL.into_iter().all(|port| view.tls(port).is_on == Some(false)) {
-        warn_if_set(CIPHERS, ISSUED, TLS_FIELDS);
-        warn_if_set(TLS_MINIMUM, ISSUED, TLS_FIELDS);
+        warn_if_set(view, CIPHERS, ISSUED, TLS_FIELDS, warnings);
+        warn_if_set(view, TLS_MINIMUM, ISSUED, TLS_FIELDS, warnings);
     }
 
     if setting(view, HASH_CHECK).is_none_or(|enabled| enabled != "true") {
-        warn_if_set("compact-hash-check-time", HASH_CHECK, &["../compact-hash-check-enabled"]);
+        warn_if_set(
+            view,
+            "compact-hash-check-time",
+            HASH_CHECK,
+            &["../compact-hash-check-enabled"],
+            warnings,
+        );
+    }
+}
+
+/// Warns if the setting `name` is present, although the setting or field `needed` is missing.
+fn warn_if_set(
+    view: &View<'_>,
+    name: &'static str,
+    needed: &'static str,
+    reads: &'static [&'static str],
+    warnings: &mut WarningCollector,
+) {
+    if setting(view, name).is_some() {
+        let problem = phrase!("the setting {} has no effect alone", name);
+        let draft = warning(format_args!("{SETTINGS}[{name}]"), problem);
+        warnings.add(draft.fix(phrase!("set {}", needed)).reads(reads));
     }
 }
 

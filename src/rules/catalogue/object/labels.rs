@@ -7,15 +7,15 @@ use crate::rules::input::{Settings, View, items};
 use crate::text::phrase::{phrase, string, value};
 
 /// The API server's limit for all annotations of an object, in bytes.
-const ANNOTATIONS_MAX: usize = 256 * 1024;
-/// The limit for those in a spec, to which the controller adds some of its own.
-const SPEC_ANNOTATIONS_MAX: usize = ANNOTATIONS_MAX - 16 * 1024;
+const ANNOTATION_BYTES_MAX: usize = 256 * 1024;
+/// The limit for the annotations in a spec, to which the controller adds some of its own.
+const SPEC_ANNOTATION_BYTES_MAX: usize = ANNOTATION_BYTES_MAX - 16 * 1024;
 
 /// Checks that labels and annotations are valid for pods and Services.
 pub(super) fn labels(view: &View<'_>, settings: &Settings, report: &mut Report) {
     if let Some(metadata) = view.etcd.metadata.get() {
         check_labels("metadata.labels", &metadata.labels, report);
-        check_annotations("metadata.annotations", &metadata.annotations, ANNOTATIONS_MAX, report);
+        check_annotations("metadata.annotations", &metadata.annotations, ANNOTATION_BYTES_MAX, report);
         for (index, name) in items(&metadata.finalizers).filter(|(_, name)| !is_qualified_name(name)) {
             let fix = phrase!("write a name such as {}", string("example.com/held"));
             report.add(invalid(format_args!("metadata.finalizers[{index}]"), name).fix(fix));
@@ -30,7 +30,7 @@ pub(super) fn labels(view: &View<'_>, settings: &Settings, report: &mut Report) 
     }
 
     check_labels("spec.labels", &spec.labels, report);
-    check_annotations("spec.annotations", &spec.annotations, SPEC_ANNOTATIONS_MAX, report);
+    check_annotations("spec.annotations", &spec.annotations, SPEC_ANNOTATION_BYTES_MAX, report);
     if let Some(constraints) = spec.scheduling_constraints.get() {
         check_labels("spec.schedulingConstraints.nodeSelector", &constraints.node_selector, report);
     }
@@ -40,7 +40,7 @@ pub(super) fn labels(view: &View<'_>, settings: &Settings, report: &mut Report) 
         check_annotations(
             "spec.etcd.clientService.annotations",
             &service.annotations,
-            SPEC_ANNOTATIONS_MAX,
+            SPEC_ANNOTATION_BYTES_MAX,
             report,
         );
     }
@@ -51,7 +51,7 @@ fn check_annotations(field: &str, map: &Field<StringMap<'_>>, bytes_max: usize, 
     let mut bytes = 0;
     for (key, value) in entries {
         bytes += key.len() + value.text().map_or(0, str::len);
-        // Kubernetes validates the keys of annotations in lower case, so it accepts upper case in their prefix.
+        // Kubernetes validates the keys of annotations in lower case, so a prefix may have upper case.
         if !is_qualified_name(key) && !is_qualified_name(&key.to_ascii_lowercase()) {
             report.add(invalid_key(field, key));
         }
@@ -59,7 +59,7 @@ fn check_annotations(field: &str, map: &Field<StringMap<'_>>, bytes_max: usize, 
 
     if bytes > bytes_max {
         let problem = phrase!("has {} bytes, and there is room for {}", bytes, bytes_max);
-        report.add(forbidden(field).because(problem).fix("shorten them").with(bytes));
+        report.add(forbidden(field).because(problem).fix("shorten them").depends_on(bytes));
     }
 }
 
@@ -72,7 +72,7 @@ fn check_labels(field: &str, map: &Field<StringMap<'_>>, report: &mut Report) {
         if let Some(value) = value.text().filter(|value| !is_label_value(value)) {
             let draft = invalid(format_args!("{field}[{key}]"), value).because("is no value of a label");
             let fix = "write at most 63 characters of A-Z a-z 0-9 - _ ., beginning and ending with a letter or a digit";
-            report.add(draft.fix(fix).with(key));
+            report.add(draft.fix(fix).depends_on(key));
         }
     }
 }

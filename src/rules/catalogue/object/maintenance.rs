@@ -12,12 +12,12 @@ use crate::text::phrase::{Phrase, phrase, removal, string, value};
 /// How long a window may be open, in seconds.
 const OPEN_SECONDS: RangeInclusive<u64> = 1800..=31 * 86_400;
 
-/// Checks that the window opens, and that a snapshot can precede a downgrade.
+/// Checks that the window opens, and that a snapshot can be taken before a downgrade.
 pub(super) fn maintenance(view: &View<'_>, _: &Settings, report: &mut Report) {
     report.add(check_downgrade(view));
     let Some(window) = view.spec().and_then(|spec| spec.maintenance_window.get()) else { return };
     if window.schedule.is_absent() {
-        report.add(required(WINDOW).fix(write_a_schedule()));
+        report.add(required(WINDOW).fix(advise_schedule()));
     }
 
     if let Some((zone, schedule)) = window.zone_and_schedule() {
@@ -46,18 +46,18 @@ fn check_downgrade(view: &View<'_>) -> Option<Finding> {
     Some(draft.fix(phrase!("{}, or {}", fix, removal("remove this field"))).reads(&[STORE]))
 }
 
-fn write_a_schedule() -> Phrase {
+fn advise_schedule() -> Phrase {
     phrase!("write a cron expression with five fields whose time comes, such as {}", string("0 2 * * 6"))
 }
 
 fn check_schedule(text: &str) -> Option<Finding> {
     match Schedule::parse(text) {
         Ok(schedule) if schedule.is_ever_due() => None,
-        Ok(_) => Some(invalid(WINDOW, text).fix(write_a_schedule())),
+        Ok(_) => Some(invalid(WINDOW, text).fix(advise_schedule())),
         Err(_) if text.contains("TZ=") => {
             Some(invalid(WINDOW, text).because("has a time zone").fix("write that in timeZone"))
         }
-        Err(problem) => Some(invalid(WINDOW, text).because(problem).fix(write_a_schedule())),
+        Err(problem) => Some(invalid(WINDOW, text).because(problem).fix(advise_schedule())),
     }
 }
 

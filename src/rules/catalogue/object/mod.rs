@@ -38,7 +38,7 @@ pub(crate) use druid::overlapping_prefix;
 pub(crate) use namespaces::no_controller;
 
 use super::row::Check::{Created, Field, Object};
-use super::row::{Group, Rule, WarningCheck as On, WarningRule, rule, under, warning};
+use super::row::{Group, Rule, WarningCheck as On, WarningRule, only_under, rule, warning};
 use crate::etcd::Effect;
 use crate::rules::common::effects::announce;
 
@@ -219,7 +219,7 @@ pub(super) const WARNINGS: &[WarningRule] = &[
     ),
     warning!(
         "weekday-7",
-        On::Object(under!(Druid, schedules::weekday_7)),
+        On::Object(only_under!(Druid, schedules::weekday_7)),
         "A schedule has weekday 7, which etcd-backup-restore doesn't accept.",
     ),
     warning!(
@@ -235,7 +235,7 @@ pub(super) const WARNINGS: &[WarningRule] = &[
     warning!("schedule-never", On::Object(schedules::schedule_never), "The time of a schedule never comes."),
     warning!(
         "schedule-differs",
-        On::Object(under!(Warden, schedules::schedule_differs)),
+        On::Object(only_under!(Warden, schedules::schedule_differs)),
         "With etcd-warden's controller, a schedule is due on other days than in a CronJob or under etcd-druid.",
     ),
     warning!(
@@ -245,7 +245,7 @@ pub(super) const WARNINGS: &[WarningRule] = &[
     ),
     warning!(
         "field-ignored",
-        On::Object(under!(Warden, ineffective::field_ignored)),
+        On::Object(only_under!(Warden, ineffective::field_ignored)),
         "etcd-warden's controller doesn't act on a field."
     ),
     warning!(
@@ -260,7 +260,7 @@ pub(super) const WARNINGS: &[WarningRule] = &[
     ),
     warning!(
         "needs-field",
-        On::Object(under!(Warden, ineffective::needs_field)),
+        On::Object(only_under!(Warden, ineffective::needs_field)),
         "A field has no effect without another one."
     ),
     warning!("bare-key", On::Elsewhere, "A key that would switch something on has no value."),
@@ -277,7 +277,7 @@ pub(super) const WARNINGS: &[WarningRule] = &[
     warning!("users-overlap", On::Object(users::users_overlap), "Two declared users reach the same keys."),
     warning!(
         "users-not-isolated",
-        On::Object(under!(Warden, users::users_not_isolated)),
+        On::Object(only_under!(Warden, users::users_not_isolated)),
         "The image has a release of etcd that doesn't keep declared users apart.",
     ),
     warning!(
@@ -297,22 +297,22 @@ pub(super) const WARNINGS: &[WarningRule] = &[
     ),
     warning!(
         "druid-security",
-        On::Object(under!(Druid, druid::druid_security)),
+        On::Object(only_under!(Druid, druid::druid_security)),
         "Under etcd-druid, an Etcd has `spec.security`."
     ),
     warning!(
         "druid-probe-tls",
-        On::Object(under!(Druid, druid::druid_probe_tls)),
+        On::Object(only_under!(Druid, druid::druid_probe_tls)),
         "Under etcd-druid, `clientUrlTls` is set without `backup.tls`.",
     ),
     warning!(
         "druid-image",
-        On::Object(under!(Druid, druid::druid_image)),
+        On::Object(only_under!(Druid, druid::druid_image)),
         "Under etcd-druid, the image is one of plain etcd."
     ),
     warning!(
         "druid-restore",
-        On::Object(under!(Druid, druid::druid_restore)),
+        On::Object(only_under!(Druid, druid::druid_restore)),
         "Under etcd-druid, an Etcd asks to be restored from a backup."
     ),
     warning!(
@@ -322,7 +322,7 @@ pub(super) const WARNINGS: &[WarningRule] = &[
     ),
     warning!(
         "druid-hibernation",
-        On::Changed(under!(Druid, druid::druid_hibernation)),
+        On::Changed(only_under!(Druid, druid::druid_hibernation)),
         "Under etcd-druid, the size of a hibernated cluster isn't on record.",
     ),
     warning!(

@@ -11,7 +11,7 @@ use crate::etcd::shape::Shape;
 use crate::rules::common::types::check_shape;
 use crate::rules::finding::{Report, duplicate};
 use crate::rules::input::embedded::{MOUNTS, nodes, volumes};
-use crate::rules::input::node::Node;
+use crate::rules::input::node::JsonNode;
 use crate::rules::input::{Settings, View};
 use crate::text::phrase::{phrase, removal};
 
@@ -40,7 +40,7 @@ pub(super) fn volume_mounts(view: &View<'_>, settings: &Settings, report: &mut R
     }
 }
 
-/// Checks the names of the volumes, and returns them.
+/// Checks and returns the names of the volumes.
 fn check_names<'a>(view: &View<'a>, report: &mut Report) -> BTreeSet<&'a str> {
     let mut names = BTreeSet::new();
     for volume in volumes(view).named_items() {
@@ -57,7 +57,7 @@ fn check_names<'a>(view: &View<'a>, report: &mut Report) -> BTreeSet<&'a str> {
     names
 }
 
-fn check_options(mount: &Node<'_, '_>, report: &mut Report) {
+fn check_options(mount: &JsonNode<'_, '_>, report: &mut Report) {
     let path = mount.given("subPath");
     let expression = mount.given("subPathExpr");
     report.add(path.check_relative_path());
@@ -72,6 +72,7 @@ fn check_options(mount: &Node<'_, '_>, report: &mut Report) {
     // Bidirectional needs a privileged container.
     report.add(propagation.check_word(&["None", "HostToContainer"]));
     report.add(recursive.check_word(&["Disabled", "IfPossible", "Enabled"]));
+
     let is_possible = mount.value["readOnly"] == true && propagation.text() != "HostToContainer";
     if matches!(recursive.text(), "IfPossible" | "Enabled") && !is_possible {
         let draft = recursive.forbidden().because("needs readOnly: true, and no mountPropagation");

@@ -6,13 +6,12 @@ use crate::rules::input::{MEMBER_NAME_PREFIX, NAME, NAMESPACE, Settings, View};
 use crate::text::phrase::{phrase, quote, string, value};
 
 const GENERATE_NAME: &str = "metadata.generateName";
-/// Maximum length of an Etcd's name. The names and labels of its pods, Services and controller revisions are derived
-/// from it.
+/// Maximum length of an Etcd's name. The names and labels of its pods, Services and controller revisions are derived from the Etcd's name.
 const NAME_MAX: usize = 52;
 /// Maximum length of a name that etcd-druid can put into a label of its Role.
 const DRUID_NAME_MAX: usize = LABEL_MAX - "druid.gardener.cloud-etcd-".len();
 /// Number of characters that the API server appends to `generateName`.
-const GENERATED: usize = 5;
+const GENERATED_SUFFIX_LENGTH: usize = 5;
 /// Minimum number of members that a prefix must leave room for, however few replicas there are now: ordinals have at
 /// least one digit.
 const ORDINALS_MIN: i64 = 10;
@@ -27,13 +26,16 @@ pub(super) fn name(view: &View<'_>, report: &mut Report) {
             (&metadata.name, &metadata.generate_name)
         }
     };
+
     match (name, generate_name) {
         (Field::Wrong(_), _) | (Field::Absent, Field::Wrong(_)) => {}
         (Field::Absent, Field::Absent) => {
             let fix = phrase!("write a name of at most {} characters, such as {}", NAME_MAX, string("main"));
             report.add(required(NAME).fix(fix));
         }
-        (Field::Absent, Field::Set(stem)) => report.add(check_name(GENERATE_NAME, stem, GENERATED)),
+        (Field::Absent, Field::Set(stem)) => {
+            report.add(check_name(GENERATE_NAME, stem, GENERATED_SUFFIX_LENGTH))
+        }
         (Field::Set(name), _) => report.add(check_name(NAME, name, 0)),
     }
 }
@@ -46,7 +48,7 @@ fn check_namespace(namespace: &str) -> Option<Finding> {
     Some(draft.fix("write 1 to 63 of a-z, 0-9 and -"))
 }
 
-/// Checks a name to which the API server appends so many characters.
+/// Checks a name to which the API server appends `appended` characters.
 fn check_name(field: &str, written: &str, appended: usize) -> Option<Finding> {
     let characters = written.chars().count() + appended;
     if characters > NAME_MAX {
@@ -86,13 +88,13 @@ pub(super) fn long_name(view: &View<'_>, settings: &Settings, report: &mut Repor
 
     let (field, written, appended) = match (metadata.name.text(), metadata.generate_name.text()) {
         (Some(name), _) => (NAME, name, 0),
-        (None, Some(stem)) => (GENERATE_NAME, stem, GENERATED),
+        (None, Some(stem)) => (GENERATE_NAME, stem, GENERATED_SUFFIX_LENGTH),
         (None, None) => return,
     };
     let characters = written.chars().count() + appended;
 
-    let is_left_to_name = characters > NAME_MAX && report.rejects("name");
-    if characters > DRUID_NAME_MAX && !is_left_to_name {
+    let is_reported_by_name_rule = characters > NAME_MAX && report.rejects("name");
+    if characters > DRUID_NAME_MAX && !is_reported_by_name_rule {
         let problem = phrase!(
             "the name has {} characters, and etcd-druid never creates the cluster with more than {}",
             characters,
@@ -102,7 +104,7 @@ pub(super) fn long_name(view: &View<'_>, settings: &Settings, report: &mut Repor
     }
 }
 
-/// Checks that the prefix and the members' names that begin with it are RFC 1123 labels.
+/// Checks that the prefix and the resulting member names are RFC 1123 labels.
 pub(super) fn member_name_prefix(view: &View<'_>, _: &Settings, report: &mut Report) {
     let Some(prefix) = view.spec().and_then(|spec| spec.member_name_prefix.text()) else { return };
     if !is_rfc1123_label(prefix) {
@@ -133,7 +135,9 @@ pub(super) fn member_name_prefix(view: &View<'_>, _: &Settings, report: &mut Rep
     } else {
         "create the Etcd with a shorter prefix or name".into()
     };
-    report.add(invalid(MEMBER_NAME_PREFIX, prefix).because(problem).fix(fix).with(longest).reads(&[NAME]));
+    report.add(
+        invalid(MEMBER_NAME_PREFIX, prefix).because(problem).fix(fix).depends_on(longest).reads(&[NAME]),
+    );
 }
 
 #[cfg(test)]

@@ -8,15 +8,15 @@ use crate::text::phrase::phrase;
 
 /// Checks that all ports differ, including defaults. Reports a collision at the later field that the manifest sets.
 pub(super) fn ports(view: &View<'_>, _: &Settings, report: &mut Report) {
-    let of_etcd = etcd_ports(view);
-    for port in of_etcd {
+    let etcd = etcd_ports(view);
+    for port in etcd {
         if port.number == Some(METRICS_PORT.into()) {
             report.add(collision(port, METRICS_PORT.into(), "etcd's metrics", "have this port"));
         }
     }
 
-    let of_backup = backup_port(view);
-    let all = || of_etcd.into_iter().chain(of_backup).enumerate();
+    let backup = backup_port(view);
+    let all = || etcd.into_iter().chain(backup).enumerate();
     for (position, port) in all().filter(|(_, port)| port.is_set) {
         // An invalid port collides with no other.
         let Some(number @ 1..=65535) = port.number else { continue };
@@ -28,7 +28,7 @@ pub(super) fn ports(view: &View<'_>, _: &Settings, report: &mut Report) {
         let how = if other.is_set { "is the same port" } else { "has it by default" };
         let first = port.field.min(other.field);
         let second = port.field.max(other.field);
-        let finding = collision(port, number, other.field, how).about(other.field).reads(&["spec.etcd"]);
+        let finding = collision(port, number, other.field, how).related_to(other.field).reads(&["spec.etcd"]);
         report.add(finding.same_at("ports", format_args!("{first} {second} {number}")));
     }
 }

@@ -1,4 +1,4 @@
-//! The rules that are off until an administrator requires TLS, authentication or backups. They count only what the operator
+//! The rules that are off until an administrator requires TLS, authentication or backups. These rules count only what the operator
 //! that runs the cluster acts on.
 
 use crate::etcd::desired::{Port, TlsSource};
@@ -8,7 +8,7 @@ use crate::rules::input::security::{AUTH_SECRET, AUTHENTICATION, ISSUED, PLAIN_C
 use crate::rules::input::{CLIENT_TLS, STORE, STORE_PROVIDER, Settings, View};
 use crate::text::phrase::{choice, phrase, removal, value};
 
-const MOVE_CLIENTS_TO_TLS: &str =
+const MOVE_CLIENTS_TO_TLS_FIX: &str =
     "write \"tls: {}\" and \"plainClients: true\", move the clients to https, and then remove plainClients";
 
 /// Returns the spec, unless a block with its TLS or authentication has the wrong type.
@@ -23,7 +23,7 @@ pub(super) fn require_tls(view: &View<'_>, settings: &Settings, report: &mut Rep
     }
     for port in Port::ALL {
         if let Some(finding) = check_tls(view, port, settings.operator()) {
-            // A stored Etcd without TLS may take the steps that lead to it.
+            // A stored Etcd without TLS may take the steps that lead to TLS.
             report.add(finding.same_at(port.field(TlsSource::Own), "").reads(TLS_FIELDS));
         }
     }
@@ -32,6 +32,7 @@ pub(super) fn require_tls(view: &View<'_>, settings: &Settings, report: &mut Rep
 fn check_tls(view: &View<'_>, port: Port, operator: Operator) -> Option<Finding> {
     let own = port.field(TlsSource::Own);
     let tls = view.tls(port);
+    // The rule `type` reports a TLS field of the wrong type.
     tls.is_on?;
     let problem = phrase!("TLS is required for {} here", port.name());
 
@@ -52,7 +53,7 @@ fn check_tls(view: &View<'_>, port: Port, operator: Operator) -> Option<Finding>
             let fix = phrase!("write \"tls: {}\", or set {}", value("{}"), own);
             let finding = required(ISSUED).because(problem).fix(fix);
             let has_plain_clients = view.tls(Port::Clients).is_on == Some(false);
-            Some(if has_plain_clients { finding.if_kept(MOVE_CLIENTS_TO_TLS) } else { finding })
+            Some(if has_plain_clients { finding.if_kept(MOVE_CLIENTS_TO_TLS_FIX) } else { finding })
         }
         Some(TlsSource::Automatic) => {
             let problem = phrase!("TLS that authenticates {} is required here", port.name());
@@ -75,7 +76,7 @@ fn secret_fields(port: Port) -> &'static str {
     }
 }
 
-/// Checks that clients must prove who they are.
+/// Checks that clients must authenticate.
 pub(super) fn require_authentication(view: &View<'_>, settings: &Settings, report: &mut Report) {
     if readable_spec(view).is_none() {
         return;
@@ -118,12 +119,14 @@ pub(super) fn require_backup(view: &View<'_>, settings: &Settings, report: &mut 
 }
 
 fn check_store(view: &View<'_>, operator: Operator) -> Option<Finding> {
-    const REQUIRED: &str = "backups are required here";
+    const BACKUPS_REQUIRED: &str = "backups are required here";
 
     let store = match view.backup().map_or(&Field::Absent, |backup| &backup.store) {
         Field::Absent => {
             return Some(
-                required(STORE).because(REQUIRED).fix("write the store's provider, container and prefix"),
+                required(STORE)
+                    .because(BACKUPS_REQUIRED)
+                    .fix("write the store's provider, container and prefix"),
             );
         }
         Field::Wrong(_) => return None,
@@ -134,10 +137,10 @@ fn check_store(view: &View<'_>, operator: Operator) -> Option<Finding> {
     match &store.provider {
         Field::Absent => {
             let fix = "write the store's provider, such as \"aws\", and its container";
-            Some(required(STORE_PROVIDER).because(REQUIRED).fix(fix))
+            Some(required(STORE_PROVIDER).because(BACKUPS_REQUIRED).fix(fix))
         }
         Field::Set(name) if operator == Operator::Warden && is_unsupported => {
-            let problem = phrase!("{}, and the controller takes none with this provider", REQUIRED);
+            let problem = phrase!("{}, and the controller takes none with this provider", BACKUPS_REQUIRED);
             let fix = phrase!(
                 "write {}, {}, {} or {}",
                 choice("aws"),

@@ -9,19 +9,19 @@ use crate::rules::input::sizes::{CAPACITY, MAX_QUOTA, QUOTA, capacity, quota};
 use crate::text::phrase::{bare, phrase, value};
 
 /// The largest quota that etcd's documentation advises.
-const ADVISED_MAX: Quantity = Quantity::gibibytes(8);
+const ADVISED_QUOTA_MAX: Quantity = Quantity::gibibytes(8);
 /// How many WAL files etcd keeps by default, and the size of each.
 const WAL_FILES: u16 = 5;
 const WAL_FILE_MEBIBYTES: u64 = 64;
-const MAKE_ROOM: &str =
+const MAKE_ROOM_FIX: &str =
     "raise the capacity to twice the quota, or lower the quota if the database is smaller";
 
 pub(super) fn large_quota(view: &View<'_>, warnings: &mut WarningCollector) {
     let quota = quota(view);
     let most = view.spec().and_then(|spec| spec.autoscaling.get()?.storage.get()?.max_quota.get());
-    let (field, shown) = if quota.amount() > Some(ADVISED_MAX) {
+    let (field, shown) = if quota.amount() > Some(ADVISED_QUOTA_MAX) {
         (QUOTA, bare(quota))
-    } else if let Some(most) = most.filter(|most| Quantity::read(&most.as_text()) > Some(ADVISED_MAX)) {
+    } else if let Some(most) = most.filter(|most| Quantity::read(&most.as_text()) > Some(ADVISED_QUOTA_MAX)) {
         (MAX_QUOTA, bare(most.as_text()))
     } else {
         return;
@@ -35,8 +35,9 @@ pub(super) fn quota_above_storage(view: &View<'_>, warnings: &mut WarningCollect
     let capacity = capacity(view);
     let Some(quota_amount) = quota.amount() else { return };
     let Some(capacity_amount) = capacity.amount() else { return };
+
     let files = setting(view, WALS).and_then(|files| files.parse().ok()).unwrap_or(WAL_FILES);
-    // etcd keeps so many files, and prepares the next one.
+    // etcd also preallocates the next WAL file.
     let wal_mebibytes = (u64::from(files) + 1) * WAL_FILE_MEBIBYTES;
     let capacity_bytes = capacity_amount.rounded_up().unwrap_or(u64::MAX);
     let room_mebibytes = capacity_bytes.saturating_sub(quota_amount.rounded_up().unwrap_or_default()) >> 20;
@@ -49,7 +50,7 @@ pub(super) fn quota_above_storage(view: &View<'_>, warnings: &mut WarningCollect
             CAPACITY,
             bare(capacity)
         );
-        warning(QUOTA, problem).fix(MAKE_ROOM)
+        warning(QUOTA, problem).fix(MAKE_ROOM_FIX)
     } else if room_mebibytes < wal_mebibytes {
         let problem = phrase!(
             "{} ({}) leaves {}Mi of {} ({}), and the WAL takes {}Mi: the disk is full first",
@@ -60,7 +61,7 @@ pub(super) fn quota_above_storage(view: &View<'_>, warnings: &mut WarningCollect
             bare(capacity),
             wal_mebibytes
         );
-        warning(QUOTA, problem).fix(MAKE_ROOM)
+        warning(QUOTA, problem).fix(MAKE_ROOM_FIX)
     } else {
         return;
     };

@@ -1,16 +1,16 @@
-//! The names of other things in a spec: an object, a key or an image must be able to have each.
+//! The names of objects, keys and images that a spec refers to. Each must be a valid name of its kind.
 
 use std::fmt::Display;
 
 use crate::etcd::{Field, Text, is_rfc1123_label};
 use crate::rules::common::names::{check_object_name, is_key};
 use crate::rules::finding::{Finding, Report, invalid, required};
-use crate::rules::input::secrets::{Reference, secret_references};
+use crate::rules::input::secrets::{SecretReference, secret_references};
 use crate::rules::input::{IMAGE, NAMESPACE, Settings, View, items};
 use crate::text::phrase::{phrase, quote, removal, string};
 
 /// Maximum length of an image, as in the CRD.
-const IMAGE_MAX: usize = 1024;
+const IMAGE_LENGTH_MAX: usize = 1024;
 
 /// Checks that references to Secrets are complete and stay in the Etcd's namespace: pods can't mount Secrets of other
 /// namespaces.
@@ -21,7 +21,7 @@ pub(super) fn tls_secret_refs(view: &View<'_>, _: &Settings, report: &mut Report
     }
 }
 
-fn check_is_named(Reference { path, field, holds }: &Reference<'_>) -> Option<Finding> {
+fn check_is_named(SecretReference { path, field, holds }: &SecretReference<'_>) -> Option<Finding> {
     let holds = (*holds)?;
     let name = match field {
         Field::Wrong(_) => return None,
@@ -38,7 +38,7 @@ fn check_is_named(Reference { path, field, holds }: &Reference<'_>) -> Option<Fi
     Some(draft.because("a pod can't start without this Secret").fix(fix))
 }
 
-fn check_namespace(Reference { path, field, .. }: &Reference<'_>, own: &str) -> Option<Finding> {
+fn check_namespace(SecretReference { path, field, .. }: &SecretReference<'_>, own: &str) -> Option<Finding> {
     let namespace = field.get()?.namespace.text()?;
     if namespace.is_empty() || namespace == own {
         return None;
@@ -54,7 +54,7 @@ fn check_namespace(Reference { path, field, .. }: &Reference<'_>, own: &str) -> 
         draft
             .because("pods mount Secrets of their own namespace only")
             .fix(fix)
-            .about(NAMESPACE)
+            .related_to(NAMESPACE)
             .reads(&[NAMESPACE]),
     )
 }
@@ -81,7 +81,7 @@ pub(super) fn references(view: &View<'_>, _: &Settings, report: &mut Report) {
 
     report.add(check_image(IMAGE, view.image()));
     report.add(check_image("spec.backup.image", view.backup().and_then(|backup| backup.image.text())));
-    for Reference { path, field, .. } in secret_references(view) {
+    for SecretReference { path, field, .. } in secret_references(view) {
         let Some(secret) = field.get() else { continue };
         report.add(check_name_or_empty(format_args!("{path}.name"), &secret.name));
         if let Some(key) = secret.data_key.text().filter(|key| !is_key(key)) {
@@ -92,7 +92,7 @@ pub(super) fn references(view: &View<'_>, _: &Settings, report: &mut Report) {
     }
 }
 
-/// An empty class is the default one. `tls-secret-refs` reports an empty name of a Secret.
+/// Checks a name that may be empty. An empty class means the default class, and `tls-secret-refs` reports an empty name of a Secret.
 fn check_name_or_empty(field: impl Display, name: &Field<Text<'_>>) -> Option<Finding> {
     check_object_name(field, name.text().filter(|name| !name.is_empty())?)
 }
@@ -103,6 +103,12 @@ fn check_image(field: &str, image: Option<&str>) -> Option<Finding> {
     Some(draft.fix("write REGISTRY/NAME:TAG, without a scheme, with NAME in lower case"))
 }
 
+/// Whether a text consists of letters, digits, `-`, `_` and `.`, and isn't empty.
+fn is_image_component(text: &str, is_letter: fn(&u8) -> bool) -> bool {
+    !text.is_empty()
+        && text.bytes().all(|byte| is_letter(&byte) || byte.is_ascii_digit() || b"-_.".contains(&byte))
+}
+
 fn is_image(image: &str) -> bool {
     let name = image.split_once('@').map_or(image, |(name, _digest)| name);
     let path = match name.split_once('/') {
@@ -110,15 +116,11 @@ fn is_image(image: &str) -> bool {
         _ => name,
     };
     let (path, tag) = path.split_once(':').unwrap_or((path, "latest"));
-    let is_made_of = |text: &str, is_letter: fn(&u8) -> bool| {
-        let is_valid = |byte: u8| is_letter(&byte) || byte.is_ascii_digit() || b"-_.".contains(&byte);
-        !text.is_empty() && text.bytes().all(is_valid)
-    };
 
-    image.len() <= IMAGE_MAX
+    image.len() <= IMAGE_LENGTH_MAX
         && image.bytes().all(|byte| byte.is_ascii_graphic())
-        && path.split('/').all(|part| is_made_of(part, u8::is_ascii_lowercase))
-        && is_made_of(tag, u8::is_ascii_alphabetic)
+        && path.split('/').all(|part| is_image_component(part, u8::is_ascii_lowercase))
+        && is_image_component(tag, u8::is_ascii_alphabetic)
 }
 
 #[cfg(test)]

@@ -5,23 +5,77 @@ use serde_json::Value;
 use crate::etcd::checks::Quantity;
 use crate::etcd::is_qualified_name;
 use crate::etcd::raw::at;
-use crate::rules::finding::{Report, invalid};
+use crate::rules::finding::{Report, fingerprint, invalid};
 use crate::rules::input::embedded::{RESOURCES, nodes};
-use crate::rules::input::sizes::{HUGE_PAGES, Resource, USUAL_RESOURCES, visit_resources};
+use crate::rules::input::sizes::{HUGE_PAGES, ResourceAmount, USUAL_RESOURCES, visit_resources};
 use crate::rules::input::{Settings, View};
 use crate::text::phrase::{Mistake, bare, choice, phrase, plain, removal, string};
 
 /// Below this limit of memory or disk, the container is killed before etcd has started.
 const LIMIT_MIN: Quantity = Quantity::mebibytes(16);
 
+/// Why a request or a limit is invalid. Ratcheting tolerates a value only while its fault stays the same.
+#[derive(Clone, Copy, Debug)]
+enum ResourceFault<'v> {
+    UnknownName,
+    HugePagesAlone,
+    NotQuantity,
+    LimitTooSmall,
+    AboveLimit(&'v Value),
+    NotMultipleOf(i128),
+    LimitDiffers,
+}
+
+impl ResourceFault<'_> {
+    fn explain(self, name: &str) -> Mistake {
+        match self {
+            Self::UnknownName => Mistake::new(
+                "a container has no such resource",
+                "write cpu, memory, ephemeral-storage, hugepages-SIZE or DOMAIN/NAME",
+            ),
+            Self::HugePagesAlone => {
+                Mistake::new("huge pages need a request or a limit of cpu or memory", "add one")
+            }
+            Self::NotQuantity => {
+                let fix = if name == "cpu" {
+                    phrase!("write a number of CPUs, such as {} or {}", choice("\"2\""), choice("\"100m\""))
+                } else {
+                    phrase!(
+                        "write a number with a unit, such as {} or {}",
+                        choice("\"2Gi\""),
+                        choice("\"512Mi\"")
+                    )
+                };
+                Mistake::new("not a quantity of 0 or more", fix)
+            }
+            Self::LimitTooSmall => Mistake::new(
+                "is less than 16Mi, too little to start",
+                phrase!("write more, such as {} (m is a thousandth)", string("512Mi")),
+            ),
+            Self::AboveLimit(limit) => Mistake::new(
+                phrase!("is above the limit of {}", bare(limit)),
+                "write a lower request or a higher limit",
+            ),
+            Self::NotMultipleOf(unit) => Mistake::new(
+                phrase!("{} can't be divided", plain(name)),
+                phrase!("write a multiple of {}", unit),
+            ),
+            Self::LimitDiffers => {
+                Mistake::new(phrase!("{} needs a limit that equals its request", plain(name)), "write one")
+            }
+        }
+    }
+}
+
 /// Checks the `resources` of each container.
 pub(super) fn resources(view: &View<'_>, _: &Settings, report: &mut Report) {
     for resources in nodes(RESOURCES, view) {
         visit_resources(&resources, |resource| {
-            let mistake = check_name(resource.name, resources.value);
-            let Some(mistake) = mistake.or_else(|| check_amount(&resource, resources.value)) else { return };
-            let finding = invalid(resource.field, &resource.text).explain(mistake.clone()).with(mistake);
-            report.add(finding.reads(fields_read_for(resource.name)));
+            let fault = check_name(resource.name, resources.value);
+            let Some(fault) = fault.or_else(|| check_amount(&resource, resources.value)) else { return };
+
+            let finding = invalid(resource.field, &resource.text).explain(fault.explain(resource.name));
+            report.add(finding.depends_on(fingerprint(&fault)).reads(fields_read_for(resource.name)));
         });
 
         let claims = resources.field("claims");
@@ -46,22 +100,23 @@ fn fields_read_for(name: &str) -> &'static [&'static str] {
     }
 }
 
-fn check_name(name: &str, resources: &Value) -> Option<Mistake> {
+fn check_name(name: &str, resources: &Value) -> Option<ResourceFault<'static>> {
     let is_extended = name.contains('/') && is_qualified_name(name) && !name.starts_with("requests.");
     if USUAL_RESOURCES.contains(&name) || is_extended {
         return None;
     }
     if page_size(name).is_none() {
-        let fix = "write cpu, memory, ephemeral-storage, hugepages-SIZE or DOMAIN/NAME";
-        return Some(Mistake::new("a container has no such resource", fix));
+        return Some(ResourceFault::UnknownName);
     }
 
-    let has =
-        |name| !at(at(resources, "requests"), name).is_null() || !at(at(resources, "limits"), name).is_null();
-    if has("cpu") || has("memory") {
+    if has_resource(resources, "cpu") || has_resource(resources, "memory") {
         return None;
     }
-    Some(Mistake::new("huge pages need a request or a limit of cpu or memory", "add one"))
+    Some(ResourceFault::HugePagesAlone)
+}
+
+fn has_resource(resources: &Value, name: &str) -> bool {
+    !at(at(resources, "requests"), name).is_null() || !at(at(resources, "limits"), name).is_null()
 }
 
 /// Returns the size of the huge pages that a resource counts, in bytes.
@@ -69,16 +124,11 @@ fn page_size(name: &str) -> Option<i128> {
     Quantity::read(name.strip_prefix(HUGE_PAGES)?)?.whole().filter(|bytes| *bytes > 0)
 }
 
-fn check_amount(resource: &Resource<'_>, resources: &Value) -> Option<Mistake> {
+fn check_amount<'v>(resource: &ResourceAmount<'_>, resources: &'v Value) -> Option<ResourceFault<'v>> {
     let name = resource.name;
     let valid = Quantity::units(0)..Quantity::TOO_MANY;
     let Some(amount) = resource.amount.filter(|amount| valid.contains(amount)) else {
-        let fix = if name == "cpu" {
-            phrase!("write a number of CPUs, such as {} or {}", choice("\"2\""), choice("\"100m\""))
-        } else {
-            phrase!("write a number with a unit, such as {} or {}", choice("\"2Gi\""), choice("\"512Mi\""))
-        };
-        return Some(Mistake::new("not a quantity of 0 or more", fix));
+        return Some(ResourceFault::NotQuantity);
     };
 
     let written_limit = at(resources, "limits").get(name).unwrap_or(&Value::Null);
@@ -87,28 +137,27 @@ fn check_amount(resource: &Resource<'_>, resources: &Value) -> Option<Mistake> {
         return check_indivisible(name, amount, limit);
     }
     if resource.is_limit && name != "cpu" && amount.is_positive() && amount < LIMIT_MIN {
-        let fix = phrase!("write more, such as {} (m is a thousandth)", string("512Mi"));
-        return Some(Mistake::new("is less than 16Mi, too little to start", fix));
+        return Some(ResourceFault::LimitTooSmall);
     }
     if limit.is_some_and(|limit| amount > limit) {
-        let problem = phrase!("is above the limit of {}", bare(written_limit));
-        return Some(Mistake::new(problem, "write a lower request or a higher limit"));
+        return Some(ResourceFault::AboveLimit(written_limit));
     }
 
     None
 }
 
 /// Checks huge pages or an extended resource.
-fn check_indivisible(name: &str, amount: Quantity, limit: Option<Quantity>) -> Option<Mistake> {
+fn check_indivisible(
+    name: &str,
+    amount: Quantity,
+    limit: Option<Quantity>,
+) -> Option<ResourceFault<'static>> {
     let unit = page_size(name).unwrap_or(1);
     if amount.whole().is_none_or(|whole| whole % unit != 0) {
-        Some(Mistake::new(
-            phrase!("{} can't be divided", plain(name)),
-            phrase!("write a multiple of {}", unit),
-        ))
+        Some(ResourceFault::NotMultipleOf(unit))
     } else if limit == Some(amount) {
         None
     } else {
-        Some(Mistake::new(phrase!("{} needs a limit that equals its request", plain(name)), "write one"))
+        Some(ResourceFault::LimitDiffers)
     }
 }

@@ -1,4 +1,4 @@
-//! Schedules. Each field's own check reports what is no schedule at all.
+//! Schedules. Each field's own check reports a text that isn't a cron expression.
 
 use crate::etcd::Operator;
 use crate::etcd::checks::{Schedule, check_druid_schedule};
@@ -7,7 +7,7 @@ use crate::rules::input::schedules::{self, WINDOW, druid_schedules};
 use crate::rules::input::{Settings, View};
 use crate::text::phrase::{phrase, quote, string};
 
-/// Checks that etcd-druid's CRD accepts the schedules, unless etcd-warden's controller runs them.
+/// Checks that etcd-druid's CRD accepts the schedules, unless etcd-warden's controller runs the cluster.
 pub(super) fn schedules(view: &View<'_>, settings: &Settings, report: &mut Report) {
     if settings.operator() != Operator::Druid {
         return;

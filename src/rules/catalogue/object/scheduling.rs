@@ -1,4 +1,4 @@
-//! `spec.schedulingConstraints`: the API server must accept a pod with them.
+//! `spec.schedulingConstraints`: the API server must accept a pod with these constraints.
 
 use crate::etcd::is_rfc1123_label;
 use crate::rules::common::nodes::describe_range;
@@ -8,7 +8,7 @@ use crate::rules::common::selectors::{
 use crate::rules::finding::{Report, duplicate};
 use crate::rules::input::embedded::{AFFINITY, PREFERRED, REQUIRED, SPREADS, TOLERATIONS};
 use crate::rules::input::hash::HashSet;
-use crate::rules::input::node::Node;
+use crate::rules::input::node::JsonNode;
 use crate::rules::input::{Settings, View};
 use crate::text::phrase::{phrase, removal};
 
@@ -17,13 +17,13 @@ const NODE_OPERATORS: [&str; 6] = ["In", "NotIn", "Exists", "DoesNotExist", "Gt"
 /// Checks affinity, spread constraints and tolerations.
 pub(super) fn scheduling(view: &View<'_>, _: &Settings, report: &mut Report) {
     let Some(constraints) = view.spec().and_then(|spec| spec.scheduling_constraints.get()) else { return };
-    let affinity = Node::new(AFFINITY, constraints.affinity.value());
+    let affinity = JsonNode::new(AFFINITY, constraints.affinity.value());
     check_node_affinity(&affinity.field("nodeAffinity"), report);
     check_pod_affinity(&affinity.field("podAffinity"), report);
     check_pod_affinity(&affinity.field("podAntiAffinity"), report);
 
     let mut seen = HashSet::default();
-    for constraint in Node::new(SPREADS, constraints.topology_spread_constraints.value()).items() {
+    for constraint in JsonNode::new(SPREADS, constraints.topology_spread_constraints.value()).items() {
         let key = constraint.field("topologyKey").text();
         let when = constraint.field("whenUnsatisfiable").text();
         if !seen.insert((key, when)) && !key.is_empty() {
@@ -35,18 +35,19 @@ pub(super) fn scheduling(view: &View<'_>, _: &Settings, report: &mut Report) {
 
         check_spread(&constraint, report);
     }
-    for toleration in Node::new(TOLERATIONS, constraints.tolerations.value()).items() {
+
+    for toleration in JsonNode::new(TOLERATIONS, constraints.tolerations.value()).items() {
         check_toleration(&toleration, report);
     }
 }
 
-fn check_weight(preferred: &Node<'_, '_>, report: &mut Report) {
+fn check_weight(preferred: &JsonNode<'_, '_>, report: &mut Report) {
     if let Some(draft) = preferred.field("weight").outside(&(1..=100)) {
         report.add(draft.fix(phrase!("write a weight of {}", describe_range(1..=100))));
     }
 }
 
-fn check_node_affinity(affinity: &Node<'_, '_>, report: &mut Report) {
+fn check_node_affinity(affinity: &JsonNode<'_, '_>, report: &mut Report) {
     let required = affinity.field(REQUIRED);
     let terms = required.field("nodeSelectorTerms");
     if terms.is_empty_list() {
@@ -62,10 +63,11 @@ fn check_node_affinity(affinity: &Node<'_, '_>, report: &mut Report) {
     }
 }
 
-fn check_node_term(term: &Node<'_, '_>, report: &mut Report) {
+fn check_node_term(term: &JsonNode<'_, '_>, report: &mut Report) {
     for requirement in term.field("matchExpressions").items() {
         check_requirement(&requirement, &NODE_OPERATORS, report);
     }
+
     for requirement in term.field("matchFields").items() {
         report.add(requirement.field("key").check_word(&["metadata.name"]));
         report.add(requirement.field("operator").check_word(&["In", "NotIn"]));
@@ -79,7 +81,7 @@ fn check_node_term(term: &Node<'_, '_>, report: &mut Report) {
     }
 }
 
-fn check_pod_affinity(affinity: &Node<'_, '_>, report: &mut Report) {
+fn check_pod_affinity(affinity: &JsonNode<'_, '_>, report: &mut Report) {
     for term in affinity.field(REQUIRED).items() {
         check_pod_term(&term, report);
     }
@@ -89,7 +91,7 @@ fn check_pod_affinity(affinity: &Node<'_, '_>, report: &mut Report) {
     }
 }
 
-fn check_pod_term(term: &Node<'_, '_>, report: &mut Report) {
+fn check_pod_term(term: &JsonNode<'_, '_>, report: &mut Report) {
     report.add(check_label_key(&term.field("topologyKey")));
     check_counted_pods(term, report);
     check_selector(&term.field("namespaceSelector"), report);
@@ -103,7 +105,7 @@ fn check_pod_term(term: &Node<'_, '_>, report: &mut Report) {
 }
 
 /// Checks which pods a term or a constraint counts.
-fn check_counted_pods(term: &Node<'_, '_>, report: &mut Report) {
+fn check_counted_pods(term: &JsonNode<'_, '_>, report: &mut Report) {
     let selector = term.field("labelSelector");
     let matching = term.field("matchLabelKeys");
     let mismatching = term.field("mismatchLabelKeys");
@@ -136,7 +138,7 @@ fn check_counted_pods(term: &Node<'_, '_>, report: &mut Report) {
     }
 }
 
-fn check_spread(constraint: &Node<'_, '_>, report: &mut Report) {
+fn check_spread(constraint: &JsonNode<'_, '_>, report: &mut Report) {
     let when = constraint.field("whenUnsatisfiable");
     let domains = constraint.field("minDomains");
     report.add(check_label_key(&constraint.field("topologyKey")));
@@ -154,7 +156,7 @@ fn check_spread(constraint: &Node<'_, '_>, report: &mut Report) {
     check_counted_pods(constraint, report);
 }
 
-fn check_toleration(toleration: &Node<'_, '_>, report: &mut Report) {
+fn check_toleration(toleration: &JsonNode<'_, '_>, report: &mut Report) {
     let key = toleration.given("key");
     let operator = toleration.given("operator");
     let value = toleration.field("value");

@@ -12,7 +12,7 @@ use crate::etcd::{Field, Path};
 use crate::rules::common::nodes::required_by_kubernetes;
 use crate::rules::common::types::wrong_type;
 use crate::rules::finding::{Report, required};
-use crate::rules::input::embedded::{self, Row};
+use crate::rules::input::embedded::{self, EmbeddedField};
 use crate::rules::input::{Settings, View};
 use crate::text::phrase::{phrase, value};
 
@@ -53,6 +53,7 @@ pub(super) fn required_(view: &View<'_>, settings: &Settings, report: &mut Repor
             }
         }
     }
+
     visit_misfits(view, &mut |path, misfit| {
         if matches!(misfit, Misfit::Missing) {
             report.add(required_by_kubernetes(required(path)));
@@ -62,14 +63,15 @@ pub(super) fn required_(view: &View<'_>, settings: &Settings, report: &mut Repor
 
 /// Visits each value within Kubernetes' own types that differs from its schema.
 fn visit_misfits(view: &View<'_>, visit: &mut dyn FnMut(&Path<'_>, Misfit<'_>)) {
-    static SHAPES: LazyLock<Vec<(Row, Shape)>> = LazyLock::new(|| {
-        embedded::all()
+    static SHAPES: LazyLock<Vec<(EmbeddedField, Shape)>> = LazyLock::new(|| {
+        embedded::all_fields()
             .into_iter()
-            .map(|row @ (path, _)| (row, Shape::from_schema(spec_schema(path))))
+            .map(|field @ (path, _)| (field, Shape::from_schema(spec_schema(path))))
             .collect()
     });
+
     for ((path, find), shape) in &*SHAPES {
-        // One that can't be parsed has a number that no API server sends.
+        // A value that can't be parsed is `null` here. Such a value has a number that no API server sends.
         if let Some(value) = find(view).map(Field::value).filter(|value| !value.is_null()) {
             shape.find_misfits(value, &Path::Field(&Path::Root, path), visit);
         }

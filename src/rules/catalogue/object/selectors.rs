@@ -11,10 +11,10 @@ use crate::rules::input::embedded::{AFFINITY, PREFERRED, REQUIRED, SPREADS};
 use crate::rules::input::{NAME, NAMESPACE, View};
 use crate::text::phrase::{bare, phrase};
 
-const READS: &[&str] = &[NAME, NAMESPACE, "spec.labels.**", "spec.schedulingConstraints.**"];
+const SELECTOR_DEPENDENCIES: &[&str] = &[NAME, NAMESPACE, "spec.labels.**", "spec.schedulingConstraints.**"];
 
 /// The labels that the StatefulSet's controller adds, with values that differ between pods.
-const VARYING: [&str; 3] =
+const PER_POD_LABELS: [&str; 3] =
     ["controller-revision-hash", "statefulset.kubernetes.io/pod-name", "apps.kubernetes.io/pod-index"];
 
 type Labels<'l> = BTreeMap<&'l str, &'l str>;
@@ -25,18 +25,18 @@ pub(super) fn selector_unmatched(view: &View<'_>, warnings: &mut WarningCollecto
     if view.name().is_empty() {
         return;
     }
+
     let written = spec.labels.get().into_iter().flat_map(|labels| &labels.0);
     let mut labels: Labels<'_> = written.filter_map(|(key, value)| Some((&**key, value.text()?))).collect();
     labels.extend(member_labels(view.name(), warnings.operator));
-    let selects_members =
-        |term: &Value| may_match(&term["labelSelector"], &labels) && may_include(term, view.namespace);
+    let selects_members = |term: &Value| may_select(term, &labels, view.namespace);
 
     let together = items_of(at(&constraints.affinity.value()["podAffinity"], REQUIRED));
-    let is_for_one_node = |term: &Value| term["topologyKey"] == "kubernetes.io/hostname";
+
     if view.replicas() > Some(1) && together.iter().any(|term| is_for_one_node(term) && selects_members(term))
     {
         let draft = warning(AFFINITY, "podAffinity puts all members on one node");
-        warnings.add(draft.fix("did you mean podAntiAffinity?").reads(READS));
+        warnings.add(draft.fix("did you mean podAntiAffinity?").reads(SELECTOR_DEPENDENCIES));
     }
 
     let apart = &constraints.affinity.value()["podAntiAffinity"];
@@ -48,12 +48,23 @@ pub(super) fn selector_unmatched(view: &View<'_>, warnings: &mut WarningCollecto
         let problem =
             "no labelSelector in spec.schedulingConstraints matches the members, so nothing keeps them apart";
         warnings.add(
-            warning(field, problem).fix(phrase!("select {}: {}", PART_OF, bare(view.name()))).reads(READS),
+            warning(field, problem)
+                .fix(phrase!("select {}: {}", PART_OF, bare(view.name())))
+                .reads(SELECTOR_DEPENDENCIES),
         );
     }
 }
 
-fn may_include(term: &Value, namespace: &str) -> bool {
+fn is_for_one_node(term: &Value) -> bool {
+    term["topologyKey"] == "kubernetes.io/hostname"
+}
+
+/// Whether an affinity term or a spread constraint may select the pods with `labels` in `namespace`.
+fn may_select(term: &Value, labels: &Labels<'_>, namespace: &str) -> bool {
+    may_match_labels(&term["labelSelector"], labels) && may_include_namespace(term, namespace)
+}
+
+fn may_include_namespace(term: &Value, namespace: &str) -> bool {
     let listed = items_of(&term["namespaces"]);
     listed.is_empty()
         || namespace.is_empty()
@@ -61,16 +72,18 @@ fn may_include(term: &Value, namespace: &str) -> bool {
         || listed.iter().any(|name| name == namespace)
 }
 
-fn may_match(selector: &Value, labels: &Labels<'_>) -> bool {
+fn may_match_labels(selector: &Value, labels: &Labels<'_>) -> bool {
     let mut wanted = selector["matchLabels"].as_object().into_iter().flatten();
     selector.is_object()
-        && wanted.all(|(key, value)| VARYING.contains(&key.as_str()) || has_label(labels, key, value))
-        && items_of(&selector["matchExpressions"]).iter().all(|requirement| may_meet(requirement, labels))
+        && wanted.all(|(key, value)| PER_POD_LABELS.contains(&key.as_str()) || has_label(labels, key, value))
+        && items_of(&selector["matchExpressions"])
+            .iter()
+            .all(|requirement| may_meet_requirement(requirement, labels))
 }
 
-fn may_meet(requirement: &Value, labels: &Labels<'_>) -> bool {
+fn may_meet_requirement(requirement: &Value, labels: &Labels<'_>) -> bool {
     let key = requirement["key"].as_str().unwrap_or_default();
-    if VARYING.contains(&key) {
+    if PER_POD_LABELS.contains(&key) {
         return true;
     }
 

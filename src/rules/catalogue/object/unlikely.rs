@@ -7,22 +7,24 @@ use crate::etcd::raw::at;
 use crate::etcd::settings::{CIPHERS, REQUEST_BYTES};
 use crate::etcd::{Compute, Field, IntOrText, Path};
 use crate::rules::finding::{WarningCollector, field_warning, warning};
-use crate::rules::input::embedded::{RESOURCES, VARIABLES, go_bytes, nodes, volumes};
+use crate::rules::input::embedded::{RESOURCES, VARIABLES, nodes, parse_go_bytes, volumes};
 use crate::rules::input::etcd_settings::{SETTINGS, cipher_suites, setting};
-use crate::rules::input::node::Node;
+use crate::rules::input::node::JsonNode;
 use crate::rules::input::ports::{PodPort, etcd_ports};
 use crate::rules::input::replicas::REPLICAS;
 use crate::rules::input::schedules::schedules;
-use crate::rules::input::sizes::{CAPACITY, QUOTA, Resource, SizeField, capacity, quota, visit_resources};
+use crate::rules::input::sizes::{
+    CAPACITY, QUOTA, ResourceAmount, SizeField, capacity, quota, visit_resources,
+};
 use crate::rules::input::{BOOTSTRAP, View};
 use crate::text::phrase::{Mistake, phrase, plain, quote, value};
 
 /// The most members that etcd's documentation advises.
 const MEMBERS_MAX: i64 = 7;
-/// The largest request that it advises.
+/// The largest request that etcd's documentation advises.
 const REQUEST_BYTES_MAX: u64 = 10 << 20;
-/// Ports below this one are reserved for root.
-const UNPRIVILEGED: i64 = 1024;
+/// Lower ports are reserved for root.
+const FIRST_UNPRIVILEGED_PORT: i64 = 1024;
 
 pub(super) fn unlikely_value(view: &View<'_>, warnings: &mut WarningCollector) {
     if is_below(quota(view), 32) {
@@ -55,7 +57,7 @@ pub(super) fn unlikely_value(view: &View<'_>, warnings: &mut WarningCollector) {
     check_ports(view, warnings);
 }
 
-/// Whether a size is below so many mebibytes. The rule `quantities` rejects one below a megabyte.
+/// Whether a size is below `mebibytes`. The rule `quantities` rejects a size below a megabyte.
 fn is_below(size: SizeField<'_>, mebibytes: i128) -> bool {
     let small = Quantity::units(1_000_000)..Quantity::mebibytes(mebibytes);
     size.amount().is_some_and(|amount| small.contains(&amount))
@@ -78,13 +80,13 @@ fn check_bounds(path: &'static str, bounds: &Field<Compute<'_>>, warnings: &mut 
         let Some(text) = bound.get().map(IntOrText::as_text) else { continue };
         let amount = Quantity::read(&text);
         check_resource(
-            &Resource { field: Path::Field(&path, name), is_limit: false, name, text, amount },
+            &ResourceAmount { field: Path::Field(&path, name), is_limit: false, name, text, amount },
             warnings,
         );
     }
 }
 
-fn check_resource(resource: &Resource<'_>, warnings: &mut WarningCollector) {
+fn check_resource(resource: &ResourceAmount<'_>, warnings: &mut WarningCollector) {
     let Some(amount) = resource.amount.filter(|amount| amount.is_positive()) else { return };
     let tight = Quantity::mebibytes(16)..Quantity::mebibytes(64);
     let Mistake { problem, fix } = match resource.name {
@@ -125,7 +127,8 @@ fn check_settings(view: &View<'_>, warnings: &mut WarningCollector) {
 fn check_variables(view: &View<'_>, warnings: &mut WarningCollector) {
     for list in nodes(VARIABLES, view) {
         for variable in list.items().filter(|variable| variable.field("name").text() == "GOMEMLIMIT") {
-            let is_small = go_bytes(variable.field("value").text()).is_some_and(|bytes| bytes < 16 << 20);
+            let is_small =
+                parse_go_bytes(variable.field("value").text()).is_some_and(|bytes| bytes < 16 << 20);
             let divisor = Quantity::of_json(at(variable.value, "valueFrom.resourceFieldRef.divisor"));
             if is_small || divisor > Some(Quantity::units(1)) {
                 let problem = "GOMEMLIMIT counts bytes, and with so few Go collects garbage all the time";
@@ -135,7 +138,7 @@ fn check_variables(view: &View<'_>, warnings: &mut WarningCollector) {
     }
 }
 
-fn check_volume(volume: &Node<'_, '_>, warnings: &mut WarningCollector) {
+fn check_volume(volume: &JsonNode<'_, '_>, warnings: &mut WarningCollector) {
     if volume.set_fields().eq(["name"]) {
         let draft = field_warning(volume.path, "has no source, so it is an empty directory");
         let directory = value("{}").at(format!("{}.emptyDir", volume.path));
@@ -158,7 +161,7 @@ fn check_volume(volume: &Node<'_, '_>, warnings: &mut WarningCollector) {
     }
 }
 
-fn check_mode(mode: &Node<'_, '_>, warnings: &mut WarningCollector) {
+fn check_mode(mode: &JsonNode<'_, '_>, warnings: &mut WarningCollector) {
     if let Some(number @ (400 | 440 | 444 | 500)) = mode.value.as_i64() {
         let problem = phrase!("{} is decimal, and means 0{}", number, plain(format_args!("{number:o}")));
         let fix = phrase!("did you mean {}?", value(phrase!("0{}", number)));
@@ -180,9 +183,11 @@ fn check_ports(view: &View<'_>, warnings: &mut WarningCollector) {
         return;
     }
     for PodPort { field, number, .. } in etcd_ports(view) {
-        if let Some(port @ 1..UNPRIVILEGED) = number {
+        if let Some(port @ 1..FIRST_UNPRIVILEGED_PORT) = number {
             let draft = field_warning(field, "on many nodes only root can listen there").showing(port);
-            warnings.add(draft.fix(phrase!("write {} or more", UNPRIVILEGED)).reads(&["spec.runAsRoot"]));
+            warnings.add(
+                draft.fix(phrase!("write {} or more", FIRST_UNPRIVILEGED_PORT)).reads(&["spec.runAsRoot"]),
+            );
         }
     }
 }

@@ -32,7 +32,7 @@ pub(super) fn weak_security(view: &View<'_>, warnings: &mut WarningCollector) {
     }
 
     let Some(security) = view.security() else { return };
-    if is_empty(security) {
+    if switches_nothing_on(security) {
         // A joining Etcd has the protection of the existing cluster.
         let fix = if view.is_joining() {
             removal("remove it")
@@ -54,7 +54,7 @@ pub(super) fn weak_security(view: &View<'_>, warnings: &mut WarningCollector) {
     }
 }
 
-fn is_empty(security: &Security<'_>) -> bool {
+fn switches_nothing_on(security: &Security<'_>) -> bool {
     security.tls.is_absent()
         && security.authentication.is_absent()
         && security.plain_clients.is_absent()
@@ -64,12 +64,14 @@ fn is_empty(security: &Security<'_>) -> bool {
 
 fn has_one_issuer(view: &View<'_>, security: &Security<'_>) -> bool {
     let Some(tls) = security.tls.get() else { return false };
-    let Some(of_clients) = tls.issuer_ref.get() else { return false };
-    let Some(of_peers) = tls.peer_issuer_ref.get() else { return false };
-    view.is_issued(Port::Clients) && view.is_issued(Port::Peers) && identity(of_clients) == identity(of_peers)
+    let Some(client_issuer) = tls.issuer_ref.get() else { return false };
+    let Some(peer_issuer) = tls.peer_issuer_ref.get() else { return false };
+    view.is_issued(Port::Clients)
+        && view.is_issued(Port::Peers)
+        && issuer_identity(client_issuer) == issuer_identity(peer_issuer)
 }
 
-fn identity<'a>(issuer: &'a IssuerRef<'_>) -> [&'a str; 3] {
+fn issuer_identity<'a>(issuer: &'a IssuerRef<'_>) -> [&'a str; 3] {
     [
         issuer.name.text().unwrap_or_default(),
         issuer.kind.text().unwrap_or(DEFAULT_ISSUER_KIND),

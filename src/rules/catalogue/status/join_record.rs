@@ -9,7 +9,7 @@ use crate::rules::input::{Change, View, items};
 use crate::text::phrase::{phrase, string};
 
 /// Returns `status.bootstrapWithExistingCluster`.
-fn record<'a>(view: &View<'a>) -> &'a Field<Snapshot<'a>> {
+fn join_record<'a>(view: &View<'a>) -> &'a Field<Snapshot<'a>> {
     view.status().map_or(&Field::Absent, |status| &status.bootstrap_with_existing_cluster)
 }
 
@@ -17,10 +17,10 @@ fn members<'a>(record: &'a Snapshot<'a>) -> impl Iterator<Item = &'a SourceMembe
     items(&record.members).map(|(_, member)| member)
 }
 
-/// Checks that the record of the joined cluster is neither changed nor removed, except as etcd-druid prunes it.
+/// Checks that the record of the joined cluster is neither changed nor removed, except when etcd-druid prunes the record.
 pub(super) fn status_snapshot_write_once(change: &Change<'_>, report: &mut Report) {
-    let old = record(change.old);
-    let new = record(change.new);
+    let old = join_record(change.old);
+    let new = join_record(change.new);
     if !old.is_set() || old == new {
         return;
     }
@@ -41,36 +41,44 @@ pub(super) fn status_snapshot_write_once(change: &Change<'_>, report: &mut Repor
     );
 }
 
-/// Whether the record only loses members that the spec no longer lists, and goes with the last one. etcd-druid 0.39 writes
-/// that after it has removed them from the cluster.
+/// Whether the record only loses members that the spec no longer lists, or is removed with the last such member.
+/// etcd-druid 0.39 prunes the record after removing those members from the cluster.
 fn is_pruned(change: &Change<'_>) -> bool {
-    let Some(old) = record(change.old).get() else { return false };
+    let Some(old) = join_record(change.old).get() else { return false };
     let recorded = members(old).filter_map(|member| member.name.text());
     let listed = change.old.members.iter().filter_map(|(_, member)| member.name.text());
     let left: HashSet<&str> = leaving_sources(recorded, listed).into_iter().collect();
-    let has_left = |member: &SourceMember<'_>| member.name.text().is_some_and(|name| left.contains(name));
 
-    match record(change.new) {
-        Field::Absent => members(old).all(has_left),
+    match join_record(change.new) {
+        Field::Absent => members(old).all(|member| is_named_in(member, &left)),
         Field::Wrong(_) => false,
         Field::Set(new) => {
             let mut kept = members(new).peekable();
-            let is_part = members(old).all(|member| kept.next_if_eq(&member).is_some() || has_left(member));
-            is_part && kept.next().is_none() && new.joined_at == old.joined_at
+            let is_subsequence =
+                members(old).all(|member| kept.next_if_eq(&member).is_some() || is_named_in(member, &left));
+            is_subsequence && kept.next().is_none() && new.joined_at == old.joined_at
         }
     }
 }
 
+fn is_named_in(member: &SourceMember<'_>, names: &HashSet<&str>) -> bool {
+    member.name.text().is_some_and(|name| names.contains(name))
+}
+
+fn has_join_condition(status: &Status<'_>) -> bool {
+    status.conditions_of(BOOTSTRAPPED).next().is_some()
+}
+
 /// Checks that a completed join stays complete.
 pub(super) fn status_bootstrap_sticky(change: &Change<'_>, report: &mut Report) {
-    let has_condition = |status: &Status<'_>| status.conditions_of(BOOTSTRAPPED).next().is_some();
-    if !record(change.old).is_set() || !change.old.status().is_some_and(has_condition) {
+    if !join_record(change.old).is_set() || !change.old.status().is_some_and(has_join_condition) {
         return;
     }
-    if record(change.new).is_absent() && is_pruned(change) {
+    if join_record(change.new).is_absent() && is_pruned(change) {
         return;
     }
-    let Some(new) = change.new.status().filter(|status| has_condition(status)) else {
+
+    let Some(new) = change.new.status().filter(|status| has_join_condition(status)) else {
         let problem =
             phrase!("{} can't be removed while status.bootstrapWithExistingCluster is set", BOOTSTRAPPED);
         report.add(forbidden("status.conditions").because(problem).fix("keep the condition"));

@@ -9,7 +9,7 @@ use crate::etcd::Operator;
 use crate::etcd::crd::Enforcement;
 use crate::rules::{RULES, Settings};
 
-/// The rules of which etcd-druid's CRD rejects a mistake.
+/// The rules that etcd-druid's CRD enforces, at least in part.
 const IN_DRUIDS_CRD: &[&str] = &[
     "advertise-peer-urls",
     "backup-periods",
@@ -47,7 +47,7 @@ const IN_DRUIDS_CRD: &[&str] = &[
     "volume-claim-template-immutable",
 ];
 
-/// The rules of which etcd-warden's structural CRD rejects a mistake by its schema, without CEL.
+/// The rules that the schema of etcd-warden's structural CRD enforces without CEL, at least in part.
 const IN_OWN_SCHEMA: &[&str] = &[
     "advertise-peer-urls",
     "bootstrap-client-endpoint-unique",
@@ -61,7 +61,7 @@ const IN_OWN_SCHEMA: &[&str] = &[
     "type",
 ];
 
-/// The rules of which the API server rejects a mistake in every object.
+/// The rules that the API server enforces for every object, at least in part.
 const IN_EVERY_OBJECT: &[&str] = &["labels", "name", "replicas-range"];
 
 /// The rules about what becomes part of a pod, a Service or a PVC.
@@ -79,11 +79,13 @@ const IN_RENDERED_OBJECTS: &[&str] = &[
     "volumes",
 ];
 
-/// Lists who else rejects at least some mistakes of a rule, in the order in which they would.
+/// Lists the other enforcers that reject at least some violations of a rule, in the order in which a request reaches
+/// each.
 pub(crate) fn list_enforcers(id: &str, settings: &Settings) -> impl Iterator<Item = &'static str> + use<> {
     let is_ours = settings.operator() == Operator::Warden;
     let crd = Enforcement::of(id);
     let in_structural = IN_OWN_SCHEMA.contains(&id) || crd.structural;
+
     [
         ("etcd-warden's CRD", is_ours && in_structural),
         (
@@ -95,19 +97,20 @@ pub(crate) fn list_enforcers(id: &str, settings: &Settings) -> impl Iterator<Ite
         ("the API server, for the Etcd's pods, Services or PVCs", IN_RENDERED_OBJECTS.contains(&id)),
     ]
     .into_iter()
-    .filter_map(|(by, enforces)| enforces.then_some(by))
+    .filter_map(|(enforcer, enforces)| enforces.then_some(enforcer))
 }
 
-/// Returns the lowered rules by who still enforces them, at least in part.
+/// Returns the ids of the lowered rules, grouped by the enforcer that still rejects at least some of their violations.
 pub(crate) fn still_enforced(
     levels: &Levels,
     settings: &Settings,
 ) -> BTreeMap<&'static str, Vec<&'static str>> {
-    let below: Vec<&str> =
+    let lowered: Vec<&str> =
         levels.in_use().filter(|(_, level)| *level < Level::Reject).map(|(id, _)| id).collect();
+
     let mut enforced = BTreeMap::<_, Vec<_>>::new();
-    for id in RULES.iter().map(|rule| rule.id).filter(|id| below.contains(id)) {
-        list_enforcers(id, settings).for_each(|by| enforced.entry(by).or_default().push(id));
+    for id in RULES.iter().map(|rule| rule.id).filter(|id| lowered.contains(id)) {
+        list_enforcers(id, settings).for_each(|enforcer| enforced.entry(enforcer).or_default().push(id));
     }
     enforced
 }

@@ -1,4 +1,4 @@
-//! The level of each rule and warning: reject, warn or off, everywhere or in a namespace. Only the administrator sets it.
+//! The level of each rule and warning: reject, warn or off, everywhere or in a namespace. Only the administrator sets levels.
 
 mod backstop;
 mod setting;
@@ -6,12 +6,12 @@ mod setting;
 use std::collections::BTreeMap;
 
 use crate::rules::catalogue::{RULES, WARNINGS};
-use crate::rules::finding::{InForce, Level};
+use crate::rules::finding::{EffectiveLevels, Level};
 pub(crate) use backstop::{list_enforcers, still_enforced};
 pub(crate) use setting::{Setting, SettingError};
 
 /// Lists all rules and warnings with their default levels.
-fn defaults() -> impl Iterator<Item = (&'static str, Level)> {
+fn default_levels() -> impl Iterator<Item = (&'static str, Level)> {
     let rules = RULES.iter().map(|rule| (rule.id, Level::default_of_rule(rule.id)));
     rules.chain(WARNINGS.iter().map(|warning| (warning.id, Level::Warn)))
 }
@@ -20,12 +20,12 @@ fn defaults() -> impl Iterator<Item = (&'static str, Level)> {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Levels {
     settings: Vec<Setting>,
-    everywhere: InForce,
-    namespaces: BTreeMap<String, InForce>,
+    everywhere: EffectiveLevels,
+    namespaces: BTreeMap<String, EffectiveLevels>,
 }
 
 impl Levels {
-    /// Combines settings. Their order makes no difference.
+    /// Combines settings, whose order makes no difference.
     pub(crate) fn new(mut settings: Vec<Setting>) -> Result<Self, SettingError> {
         // The more specific setting comes later, and so wins.
         settings.sort();
@@ -36,14 +36,9 @@ impl Levels {
             }
         }
 
-        let resolve = |namespace: Option<&String>| {
-            in_force(
-                settings.iter().filter(|it| it.namespace.is_none() || it.namespace.as_ref() == namespace),
-            )
-        };
-        let named = settings.iter().filter_map(|setting| setting.namespace.as_ref());
-        let namespaces = named.map(|namespace| (namespace.clone(), resolve(Some(namespace)))).collect();
-        Ok(Self { everywhere: resolve(None), namespaces, settings })
+        let named = settings.iter().filter_map(|setting| setting.namespace.as_deref());
+        let namespaces = named.map(|name| (name.to_owned(), resolve_levels(&settings, Some(name)))).collect();
+        Ok(Self { everywhere: resolve_levels(&settings, None), namespaces, settings })
     }
 
     /// Returns what the administrator has set.
@@ -52,45 +47,59 @@ impl Levels {
     }
 
     /// Returns the levels in a namespace.
-    pub(crate) fn in_namespace(&self, namespace: &str) -> &InForce {
+    pub(crate) fn in_namespace(&self, namespace: &str) -> &EffectiveLevels {
         self.namespaces.get(namespace).unwrap_or(&self.everywhere)
     }
 
-    /// Lists the namespaces in which something rejects that doesn't elsewhere, each with these ids.
+    /// Lists the namespaces in which a rule or a warning rejects that doesn't reject elsewhere, each with the ids of
+    /// those rules and warnings.
     pub(crate) fn stricter_namespaces(&self) -> impl Iterator<Item = (&str, Vec<&'static str>)> {
-        let rejects =
-            |levels: &InForce, (id, default)| levels.changed(id).unwrap_or(default) == Level::Reject;
-        let raised = move |levels| {
-            let raised = defaults().filter(|it| rejects(levels, *it) && !rejects(&self.everywhere, *it));
-            raised.map(|(id, _)| id).collect::<Vec<_>>()
-        };
-        let all = self.namespaces.iter().map(move |(namespace, levels)| (namespace.as_str(), raised(levels)));
-        all.filter(|(_, ids)| !ids.is_empty())
+        self.namespaces
+            .iter()
+            .map(|(namespace, levels)| (namespace.as_str(), self.raised_ids(levels)))
+            .filter(|(_, ids)| !ids.is_empty())
     }
 
-    /// Lists each id with the levels that it has in some namespace, possibly several times.
+    /// Returns the ids that reject at `levels`, but not in namespaces without settings of their own.
+    fn raised_ids(&self, levels: &EffectiveLevels) -> Vec<&'static str> {
+        let pairs = all_levels(levels).zip(all_levels(&self.everywhere));
+        pairs
+            .filter(|((_, here), (_, elsewhere))| *here == Level::Reject && *elsewhere != Level::Reject)
+            .map(|((id, _), _)| id)
+            .collect()
+    }
+
+    /// Lists each id with every level that the id has in some namespace. A pair may occur several times.
     pub(crate) fn in_use(&self) -> impl Iterator<Item = (&'static str, Level)> {
-        let everywhere = defaults().map(|(id, default)| (id, self.everywhere.changed(id).unwrap_or(default)));
-        let named = self.namespaces.values().flat_map(|in_force| {
-            defaults().map(|(id, default)| (id, in_force.changed(id).unwrap_or(default)))
-        });
-        everywhere.chain(named)
+        all_levels(&self.everywhere).chain(self.namespaces.values().flat_map(all_levels))
     }
 }
 
-/// Returns the levels that result from settings. A later one wins.
-fn in_force<'s>(settings: impl Iterator<Item = &'s Setting>) -> InForce {
-    let mut levels: BTreeMap<_, _> = defaults().collect();
-    for setting in settings {
+/// Lists all rules and warnings with their levels in one namespace.
+fn all_levels(levels: &EffectiveLevels) -> impl Iterator<Item = (&'static str, Level)> {
+    default_levels().map(|(id, default)| (id, levels.changed(id).unwrap_or(default)))
+}
+
+/// Returns the levels in a namespace, or for `None` in the namespaces that no setting names. A later setting wins.
+fn resolve_levels(settings: &[Setting], namespace: Option<&str>) -> EffectiveLevels {
+    let applicable = settings
+        .iter()
+        .filter(|setting| setting.namespace.is_none() || setting.namespace.as_deref() == namespace);
+
+    let mut levels: BTreeMap<_, _> = default_levels().collect();
+    for setting in applicable {
         match setting.id {
             Some(id) => drop(levels.insert(id, setting.level)),
             None => levels.values_mut().for_each(|level| *level = setting.level.min(*level)),
         }
     }
 
-    let changed =
-        defaults().filter_map(|(id, default)| Some((id, *levels.get(id).filter(|it| **it != default)?)));
-    InForce::new(changed.collect())
+    for (id, default) in default_levels() {
+        if levels.get(id) == Some(&default) {
+            levels.remove(id);
+        }
+    }
+    EffectiveLevels::new(levels)
 }
 
 #[cfg(test)]
@@ -114,16 +123,16 @@ mod tests {
         for _ in 0..entries.len() {
             entries.rotate_left(1);
             let levels = levels(&entries.join(",")).unwrap();
-            let of = |namespace: &str| {
-                let in_force = levels.in_namespace(namespace);
-                let rules = ["ports", "labels", "name", "require-tls"].map(|id| in_force.of_rule(id).word());
-                format!("{} {}", rules.join(" "), in_force.of_warning("restart").word())
+            let describe_levels = |namespace: &str| {
+                let effective = levels.in_namespace(namespace);
+                let rules = ["ports", "labels", "name", "require-tls"].map(|id| effective.of_rule(id).word());
+                format!("{} {}", rules.join(" "), effective.of_warning("restart").word())
             };
 
-            assert_eq!(of("other"), "off reject reject off reject");
-            assert_eq!(of("shop"), "warn reject reject off reject");
-            assert_eq!(of("dev"), "off reject warn off warn");
-            assert_eq!(of("prod"), "off reject reject reject reject");
+            assert_eq!(describe_levels("other"), "off reject reject off reject");
+            assert_eq!(describe_levels("shop"), "warn reject reject off reject");
+            assert_eq!(describe_levels("dev"), "off reject warn off warn");
+            assert_eq!(describe_levels("prod"), "off reject reject reject reject");
         }
     }
 

@@ -8,9 +8,9 @@ use crate::rules::{WITHOUT_LEVEL, ids};
 use crate::text::quoted;
 
 /// Stands for every rule that would reject.
-const ALL: &str = "*";
+const WILDCARD: &str = "*";
 
-/// One entry. They are ordered from the general to the specific.
+/// One entry of the text. Entries sort from the general to the specific.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Setting {
     /// `None` for every namespace.
@@ -37,7 +37,7 @@ pub(crate) enum SettingError {
     #[error("{0} only says what the server has done, and has no level: remove the entry")]
     NoCheck(&'static str),
     #[error("* takes only the level warn: write *=warn, or name each rule")]
-    AllOtherwise,
+    WildcardNotWarn,
     #[error("{} is a pattern, but * only stands alone: name each rule", quoted(.0))]
     Pattern(String),
     #[error("{0} contradicts {1}: remove one of the two")]
@@ -76,9 +76,9 @@ impl Setting {
                 return Err(SettingError::NoCheck(id));
             }
             Some(id) => Some(id),
-            None if id == ALL && level == Level::Warn => None,
-            None if id == ALL => return Err(SettingError::AllOtherwise),
-            None if id.contains(ALL) => return Err(SettingError::Pattern(id.to_owned())),
+            None if id == WILDCARD && level == Level::Warn => None,
+            None if id == WILDCARD => return Err(SettingError::WildcardNotWarn),
+            None if id.contains(WILDCARD) => return Err(SettingError::Pattern(id.to_owned())),
             None => return Err(SettingError::UnknownId(id.to_owned())),
         };
         Ok(Self { namespace: namespace.map(str::to_owned), id, level })
@@ -86,7 +86,7 @@ impl Setting {
 
     /// Returns the id, or `*`.
     pub(crate) fn rule(&self) -> &'static str {
-        self.id.unwrap_or(ALL)
+        self.id.unwrap_or(WILDCARD)
     }
 }
 

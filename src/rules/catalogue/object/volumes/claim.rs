@@ -3,12 +3,12 @@
 use crate::etcd::checks::Quantity;
 use crate::rules::common::selectors::{check_labels, check_selector};
 use crate::rules::finding::{Finding, Report};
-use crate::rules::input::node::Node;
+use crate::rules::input::node::JsonNode;
 use crate::text::phrase::removal;
 
-const ONE_POD: &str = "ReadWriteOncePod";
+const READ_WRITE_ONCE_POD: &str = "ReadWriteOncePod";
 
-pub(super) fn check(ephemeral: &Node<'_, '_>, report: &mut Report) {
+pub(super) fn check(ephemeral: &JsonNode<'_, '_>, report: &mut Report) {
     report.add(ephemeral.require("volumeClaimTemplate"));
     let template = ephemeral.field("volumeClaimTemplate");
     let metadata = template.field("metadata");
@@ -29,21 +29,21 @@ pub(super) fn check(ephemeral: &Node<'_, '_>, report: &mut Report) {
     check_data_sources(&spec, report);
 }
 
-fn check_access_modes(spec: &Node<'_, '_>, report: &mut Report) {
+fn check_access_modes(spec: &JsonNode<'_, '_>, report: &mut Report) {
     report.add(spec.require("accessModes"));
     let modes = spec.field("accessModes");
     for mode in modes.items() {
-        report.add(mode.check_word(&["ReadWriteOnce", "ReadOnlyMany", "ReadWriteMany", ONE_POD]));
+        report.add(mode.check_word(&["ReadWriteOnce", "ReadOnlyMany", "ReadWriteMany", READ_WRITE_ONCE_POD]));
     }
 
-    let for_one_pod = modes.items().filter(|mode| mode.text() == ONE_POD).count();
+    let for_one_pod = modes.items().filter(|mode| mode.text() == READ_WRITE_ONCE_POD).count();
     if for_one_pod > 0 && for_one_pod < modes.len() {
         let draft = modes.forbidden().because("ReadWriteOncePod excludes the other modes");
         report.add(draft.fix("remove them").reads(&["./**"]));
     }
 }
 
-fn check_resources(spec: &Node<'_, '_>, report: &mut Report) {
+fn check_resources(spec: &JsonNode<'_, '_>, report: &mut Report) {
     let resources = spec.field("resources");
     let requests = resources.field("requests");
     report.add(spec.lacks("resources").map(|draft| draft.fix("write requests.storage")));
@@ -53,13 +53,13 @@ fn check_resources(spec: &Node<'_, '_>, report: &mut Report) {
     report.add(resources.field("limits").given("storage").check_size(Quantity::units(1)));
 }
 
-fn check_data_sources(spec: &Node<'_, '_>, report: &mut Report) {
+fn check_data_sources(spec: &JsonNode<'_, '_>, report: &mut Report) {
     let source = spec.field("dataSource");
     let reference = spec.field("dataSourceRef");
-    for one in [source, reference] {
-        report.add(one.given("apiGroup").check_object_name());
-        report.add(one.given("namespace").check_object_name());
-        report.add(check_core_kind(&one));
+    for data_source in [source, reference] {
+        report.add(data_source.given("apiGroup").check_object_name());
+        report.add(data_source.given("namespace").check_object_name());
+        report.add(check_core_kind(&data_source));
     }
 
     if source.is_set() && reference.is_set() && source.value != reference.value {
@@ -69,7 +69,7 @@ fn check_data_sources(spec: &Node<'_, '_>, report: &mut Report) {
 }
 
 /// Without a group, only a PVC can be a source.
-fn check_core_kind(source: &Node<'_, '_>) -> Option<Finding> {
+fn check_core_kind(source: &JsonNode<'_, '_>) -> Option<Finding> {
     if source.given("apiGroup").is_set() {
         return None;
     }

@@ -3,29 +3,29 @@
 use crate::etcd::is_rfc1123_subdomain;
 use crate::rules::common::nodes::has_no_parent;
 use crate::rules::finding::{Finding, Report};
-use crate::rules::input::node::Node;
+use crate::rules::input::node::JsonNode;
 use crate::text::phrase::phrase;
 
 /// What a field of a source must be.
 enum Demand {
     Required,
-    /// Required if this other field is set, and isn't `false`.
+    /// Required if the named field is set, and isn't `false`.
     RequiredBy(&'static str),
-    /// Exactly one of it and this other field.
+    /// Either this field or the named field must be set, but not both.
     Or(&'static str),
     Word(&'static [&'static str]),
-    /// A text that passes a check, with the fix for one that doesn't.
+    /// A text that passes a check, with the fix for a text that fails.
     Text(fn(&str) -> bool, &'static str),
     Byte,
     Name,
-    /// A reference whose name is that of an object.
+    /// A reference with a valid object name.
     Reference,
     Relative,
 }
 
 use Demand::{Byte, Name, Or, Reference, Relative, Required, RequiredBy, Text, Word};
 
-const ABSOLUTE: Demand =
+const ABSOLUTE_PATH: Demand =
     Text(|path| path.starts_with('/') && has_no_parent(path), "write an absolute path, without ..");
 const ISCSI_NAME: Demand = Text(
     |name| {
@@ -75,7 +75,7 @@ const DEMANDS: &[(&str, &str, Demand)] = &[
     ("iscsi", "lun", Byte),
     ("iscsi", "secretRef", RequiredBy("chapAuthDiscovery")),
     ("iscsi", "secretRef", RequiredBy("chapAuthSession")),
-    ("nfs", "path", ABSOLUTE),
+    ("nfs", "path", ABSOLUTE_PATH),
     ("persistentVolumeClaim", "claimName", Name),
     (
         "quobyte",
@@ -88,7 +88,7 @@ const DEMANDS: &[(&str, &str, Demand)] = &[
     ("storageos", "volumeNamespace", Name),
 ];
 
-pub(super) fn check(volume: &Node<'_, '_>, report: &mut Report) {
+pub(super) fn check(volume: &JsonNode<'_, '_>, report: &mut Report) {
     for (kind, name, demand) in DEMANDS {
         let source = volume.field(kind);
         if source.value.is_object() {
@@ -98,19 +98,15 @@ pub(super) fn check(volume: &Node<'_, '_>, report: &mut Report) {
     report.add(check_azure_disk(&volume.field("azureDisk")));
 }
 
-fn check_demand(source: &Node<'_, '_>, name: &'static str, demand: &Demand) -> Option<Finding> {
+fn check_demand(source: &JsonNode<'_, '_>, name: &'static str, demand: &Demand) -> Option<Finding> {
     let field = source.given(name);
-    let has = |name| {
-        let field = source.given(name);
-        field.is_set() && field.value != false && !field.is_empty_list()
-    };
 
     match demand {
         Required => source.require(name),
-        RequiredBy(other) if has(other) => {
+        RequiredBy(other) if is_switched_on(source, other) => {
             Some(source.require(name)?.reads(&["../chapAuthDiscovery", "../chapAuthSession"]))
         }
-        Or(other) if has(name) == has(other) => Some(
+        Or(other) if is_switched_on(source, name) == is_switched_on(source, other) => Some(
             source
                 .forbidden()
                 .because(phrase!("needs either {} or {}", name, *other))
@@ -126,7 +122,13 @@ fn check_demand(source: &Node<'_, '_>, name: &'static str, demand: &Demand) -> O
     }
 }
 
-fn check_azure_disk(disk: &Node<'_, '_>) -> Option<Finding> {
+/// Whether a field of a source is set, and is neither `false` nor empty.
+fn is_switched_on(source: &JsonNode<'_, '_>, name: &'static str) -> bool {
+    let field = source.given(name);
+    field.is_set() && field.value != false && !field.is_empty_list()
+}
+
+fn check_azure_disk(disk: &JsonNode<'_, '_>) -> Option<Finding> {
     let start = if disk.value["kind"] == "Managed" { "/subscriptions/" } else { "https://" };
     let uri = disk.given("diskURI");
     if !uri.fails(|uri| uri.starts_with(start)) {

@@ -6,21 +6,21 @@ use crate::etcd::Path;
 use crate::rules::common::downward;
 use crate::rules::common::nodes::has_no_parent;
 use crate::rules::finding::{Finding, Report, duplicate};
-use crate::rules::input::node::Node;
+use crate::rules::input::node::JsonNode;
 use crate::text::phrase::{phrase, plain, string, value};
 
 /// The sources that have a list of files.
-const SOURCES: [&str; 3] = ["secret", "configMap", "downwardAPI"];
+const FILE_SOURCES: [&str; 3] = ["secret", "configMap", "downwardAPI"];
 const MODE_MAX: u16 = 0o777;
 
-pub(super) fn check(volume: &Node<'_, '_>, report: &mut Report) {
-    for kind in SOURCES {
+pub(super) fn check(volume: &JsonNode<'_, '_>, report: &mut Report) {
+    for kind in FILE_SOURCES {
         check_source(&volume.field(kind), report);
     }
     check_projected(&volume.field("projected"), report);
 }
 
-fn check_source(source: &Node<'_, '_>, report: &mut Report) {
+fn check_source(source: &JsonNode<'_, '_>, report: &mut Report) {
     report.add(source.given("name").check_object_name());
     report.add(source.given("secretName").check_object_name());
     report.add(check_mode(&source.field("defaultMode")));
@@ -36,7 +36,7 @@ fn check_source(source: &Node<'_, '_>, report: &mut Report) {
     }
 }
 
-fn check_downward(file: &Node<'_, '_>, report: &mut Report) {
+fn check_downward(file: &JsonNode<'_, '_>, report: &mut Report) {
     let resource = file.field("resourceFieldRef");
     if file.field("fieldRef").is_set() == resource.is_set() {
         report.add(
@@ -45,10 +45,10 @@ fn check_downward(file: &Node<'_, '_>, report: &mut Report) {
     }
 
     report.add(resource.require("containerName"));
-    downward::check(file, downward::OF_FILES, report);
+    downward::check(file, downward::FILE_FIELD_PATHS, report);
 }
 
-fn check_file_name(path: &Node<'_, '_>) -> Option<Finding> {
+fn check_file_name(path: &JsonNode<'_, '_>) -> Option<Finding> {
     if !path.fails(|path| !path.starts_with('/') && !path.starts_with("..") && has_no_parent(path)) {
         return None;
     }
@@ -56,7 +56,7 @@ fn check_file_name(path: &Node<'_, '_>) -> Option<Finding> {
     Some(path.invalid().because("must be a path within the volume").fix(fix))
 }
 
-fn check_mode(mode: &Node<'_, '_>) -> Option<Finding> {
+fn check_mode(mode: &JsonNode<'_, '_>) -> Option<Finding> {
     let draft = mode.outside(&(0..=MODE_MAX.into()))?;
     let as_octal = u16::from_str_radix(&mode.value.to_string(), 8).ok();
     let meant = as_octal.filter(|meant| *meant <= MODE_MAX).unwrap_or(0o644);
@@ -64,7 +64,7 @@ fn check_mode(mode: &Node<'_, '_>) -> Option<Finding> {
     Some(draft.because("is read as a decimal number, and a file mode is 0 to 511").fix(fix))
 }
 
-fn check_projected(projected: &Node<'_, '_>, report: &mut Report) {
+fn check_projected(projected: &JsonNode<'_, '_>, report: &mut Report) {
     report.add(check_mode(&projected.field("defaultMode")));
     let mut paths = BTreeSet::new();
     for source in projected.field("sources").items() {
@@ -72,7 +72,7 @@ fn check_projected(projected: &Node<'_, '_>, report: &mut Report) {
             report.add(source.forbidden().because("an entry has one source").fix("write an entry for each"));
         }
 
-        for kind in SOURCES {
+        for kind in FILE_SOURCES {
             let files = source.field(kind);
             check_source(&files, report);
             for file in files.field("items").items() {
@@ -95,7 +95,7 @@ fn check_projected(projected: &Node<'_, '_>, report: &mut Report) {
     }
 }
 
-fn check_unique<'v>(path: &Node<'_, 'v>, paths: &mut BTreeSet<&'v str>) -> Option<Finding> {
+fn check_unique<'v>(path: &JsonNode<'_, 'v>, paths: &mut BTreeSet<&'v str>) -> Option<Finding> {
     if !path.value.is_string() || paths.insert(path.text()) {
         return None;
     }

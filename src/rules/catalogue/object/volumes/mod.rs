@@ -1,5 +1,4 @@
-//! The sources of further volumes. The API server checks most of this only when a pod is created, and by then its
-//! predecessor is gone.
+//! The sources of further volumes. The API server checks most of their rules only when a pod is created, and by then the old pod is gone.
 
 mod claim;
 mod drivers;
@@ -14,15 +13,16 @@ use crate::etcd::schema::Schema as _;
 use crate::etcd::shape::Shape;
 use crate::rules::common::types::check_shape;
 use crate::rules::finding::Report;
-use crate::rules::input::node::Node;
+use crate::rules::input::node::JsonNode;
 use crate::rules::input::{Settings, View, embedded};
 use crate::text::phrase::{phrase, removal, value};
 
-/// Checks that a pod can have each volume, and that a node can mount it.
+/// Checks that a pod can have each volume, and that a node can mount the volume.
 pub(super) fn volumes(view: &View<'_>, settings: &Settings, report: &mut Report) {
     static SHAPE: LazyLock<Shape> = LazyLock::new(|| Shape::from_schema(&Volume::schema()));
     for volume in embedded::volumes(view).named_items() {
         check_shape(&volume, &SHAPE, settings, report);
+
         let sources = volume.entries().filter(|(_, source)| source.value.is_object()).count();
         if sources > 1 {
             report.add(volume.forbidden().because("a volume has one source").fix("write a volume for each"));
@@ -38,7 +38,7 @@ pub(super) fn volumes(view: &View<'_>, settings: &Settings, report: &mut Report)
     }
 }
 
-fn check_empty_dir(directory: &Node<'_, '_>, report: &mut Report) {
+fn check_empty_dir(directory: &JsonNode<'_, '_>, report: &mut Report) {
     let medium = directory.given("medium");
     if medium.fails(|medium| medium == "Memory" || medium.starts_with("HugePages")) {
         let fix = phrase!("write {}, or {}", value("Memory"), removal("remove the field"));
