@@ -1,7 +1,7 @@
 //! Parses and compares peer and client URLs in the same way as etcd and DNS resolvers.
 //!
-//! etcd reads a URL with Go's `net/url`, which takes it as it is written. The crate `url` follows the URL standard of
-//! browsers, which repairs it first. So the rules would validate another URL than the one that etcd gets:
+//! etcd reads a URL with Go's `net/url`, which takes the text as written. The crate `url` follows the URL standard of
+//! browsers, which repairs the text first. With that crate, the rules would validate a different URL than etcd gets:
 //!
 //! | text | `net/url` | `url` |
 //! |---|---|---|
@@ -21,11 +21,10 @@ use std::hash::{Hash, Hasher};
 use std::net::{Ipv4Addr, Ipv6Addr};
 use url::Host;
 
-/// A URL that has a scheme, a host and optionally a port, and nothing else. Two are equal if they have the same scheme and
-/// the same [`Place`].
+/// A URL that has a scheme, a host and optionally a port, and nothing else. Two addresses are equal if they have the same scheme and the same [`Place`].
 #[derive(Clone, Debug)]
 pub struct Address {
-    /// Whether the scheme is `https`; otherwise it is `http`.
+    /// Whether the scheme is `https`; otherwise the scheme is `http`.
     pub https: bool,
     /// DNS name in lower case, or IP address.
     host: Host<String>,
@@ -34,7 +33,7 @@ pub struct Address {
 }
 
 impl Address {
-    /// Parses a URL. The port is optional here; [`Self::with_port`] requires it.
+    /// Parses a URL. The port is optional here; [`Self::with_port`] requires a port.
     pub fn read(text: &str) -> Result<Self, Fault> {
         match Self::read_usual(text) {
             Some(address) => Ok(address),
@@ -42,7 +41,7 @@ impl Address {
         }
     }
 
-    /// Parses a valid URL with a port, as nearly all are. A valid host and port leave no room for any other fault.
+    /// The fast path for a valid URL with a port, which nearly every URL is. A valid host and port leave no room for any other fault.
     fn read_usual(text: &str) -> Option<Self> {
         let secure = text.strip_prefix("https://");
         let authority = secure.or_else(|| text.strip_prefix("http://"))?;
@@ -100,7 +99,7 @@ impl Address {
         }
     }
 
-    /// Returns why other pods can't reach this host, or `None` if they can.
+    /// Returns why other pods can't reach this host, or `None` for a reachable host.
     pub fn unreachable(&self) -> Option<&'static str> {
         match self.comparable_host() {
             ComparableHost::V4(ip) => unreachable_v4(ip),
@@ -176,7 +175,7 @@ impl PartialOrd for Address {
 }
 
 /// Where a URL leads: a host and a port. The scheme, upper case, a trailing dot and the spelling of an IPv6 address make
-/// no difference. No port is different from any port, as in the CRD.
+/// no difference. A missing port differs from every port, as in the CRD.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Place<'a> {
     host: ComparableHost<'a>,
@@ -188,7 +187,7 @@ pub struct Place<'a> {
 enum ComparableHost<'a> {
     /// A DNS name without a trailing dot.
     Name(&'a str),
-    /// An IPv4 address, including one that was written as IPv4-mapped IPv6.
+    /// An IPv4 address, including an address that was written as IPv4-mapped IPv6.
     V4(Ipv4Addr),
     /// Any other IPv6 address.
     V6(Ipv6Addr),
@@ -205,7 +204,7 @@ impl fmt::Display for ComparableHost<'_> {
     }
 }
 
-/// A peer URL or client URL as etcd or a stored Etcd has it, which may be one that the rules reject.
+/// A peer URL or client URL from etcd or from a stored Etcd. The rules may reject such a URL.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum MemberUrl {
     /// A URL that the rules accept.
@@ -223,7 +222,7 @@ impl MemberUrl {
         }
     }
 
-    /// Returns where it leads, if that can be read.
+    /// Returns where the URL leads, or `None` for an invalid URL.
     pub fn place(&self) -> Option<Place<'_>> {
         match self {
             Self::Address(address) => Some(address.place()),
@@ -231,12 +230,12 @@ impl MemberUrl {
         }
     }
 
-    /// Whether both lead to the same host and port, or are the same text.
+    /// Whether both URLs lead to the same host and port, or are the same text.
     pub fn same_place(&self, other: &Self) -> bool {
         self == other || self.place().is_some_and(|place| other.place() == Some(place))
     }
 
-    /// Returns the host, as a certificate names it, or else the text.
+    /// Returns the host in the spelling of a certificate, or the whole text of an invalid URL.
     pub fn host(&self) -> String {
         match self {
             Self::Address(address) => address.comparable_host().to_string(),
@@ -277,8 +276,7 @@ fn is_local_name(name: &str) -> bool {
 }
 
 fn check_characters(text: &str) -> Result<(), Fault> {
-    let plain = |byte: u8| byte.is_ascii_graphic() && byte != b',';
-    if text.len() <= URL_MAX && text.bytes().all(plain) {
+    if text.len() <= URL_MAX && text.bytes().all(|byte| byte.is_ascii_graphic() && byte != b',') {
         return Ok(());
     }
 
@@ -345,9 +343,9 @@ fn not_ipv6(host: &str) -> Fault {
 }
 
 fn read_port(text: &str) -> Result<u16, Fault> {
-    let bare = !text.starts_with('0') && text.bytes().all(|b| b.is_ascii_digit());
+    let is_canonical = !text.starts_with('0') && text.bytes().all(|b| b.is_ascii_digit());
     match text.parse() {
-        Ok(port) if bare => Ok(port),
+        Ok(port) if is_canonical => Ok(port),
         _ => Err(Fault::Port(crate::text::shortened(text, 32))),
     }
 }

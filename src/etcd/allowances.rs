@@ -1,4 +1,4 @@
-//! What the administrator allows an Etcd's pods. The controller leaves the rest out, and admission says so.
+//! What the administrator allows an Etcd's pods. The controller leaves out everything else, and admission warns of that.
 
 use serde_json::Value;
 
@@ -22,7 +22,7 @@ pub(crate) enum LocalStores {
 }
 
 impl LocalStores {
-    /// Whether a namespace may use a container, as far as its name shows.
+    /// Whether a namespace may use a container, as far as the container's name shows.
     pub(crate) fn allows(self, container: &str, namespace: &str) -> bool {
         match self {
             Self::Exclusive => true,
@@ -36,7 +36,7 @@ impl LocalStores {
 #[derive(Clone, Debug)]
 pub(crate) struct Allowances {
     pub(crate) volume_types: Vec<String>,
-    /// Each is `NAME` or `NAMESPACE/NAME`, and `*` matches any.
+    /// Each entry is `NAME` or `NAMESPACE/NAME`, and `*` matches any name.
     pub(crate) service_accounts: Vec<String>,
     pub(crate) local_stores: LocalStores,
     pub(crate) namespaces: Namespaces,
@@ -54,23 +54,24 @@ impl Default for Allowances {
 }
 
 impl Allowances {
-    /// Says why the pods of an Etcd don't run as an account. The namespace is empty if a manifest doesn't name it.
+    /// Says why the pods of an Etcd don't run as an account. The namespace is empty if a manifest names no namespace.
     pub(crate) fn refuse_account(&self, namespace: &str, etcd: &str, account: &str) -> Option<Phrase> {
         let is_allowed = self.service_accounts.iter().any(|allowed| {
             let (place, name) = allowed.split_once('/').unwrap_or(("*", allowed));
             (namespace.is_empty() || ["*", namespace].contains(&place)) && ["*", account].contains(&name)
         });
-        let slash = if namespace.is_empty() { "" } else { "/" };
+        if is_allowed {
+            return None;
+        }
 
-        (!is_allowed).then(|| {
-            phrase!(
-                "spec.serviceAccountName: the pods run as {}, until the controller's --service-accounts allows {}{}{}",
-                bare(etcd),
-                bare(namespace),
-                slash,
-                bare(account)
-            )
-        })
+        let slash = if namespace.is_empty() { "" } else { "/" };
+        Some(phrase!(
+            "spec.serviceAccountName: the pods run as {}, until the controller's --service-accounts allows {}{}{}",
+            bare(etcd),
+            bare(namespace),
+            slash,
+            bare(account)
+        ))
     }
 
     /// Says why pods don't get a volume.

@@ -1,23 +1,23 @@
-//! Where the backups of an Etcd are, and whether another one has its backups there.
+//! Where the backups of an Etcd are, and whether another Etcd has its backups there.
 
 use super::resource::object::Etcd;
 use super::resource::status::Status;
 use super::store_type::StoreType;
 
-/// The place of an Etcd's backups. If those of two Etcds are equal, it is certainly the same place.
+/// The place of an Etcd's backups. Equal values certainly mean the same place.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct BackupPlace {
     store: StoreType,
     endpoint: String,
-    /// The Secret that decides which account or server it is. `None` if the other fields decide.
+    /// The Secret that decides which account or server is used. `None` if the other fields decide.
     secret: Option<(String, String)>,
     container: String,
     prefix: String,
 }
 
 impl BackupPlace {
-    /// Returns the place of an Etcd's backups. `None` if it has none, or if it shares its cluster with another Etcd: both
-    /// back up the same data then, and may do so at the same place.
+    /// Returns the place of an Etcd's backups. `None` if the Etcd has no store, or shares its cluster with another
+    /// Etcd: both back up the same data then, and may use the same place.
     pub fn of(etcd: &Etcd<'_>, namespace: &str) -> Option<Self> {
         let spec = etcd.spec.get()?;
         let store = spec.backup.get()?.store.get()?;
@@ -40,17 +40,16 @@ impl BackupPlace {
         })
     }
 
-    /// Whether both are in one bucket, and the prefix of one begins with that of the other. etcd-backup-restore then lists
+    /// Whether both places are in one bucket, and one prefix begins with the other. etcd-backup-restore then lists
     /// the snapshots of both.
     pub fn overlaps(&self, other: &Self) -> bool {
-        let (own, its) = (&self.prefix, &other.prefix);
         self.bucket() == other.bucket()
             && self.store != StoreType::Local
-            && own != its
-            && (own.starts_with(its) || its.starts_with(own))
+            && self.prefix != other.prefix
+            && (self.prefix.starts_with(&other.prefix) || other.prefix.starts_with(&self.prefix))
     }
 
-    /// Returns all but the prefix.
+    /// Returns what identifies the bucket: all fields but the prefix.
     pub(crate) fn bucket(&self) -> (StoreType, &str, Option<&(String, String)>, &str) {
         (self.store, &self.endpoint, self.secret.as_ref(), &self.container)
     }
@@ -60,7 +59,7 @@ impl BackupPlace {
     }
 }
 
-/// Whether an Etcd joins the cluster of another one, or has joined it and the other members are still there.
+/// Whether an Etcd joins another cluster, or has joined such a cluster and the other members are still there.
 fn shares_its_cluster(etcd: &Etcd<'_>) -> bool {
     let config = etcd.spec.get().and_then(|spec| spec.etcd.get());
     let joins = config.is_some_and(|config| !config.bootstrap_with_existing_cluster.is_absent());
@@ -68,6 +67,7 @@ fn shares_its_cluster(etcd: &Etcd<'_>) -> bool {
     let has_joined = status.is_some_and(|status| !status.bootstrap_with_existing_cluster.is_absent());
     let has_others =
         status.and_then(|status| status.other_voters.get()).is_some_and(|voters| !voters.is_empty());
+
     has_others || ((joins || has_joined) && !status.is_some_and(Status::sources_left))
 }
 
@@ -95,7 +95,7 @@ mod tests {
     #[test]
     fn equal_places_are_certainly_the_same() {
         let store = json!({"provider": "aws", "container": "b", "prefix": "a/b", "secretRef": {"name": "s"}});
-        let with = |changes: Value| {
+        let store_with = |changes: Value| {
             let mut store = store.clone();
             json_patch::merge(&mut store, &changes);
             store
@@ -103,7 +103,7 @@ mod tests {
 
         let first = of_store("shop", &store);
         for same in [json!({"provider": "S3"}), json!({"prefix": "/a/b/"}), json!({"endpointOverride": ""})] {
-            assert_eq!(of_store("shop", &with(same.clone())), first, "{same}");
+            assert_eq!(of_store("shop", &store_with(same.clone())), first, "{same}");
         }
 
         for other in [
@@ -113,12 +113,12 @@ mod tests {
             json!({"endpointOverride": "https://minio.example"}),
             json!({"secretRef": {"name": "t"}}),
         ] {
-            assert_ne!(of_store("shop", &with(other.clone())), first, "{other}");
+            assert_ne!(of_store("shop", &store_with(other.clone())), first, "{other}");
         }
 
         // Two Secrets may name different accounts, except where a name is unique in the world.
         assert_ne!(of_store("bank", &store), first);
-        let google = with(json!({"provider": "gcp"}));
+        let google = store_with(json!({"provider": "gcp"}));
         assert_eq!(of_store("bank", &google), of_store("shop", &google));
     }
 

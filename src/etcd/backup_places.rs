@@ -1,4 +1,4 @@
-//! Finds Etcds that have their backups at the same place, or at overlapping ones.
+//! Finds Etcds that have their backups at the same place, or at overlapping places.
 
 use std::borrow::Borrow;
 use std::collections::{BTreeSet, HashMap};
@@ -11,7 +11,7 @@ use super::backup_place::BackupPlace;
 pub(crate) struct BackupPlaces<P = BackupPlace> {
     /// The names of the Etcds that have their backups at each place.
     names: HashMap<P, BTreeSet<String>>,
-    /// For a place whose prefix begins with that of another one, an Etcd with that other place.
+    /// For each place whose prefix begins with a shorter prefix, the name of an Etcd with the shorter prefix.
     near: HashMap<P, String>,
 }
 
@@ -22,7 +22,7 @@ impl<P> Default for BackupPlaces<P> {
 }
 
 impl<P: Borrow<BackupPlace> + Clone + Eq + Hash> BackupPlaces<P> {
-    /// Compares all places. Returns whether two Etcds have the same, or overlapping ones.
+    /// Compares all places. Returns whether two Etcds have the same place, or overlapping places.
     pub(crate) fn compare(&mut self) -> bool {
         let mut buckets: HashMap<_, Vec<&P>> = HashMap::new();
         for place in self.names.keys() {
@@ -31,7 +31,7 @@ impl<P: Borrow<BackupPlace> + Clone + Eq + Hash> BackupPlaces<P> {
 
         for places in buckets.values_mut() {
             places.sort_unstable_by_key(|place| P::borrow(place).prefix());
-            // All prefixes that begin with one follow it directly.
+            // In this order, a prefix is directly followed by all longer prefixes that begin the same way.
             let mut shortest: Option<&BackupPlace> = None;
             for place in places.iter() {
                 match shortest.filter(|shortest| shortest.overlaps(P::borrow(place))) {
@@ -52,7 +52,7 @@ impl<P: Borrow<BackupPlace> + Clone + Eq + Hash> BackupPlaces<P> {
         self.names.get(place).into_iter().flatten()
     }
 
-    /// Returns an Etcd with whose prefix that of a place begins.
+    /// Returns the name of an Etcd whose prefix is the beginning of this place's prefix.
     pub(crate) fn near(&self, place: &BackupPlace) -> Option<String> {
         self.near.get(place).cloned()
     }

@@ -1,5 +1,5 @@
-//! The further variables and mounts of a spec that no container gets. With them, the author of an Etcd could mislead the agent, or
-//! run other programs than those of an allowed image.
+//! The further variables and mounts of a spec that no container gets. With such entries, the author of an Etcd could mislead the agent, or
+//! run other programs than an allowed image's.
 
 use std::path::{Component, Path};
 
@@ -12,12 +12,12 @@ use super::json::raw::{at, items_of};
 use crate::text::phrase::{Phrase, phrase, quote};
 use crate::text::{VALUE_MAX, escaped, quoted, shortened};
 
-const VARIABLES: [&str; 7] =
+const RESERVED_VARIABLES: [&str; 7] =
     ["BASH_ENV", "ENV", "KUBECONFIG", "PATH", "POD_NAME", "POD_NAMESPACE", "POD_UID"];
-const VARIABLE_PREFIXES: [&str; 3] = ["ETCD_", "KUBERNETES_", "LD_"];
+const RESERVED_VARIABLE_PREFIXES: [&str; 3] = ["ETCD_", "KUBERNETES_", "LD_"];
 
 /// Programs, libraries, the agent's own files, and the member's token.
-const PATHS: [&str; 22] = [
+const RESERVED_PATHS: [&str; 22] = [
     "/bin",
     "/dev",
     "/etc/ld.so.cache",
@@ -44,18 +44,18 @@ const PATHS: [&str; 22] = [
 
 /// Says why a container doesn't get a variable.
 pub(crate) fn reserved_variable(variable: &Value) -> Option<String> {
-    reserved_name(variable).map(|why| why.to_string()).or_else(|| malformed::<EnvVar>(variable))
+    reserved_name(variable).map(|why| why.to_string()).or_else(|| explain_malformed::<EnvVar>(variable))
 }
 
-/// Says why no variable may have the name of this one.
+/// Says why the name of a variable is reserved.
 pub(crate) fn reserved_name(variable: &Value) -> Option<Phrase> {
     let name = at(variable, "name").as_str().unwrap_or_default();
     if name.is_empty() {
         return Some("a variable has no name".into());
     }
 
-    let is_reserved =
-        VARIABLES.contains(&name) || VARIABLE_PREFIXES.iter().any(|prefix| name.starts_with(prefix));
+    let is_reserved = RESERVED_VARIABLES.contains(&name)
+        || RESERVED_VARIABLE_PREFIXES.iter().any(|prefix| name.starts_with(prefix));
     let remedy =
         if name.starts_with("ETCD_") { ", and etcd's settings belong in spec.etcd.settings" } else { "" };
     is_reserved.then(|| phrase!("the variable {} is reserved{}", quote(name), remedy))
@@ -63,37 +63,41 @@ pub(crate) fn reserved_name(variable: &Value) -> Option<Phrase> {
 
 /// Says why a pod doesn't get a volume, whatever the administrator allows.
 pub(crate) fn malformed_volume(volume: &Value) -> Option<String> {
-    malformed::<Volume>(volume)
+    explain_malformed::<Volume>(volume)
 }
 
-/// Says why the API server wouldn't accept an entry as its type `T`. That would block every change of the StatefulSet.
-fn malformed<T: DeserializeOwned + Serialize>(entry: &Value) -> Option<String> {
-    fn unknown<'v>(given: &'v Value, known: &Value) -> Option<&'v String> {
-        match given {
-            Value::Object(fields) => fields
-                .iter()
-                .filter(|(_, value)| !value.is_null())
-                .find_map(|(key, value)| known.get(key).map_or(Some(key), |known| unknown(value, known))),
-            Value::Array(items) => {
-                items.iter().zip(items_of(known)).find_map(|(item, known)| unknown(item, known))
-            }
-            _ => None,
-        }
-    }
-
+/// Says why the API server wouldn't accept an entry as a `T`. Such an entry would block every change of the StatefulSet.
+fn explain_malformed<T: DeserializeOwned + Serialize>(entry: &Value) -> Option<String> {
     let why = match T::deserialize(entry) {
-        Ok(known) => format!("it has the unknown field {}", quoted(unknown(entry, &json!(known))?)),
+        Ok(known) => {
+            format!("it has the unknown field {}", quoted(find_unknown_field(entry, &json!(known))?))
+        }
         Err(error) => escaped(&shortened(&error.to_string(), VALUE_MAX)),
     };
     Some(format!("{} is left out: {why}", quoted(at(entry, "name").as_str().unwrap_or_default())))
 }
 
-/// Says why a container doesn't get a mount.
-pub(crate) fn reserved_mount(mount: &Value) -> Option<String> {
-    reserved_path(mount).map(|why| why.to_string()).or_else(|| malformed::<VolumeMount>(mount))
+/// Returns the first key in `given`, at any depth, that `known` lacks.
+fn find_unknown_field<'v>(given: &'v Value, known: &Value) -> Option<&'v String> {
+    match given {
+        Value::Object(fields) => {
+            fields.iter().filter(|(_, value)| !value.is_null()).find_map(|(key, value)| {
+                known.get(key).map_or(Some(key), |known| find_unknown_field(value, known))
+            })
+        }
+        Value::Array(items) => {
+            items.iter().zip(items_of(known)).find_map(|(item, known)| find_unknown_field(item, known))
+        }
+        _ => None,
+    }
 }
 
-/// Says why no mount may have the path of this one.
+/// Says why a container doesn't get a mount.
+pub(crate) fn reserved_mount(mount: &Value) -> Option<String> {
+    reserved_path(mount).map(|why| why.to_string()).or_else(|| explain_malformed::<VolumeMount>(mount))
+}
+
+/// Says why the path of a mount is reserved.
 pub(crate) fn reserved_path(mount: &Value) -> Option<Phrase> {
     let text = at(mount, "mountPath").as_str().unwrap_or_default();
     let path = Path::new(text);
@@ -101,8 +105,9 @@ pub(crate) fn reserved_path(mount: &Value) -> Option<Phrase> {
         return Some(phrase!("the mountPath {} must begin with /, and have no ..", quote(text)));
     }
 
-    let reserved =
-        PATHS.iter().find(|reserved| path.starts_with(reserved) || Path::new(reserved).starts_with(path));
+    let reserved = RESERVED_PATHS
+        .iter()
+        .find(|reserved| path.starts_with(reserved) || Path::new(reserved).starts_with(path));
     reserved
         .map(|reserved| phrase!("the mountPath {} overlaps {}, which is reserved", quote(text), *reserved))
 }

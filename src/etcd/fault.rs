@@ -1,4 +1,4 @@
-//! Why a text is no peer URL and no client URL, and what to write instead.
+//! Why a text isn't a valid peer URL or client URL, and what to write instead.
 
 use std::fmt;
 
@@ -8,7 +8,7 @@ use crate::text::phrase::{Mistake, phrase, quote, value};
 /// Maximum length of a URL in characters, as in the CRD.
 pub(super) const URL_MAX: usize = 2048;
 
-/// Why a text isn't such a URL. Displays as the second half of a message: what is wrong, and how to fix it.
+/// Why a text isn't a valid peer URL or client URL. Displays as the second half of a message: the problem and the fix.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Fault {
     /// More than 2,048 characters.
@@ -25,7 +25,7 @@ pub enum Fault {
     Scheme(String),
     /// `user:password@`.
     UserInfo,
-    /// A path, even if it is only `/`.
+    /// A path, even a lone `/`.
     Path(String),
     /// `?…`.
     Query,
@@ -33,7 +33,7 @@ pub enum Fault {
     Fragment,
     /// No host.
     NoHost,
-    /// No port, although one is required.
+    /// No port, although a port is required.
     NoPort(String),
     /// An invalid port.
     Port(String),
@@ -48,7 +48,7 @@ pub enum Fault {
 }
 
 impl Fault {
-    /// Explains it. `usual_port` is the one to suggest.
+    /// Returns the problem and the fix. `usual_port` is the port to suggest.
     pub(crate) fn explain(&self, usual_port: u16) -> Mistake {
         const END_AFTER_PORT: &str = "end the URL after the port";
         match self {

@@ -1,4 +1,4 @@
-//! The `Etcd` resource (`druid.gardener.cloud/v1alpha1`), which is parsed from JSON, and the names derived from it.
+//! The `Etcd` resource (`druid.gardener.cloud/v1alpha1`), which is parsed from JSON, and the names that are derived from an Etcd.
 //!
 //! The API is etcd-druid's. Objects are parsed leniently: a value of the wrong JSON type becomes [`Field::Wrong`], and
 //! all other fields are still read.
@@ -89,7 +89,7 @@ pub const KIND: &str = "Etcd";
 /// Plural of the resource, which is used in request paths and webhook configurations.
 pub const RESOURCE: &str = "etcds";
 
-/// Most members of an Etcd. Each write goes to all of them, and etcd advises 7 at most.
+/// Maximum number of members of an Etcd. Each write goes to all members, and etcd advises 7 at most.
 pub(crate) const REPLICAS_MAX: i64 = 99;
 
 /// Type of the condition that reports the progress of a join.
@@ -99,7 +99,7 @@ pub(crate) const BEFORE_JOINED: &str =
     "before the join is complete (when the condition BootstrappedWithExistingCluster becomes True)";
 /// Type of the condition that is `True` once every source member has left a combined cluster.
 pub const SOURCES_LEFT: &str = "SourcesLeft";
-/// Condition that members are neither joining nor leaving. Only a controller that can take members out writes it.
+/// Condition that members are neither joining nor leaving. Only a controller that can remove members writes this condition.
 pub const SCALE_OPERATION_COMPLETE: &str = "ScaleOperationComplete";
 
 /// Annotation that allows a combined cluster to lose its quorum. Only the value `"true"` counts.
@@ -109,11 +109,11 @@ pub const DEFINITION: &str = "etcds.druid.gardener.cloud";
 /// Annotation of the custom resource definition that, with the value `"true"`, allows its deletion together with all
 /// clusters.
 pub const ALLOW_DELETION: &str = "etcd-warden.dev/allow-deletion";
-/// Annotation that protects an object from deletion (`"true"`), or exempts it from the server's default protection
+/// Annotation that protects an object from deletion (`"true"`), or exempts the object from the server's default protection
 /// (`"false"`).
 pub const DELETION_PROTECTION: &str = "etcd-warden.dev/deletion-protection";
 
-/// The annotation that Gardener writes just before it deletes an object.
+/// The annotation that Gardener writes just before deleting an object.
 pub(crate) const GARDENER_CONFIRMATION: &str = "confirmation.gardener.cloud/deletion";
 /// Annotation with the time of a request to restart the members, one after the other.
 pub const RESTART: &str = "etcd-warden.dev/restart";
@@ -123,11 +123,11 @@ pub const DEFRAGMENT: &str = "etcd-warden.dev/defragment";
 pub const LEAD: &str = "etcd-warden.dev/lead";
 /// Annotation with the moment of a backup that a new cluster begins with: `latest`, a time, or `before` a request.
 pub const RESTORE: &str = "etcd-warden.dev/restore";
-/// Annotation with the prefix of that backup in the store, if it is that of another Etcd.
+/// Annotation with the prefix of the backup to restore, if the backup belongs to another Etcd.
 pub const RESTORE_PREFIX: &str = "etcd-warden.dev/restore-prefix";
 /// Finalizer that delays the deletion of a joined Etcd until its members have left the combined cluster.
 pub const LEAVE_FINALIZER: &str = "etcd-warden.dev/leave";
-/// Finalizer that etcd-druid puts on each Etcd that it runs.
+/// Finalizer of each Etcd that etcd-druid runs.
 pub(crate) const DRUID_FINALIZER: &str = "druid.gardener.cloud/etcd-druid";
 
 /// Condition with the last comparison of the members' keys during a migration.

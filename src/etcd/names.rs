@@ -13,10 +13,13 @@ pub fn is_rfc1123_label(name: &str) -> bool {
 }
 
 fn is_label_text(bytes: &[u8]) -> bool {
-    let alphanumeric = |byte: Option<&u8>| byte.is_some_and(|b| b.is_ascii_lowercase() || b.is_ascii_digit());
-    alphanumeric(bytes.first())
-        && alphanumeric(bytes.last())
-        && bytes.iter().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || *b == b'-')
+    bytes.first().copied().is_some_and(is_lowercase_alphanumeric)
+        && bytes.last().copied().is_some_and(is_lowercase_alphanumeric)
+        && bytes.iter().all(|&byte| is_lowercase_alphanumeric(byte) || byte == b'-')
+}
+
+fn is_lowercase_alphanumeric(byte: u8) -> bool {
+    byte.is_ascii_lowercase() || byte.is_ascii_digit()
 }
 
 /// Whether a name is a DNS-1035 label: an RFC 1123 label that begins with a letter.
@@ -46,10 +49,9 @@ pub fn is_label_value(value: &str) -> bool {
 
 fn is_qualified_part(text: &str) -> bool {
     let bytes = text.as_bytes();
-    let alphanumeric = |byte: Option<&u8>| byte.is_some_and(u8::is_ascii_alphanumeric);
     text.len() <= LABEL_MAX
-        && alphanumeric(bytes.first())
-        && alphanumeric(bytes.last())
+        && bytes.first().is_some_and(u8::is_ascii_alphanumeric)
+        && bytes.last().is_some_and(u8::is_ascii_alphanumeric)
         && bytes.iter().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'.'))
 }
 
@@ -86,9 +88,9 @@ impl fmt::Display for MemberNames<'_> {
 
 /// Parses a decimal number without leading zeros. A number that doesn't fit 64 bits counts as `u64::MAX`.
 pub(crate) fn ordinal(text: &str) -> Option<u64> {
-    let digits = !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit());
-    let bare = digits && (text == "0" || !text.starts_with('0'));
-    bare.then(|| text.parse().unwrap_or(u64::MAX))
+    let is_decimal = !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit());
+    let is_canonical = is_decimal && (text == "0" || !text.starts_with('0'));
+    is_canonical.then(|| text.parse().unwrap_or(u64::MAX))
 }
 
 /// Joins the runs of ASCII letters and digits in a text with hyphens.

@@ -7,10 +7,10 @@ use std::collections::BTreeSet;
 pub(crate) struct Namespaces(BTreeSet<String>);
 
 impl Namespaces {
-    /// The annotation of the controller's Lease that lists them, so that commands know whose status is outdated.
+    /// The annotation of the controller's Lease that lists the namespaces, so that commands know whose status is outdated.
     pub(crate) const ANNOTATION: &str = "etcd-warden.dev/namespaces";
 
-    /// Without a name, it stands for all namespaces.
+    /// Creates the set. An empty list of names stands for all namespaces.
     pub(crate) fn new(names: impl IntoIterator<Item = String>) -> Self {
         Self(names.into_iter().collect())
     }
@@ -32,7 +32,7 @@ impl Namespaces {
         !self.is_limited() || self.0.contains(namespace)
     }
 
-    /// Returns the extent of each request that it takes to list a resource in them.
+    /// Returns the extent of each request that is needed to list a resource in these namespaces.
     pub(crate) fn extents(&self) -> Vec<Extent> {
         if self.is_limited() {
             self.0.iter().cloned().map(Extent::Namespace).collect()
@@ -41,7 +41,7 @@ impl Namespaces {
         }
     }
 
-    /// Returns the one of these extents that has a namespace.
+    /// Returns the extent that contains a namespace.
     pub(crate) fn extent_of(&self, namespace: &str) -> Extent {
         if self.is_limited() { Extent::Namespace(namespace.to_owned()) } else { Extent::All }
     }

@@ -11,7 +11,7 @@ pub(crate) enum Operator {
 }
 
 impl Operator {
-    /// Returns its name, as in the label `app.kubernetes.io/managed-by`.
+    /// Returns the operator's name, as in the label `app.kubernetes.io/managed-by`.
     pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::Warden => "etcd-warden",

@@ -1,10 +1,10 @@
-//! The releases of etcd: how they are written, which may follow each other, and what each can do.
+//! The releases of etcd: their syntax, which release may follow which, and what each release can do.
 
 use super::names::ordinal;
 use std::fmt;
 use std::str::FromStr;
 
-/// A minor version of etcd such as 3.6. It determines the data format, and most of what etcd can do.
+/// A minor version of etcd such as 3.6. The minor determines the data format, and most of what etcd can do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Minor {
     major: u64,
@@ -34,35 +34,37 @@ impl Minor {
         let end = tag.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(tag.len());
         let (version, rest) = tag.split_at(end);
         let mut numbers = version.split('.').map(ordinal);
-        let minor = Self::new(numbers.next()??, numbers.next()??);
-        let patch = numbers.all(|number| number.is_some());
-        let suffix = rest.is_empty() || rest.starts_with(['-', '+', '_']);
-        (patch && suffix && minor.major == 3).then_some(minor)
+        let Some(Some(major)) = numbers.next() else { return None };
+        let Some(Some(minor)) = numbers.next() else { return None };
+
+        let has_valid_patch = numbers.all(|number| number.is_some());
+        let has_valid_suffix = rest.is_empty() || rest.starts_with(['-', '+', '_']);
+        (major == 3 && has_valid_patch && has_valid_suffix).then_some(Self::new(major, minor))
     }
 
-    /// Whether members of this minor may be replaced by members of minor `next`, one at a time: it is the same, or the one
-    /// after it. A member with a lower minor than its cluster exits at once. One that is two minors higher writes what the
-    /// others can't read, and none of them ever starts again.
+    /// Whether members of this minor may be replaced by members of minor `next`, one at a time. `next` must be the same
+    /// minor or the following minor. A member with a lower minor than its cluster exits at once. A member that is two
+    /// minors higher writes what the other members can't read, and none of those members ever starts again.
     pub fn may_become(self, next: Self) -> bool {
         next == self || (next.major == self.major && Some(next.minor) == self.minor.checked_add(1))
     }
 
-    /// Whether etcd's downgrade leads from this minor to that one.
+    /// Whether etcd's downgrade leads from this minor to `earlier`.
     pub(crate) fn can_go_back_to(self, earlier: Self) -> bool {
         self >= Self::new(3, 6) && earlier.next() == self
     }
 
-    /// Returns the minor after this one.
+    /// Returns the following minor.
     pub fn next(self) -> Self {
         Self { minor: self.minor.saturating_add(1), ..self }
     }
 
-    /// Returns the minor before this one.
+    /// Returns the preceding minor.
     pub fn previous(self) -> Self {
         Self { minor: self.minor.saturating_sub(1), ..self }
     }
 
-    /// Whether a linearizable member list is up to date. In earlier minors it is only so after another linearizable read
+    /// Whether a linearizable member list is up to date. Before 3.5, the list is only up to date after another linearizable read
     /// on the same connection.
     pub fn lists_members_linearizably(self) -> bool {
         self >= Self::new(3, 5)
@@ -73,7 +75,7 @@ impl Minor {
         self >= Self::new(3, 6)
     }
 
-    /// Whether etcd can read requests of the v2 API in a write-ahead log, as 3.5 writes them.
+    /// Whether etcd can read requests of the v2 API in a write-ahead log, which 3.5 writes.
     pub fn reads_v2(self) -> bool {
         self < Self::WITHOUT_V2
     }
@@ -94,13 +96,13 @@ pub struct Release {
     pub patch: u64,
 }
 
-/// Text that is no release.
+/// The error for a text that isn't a release.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0:?} is no release such as 3.6.16")]
 pub struct NoRelease(String);
 
 impl Release {
-    /// What members report as the version of their cluster until they have agreed on it.
+    /// What members report as the version of their cluster until the members have agreed on a version.
     pub const UNDECIDED: Self = Self::new(3, 0, 0);
 
     /// Creates a release.
@@ -120,25 +122,24 @@ impl Release {
         tag.trim_start_matches('v').split('_').next()?.parse().ok()
     }
 
-    /// Whether a member of this release may be in a cluster of that version.
+    /// Whether a member of this release may be in a cluster of version `cluster`.
     pub fn fits(self, cluster: Self) -> bool {
         cluster.minor.may_become(self.minor)
     }
 
-    /// Whether 3.6 loses promotions that this release has applied: since 3.5.20, etcd stores them where 3.6 looks for them
+    /// Whether 3.6 loses promotions that this release has applied: since 3.5.20, etcd stores promotions where 3.6 reads them
     /// (etcd issue 19557).
     pub fn loses_promotions(self) -> bool {
         self.minor == Minor::new(3, 5) && self.patch < 20
     }
 
-    /// Returns the next release that confines each user to its keys, if this one doesn't: transactions and watches reach
-    /// other keys there (CVE-2026-33343, GHSA-xg4h-6gfc-h4m8).
+    /// Returns the next release that confines each user to its keys, if this release doesn't. In an affected release, transactions and watches reach other keys (CVE-2026-33343, GHSA-xg4h-6gfc-h4m8).
     pub(crate) fn next_that_isolates_users(self) -> Option<Self> {
         let fixed = [Self::new(3, 5, 33), Self::new(3, 6, 14), Self::new(3, 7, 1)];
         fixed.into_iter().find(|first| self.minor <= first.minor).filter(|first| self < *first)
     }
 
-    /// Whether adding a member needs only a quorum of connected voters. Older releases need all of them.
+    /// Whether adding a member needs only a quorum of connected voters. Older releases need all voters.
     pub fn adds_with_quorum(self) -> bool {
         let since = [Self::new(3, 5, 30), Self::new(3, 6, 11)];
         self >= Self::new(3, 7, 0) || since.iter().any(|first| self.minor == first.minor && self >= *first)

@@ -1,5 +1,4 @@
-//! Source members whose real names the rules reject. The spec gives such a member an alias, and agents and controller recognise
-//! it by its peer URLs.
+//! Source members whose real names the rules reject. The spec gives such a member an alias, and agents and controller recognise the member by its peer URLs.
 
 use crc_fast::{CrcAlgorithm, checksum};
 
@@ -11,7 +10,7 @@ pub(crate) fn needs_alias(name: &str) -> bool {
     name == "default" || !name.is_empty() && !is_rfc1123_label(name)
 }
 
-/// Returns a label that resembles a member's name. It ends with the member's id if it would be taken otherwise.
+/// Returns a label that resembles a member's name. If that label is taken or needs an alias itself, the member's id is appended.
 pub(crate) fn alias(name: &str, id: u64, is_taken: impl Fn(&str) -> bool) -> String {
     let mut similar = hyphenated(&name.to_ascii_lowercase());
     if similar.is_empty() {
@@ -35,7 +34,7 @@ pub(crate) fn url_checksum(url: &str) -> u64 {
 }
 
 impl OwnedSourceMember {
-    /// Whether one of its peer URLs has one of these checksums.
+    /// Whether the checksum of one of the member's peer URLs is in `checksums`.
     pub(crate) fn has_url_among(&self, checksums: &[u64]) -> bool {
         self.peer_urls.iter().any(|url| checksums.contains(&url_checksum(url)))
     }

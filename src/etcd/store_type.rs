@@ -1,6 +1,6 @@
-//! The types of object stores, and the providers that have them.
+//! The types of object stores, and the providers of each type.
 
-/// Types of object stores, by the protocol that they speak.
+/// Types of object stores, by protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum StoreType {
     /// Amazon S3, and everything with the same protocol.
@@ -17,7 +17,7 @@ pub enum StoreType {
     Oss,
 }
 
-/// The providers that etcd-druid supports, each with its spellings, in the order in which messages list them.
+/// The providers that etcd-druid supports, each with its spellings, in the order of the list in messages.
 const PROVIDERS: [(StoreType, &[&str]); 8] = [
     (StoreType::S3, &["aws", "S3", "s3", "stackit"]),
     (StoreType::Azure, &["azure", "ABS", "abs"]),
@@ -35,7 +35,7 @@ impl StoreType {
         PROVIDERS.iter().find(|(_, spellings)| spellings.contains(&provider)).map(|(kind, _)| *kind)
     }
 
-    /// Lists all spellings of the providers whose type is one of these.
+    /// Lists all spellings of the providers whose type passes `is_listed`.
     pub(crate) fn providers(is_listed: fn(Self) -> bool) -> Vec<&'static str> {
         let listed = PROVIDERS.iter().filter(|(kind, _)| is_listed(*kind));
         listed.flat_map(|(_, spellings)| *spellings).copied().collect()

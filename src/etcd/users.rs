@@ -10,7 +10,7 @@ pub(crate) use super::resource::security::OwnedUser;
 use crate::text::phrase::{Mistake, phrase, value};
 
 pub(crate) const USERS: &str = "spec.security.authentication.users";
-/// The default lifetime of a token. It is short, since only a change of a user revokes one.
+/// The default lifetime of a token. The lifetime is short, since only a change of a user revokes a token.
 pub(crate) const TOKEN_SECONDS: u64 = 600;
 /// The controller reads each user's Secret in every reconciliation.
 pub(crate) const USERS_MAX: usize = 32;
@@ -18,7 +18,7 @@ pub(crate) const USERS_MAX: usize = 32;
 const PREFIXES_MAX: usize = 32;
 const PREFIX_BYTES_MAX: usize = 256;
 
-/// Parses the lifetime of tokens. Returns `None` if it is unusable.
+/// Parses the lifetime of tokens. Returns `None` for an unusable lifetime.
 pub(crate) fn token_seconds(text: &str) -> Option<u64> {
     Duration::read_with_days(text)?.seconds().filter(|seconds| (60..=365 * 86_400).contains(seconds))
 }
@@ -35,71 +35,66 @@ pub(crate) fn are_valid(users: &[OwnedUser]) -> bool {
 
 /// A value that keeps the users from being created.
 pub(crate) struct Fault {
-    /// The index of its user.
+    /// The index of the user in the list.
     pub(crate) entry: usize,
     pub(crate) field: String,
     pub(crate) value: String,
     pub(crate) why: Mistake,
 }
 
+impl Fault {
+    /// Creates a fault of the user at index `entry`. `field` is the path within that entry.
+    fn new(entry: usize, field: &str, value: &str, why: Mistake) -> Self {
+        Self { entry, field: format!("{USERS}[{entry}]{field}"), value: value.to_owned(), why }
+    }
+}
+
 pub(crate) fn faults(users: &[OwnedUser]) -> Vec<Fault> {
     let mut faults = Vec::new();
     for (index, user) in users.iter().enumerate().take(USERS_MAX + 1) {
-        let mut add = |field: &str, value: &str, why: Mistake| {
-            faults.push(Fault {
-                entry: index,
-                field: format!("{USERS}[{index}]{field}"),
-                value: value.to_owned(),
-                why,
-            });
-        };
-
         let name = user.name.as_str();
         if index == USERS_MAX {
-            add(
-                "",
-                name,
-                Mistake::new(
-                    phrase!("an Etcd can declare {} users", USERS_MAX),
-                    "remove this entry, and create further ones with etcdctl",
-                ),
+            let why = Mistake::new(
+                phrase!("an Etcd can declare {} users", USERS_MAX),
+                "remove this entry, and create further ones with etcdctl",
             );
-        } else if !is_rfc1123_label(name) {
-            add(
-                ".name",
-                name,
-                Mistake::new(
-                    "is a part of a Secret's name",
-                    "write 1 to 63 of a-z, 0-9 and -, without - at either end",
-                ),
-            );
-        } else if name == "root" || name.starts_with("etcd-warden") {
-            add(
-                ".name",
-                name,
-                Mistake::new("root and names that begin with etcd-warden are reserved", "write another"),
-            );
-        } else if users.iter().take(index).any(|earlier| earlier.name == name) {
-            add(".name", name, Mistake::new("an earlier entry has this name", "merge the two"));
+            faults.push(Fault::new(index, "", name, why));
+        } else if let Some(why) = name_fault(name, users.iter().take(index)) {
+            faults.push(Fault::new(index, ".name", name, why));
         }
 
         if !(1..=PREFIXES_MAX).contains(&user.prefixes().count()) {
             let example = value("[/orders/]").at(format!("{USERS}[{index}].readWrite"));
             let fix =
                 phrase!("list 1 to {} prefixes in read and readWrite, such as {}", PREFIXES_MAX, example);
-            add("", name, Mistake::new("", fix));
+            faults.push(Fault::new(index, "", name, Mistake::new("", fix)));
         }
 
         for (list, prefixes) in [("read", &user.read), ("readWrite", &user.read_write)] {
             for (at, prefix) in prefixes.iter().enumerate().take(PREFIXES_MAX) {
                 if let Some(why) = prefix_fault(prefix) {
-                    add(&format!(".{list}[{at}]"), prefix, why);
+                    faults.push(Fault::new(index, &format!(".{list}[{at}]"), prefix, why));
                 }
             }
         }
     }
 
     faults
+}
+
+fn name_fault<'u>(name: &str, mut earlier_users: impl Iterator<Item = &'u OwnedUser>) -> Option<Mistake> {
+    if !is_rfc1123_label(name) {
+        Some(Mistake::new(
+            "is a part of a Secret's name",
+            "write 1 to 63 of a-z, 0-9 and -, without - at either end",
+        ))
+    } else if name == "root" || name.starts_with("etcd-warden") {
+        Some(Mistake::new("root and names that begin with etcd-warden are reserved", "write another"))
+    } else if earlier_users.any(|earlier| earlier.name == name) {
+        Some(Mistake::new("an earlier entry has this name", "merge the two"))
+    } else {
+        None
+    }
 }
 
 fn prefix_fault(prefix: &str) -> Option<Mistake> {
@@ -127,17 +122,22 @@ impl OwnedUser {
         self.read.iter().chain(&self.read_write)
     }
 
-    /// Names what it may do, and its next version may not: a verb and a prefix.
+    /// Returns a permission that this user has and `next` lacks, as a verb and a prefix.
     pub(crate) fn lost_access(&self, next: &Self) -> Option<(&'static str, &str)> {
         let unread = self.prefixes().find(|prefix| !next.prefixes().any(|kept| prefix.starts_with(kept)));
-        let unwritten = || {
-            self.read_write.iter().find(|prefix| !next.read_write.iter().any(|kept| prefix.starts_with(kept)))
-        };
-        unread.map(|prefix| ("read", prefix.as_str())).or_else(|| Some(("write", unwritten()?.as_str())))
+        if let Some(prefix) = unread {
+            return Some(("read", prefix));
+        }
+
+        let unwritten = self
+            .read_write
+            .iter()
+            .find(|prefix| !next.read_write.iter().any(|kept| prefix.starts_with(kept)))?;
+        Some(("write", unwritten))
     }
 
-    /// Returns a prefix of the keys that it writes and another user reaches. Reading is how applications share keys, so it
-    /// counts only if it looks unintended, as `/app` for `/app2/`.
+    /// Returns a prefix of the keys that this user writes and `other` reaches. Applications share keys by reading, so
+    /// read access counts only if the overlap looks unintended, as with `/app` and `/app2/`.
     pub(crate) fn overlap<'a>(&'a self, other: &'a Self) -> Option<&'a str> {
         self.read_write.iter().find_map(|own| {
             let writes = other.read_write.iter().any(|wider| own.starts_with(wider));

@@ -1,63 +1,86 @@
-//! The schedules that etcd-druid's CRD accepts, which are fewer than those of a `CronJob`.
+//! The schedules that etcd-druid's CRD accepts, which are fewer than a `CronJob` accepts.
+
+use std::ops::RangeInclusive;
 
 use crate::etcd::names::ordinal;
 use crate::text::phrase::{Phrase, phrase, quote};
 
 /// The values that one field of a schedule accepts. The source is etcd-druid's CRD, whose pattern compares numbers
 /// digit by digit: a range may run backwards within one group of numbers, but never into an earlier group.
-struct CronField {
+struct DruidCronField {
     name: &'static str,
     /// Smallest and largest number.
-    numbers: (u64, u64),
+    numbers: RangeInclusive<u64>,
     /// Largest number that a range may begin with.
     range_begin: u64,
     /// The first numbers of the second and later groups.
     groups: &'static [u64],
     /// Smallest and largest `a` of `a/step`.
-    stepped: (u64, u64),
+    stepped: RangeInclusive<u64>,
     /// Largest step; the smallest is 1.
     step: u64,
 }
 
-const FIELDS: [CronField; 5] = [
-    CronField { name: "minute", numbers: (0, 59), range_begin: 59, groups: &[], stepped: (1, 59), step: 60 },
-    CronField {
+const CRON_FIELDS: [DruidCronField; 5] = [
+    DruidCronField {
+        name: "minute",
+        numbers: 0..=59,
+        range_begin: 59,
+        groups: &[],
+        stepped: 1..=59,
+        step: 60,
+    },
+    DruidCronField {
         name: "hour",
-        numbers: (0, 23),
+        numbers: 0..=23,
         range_begin: 23,
         groups: &[10, 20],
-        stepped: (1, 23),
+        stepped: 1..=23,
         step: 24,
     },
-    CronField {
+    DruidCronField {
         name: "day of month",
-        numbers: (1, 31),
+        numbers: 1..=31,
         range_begin: 31,
         groups: &[10, 30],
-        stepped: (1, 30),
+        stepped: 1..=30,
         step: 31,
     },
-    CronField { name: "month", numbers: (1, 12), range_begin: 12, groups: &[10], stepped: (1, 12), step: 12 },
-    CronField { name: "day of week", numbers: (1, 7), range_begin: 6, groups: &[], stepped: (1, 6), step: 7 },
+    DruidCronField {
+        name: "month",
+        numbers: 1..=12,
+        range_begin: 12,
+        groups: &[10],
+        stepped: 1..=12,
+        step: 12,
+    },
+    DruidCronField {
+        name: "day of week",
+        numbers: 1..=7,
+        range_begin: 6,
+        groups: &[],
+        stepped: 1..=6,
+        step: 7,
+    },
 ];
 
-impl CronField {
+impl DruidCronField {
     fn accepts(&self, text: &str) -> bool {
         if let Some((from, step)) = text.split_once('/') {
-            let from = from == "*" || within(from, self.stepped).is_some();
-            return from && within(step, (1, self.step)).is_some();
+            let is_valid_start = from == "*" || parse_within(from, &self.stepped).is_some();
+            return is_valid_start && parse_within(step, &(1..=self.step)).is_some();
         }
+
         match text.split_once('-') {
             Some((low, high)) => self.accepts_range(low, high),
-            None => text == "*" || within(text, self.numbers).is_some(),
+            None => text == "*" || parse_within(text, &self.numbers).is_some(),
         }
     }
 
     fn accepts_range(&self, low: &str, high: &str) -> bool {
-        match (within(low, (self.numbers.0, self.range_begin)), within(high, self.numbers)) {
-            (Some(low), Some(high)) => self.group(low) <= self.group(high),
-            _ => false,
-        }
+        let Some(low) = parse_within(low, &(*self.numbers.start()..=self.range_begin)) else { return false };
+        let Some(high) = parse_within(high, &self.numbers) else { return false };
+        self.group(low) <= self.group(high)
     }
 
     fn group(&self, number: u64) -> usize {
@@ -66,44 +89,52 @@ impl CronField {
 
     /// Returns a regular expression that accepts the same values.
     fn pattern(&self) -> String {
-        let from = one_of(self.stepped.0, self.stepped.1);
-        let step = one_of(1, self.step);
+        let from = numbers_pattern(*self.stepped.start(), *self.stepped.end());
+        let step = numbers_pattern(1, self.step);
         let ranges: Vec<String> =
             self.group_bounds().map(|(low, high)| self.range_pattern(low, high)).collect();
-        format!(r"(\*|{}|{}|({from}|\*)/{step})", one_of(self.numbers.0, self.numbers.1), ranges.join("|"))
+        format!(
+            r"(\*|{}|{}|({from}|\*)/{step})",
+            numbers_pattern(*self.numbers.start(), *self.numbers.end()),
+            ranges.join("|")
+        )
     }
 
     /// Returns the first and the last number of every group.
     fn group_bounds(&self) -> impl Iterator<Item = (u64, u64)> {
-        let begins = std::iter::once(self.numbers.0).chain(self.groups.iter().copied());
-        let ends = self.groups.iter().map(|begin| begin - 1).chain([self.numbers.1]);
+        let begins = std::iter::once(*self.numbers.start()).chain(self.groups.iter().copied());
+        let ends = self.groups.iter().map(|begin| begin - 1).chain([*self.numbers.end()]);
         begins.zip(ends)
     }
 
-    /// Returns a regular expression for the ranges that begin in a group, from `low` to `high`. They end in the same
-    /// group or in a later one.
+    /// Returns a regular expression for the ranges that begin in a group, from `low` to `high`. Such a range ends in the same group or in a later group.
     fn range_pattern(&self, low: u64, high: u64) -> String {
-        format!("{}-{}", one_of(low, high.min(self.range_begin)), one_of(low, self.numbers.1))
+        format!(
+            "{}-{}",
+            numbers_pattern(low, high.min(self.range_begin)),
+            numbers_pattern(low, *self.numbers.end())
+        )
     }
 }
 
 /// Returns a regular expression for the numbers from `low` to `high`, which must be below 100, without leading zeros:
 /// `([0-9]|[1-5][0-9])`.
-fn one_of(low: u64, high: u64) -> String {
-    let class = |from: u64, to: u64| if from == to { from.to_string() } else { format!("[{from}-{to}]") };
-    let decades =
-        (low / 10..=high / 10).map(|tens| (tens, low.max(tens * 10) % 10, high.min(tens * 10 + 9) % 10));
-    let parts: Vec<String> = decades
-        .map(
-            |(tens, from, to)| if tens == 0 { class(from, to) } else { format!("{tens}{}", class(from, to)) },
-        )
-        .collect();
-    format!("({})", parts.join("|"))
+fn numbers_pattern(low: u64, high: u64) -> String {
+    let decades: Vec<String> = (low / 10..=high / 10).map(|tens| decade_pattern(tens, low, high)).collect();
+    format!("({})", decades.join("|"))
+}
+
+/// Returns a regular expression for the numbers from `low` to `high` whose tens digit is `tens`.
+fn decade_pattern(tens: u64, low: u64, high: u64) -> String {
+    let from = low.max(tens * 10) % 10;
+    let to = high.min(tens * 10 + 9) % 10;
+    let units = if from == to { from.to_string() } else { format!("[{from}-{to}]") };
+    if tens == 0 { units } else { format!("{tens}{units}") }
 }
 
 /// Returns the regular expression for a schedule, which the CRD uses.
 pub(in crate::etcd) fn schedule_pattern() -> String {
-    let fields: Vec<String> = FIELDS.iter().map(CronField::pattern).collect();
+    let fields: Vec<String> = CRON_FIELDS.iter().map(DruidCronField::pattern).collect();
     format!("^{}$", fields.join(r"[ \t\n\f\r]+"))
 }
 
@@ -114,8 +145,8 @@ pub(super) fn split_fields(text: &str) -> Result<[&str; 5], Phrase> {
         .map_err(|parts: Vec<_>| phrase!("a schedule has five fields, this one has {}", parts.len()))
 }
 
-fn within(text: &str, (low, high): (u64, u64)) -> Option<u64> {
-    ordinal(text).filter(|number| (low..=high).contains(number))
+fn parse_within(text: &str, range: &RangeInclusive<u64>) -> Option<u64> {
+    ordinal(text).filter(|number| range.contains(number))
 }
 
 /// Checks that etcd-druid's CRD accepts a schedule. The error names the invalid field.
@@ -123,7 +154,7 @@ pub(crate) fn check_druid_schedule(text: &str) -> Result<(), Phrase> {
     if text.trim_ascii() != text {
         return Err("a schedule has no blanks around it".into());
     }
-    let invalid = FIELDS.iter().zip(split_fields(text)?).find(|(field, part)| !field.accepts(part));
+    let invalid = CRON_FIELDS.iter().zip(split_fields(text)?).find(|(field, part)| !field.accepts(part));
     invalid.map_or(Ok(()), |(field, part)| Err(phrase!("{} can't be the {}", quote(part), field.name)))
 }
 

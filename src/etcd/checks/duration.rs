@@ -1,6 +1,6 @@
 //! Durations in the format of the CRD's pattern: `1h2m3s`, `1.5h`, `300ms`.
 
-use super::{Checked, invalid, take_the_default};
+use super::{Checked, advise_default, invalid};
 use crate::etcd::json::field::Field;
 use crate::etcd::json::scalar::Text;
 use crate::text::phrase::{choice, phrase, string};
@@ -26,36 +26,41 @@ pub struct Duration {
 }
 
 impl Duration {
-    /// More than a century. Go's durations end at 2,562,047 hours, and Go programs can't parse an Etcd with a longer
-    /// one.
+    /// More than a century. Go's durations end at 2,562,047 hours, and Go programs can't parse an Etcd with a longer duration.
     pub(crate) const TOO_LONG: Self = Self { nanoseconds: 1_000_000 * 3_600_000_000_000 };
 
     /// Parses a duration: one or more groups of digits, an optional fraction and a unit. Signs, blanks and a bare `0`
     /// aren't allowed.
     pub fn read(text: &str) -> Option<Self> {
-        Self::read_with_days(text).filter(|_| !text.contains('d'))
+        if text.contains('d') {
+            return None;
+        }
+        Self::read_with_days(text)
     }
 
-    /// Parses a duration that may also have days, such as `90d`. Go can't read those, so etcd-druid's fields have none.
+    /// Parses a duration that may also have days, such as `90d`. Go can't parse days, so etcd-druid's fields don't allow them.
     pub(crate) fn read_with_days(text: &str) -> Option<Self> {
         let mut rest = text;
         let mut nanoseconds = 0_u128;
         while !rest.is_empty() {
-            let (part, tail) = part(rest)?;
+            let (part, tail) = parse_part(rest)?;
             nanoseconds = nanoseconds.saturating_add(part);
             rest = tail;
         }
         (!text.is_empty()).then_some(Self { nanoseconds })
     }
 
-    /// Parses a time limit, in whole seconds. `None` if there is none: the text is no duration, or 0.
+    /// Parses a time limit, in whole seconds. `None` means no limit: the text is invalid, or 0.
     pub fn limit(text: &str) -> Option<u64> {
         Self::read(text)?.seconds()
     }
 
     /// Returns the whole seconds, or `None` if the duration is 0 or too long.
     pub(crate) fn seconds(self) -> Option<u64> {
-        u64::try_from(self.nanoseconds / SECOND).ok().filter(|_| !self.is_zero())
+        if self.is_zero() {
+            return None;
+        }
+        u64::try_from(self.nanoseconds / SECOND).ok()
     }
 
     /// Whether the duration is 0.
@@ -65,10 +70,10 @@ impl Duration {
 }
 
 /// Returns the first `<number><unit>` in nanoseconds, and the rest of the text.
-fn part(text: &str) -> Option<(u128, &str)> {
-    let (whole, rest) = digits(text)?;
+fn parse_part(text: &str) -> Option<(u128, &str)> {
+    let (whole, rest) = split_digits(text)?;
     let (fraction, rest) = match rest.strip_prefix('.') {
-        Some(rest) => digits(rest)?,
+        Some(rest) => split_digits(rest)?,
         None => ("", rest),
     };
     let (unit, length) = UNITS.iter().find(|(unit, _)| rest.starts_with(unit))?;
@@ -80,19 +85,19 @@ fn part(text: &str) -> Option<(u128, &str)> {
     Some((whole.saturating_add(share), rest.get(unit.len()..)?))
 }
 
-fn digits(text: &str) -> Option<(&str, &str)> {
+fn split_digits(text: &str) -> Option<(&str, &str)> {
     let end = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
     (end > 0).then(|| text.split_at(end))
 }
 
 /// Checks that a field is a duration above 0.
 pub fn durations(text: &Field<Text<'_>>) -> Checked {
-    check(text, false)
+    check_duration(text, false)
 }
 
 /// Checks that a field is a duration. Zero is allowed, and turns the feature off.
 pub fn durations_or_off(text: &Field<Text<'_>>) -> Checked {
-    check(text, true)
+    check_duration(text, true)
 }
 
 /// Checks that a field is a duration above 0, which may have days.
@@ -110,16 +115,16 @@ pub(in crate::etcd) fn durations_with_days(text: &Field<Text<'_>>) -> Checked {
     check_range(duration, false)
 }
 
-fn check(text: &Field<Text<'_>>, zero: bool) -> Checked {
+fn check_duration(text: &Field<Text<'_>>, allows_zero: bool) -> Checked {
     let Some(text) = text.text() else { return Ok(()) };
-    let is_negative = || text.strip_prefix('-').is_some_and(|rest| Duration::read(rest).is_some());
+
     match Duration::read(text) {
-        None if is_negative() && zero => Err(invalid(
+        None if is_negative(text) && allows_zero => Err(invalid(
             "durations",
             "must not be negative",
             phrase!("remove the sign, or write {} to turn it off", string("0s")),
         )),
-        None if is_negative() => Err(invalid("durations", "must be above 0", take_the_default())),
+        None if is_negative(text) => Err(invalid("durations", "must be above 0", advise_default())),
         None => Err(invalid(
             "durations",
             "not a duration",
@@ -129,13 +134,17 @@ fn check(text: &Field<Text<'_>>, zero: bool) -> Checked {
                 choice("\"1h30m\"")
             ),
         )),
-        Some(duration) => check_range(duration, zero),
+        Some(duration) => check_range(duration, allows_zero),
     }
 }
 
-fn check_range(duration: Duration, zero: bool) -> Checked {
-    if duration.is_zero() && !zero {
-        Err(invalid("durations", "must be above 0", take_the_default()))
+fn is_negative(text: &str) -> bool {
+    text.strip_prefix('-').is_some_and(|rest| Duration::read(rest).is_some())
+}
+
+fn check_range(duration: Duration, allows_zero: bool) -> Checked {
+    if duration.is_zero() && !allows_zero {
+        Err(invalid("durations", "must be above 0", advise_default()))
     } else if duration >= Duration::TOO_LONG {
         Err(invalid("durations", "must be below \"1000000h\"", "write a shorter duration"))
     } else {
@@ -177,11 +186,14 @@ mod tests {
 
     #[test]
     fn rejection_explains_what_is_wrong() {
-        let rejection = |text: &'static str, zero| match check(&Field::Set(Text(text.into())), zero) {
+        let rejection = |text: &'static str, allows_zero| match check_duration(
+            &Field::Set(Text(text.into())),
+            allows_zero,
+        ) {
             Ok(()) => String::new(),
             Err(rejected) => format!("{rejected:?}"),
         };
-        for (text, zero, expected) in [
+        for (text, allows_zero, expected) in [
             ("-5s", false, "must be above 0"),
             ("-5s", true, "must not be negative"),
             ("0s", false, "must be above 0"),
@@ -191,7 +203,7 @@ mod tests {
             ("1000000h", true, "must be below"),
             ("999999h", false, ""),
         ] {
-            let message = rejection(text, zero);
+            let message = rejection(text, allows_zero);
             assert!(message.contains(expected), "{text}: {message}");
             assert_eq!(message.is_empty(), expected.is_empty(), "{text}: {message}");
         }

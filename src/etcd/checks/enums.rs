@@ -5,7 +5,7 @@ use crate::etcd::json::field::Field;
 use crate::etcd::json::scalar::Text;
 use crate::text::phrase::{Mistake, Phrase, choice, phrase};
 
-/// The supported values of each field. The CRD uses them too.
+/// The supported values of each field. The CRD uses these lists too.
 pub mod words {
     /// How many metrics etcd exposes.
     pub const METRICS: &[&str] = &["basic", "extensive"];
@@ -21,7 +21,7 @@ pub mod words {
     pub const TRAFFIC_DISTRIBUTION: &[&str] = &["PreferSameZone", "PreferSameNode", "PreferClose"];
 }
 
-fn one_of(text: &Field<Text<'_>>, words: &[&'static str]) -> Checked {
+fn check_one_of(text: &Field<Text<'_>>, words: &[&'static str]) -> Checked {
     match text.text() {
         Some(text) if !words.contains(&text) => Err(unsupported("enums", words)),
         _ => Ok(()),
@@ -35,25 +35,25 @@ pub(super) fn unsupported(rule: &'static str, words: &[&'static str]) -> validat
 }
 
 pub(in crate::etcd) fn metrics(text: &Field<Text<'_>>) -> Checked {
-    one_of(text, words::METRICS)
+    check_one_of(text, words::METRICS)
 }
 
 pub(in crate::etcd) fn auto_compaction_mode(text: &Field<Text<'_>>) -> Checked {
-    one_of(text, words::AUTO_COMPACTION_MODE)
+    check_one_of(text, words::AUTO_COMPACTION_MODE)
 }
 
 pub(in crate::etcd) fn garbage_collection_policy(text: &Field<Text<'_>>) -> Checked {
-    one_of(text, words::GARBAGE_COLLECTION_POLICY)
+    check_one_of(text, words::GARBAGE_COLLECTION_POLICY)
 }
 
 pub(in crate::etcd) fn compression_policy(text: &Field<Text<'_>>) -> Checked {
-    one_of(text, words::COMPRESSION_POLICY)
+    check_one_of(text, words::COMPRESSION_POLICY)
 }
 
 pub(in crate::etcd) fn freelist_type(text: &Field<Text<'_>>) -> Checked {
-    one_of(text, words::FREELIST_TYPE)
+    check_one_of(text, words::FREELIST_TYPE)
 }
 
 pub(in crate::etcd) fn traffic_distribution(text: &Field<Text<'_>>) -> Checked {
-    one_of(text, words::TRAFFIC_DISTRIBUTION)
+    check_one_of(text, words::TRAFFIC_DISTRIBUTION)
 }

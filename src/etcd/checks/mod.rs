@@ -55,13 +55,13 @@ fn invalid(rule: &'static str, problem: impl Into<Phrase>, fix: impl Into<Phrase
     reject(rule, "FieldValueInvalid", &Mistake::new(problem, fix))
 }
 
-/// Returns problem and fix of an error of these checks.
+/// Returns problem and fix of an error that one of these checks has created.
 pub(crate) fn mistake_of(error: &ValidationError) -> Mistake {
     let mistake = error.params.get(MISTAKE).and_then(|mistake| Mistake::deserialize(mistake).ok());
     mistake.unwrap_or_else(|| Mistake::new("", plain(error)))
 }
 
-fn take_the_default() -> Phrase {
+fn advise_default() -> Phrase {
     removal("remove the field for the default")
 }
 
@@ -69,7 +69,7 @@ fn take_the_default() -> Phrase {
 pub(super) fn ports(port: &Field<Int32>) -> Checked {
     match port.number() {
         Some(number) if !(1..=65535).contains(&number) => {
-            Err(invalid("ports", "a port is 1 to 65535", phrase!("write one, or {}", take_the_default())))
+            Err(invalid("ports", "a port is 1 to 65535", phrase!("write one, or {}", advise_default())))
         }
         _ => Ok(()),
     }
@@ -81,7 +81,7 @@ pub(super) fn numbers<const BITS: u32>(count: &Field<Int<BITS>>) -> Checked {
         Some(number) if number < 1 => Err(invalid(
             "numbers",
             "must be above 0",
-            phrase!("{}, or write {} or more", take_the_default(), value("1")),
+            phrase!("{}, or write {} or more", advise_default(), value("1")),
         )),
         _ => Ok(()),
     }

@@ -1,6 +1,6 @@
 //! Quantities in the format of Kubernetes: `8Gi`, `500m`, `1e9`, `8589934592`.
 
-use super::{Checked, invalid, take_the_default};
+use super::{Checked, advise_default, invalid};
 use crate::etcd::json::field::Field;
 use crate::etcd::json::scalar::IntOrText;
 use crate::text::phrase::{Mistake, Phrase, phrase, quote, string, value};
@@ -52,15 +52,15 @@ impl Quantity {
         Self { billionths: count * 1_000_000_000 }
     }
 
-    /// The first quantity that Kubernetes can't represent: it has 63 bits.
+    /// The first quantity that doesn't fit Kubernetes' 63 bits.
     pub(crate) const TOO_MANY: Self = Self { billionths: (1 << 63) * 1_000_000_000 };
 
     /// Parses a quantity: sign, digits with an optional fraction, and a suffix or a decimal exponent.
     pub fn read(text: &str) -> Option<Self> {
-        let (negative, unsigned) = sign(text);
+        let (negative, unsigned) = split_sign(text);
         let end = unsigned.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(unsigned.len());
         let (number, suffix) = unsigned.split_at(end);
-        let (base, exponent) = scale(suffix)?;
+        let (base, exponent) = parse_suffix(suffix)?;
         let magnitude = magnitude(number, base, exponent)?;
         Some(Self { billionths: if negative { -magnitude } else { magnitude } })
     }
@@ -74,14 +74,17 @@ impl Quantity {
         }
     }
 
-    /// Returns the quantity as a whole number, or `None` if it has a fraction.
+    /// Returns the quantity as a whole number, or `None` for a quantity with a fraction.
     pub fn whole(self) -> Option<i128> {
         (self.billionths % 1_000_000_000 == 0).then_some(self.billionths / 1_000_000_000)
     }
 
-    /// Returns a number of bytes as Kubernetes counts it: `1.1Gi` has a fraction. Returns `None` below one byte.
+    /// Returns a number of bytes rounded up as in Kubernetes: `1.1Gi` has a fraction. Returns `None` below one byte.
     pub(crate) fn rounded_up(self) -> Option<u64> {
-        let billionths = u128::try_from(self.billionths).ok().filter(|_| self >= Self::units(1))?;
+        if self < Self::units(1) {
+            return None;
+        }
+        let billionths = u128::try_from(self.billionths).ok()?;
         u64::try_from(billionths.div_ceil(1_000_000_000)).ok()
     }
 
@@ -96,26 +99,29 @@ impl Quantity {
     }
 }
 
-fn sign(text: &str) -> (bool, &str) {
+fn split_sign(text: &str) -> (bool, &str) {
     match text.strip_prefix('-') {
         Some(rest) => (true, rest),
         None => (false, text.strip_prefix('+').unwrap_or(text)),
     }
 }
 
-fn scale(suffix: &str) -> Option<(u32, i32)> {
+fn parse_suffix(suffix: &str) -> Option<(u32, i32)> {
     if let Some((_, base, exponent)) = SUFFIXES.iter().find(|(name, ..)| name.bytes().eq(suffix.bytes())) {
         return Some((*base, *exponent));
     }
 
     let exponent = suffix.strip_prefix(['e', 'E'])?;
-    let (negative, digits) = sign(exponent);
+    let (negative, digits) = split_sign(exponent);
     if digits.is_empty() || !digits.bytes().all(|b| b.is_ascii_digit()) {
         return None;
     }
 
-    // Go programs such as the API server fail on longer exponents, or never finish computing them.
-    let exponent = digits.parse::<i32>().ok().filter(|_| digits.len() <= EXPONENT_DIGITS)?;
+    // Go programs such as the API server fail on longer exponents, or never finish the computation.
+    if digits.len() > EXPONENT_DIGITS {
+        return None;
+    }
+    let exponent = digits.parse::<i32>().ok()?;
     Some((10, if negative { -exponent } else { exponent }))
 }
 
@@ -138,10 +144,10 @@ fn magnitude(number: &str, base: u32, exponent: i32) -> Option<i128> {
     } else {
         value = value.saturating_mul(1_i128.checked_shl(u32::try_from(exponent).ok()?)?);
     }
-    Some(shift(value, tens))
+    Some(shift_decimal(value, tens))
 }
 
-fn shift(value: i128, tens: i32) -> i128 {
+fn shift_decimal(value: i128, tens: i32) -> i128 {
     let power = 10_i128.checked_pow(tens.unsigned_abs());
     match (power, tens >= 0) {
         (Some(power), true) => value.saturating_mul(power),
@@ -165,9 +171,7 @@ fn check_quantity(quantity: &Field<IntOrText<'_>>, example: &'static str) -> Che
         None => {
             Err(invalid("quantities", "not a quantity", phrase!("write a number {}", with_unit(example))))
         }
-        Some(read) if !read.is_positive() => {
-            Err(invalid("quantities", "must be above 0", take_the_default()))
-        }
+        Some(read) if !read.is_positive() => Err(invalid("quantities", "must be above 0", advise_default())),
         Some(read) if read >= Quantity::TOO_MANY => {
             let problem = "must be below \"8Ei\": Kubernetes can't count further";
             Err(invalid("quantities", problem, phrase!("write less, {}", with_unit(example))))
@@ -200,7 +204,7 @@ pub(in crate::etcd) fn storage_capacity(size: &Field<IntOrText<'_>>) -> Checked 
 
 fn check_size(size: &Field<IntOrText<'_>>, example: &'static str) -> Checked {
     check_quantity(size, example)?;
-    if read(size).is_some_and(|size| size < Quantity::units(1_000_000)) {
+    if parse_size(size).is_some_and(|size| size < Quantity::units(1_000_000)) {
         let problem = "is less than a megabyte, too little for etcd";
         return Err(invalid("quantities", problem, phrase!("write more, {}", with_unit(example))));
     }
@@ -218,14 +222,14 @@ pub(crate) fn above_quota_max() -> Mistake {
 /// Checks that a field is a quota with which etcd starts.
 pub(in crate::etcd) fn quota(size: &Field<IntOrText<'_>>) -> Checked {
     check_size(size, "8Gi")?;
-    if read(size).is_some_and(|size| size > QUOTA_MAX) {
+    if parse_size(size).is_some_and(|size| size > QUOTA_MAX) {
         let Mistake { problem, fix } = above_quota_max();
         return Err(invalid("quantities", problem, fix));
     }
     Ok(())
 }
 
-fn read(size: &Field<IntOrText<'_>>) -> Option<Quantity> {
+fn parse_size(size: &Field<IntOrText<'_>>) -> Option<Quantity> {
     Quantity::read(&size.get()?.as_text())
 }
 

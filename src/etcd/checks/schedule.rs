@@ -1,4 +1,4 @@
-//! Schedules: cron expressions as in a `CronJob`, and those that etcd-druid's CRD accepts.
+//! Schedules: cron expressions as in a `CronJob`, and the expressions that etcd-druid's CRD accepts.
 
 use super::druid_schedule::{check_druid_schedule, split_fields};
 use super::{Checked, invalid};
@@ -15,8 +15,10 @@ use jiff::tz::Offset;
 struct CronField {
     name: &'static str,
     least: u32,
-    /// The numbers that `*` stands for.
-    all: (u32, u32),
+    /// The first number that `*` stands for.
+    wildcard_start: u32,
+    /// The largest number, which is also the last that `*` stands for.
+    most: u32,
     /// Names of the numbers from `least` on.
     names: &'static [&'static str],
 }
@@ -25,23 +27,23 @@ const MONTHS: [&str; 12] =
     ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
 const WEEKDAYS: [&str; 7] = ["sun", "mon", "tue", "wed", "thu", "fri", "sat"];
 
-const FIELDS: [CronField; 5] = [
-    CronField { name: "minute", least: 0, all: (0, 59), names: &[] },
-    CronField { name: "hour", least: 0, all: (0, 23), names: &[] },
-    CronField { name: "day of month", least: 1, all: (1, 31), names: &[] },
-    CronField { name: "month", least: 1, all: (1, 12), names: &MONTHS },
-    CronField { name: "day of week", least: 0, all: (1, 7), names: &WEEKDAYS },
+const CRON_FIELDS: [CronField; 5] = [
+    CronField { name: "minute", least: 0, wildcard_start: 0, most: 59, names: &[] },
+    CronField { name: "hour", least: 0, wildcard_start: 0, most: 23, names: &[] },
+    CronField { name: "day of month", least: 1, wildcard_start: 1, most: 31, names: &[] },
+    CronField { name: "month", least: 1, wildcard_start: 1, most: 12, names: &MONTHS },
+    CronField { name: "day of week", least: 0, wildcard_start: 1, most: 7, names: &WEEKDAYS },
 ];
 
 impl CronField {
-    /// Returns the numbers in one item of a list, one bit for each. A range that runs backwards has none.
+    /// Returns the numbers in one item of a list, one bit for each. A range that runs backwards has no numbers.
     fn read_item(&self, item: &str) -> Option<u64> {
         let (range, step) = item.split_once('/').map_or((item, None), |(range, step)| (range, Some(step)));
         let (from, to) = match range.split_once('-') {
             Some((from, to)) => (self.read_number(from)?, self.read_number(to)?),
-            None if matches!(range, "*" | "?") => self.all,
+            None if matches!(range, "*" | "?") => (self.wildcard_start, self.most),
             None => {
-                self.read_number(range).map(|from| (from, if step.is_some() { self.all.1 } else { from }))?
+                self.read_number(range).map(|from| (from, if step.is_some() { self.most } else { from }))?
             }
         };
 
@@ -55,13 +57,17 @@ impl CronField {
     }
 
     fn read_number(&self, text: &str) -> Option<u32> {
-        let named = || (self.least..).zip(self.names).find(|(_, name)| name.eq_ignore_ascii_case(text));
-        let number = text.parse().ok().or_else(|| Some(named()?.0))?;
-        (self.least..=self.all.1).contains(&number).then_some(number)
+        let number = text.parse().ok().or_else(|| self.read_name(text))?;
+        (self.least..=self.most).contains(&number).then_some(number)
+    }
+
+    fn read_name(&self, text: &str) -> Option<u32> {
+        let (number, _) = (self.least..).zip(self.names).find(|(_, name)| name.eq_ignore_ascii_case(text))?;
+        Some(number)
     }
 }
 
-const MACROS: [(&str, &str); 7] = [
+const CRON_MACROS: [(&str, &str); 7] = [
     ("@yearly", "0 0 1 1 *"),
     ("@annually", "0 0 1 1 *"),
     ("@monthly", "0 0 1 * *"),
@@ -73,27 +79,27 @@ const MACROS: [(&str, &str); 7] = [
 
 fn expand_macro(text: &str) -> &str {
     let text = text.trim();
-    MACROS.iter().find(|(name, _)| *name == text).map_or(text, |(_, fields)| fields)
+    CRON_MACROS.iter().find(|(name, _)| *name == text).map_or(text, |(_, fields)| fields)
 }
 
-/// Returns a regular expression for the syntax of a schedule, which the CRD uses. It doesn't limit the numbers.
+/// Returns a regular expression for the syntax of a schedule, which the CRD uses. The pattern doesn't limit the numbers.
 pub(in crate::etcd) fn own_schedule_pattern() -> String {
-    let fields = FIELDS.each_ref().map(|field| {
+    let fields = CRON_FIELDS.each_ref().map(|field| {
         let number = format!("(?i:{})", [&[r"\+?[0-9]+"], field.names].concat().join("|"));
         let item = format!(r"([*?]|{number}(-{number})?)(/\+?[0-9]+)?");
         format!("{item}(,{item})*")
     });
-    format!(r"^\s*({}|{})\s*$", MACROS.map(|(name, _)| name).join("|"), fields.join(r"\s+"))
+    format!(r"^\s*({}|{})\s*$", CRON_MACROS.map(|(name, _)| name).join("|"), fields.join(r"\s+"))
 }
 
 /// A schedule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Schedule {
-    /// Whether it contains day 7 of the week, which the cron library of etcd-backup-restore doesn't support.
+    /// Whether the schedule contains day 7 of the week, which the cron library of etcd-backup-restore doesn't support.
     pub weekday_7: bool,
     /// The numbers that each field contains, one bit for each.
     numbers: [u64; 5],
-    /// Whether the schedule restricts both kinds of days. One of them is enough then, as in every cron.
+    /// Whether the schedule restricts both the day of month and the day of week. A match of either is enough then, as in every cron.
     is_either_day: bool,
 }
 
@@ -104,7 +110,7 @@ impl Schedule {
         // Only etcd-druid's CRD lets a range run backwards.
         let is_valid = |numbers: &u64| *numbers != 0 || check_druid_schedule(text).is_ok();
         let mut numbers = [0; 5];
-        for ((field, part), numbers) in FIELDS.iter().zip(parts).zip(&mut numbers) {
+        for ((field, part), numbers) in CRON_FIELDS.iter().zip(parts).zip(&mut numbers) {
             for item in part.split(',') {
                 let read = field.read_item(item).filter(is_valid);
                 *numbers |= read.ok_or_else(|| phrase!("{} can't be the {}", quote(item), field.name))?;
@@ -118,44 +124,47 @@ impl Schedule {
         })
     }
 
-    /// Says that a schedule means something else in a `CronJob` and under etcd-druid, if it does.
+    /// Says that a schedule means something else in a `CronJob` and under etcd-druid. Returns `None` if the meaning is the same.
     pub(crate) fn find_difference(text: &str) -> Option<Mistake> {
-        let theirs = Self::elsewhere(text)?.for_kubernetes();
+        let theirs = Self::read_as_cron_job(text)?.for_kubernetes();
         let problem =
             phrase!("{} is due on other days here than in a CronJob or under etcd-druid", quote(text));
         Some(Mistake::new(problem, phrase!("for theirs, write {}", value(quote(&theirs)))))
     }
 
-    /// Returns what a `CronJob` and etcd-druid make of a text, if that is due on other days than it is here. Their weekdays
-    /// are 0 to 6, and a day field with a step restricts the days.
-    fn elsewhere(text: &str) -> Option<Self> {
+    /// Parses a schedule as a `CronJob` and etcd-druid do, if the result is due on other days than our own reading. For
+    /// both, weekdays are 0 to 6, and a day field with a step restricts the days.
+    fn read_as_cron_job(text: &str) -> Option<Self> {
         let [.., day, _, weekday] = split_fields(expand_macro(text)).ok()?;
         // The usual schedule, which each review would parse once more.
-        if (day, weekday) == ("*", "*") {
+        if day == "*" && weekday == "*" {
             return None;
         }
 
         let own = Self::read(text)?;
-        let theirs = CronField { name: "", least: 0, all: (0, 6), names: &WEEKDAYS };
+        let theirs = CronField { name: "", least: 0, wildcard_start: 0, most: 6, names: &WEEKDAYS };
 
-        // They reject 7, and a range that runs backwards.
+        // A `CronJob` and etcd-druid reject 7, and a range that runs backwards.
         let read = |item| theirs.read_item(item).filter(|numbers| (1..1 << 7).contains(numbers));
         let weekdays = weekday.split(',').try_fold(0, |all, item| Some(all | read(item)?))?;
-        let is_any = |field: &str| field.split(',').any(|item| matches!(item, "*" | "?" | "*/1" | "?/1"));
+
         let [minutes, hours, days, months, _] = own.numbers;
         let numbers = [minutes, hours, days, months, weekdays];
-        let other = Self { weekday_7: false, numbers, is_either_day: !is_any(day) && !is_any(weekday) };
+        let other =
+            Self { weekday_7: false, numbers, is_either_day: !has_wildcard(day) && !has_wildcard(weekday) };
+
         let mut dates = (1..=31).flat_map(|day| (0..7).map(move |weekday| (day, weekday)));
         dates.any(|date| own.is_due_on(date) != other.is_due_on(date)).then_some(other)
     }
 
     fn is_due_on(&self, (day, weekday): (u32, u32)) -> bool {
         let [_, _, days, _, weekdays] = self.numbers;
-        let (has_day, has_weekday) = (days & 1 << day != 0, (weekdays | weekdays >> 7) & 1 << weekday != 0);
+        let has_day = days & 1 << day != 0;
+        let has_weekday = (weekdays | weekdays >> 7) & 1 << weekday != 0;
         if self.is_either_day { has_day || has_weekday } else { has_day && has_weekday }
     }
 
-    /// Whether its time ever comes, unlike the 31st of February.
+    /// Whether the schedule is ever due, unlike the 31st of February.
     pub(crate) fn is_ever_due(&self) -> bool {
         let [minutes, hours, days, months, weekdays] = self.numbers;
         let has_date = (1..=12).any(|month| {
@@ -165,10 +174,10 @@ impl Schedule {
         has_day && ![minutes, hours, months].contains(&0)
     }
 
-    /// Returns the first time after another one, in UTC. Returns `None` if there is none within five years, as for the
+    /// Returns the first time after `after` at which the schedule is due, in UTC. Returns `None` if there is no such time within five years, as for the
     /// 31st of February.
     pub fn next(&self, after: Timestamp) -> Option<Timestamp> {
-        const FIVE_YEARS: i64 = 5 * 366 * 86_400;
+        const FIVE_YEARS_IN_SECONDS: i64 = 5 * 366 * 86_400;
 
         // croner would search thousands of years for a date that doesn't exist.
         if !self.is_ever_due() {
@@ -180,27 +189,19 @@ impl Schedule {
             .build()
             .parse(&self.for_kubernetes())
             .ok()?;
-        let Utc(next) =
-            cron.find_next_occurrence(&Utc(Timestamp::from_second(after.as_second()).ok()?), false).ok()?;
-        (next.as_second() - after.as_second() <= FIVE_YEARS).then_some(next)
+        let start = CronerTime(Timestamp::from_second(after.as_second()).ok()?);
+        let CronerTime(next) = cron.find_next_occurrence(&start, false).ok()?;
+        (next.as_second() - after.as_second() <= FIVE_YEARS_IN_SECONDS).then_some(next)
     }
 
-    /// Writes it for a `CronJob`, which knows neither weekday 7 nor all of these ranges.
+    /// Formats the schedule for a `CronJob`, which knows neither weekday 7 nor all of these ranges.
     pub(crate) fn for_kubernetes(&self) -> String {
         let [minutes, hours, days, months, weekdays] = self.numbers;
-        let field = |numbers: u64, all: std::ops::RangeInclusive<u32>, may_be_any: bool| {
-            let contained: Vec<String> = all
-                .clone()
-                .filter(|number| numbers & (1 << number) != 0)
-                .map(|number| number.to_string())
-                .collect();
-            if may_be_any && contained.len() == all.count() { "*".to_owned() } else { contained.join(",") }
-        };
 
         let weekdays = weekdays & 0x7f | weekdays >> 7 & 1;
         let is_and = !self.is_either_day;
 
-        // With either kind of day, one without numbers adds nothing.
+        // If either kind of day is enough, a day field without numbers adds nothing.
         let (days, weekdays, is_and) = match (is_and, days, weekdays) {
             (false, 0, _) => (u64::MAX, weekdays, true),
             (false, _, 0) => (days, u64::MAX, true),
@@ -208,28 +209,40 @@ impl Schedule {
         };
 
         [
-            field(minutes, 0..=59, true),
-            field(hours, 0..=23, true),
-            field(days, 1..=31, is_and),
-            field(months, 1..=12, true),
-            field(weekdays, 0..=6, is_and),
+            format_field(minutes, 0..=59, true),
+            format_field(hours, 0..=23, true),
+            format_field(days, 1..=31, is_and),
+            format_field(months, 1..=12, true),
+            format_field(weekdays, 0..=6, is_and),
         ]
         .join(" ")
     }
 
-    /// Parses a schedule. Returns `None` if it is invalid.
+    /// Parses a schedule. Returns `None` for an invalid text.
     pub fn read(text: &str) -> Option<Self> {
         Self::parse(text).ok()
     }
 }
 
+fn has_wildcard(field: &str) -> bool {
+    field.split(',').any(|item| matches!(item, "*" | "?" | "*/1" | "?/1"))
+}
+
+/// Formats the bits in `numbers` as a list. If all numbers are present and `may_be_any` is set, the result is `*`.
+fn format_field(numbers: u64, all: std::ops::RangeInclusive<u32>, may_be_any: bool) -> String {
+    let contained: Vec<String> =
+        all.clone().filter(|number| numbers & (1 << number) != 0).map(|number| number.to_string()).collect();
+    if may_be_any && contained.len() == all.count() { "*".to_owned() } else { contained.join(",") }
+}
+
 /// A time for croner, whose own adapter needs a later jiff than kube has.
 #[derive(Clone)]
-struct Utc(Timestamp);
+struct CronerTime(Timestamp);
 
-impl CronDateTime for Utc {
+impl CronDateTime for CronerTime {
     fn to_civil(&self) -> CivilDateTime {
-        let (time, part) = (Offset::UTC.to_datetime(self.0), |part: i8| u32::from(part.unsigned_abs()));
+        let time = Offset::UTC.to_datetime(self.0);
+        let part = |part: i8| u32::from(part.unsigned_abs());
         CivilDateTime::new(
             croner::CivilDate::from_parts_unchecked(time.year().into(), part(time.month()), part(time.day())),
             croner::CivilTime::from_parts_unchecked(
@@ -374,8 +387,8 @@ mod tests {
             ("0 3 */2 * 7", None),
             ("@weekly", None),
         ] {
-            assert_eq!(Schedule::elsewhere(text).map(|other| other.for_kubernetes()), there, "{text}");
-            assert!(there.is_none_or(|text| Schedule::elsewhere(&text).is_none()), "{text}");
+            assert_eq!(Schedule::read_as_cron_job(text).map(|other| other.for_kubernetes()), there, "{text}");
+            assert!(there.is_none_or(|text| Schedule::read_as_cron_job(&text).is_none()), "{text}");
         }
     }
 

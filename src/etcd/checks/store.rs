@@ -8,7 +8,7 @@ use crate::etcd::store_type::StoreType;
 use crate::text::phrase::{phrase, string};
 use url::Url;
 
-/// Checks that etcd-druid supports the provider, if there is one.
+/// Checks that etcd-druid supports the provider.
 pub(in crate::etcd) fn provider(text: &Field<Text<'_>>) -> Checked {
     match text.text() {
         Some(text) if StoreType::of(text).is_none() => {
@@ -22,13 +22,12 @@ pub(in crate::etcd) fn provider(text: &Field<Text<'_>>) -> Checked {
 pub(in crate::etcd) fn container(text: &Field<Text<'_>>) -> Checked {
     let Some(text) = text.text() else { return Ok(()) };
     let bytes = text.as_bytes();
-    let alphanumeric = |byte: Option<&u8>| byte.is_some_and(u8::is_ascii_alphanumeric);
-    let well_formed = (3..=63).contains(&bytes.len())
-        && alphanumeric(bytes.first())
-        && alphanumeric(bytes.last())
+    let is_well_formed = (3..=63).contains(&bytes.len())
+        && bytes.first().is_some_and(u8::is_ascii_alphanumeric)
+        && bytes.last().is_some_and(u8::is_ascii_alphanumeric)
         && bytes.iter().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'_' | b'-'));
 
-    if well_formed {
+    if is_well_formed {
         return Ok(());
     }
 
@@ -42,12 +41,12 @@ pub(in crate::etcd) fn container(text: &Field<Text<'_>>) -> Checked {
 /// Checks that an endpoint is an `http` or `https` URL with a host.
 pub(in crate::etcd) fn endpoint_override(text: &Field<Text<'_>>) -> Checked {
     let Some(text) = text.text() else { return Ok(()) };
-    let written = ["http://", "https://"]
+    let has_scheme = ["http://", "https://"]
         .iter()
         .any(|scheme| text.get(..scheme.len()).is_some_and(|start| start.eq_ignore_ascii_case(scheme)));
 
-    let clean = !text.chars().any(|c| c.is_whitespace() || c.is_control());
-    if written && clean && Url::parse(text).is_ok_and(|url| url.has_host()) {
+    let is_printable = !text.chars().any(|c| c.is_whitespace() || c.is_control());
+    if has_scheme && is_printable && Url::parse(text).is_ok_and(|url| url.has_host()) {
         return Ok(());
     }
 

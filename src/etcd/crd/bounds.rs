@@ -14,7 +14,7 @@ pub struct Bound {
     pub path: &'static str,
     /// The CRDs that contain the constraint.
     pub stands: In,
-    /// The rule of the catalogue that checks the same, if there is one.
+    /// The rule of the catalogue that checks the same, if any.
     pub rule: Option<&'static str>,
     /// The constraint.
     pub keyword: Keyword,
@@ -68,25 +68,25 @@ impl Keyword {
 }
 
 pub(super) fn apply(schema: &mut Value, strength: Strength) -> Result<(), NoSuchField> {
-    let periods = declared().iter().filter(|field| field.check.is_some_and(is_of_period));
-    let all = BOUNDS.iter().copied().chain(periods.map(|field| full(&field.path, PERIOD)));
-    for bound in all.filter(|bound| bound.stands.holds(strength)) {
+    let periods = declared().iter().filter(|field| field.check.is_some_and(is_period_check));
+    let all = BOUNDS.iter().copied().chain(periods.map(|field| full(&field.path, PERIOD_LENGTH)));
+    for bound in all.filter(|bound| bound.stands.applies_to(strength)) {
         for (keyword, value) in bound.keyword.keywords() {
             node::set(schema, bound.path, keyword, value)?;
         }
     }
 
-    for block in super::defaults::BLOCKS {
+    for block in super::defaults::DEFAULTED_BLOCKS {
         node::set(schema, &format!("spec.{block}"), "default", json!({}))?;
     }
-    // The API server would drop these keys without a value before a webhook could warn of them.
+    // The API server would drop these keys without a value before a webhook could warn.
     for path in ["spec.security", "spec.security.tls", "spec.security.authentication"] {
         node::set(schema, path, "nullable", true.into())?;
     }
     Ok(())
 }
 
-const fn is_of_period(check: Check) -> bool {
+const fn is_period_check(check: Check) -> bool {
     use Check::{durations, durations_or_off, durations_with_days, own_schedules, schedules};
     matches!(check, durations | durations_or_off | durations_with_days | schedules | own_schedules)
 }
@@ -111,9 +111,9 @@ const fn structural(path: &'static str, keyword: Keyword) -> Bound {
     Bound { path, stands: In::Structural, rule: None, keyword }
 }
 
-/// Returns a constraint of both CRDs that checks the same as a rule. The structural CRD needs it too, to limit the cost
+/// Returns a constraint of both CRDs that checks the same as a rule. The structural CRD needs the constraint too, to limit the cost
 /// of CEL expressions.
-const fn most(path: &'static str, rule: &'static str, keyword: Keyword) -> Bound {
+const fn rule_in_both(path: &'static str, rule: &'static str, keyword: Keyword) -> Bound {
     Bound { path, stands: In::Both, rule: Some(rule), keyword }
 }
 
@@ -122,67 +122,67 @@ use Keyword::{
 };
 
 /// Maximum length of a URL.
-const URL: Keyword = Characters(2048);
+const URL_LENGTH: Keyword = Characters(2048);
 /// Maximum length of a member's name, as in etcd-druid's CRD.
-const NAME: Keyword = Characters(253);
-/// Maximum length of a duration or schedule, which no reasonable one reaches.
-const PERIOD: Keyword = Characters(256);
+const NAME_LENGTH: Keyword = Characters(253);
+/// Maximum length of a duration or schedule, which no reasonable value reaches.
+const PERIOD_LENGTH: Keyword = Characters(256);
 /// Maximum number of labels, which no real object reaches.
-const LABELS: Keyword = Keys(256);
-const LABEL_VALUE: Keyword = Characters(63);
-/// Maximum length of an image reference, which no real one reaches.
-const IMAGE: Keyword = Characters(1024);
-const TLS: Keyword = Required(&["tlsCASecretRef", "serverTLSSecretRef"]);
+const LABEL_COUNT: Keyword = Keys(256);
+const LABEL_VALUE_LENGTH: Keyword = Characters(63);
+/// Maximum length of an image reference, which no real reference reaches.
+const IMAGE_LENGTH: Keyword = Characters(1024);
+const TLS_REQUIRED: Keyword = Required(&["tlsCASecretRef", "serverTLSSecretRef"]);
 
 /// The constraints, in the order of the resource's fields. The length of a duration or a schedule follows from its check.
 pub const BOUNDS: &[Bound] = &[
     rule("spec", "required", Required(&["replicas"])),
     rule("spec.replicas", "replicas-range", Minimum(0)),
     full("spec.memberNamePrefix", Characters(63)),
-    full("spec.labels", LABELS),
-    rule("spec.labels{}", "labels", LABEL_VALUE),
-    full("spec.annotations", LABELS),
+    full("spec.labels", LABEL_COUNT),
+    rule("spec.labels{}", "labels", LABEL_VALUE_LENGTH),
+    full("spec.annotations", LABEL_COUNT),
     rule("spec.security.tls.issuerRef", "security", Required(&["name"])),
     rule("spec.security.tls.peerIssuerRef", "security", Required(&["name"])),
     rule("spec.sharedConfig.autoCompactionMode", "enums", Words(words::AUTO_COMPACTION_MODE)),
-    full("spec.sharedConfig.autoCompactionRetention", PERIOD),
-    always("spec.etcd.image", IMAGE),
+    full("spec.sharedConfig.autoCompactionRetention", PERIOD_LENGTH),
+    always("spec.etcd.image", IMAGE_LENGTH),
     rule("spec.etcd.metrics", "enums", Words(words::METRICS)),
     rule("spec.etcd.backendBboltFreelistType", "enums", Words(words::FREELIST_TYPE)),
     rule("spec.etcd.clientService.trafficDistribution", "enums", Words(words::TRAFFIC_DISTRIBUTION)),
-    full("spec.etcd.clientService.labels", LABELS),
-    rule("spec.etcd.clientService.labels{}", "labels", LABEL_VALUE),
-    full("spec.etcd.clientService.annotations", LABELS),
+    full("spec.etcd.clientService.labels", LABEL_COUNT),
+    rule("spec.etcd.clientService.labels{}", "labels", LABEL_VALUE_LENGTH),
+    full("spec.etcd.clientService.annotations", LABEL_COUNT),
     always("spec.etcd.authSecretRef", Atomic),
     always("spec.etcd.resources.claims", MapOf(&["name"])),
-    rule("spec.etcd.clientUrlTls", "tls-secret-refs", TLS),
+    rule("spec.etcd.clientUrlTls", "tls-secret-refs", TLS_REQUIRED),
     always("spec.etcd.clientUrlTls.tlsCASecretRef", Atomic),
     always("spec.etcd.clientUrlTls.serverTLSSecretRef", Atomic),
     always("spec.etcd.clientUrlTls.clientTLSSecretRef", Atomic),
-    rule("spec.etcd.peerUrlTls", "tls-secret-refs", TLS),
+    rule("spec.etcd.peerUrlTls", "tls-secret-refs", TLS_REQUIRED),
     always("spec.etcd.peerUrlTls.tlsCASecretRef", Atomic),
     always("spec.etcd.peerUrlTls.serverTLSSecretRef", Atomic),
     always("spec.etcd.peerUrlTls.clientTLSSecretRef", Atomic),
-    most("spec.etcd.additionalAdvertisePeerURLs", "advertise-peer-urls", Entries(10)),
+    rule_in_both("spec.etcd.additionalAdvertisePeerURLs", "advertise-peer-urls", Entries(10)),
     rule("spec.etcd.additionalAdvertisePeerURLs[]", "advertise-peer-urls", Required(&["memberName", "urls"])),
     rule("spec.etcd.additionalAdvertisePeerURLs", "advertise-peer-urls", MapOf(&["memberName"])),
-    always("spec.etcd.additionalAdvertisePeerURLs[].memberName", NAME),
-    most("spec.etcd.additionalAdvertisePeerURLs[].urls", "advertise-peer-urls", Entries(5)),
+    always("spec.etcd.additionalAdvertisePeerURLs[].memberName", NAME_LENGTH),
+    rule_in_both("spec.etcd.additionalAdvertisePeerURLs[].urls", "advertise-peer-urls", Entries(5)),
     rule("spec.etcd.additionalAdvertisePeerURLs[].urls", "advertise-peer-urls", NotEmpty),
     always("spec.etcd.additionalAdvertisePeerURLs[].urls", Set),
-    most("spec.etcd.additionalAdvertisePeerURLs[].urls[]", "advertise-peer-urls", URL),
+    rule_in_both("spec.etcd.additionalAdvertisePeerURLs[].urls[]", "advertise-peer-urls", URL_LENGTH),
     always("spec.etcd.additionalAdvertisedURLs.peerURLs.members", Entries(10)),
-    always("spec.etcd.additionalAdvertisedURLs.peerURLs.members[].name", NAME),
+    always("spec.etcd.additionalAdvertisedURLs.peerURLs.members[].name", NAME_LENGTH),
     always("spec.etcd.additionalAdvertisedURLs.peerURLs.members[].urls", Entries(5)),
-    always("spec.etcd.additionalAdvertisedURLs.peerURLs.members[].urls[]", URL),
+    always("spec.etcd.additionalAdvertisedURLs.peerURLs.members[].urls[]", URL_LENGTH),
     rule(
         "spec.etcd.bootstrapWithExistingCluster",
         "bootstrap-members",
         Required(&["members", "clientEndpoints"]),
     ),
-    most("spec.etcd.bootstrapWithExistingCluster.members", "bootstrap-members", Entries(10)),
+    rule_in_both("spec.etcd.bootstrapWithExistingCluster.members", "bootstrap-members", Entries(10)),
     rule("spec.etcd.bootstrapWithExistingCluster.members", "bootstrap-members", NotEmpty),
-    // Since members are identified by name, ratcheting tolerates an unchanged member when another one changes. For use
+    // Since members are identified by name, ratcheting tolerates an unchanged member when another member changes. For use
     // with the webhook, the list stays as in etcd-druid: a schema reports "Duplicate value" and nothing else.
     rule("spec.etcd.bootstrapWithExistingCluster.members", "bootstrap-member-name-unique", MapOf(&["name"])),
     structural("spec.etcd.bootstrapWithExistingCluster.members", AtomicList),
@@ -191,23 +191,39 @@ pub const BOUNDS: &[Bound] = &[
         "bootstrap-member-name",
         Required(&["name", "peerUrls"]),
     ),
-    always("spec.etcd.bootstrapWithExistingCluster.members[].name", NAME),
-    most("spec.etcd.bootstrapWithExistingCluster.members[].peerUrls", "bootstrap-peer-urls", Entries(5)),
+    always("spec.etcd.bootstrapWithExistingCluster.members[].name", NAME_LENGTH),
+    rule_in_both(
+        "spec.etcd.bootstrapWithExistingCluster.members[].peerUrls",
+        "bootstrap-peer-urls",
+        Entries(5),
+    ),
     rule("spec.etcd.bootstrapWithExistingCluster.members[].peerUrls", "bootstrap-peer-urls", NotEmpty),
     always("spec.etcd.bootstrapWithExistingCluster.members[].peerUrls", Set),
-    most("spec.etcd.bootstrapWithExistingCluster.members[].peerUrls[]", "bootstrap-peer-url-syntax", URL),
-    most("spec.etcd.bootstrapWithExistingCluster.clientEndpoints", "bootstrap-client-endpoints", Entries(10)),
+    rule_in_both(
+        "spec.etcd.bootstrapWithExistingCluster.members[].peerUrls[]",
+        "bootstrap-peer-url-syntax",
+        URL_LENGTH,
+    ),
+    rule_in_both(
+        "spec.etcd.bootstrapWithExistingCluster.clientEndpoints",
+        "bootstrap-client-endpoints",
+        Entries(10),
+    ),
     rule("spec.etcd.bootstrapWithExistingCluster.clientEndpoints", "bootstrap-client-endpoints", NotEmpty),
     always("spec.etcd.bootstrapWithExistingCluster.clientEndpoints", Set),
-    most("spec.etcd.bootstrapWithExistingCluster.clientEndpoints[]", "bootstrap-client-endpoint-syntax", URL),
-    rule("spec.backup.tls", "tls-secret-refs", TLS),
+    rule_in_both(
+        "spec.etcd.bootstrapWithExistingCluster.clientEndpoints[]",
+        "bootstrap-client-endpoint-syntax",
+        URL_LENGTH,
+    ),
+    rule("spec.backup.tls", "tls-secret-refs", TLS_REQUIRED),
     always("spec.backup.tls.tlsCASecretRef", Atomic),
     always("spec.backup.tls.serverTLSSecretRef", Atomic),
     always("spec.backup.tls.clientTLSSecretRef", Atomic),
     always("spec.backup.resources.claims", MapOf(&["name"])),
     rule("spec.backup.store", "backup-store", Required(&["prefix"])),
     full("spec.backup.store.container", Characters(63)),
-    full("spec.backup.store.endpointOverride", URL),
+    full("spec.backup.store.endpointOverride", URL_LENGTH),
     always("spec.backup.store.secretRef", Atomic),
     always("spec.backup.snapshotCompaction.resources.claims", MapOf(&["name"])),
     rule("spec.backup.garbageCollectionPolicy", "enums", Words(words::GARBAGE_COLLECTION_POLICY)),

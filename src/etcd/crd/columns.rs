@@ -2,29 +2,36 @@
 
 use serde_json::{Value, json};
 
-/// Returns etcd-druid's columns in its order, with four more: "Writable" after the quorum, "Phase" and "Join" before the age, and
-/// "Health" after it.
+/// Returns etcd-druid's columns in its order, with four more: "Writable" after the quorum, "Phase" and "Join" before the age, and "Health" after the age.
 pub(super) fn columns() -> Value {
-    // The API server removes a priority of 0, so a tool that compares manifests would always find a difference.
-    let column = |name: &str, path: &str, kind: &str| json!({"name": name, "jsonPath": path, "type": kind});
-    let wide = |name: &str, path: &str, kind: &str| json!({"name": name, "jsonPath": path, "type": kind, "priority": 1});
-    let condition = |name: &str, kind: &str| {
-        column(name, &format!(r#".status.conditions[?(@.type=="{kind}")].status"#), "string")
-    };
-
     json!([
         column("Ready", ".status.ready", "string"),
-        condition("Quorate", "Ready"),
-        condition("Writable", "Writable"),
-        condition("All Members Ready", "AllMembersReady"),
-        condition("Backup Ready", "BackupReady"),
-        condition("Cluster ID Mismatch", "ClusterIDMismatch"),
+        condition_column("Quorate", "Ready"),
+        condition_column("Writable", "Writable"),
+        condition_column("All Members Ready", "AllMembersReady"),
+        condition_column("Backup Ready", "BackupReady"),
+        condition_column("Cluster ID Mismatch", "ClusterIDMismatch"),
         column("Phase", ".status.phase", "string"),
         column("Join", ".status.join", "string"),
         column("Age", ".metadata.creationTimestamp", "date"),
-        wide("Health", ".status.health", "string"),
-        wide("Cluster Size", ".spec.replicas", "integer"),
-        wide("Current Replicas", ".status.currentReplicas", "integer"),
-        wide("Ready Replicas", ".status.readyReplicas", "integer"),
+        wide_column("Health", ".status.health", "string"),
+        wide_column("Cluster Size", ".spec.replicas", "integer"),
+        wide_column("Current Replicas", ".status.currentReplicas", "integer"),
+        wide_column("Ready Replicas", ".status.readyReplicas", "integer"),
     ])
+}
+
+/// Returns a column without `priority`. The API server removes a priority of 0, so a tool that compares manifests would
+/// always find a difference.
+fn column(name: &str, path: &str, kind: &str) -> Value {
+    json!({"name": name, "jsonPath": path, "type": kind})
+}
+
+/// Returns a column that only `-o wide` shows.
+fn wide_column(name: &str, path: &str, kind: &str) -> Value {
+    json!({"name": name, "jsonPath": path, "type": kind, "priority": 1})
+}
+
+fn condition_column(name: &str, kind: &str) -> Value {
+    column(name, &format!(r#".status.conditions[?(@.type=="{kind}")].status"#), "string")
 }

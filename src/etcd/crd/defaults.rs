@@ -5,25 +5,25 @@ use crate::etcd::resource::object::Spec;
 use serde_json::{Map, Value};
 use std::sync::LazyLock;
 
-static SPEC: LazyLock<Value> = LazyLock::new(Spec::schema);
+static SPEC_SCHEMA: LazyLock<Value> = LazyLock::new(Spec::schema);
 
 /// Returns the types and defaults of a field such as `spec.etcd.resources`.
 pub(crate) fn spec_schema(path: &str) -> &'static Value {
-    path.split('.').skip(1).fold(&SPEC, |schema, name| {
+    path.split('.').skip(1).fold(&SPEC_SCHEMA, |schema, name| {
         schema.get("properties").and_then(|all| all.get(name)).unwrap_or(&Value::Null)
     })
 }
 
-/// Sets the defaults of an object, as the API server does before it calls webhooks. A default replaces an absent value
+/// Sets the defaults of an object, as the API server does before calling webhooks. A default replaces an absent value
 /// or `null`, but only if the parent object exists.
 pub fn fill_in(object: &mut Value) {
     if let Some(spec) = object.get_mut("spec") {
-        fill_in_fields(spec, &SPEC);
+        fill_in_fields(spec, &SPEC_SCHEMA);
     }
 }
 
-/// The blocks that etcd-druid's CRD requires. In ours they are empty by default.
-pub(super) const BLOCKS: [&str; 3] = ["labels", "etcd", "backup"];
+/// The blocks that etcd-druid's CRD requires. In etcd-warden's CRD, these blocks are empty by default.
+pub(super) const DEFAULTED_BLOCKS: [&str; 3] = ["labels", "etcd", "backup"];
 
 fn fill_in_fields(value: &mut Value, schema: &Value) {
     let (Value::Object(fields), Some(Value::Object(properties))) = (value, schema.get("properties")) else {

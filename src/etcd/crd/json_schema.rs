@@ -9,7 +9,7 @@ use crate::etcd::json::raw::items_of;
 use crate::etcd::json::schema::Schema;
 use crate::etcd::{GROUP, KIND, VERSION, settings};
 
-/// Returns the schema. It also describes what the CRD leaves open, and allows no unknown field.
+/// Returns the JSON Schema, which also describes what the CRD leaves open, and allows no unknown field.
 pub(crate) fn json_schema() -> Result<Value, NoSuchField> {
     let mut root = schema(Strength::Full, false)?;
     let mut volume = Volume::schema();
@@ -33,11 +33,11 @@ pub(crate) fn json_schema() -> Result<Value, NoSuchField> {
         node::set(&mut root, path, keyword, value)?;
     }
 
-    convert(&mut root, "", false);
+    convert_to_json_schema(&mut root, "", false);
     Ok(root)
 }
 
-fn convert(schema: &mut Value, path: &str, is_optional: bool) {
+fn convert_to_json_schema(schema: &mut Value, path: &str, is_optional: bool) {
     let Value::Object(keywords) = schema else { return };
     if keywords.contains_key("x-kubernetes-int-or-string") {
         keywords.remove("anyOf");
@@ -53,20 +53,22 @@ fn convert(schema: &mut Value, path: &str, is_optional: bool) {
         allow_null(keywords);
     }
     for inner in ["items", "additionalProperties"] {
-        keywords.get_mut(inner).into_iter().for_each(|schema| convert(schema, path, inner != "items"));
+        if let Some(schema) = keywords.get_mut(inner) {
+            convert_to_json_schema(schema, path, inner != "items");
+        }
     }
 
     let required = keywords.get("required").cloned().unwrap_or_default();
     if let Some(Value::Object(properties)) = keywords.get_mut("properties") {
         for (name, schema) in properties {
             let is_optional = items_of(&required).iter().all(|required| required != name);
-            convert(schema, format!("{path}.{name}").trim_start_matches('.'), is_optional);
+            convert_to_json_schema(schema, format!("{path}.{name}").trim_start_matches('.'), is_optional);
         }
         keywords.insert("additionalProperties".to_owned(), false.into());
     }
 }
 
-/// Lets a key have no value, as templates often leave it. The API server takes it for absent.
+/// Lets a key have no value, which is common in the output of templates. The API server treats such a key as absent.
 fn allow_null(keywords: &mut Map<String, Value>) {
     for (keyword, nothing) in [("type", json!("null")), ("enum", Value::Null)] {
         match keywords.get_mut(keyword) {

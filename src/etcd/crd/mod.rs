@@ -59,7 +59,7 @@ pub enum In {
 }
 
 impl In {
-    fn holds(self, strength: Strength) -> bool {
+    fn applies_to(self, strength: Strength) -> bool {
         match self {
             Self::Both => true,
             Self::Full => strength == Strength::Full,
@@ -68,7 +68,7 @@ impl In {
     }
 }
 
-/// Returns the CRD for `apiextensions.k8s.io/v1`. Omit CEL for API servers that don't support it (before 1.29) or lack
+/// Returns the CRD for `apiextensions.k8s.io/v1`. Omit CEL for API servers that lack CEL (before 1.29) or lack
 /// functions that are used here (before 1.31). Returns an error if a path in a table doesn't exist in the schema.
 pub fn definition(strength: Strength, with_cel: bool) -> Result<Value, NoSuchField> {
     Ok(json!({
@@ -112,11 +112,11 @@ pub const TYPE_RULE: &str = "type";
 /// The parts of the CRD that enforce a rule, completely or partly.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Enforcement {
-    /// Whether the schema enforces it. Its messages don't contain the rule's id.
+    /// Whether the schema enforces the rule. The schema's messages don't contain the rule's id.
     pub schema: bool,
-    /// Whether CEL enforces it. Its messages end with the rule's id.
+    /// Whether CEL enforces the rule. CEL's messages end with the rule's id.
     pub cel: bool,
-    /// Whether CEL enforces it in the structural CRD too.
+    /// Whether CEL enforces the rule in the structural CRD too.
     pub structural: bool,
 }
 

@@ -11,13 +11,13 @@ pub struct NoSuchField(String);
 /// Returns the schema at a path.
 pub(super) fn at<'s>(schema: &'s mut Value, path: &str) -> Result<&'s mut Value, NoSuchField> {
     let no_such_field = || NoSuchField(path.to_owned());
-    steps(path).try_fold(schema, |schema, step| {
-        match step {
-            Step::Property(name) => {
+    path_segments(path).try_fold(schema, |schema, segment| {
+        match segment {
+            PathSegment::Property(name) => {
                 schema.get_mut("properties").and_then(|properties| properties.get_mut(name))
             }
-            Step::Items => schema.get_mut("items"),
-            Step::Values => schema.get_mut("additionalProperties"),
+            PathSegment::Items => schema.get_mut("items"),
+            PathSegment::Values => schema.get_mut("additionalProperties"),
         }
         .ok_or_else(no_such_field)
     })
@@ -35,20 +35,20 @@ pub(super) fn describe(schema: &mut Value, path: &str, description: &str) -> Res
     set(schema, path, "description", description.into())
 }
 
-enum Step<'p> {
+enum PathSegment<'p> {
     Property(&'p str),
     Items,
     Values,
 }
 
-fn steps(path: &str) -> impl Iterator<Item = Step<'_>> {
+fn path_segments(path: &str) -> impl Iterator<Item = PathSegment<'_>> {
     path.split('.').filter(|part| !part.is_empty()).flat_map(|part| {
         let name = part.trim_end_matches("[]").trim_end_matches("{}");
         let inner = match part.get(name.len()..) {
-            Some("[]") => Some(Step::Items),
-            Some("{}") => Some(Step::Values),
+            Some("[]") => Some(PathSegment::Items),
+            Some("{}") => Some(PathSegment::Values),
             _ => None,
         };
-        std::iter::once(Step::Property(name)).chain(inner)
+        std::iter::once(PathSegment::Property(name)).chain(inner)
     })
 }

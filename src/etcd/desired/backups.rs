@@ -1,4 +1,4 @@
-//! Where a spec has its backups, and which of them it keeps.
+//! Where a spec has its backups, and which backups are kept.
 
 use super::Desired;
 use crate::etcd::checks::Duration;
@@ -8,7 +8,7 @@ use crate::etcd::{Operator, OwnedStore, StoreType};
 pub(crate) const DEFAULT_WAL_RETENTION: &str = "48h";
 
 impl<'a> Desired<'a> {
-    /// Returns the store with its type, if an operator takes backups to it.
+    /// Returns the store with its type, if the operator takes backups to that store.
     pub(crate) fn store(self, operator: Operator) -> Option<(StoreType, &'a OwnedStore)> {
         let store = self.spec.backup.store.as_ref()?;
         let kind = StoreType::of(store.provider.as_deref()?)?;
@@ -23,7 +23,7 @@ impl<'a> Desired<'a> {
         })
     }
 
-    /// Returns how many full snapshots are kept. `None` if fewer of the older ones are kept instead.
+    /// Returns how many full snapshots are kept. `None` for the policy `Exponential`, which thins out older snapshots instead.
     pub(crate) fn snapshot_limit(self) -> Option<i32> {
         let backup = &self.spec.backup;
         (backup.garbage_collection_policy == "LimitBased").then_some(backup.max_backups_limit_based_gc)

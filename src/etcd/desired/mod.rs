@@ -1,8 +1,8 @@
 //! What a spec means: typed values, with all defaults.
 //!
-//! The controller renders its objects from a [`Desired`], and `effects` compares two. The rules about a single object read the
-//! spec as it is written, since they tell an absent value from a wrong one. They take defaults, names and the precedence of
-//! the TLS fields from here.
+//! The controller renders its objects from a [`Desired`], and `effects` compares an old and a new `Desired`. The rules
+//! about a single object read the spec as written, to tell an absent value from a wrong value. Those rules take
+//! defaults, names and the precedence of the TLS fields from here.
 
 mod backups;
 mod names;
@@ -22,12 +22,12 @@ pub(crate) use pods::{Container, RESIZABLE, default_resources, keep_sizes, mount
 pub(crate) use secrets::{Binding, Holder, Issuer, OwnSecret};
 pub(crate) use tls::{CA_KEY, Certificates, Port, PortTls, SecretNames, TlsSource};
 
-/// What the spec of an Etcd asks for. A field that has no method here means what it says.
+/// What the spec of an Etcd asks for. A field that has no method here needs no interpretation.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Desired<'a> {
     /// The name of the Etcd.
     pub(crate) name: &'a str,
-    /// Its spec, with the defaults of the CRD.
+    /// The spec, with the defaults of the CRD.
     pub(crate) spec: &'a OwnedSpec,
 }
 
@@ -52,7 +52,7 @@ impl<'a> Desired<'a> {
         Quantity::read(&self.spec.storage_capacity.as_text())
     }
 
-    /// Returns the class of the volumes, unless it is the default one.
+    /// Returns the StorageClass of the volumes, or `None` for the default class.
     pub(crate) fn storage_class(self) -> Option<&'a str> {
         self.spec.storage_class.as_deref().filter(|class| !class.is_empty())
     }
@@ -65,7 +65,7 @@ impl<'a> Desired<'a> {
         self.spec.shared_config.auto_compaction_retention.as_deref().unwrap_or("30m")
     }
 
-    /// Returns etcd's further settings as text, without those that admission rejects. The condition `Supported` names these.
+    /// Returns etcd's further settings as text, without the settings that admission rejects. The condition `Supported` names the rejected settings.
     pub(crate) fn settings(self) -> Settings {
         let written = &self.spec.etcd.settings;
         let mut usable: Settings = written
@@ -80,7 +80,7 @@ impl<'a> Desired<'a> {
         usable
     }
 
-    /// Returns the declared users, also those that admission rejects.
+    /// Returns the declared users, including the users that admission rejects.
     pub(crate) fn users(self) -> &'a [OwnedUser] {
         self.spec.security.authentication.as_ref().map_or(&[], |authentication| &authentication.users)
     }

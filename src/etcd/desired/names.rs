@@ -20,7 +20,7 @@ pub(crate) const BACKUP_CONTAINER: &str = "backup-restore";
 /// Name of the init container.
 pub(crate) const COPY_AGENT: &str = "copy-agent";
 
-/// Returns the labels that an operator gives the pods of an Etcd. They override those of the spec.
+/// Returns the labels that an operator gives the pods of an Etcd. These labels override the spec's.
 pub(crate) const fn member_labels(etcd: &str, operator: Operator) -> [(&str, &str); 4] {
     [(MANAGED_BY, operator.name()), (PART_OF, etcd), (COMPONENT, MEMBERS), (NAME, etcd)]
 }

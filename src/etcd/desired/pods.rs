@@ -13,14 +13,14 @@ use crate::etcd::extras::{malformed_volume, reserved_mount, reserved_variable};
 use crate::etcd::resource::object::{OwnedPullSecret, OwnedSpec};
 use crate::etcd::{IntOrText, Operator};
 
-/// Resources of a container that can be changed while it runs.
+/// Resources of a container that can be changed without a restart.
 pub(crate) const RESIZABLE: [&str; 2] = ["cpu", "memory"];
 
-/// The maps in a volume. An empty value in one of them is a value.
-const MAPS: [&str; 5] = ["annotations", "labels", "matchLabels", "options", "volumeAttributes"];
+/// The maps in a volume. In such a map, an empty value differs from an absent key.
+const MAP_FIELDS: [&str; 5] = ["annotations", "labels", "matchLabels", "options", "volumeAttributes"];
 
-/// The fields of a PVC in which `""` means no class. If they are absent, the PVC gets the default class.
-const CLASSES: [&str; 2] = ["storageClassName", "volumeAttributesClassName"];
+/// The fields of a PVC in which `""` means no class. If such a field is absent, the PVC gets the default class.
+const CLASS_FIELDS: [&str; 2] = ["storageClassName", "volumeAttributesClassName"];
 
 /// A container whose resources the spec names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,7 +29,7 @@ pub(crate) enum Container {
     Backup,
 }
 
-/// What the init container takes over from etcd's. A `ResourceQuota` demands a kind of limit of every container, and a pod is
+/// What the init container takes over from etcd's container. A `ResourceQuota` demands a kind of limit of every container, and a pod is
 /// `Guaranteed` only if every container is.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct InitSizing<'a> {
@@ -40,7 +40,7 @@ pub(crate) struct InitSizing<'a> {
 }
 
 impl<'a> Desired<'a> {
-    /// Returns the user's labels together with those by which the pods are selected.
+    /// Returns the user's labels together with the labels that select the pods.
     pub(crate) fn pod_labels(self) -> BTreeMap<String, String> {
         let own =
             member_labels(self.name, Operator::Warden).map(|(key, value)| (key.to_owned(), value.to_owned()));
@@ -78,27 +78,33 @@ impl<'a> Desired<'a> {
         let resources = self.spec.etcd.resources.as_ref();
         let limits = resources.and_then(|all| all.limits.as_ref());
         let requests = resources.and_then(|all| all.requests.as_ref());
-        let size = |sizes: Option<&BTreeMap<String, resource::Quantity>>, name: &str| {
-            Quantity::read(&sizes?.get(name)?.0)
-        };
-        let is_at_limit = |name| {
-            size(limits, name)
-                .is_some_and(|limit| size(requests, name).is_none_or(|request| request == limit))
-        };
 
         InitSizing {
             limited: limits.into_iter().flatten().map(|(name, _)| name.as_str()).collect(),
-            is_guaranteed: RESIZABLE.into_iter().all(is_at_limit),
+            is_guaranteed: RESIZABLE.into_iter().all(|name| is_at_limit(name, limits, requests)),
         }
     }
 }
 
-/// Replaces each field by what it means to an operator. Two values of a field give the same pods if they are equal then.
+type Quantities = BTreeMap<String, resource::Quantity>;
+
+/// Whether a resource has a limit, and a request that equals the limit. An absent request defaults to the limit.
+fn is_at_limit(name: &str, limits: Option<&Quantities>, requests: Option<&Quantities>) -> bool {
+    let Some(limit) = read_quantity(limits, name) else { return false };
+    read_quantity(requests, name).is_none_or(|request| request == limit)
+}
+
+fn read_quantity(quantities: Option<&Quantities>, name: &str) -> Option<Quantity> {
+    Quantity::read(&quantities?.get(name)?.0)
+}
+
+/// Replaces each field by its meaning for an operator. Two values that are equal afterwards give the same pods.
 pub(crate) fn normalize(spec: &mut OwnedSpec, operator: Operator) {
     // Nothing here depends on the name.
     const fn desired(spec: &OwnedSpec) -> Desired<'_> {
         Desired { name: "", spec }
     }
+
     spec.labels.retain(|key, _| member_labels("", operator).iter().all(|(own, _)| own != key));
     spec.service_account_name = desired(spec).account().map(str::to_owned);
     let pull_secrets = desired(spec).pull_secrets().into_iter().cloned();
@@ -121,7 +127,7 @@ pub(crate) fn normalize(spec: &mut OwnedSpec, operator: Operator) {
     spec.backup.volume_mounts = mounts(&spec.backup.volume_mounts);
 }
 
-/// Returns the resources of a container for which the spec names none. They are etcd-druid's.
+/// Returns the resources of a container without `resources` in the spec. The defaults are etcd-druid's.
 pub(crate) fn default_resources() -> ResourceRequirements {
     let requests = [("cpu", "50m"), ("memory", "128Mi")]
         .map(|(name, size)| (name.to_owned(), resource::Quantity(size.to_owned())));
@@ -137,12 +143,12 @@ pub(crate) fn keep_sizes(resources: &mut Value, resizable: bool) {
     resources.retain(|_, sizes| sizes.as_object().is_none_or(|sizes| !sizes.is_empty()));
 }
 
-/// Returns the further variables that a container gets. Of two with one name the last counts, as in Kubernetes.
+/// Returns the further variables that a container gets. Of two variables with one name, the last counts, as in Kubernetes.
 pub(crate) fn variables<'v>(wanted: impl IntoIterator<Item = &'v Value>) -> Vec<Value> {
     last_of_each("name", wanted.into_iter().filter(|variable| reserved_variable(variable).is_none()))
 }
 
-/// Returns the further mounts that a container gets. Of two at one path the last counts.
+/// Returns the further mounts that a container gets. Of two mounts at one path, the last counts.
 pub(crate) fn mounts<'v>(wanted: impl IntoIterator<Item = &'v Value>) -> Vec<Value> {
     last_of_each("mountPath", wanted.into_iter().filter(|mount| reserved_mount(mount).is_none()))
 }
@@ -163,7 +169,7 @@ fn without_unset(value: &Value) -> Value {
         Value::Object(fields) => {
             let mut kept = Map::new();
             for (name, field) in fields {
-                if MAPS.contains(&name.as_str()) || CLASSES.contains(&name.as_str()) {
+                if MAP_FIELDS.contains(&name.as_str()) || CLASS_FIELDS.contains(&name.as_str()) {
                     kept.insert(name.clone(), field.clone());
                 } else if *field != false && *field != "" {
                     kept.insert(name.clone(), without_unset(field));
@@ -228,6 +234,6 @@ mod tests {
             }
         }
 
-        assert_eq!(maps, MAPS.into());
+        assert_eq!(maps, MAP_FIELDS.into());
     }
 }

@@ -6,7 +6,7 @@ use super::Desired;
 use crate::etcd::resource::security::{DEFAULT_PASSWORD_KEY, OwnedIssuerRef};
 use crate::etcd::users::{OwnedUser, USERS_MAX, faults};
 
-/// A Secret of an Etcd, apart from those with a certificate and the one with the CAs.
+/// A Secret of an Etcd, apart from the Secrets with a certificate or with the CAs.
 #[derive(Clone, Copy, Debug, AsRefStr, EnumIter)]
 #[strum(serialize_all = "kebab-case")]
 pub(crate) enum OwnSecret {
@@ -16,9 +16,9 @@ pub(crate) enum OwnSecret {
     TokenKey,
     /// What applications connect with.
     Binding,
-    /// The peers' certificate of cert-manager, with all CAs that they trust for now.
+    /// The peers' certificate of cert-manager, with all CAs that the peers currently trust.
     PeerBundle,
-    /// The former and the new CA of the client port, while they overlap.
+    /// The former and the new CA of the client port, during their overlap.
     ClientBundle,
 }
 
@@ -28,7 +28,7 @@ impl OwnSecret {
     }
 }
 
-/// Who has an issued certificate. Its name is a part of that of the Secret.
+/// Who has an issued certificate. The holder's name is a part of the Secret's name.
 #[derive(Clone, Copy, Debug, AsRefStr, EnumIter)]
 #[strum(serialize_all = "kebab-case")]
 pub(crate) enum Holder {
@@ -48,7 +48,7 @@ pub(crate) enum Issuer<'a> {
 }
 
 impl Issuer<'_> {
-    /// Returns the name of the Secret with a holder's certificate. The two issuers never write the same one.
+    /// Returns the name of the Secret with a holder's certificate. The two issuers never write the same Secret.
     pub(crate) fn secret(self, etcd: &str, holder: impl AsRef<str>) -> String {
         format!("{etcd}-{}-{}", holder.as_ref(), if self == Self::Controller { "tls" } else { "cert" })
     }
@@ -57,7 +57,7 @@ impl Issuer<'_> {
 /// A Secret for an application.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Binding<'a> {
-    /// The declared user. `None` for the one with all keys.
+    /// The declared user. `None` for the binding with access to all keys.
     pub(crate) user: Option<&'a str>,
 }
 
@@ -70,7 +70,7 @@ impl<'a> Binding<'a> {
         self.with_user(&OwnSecret::Binding.name(etcd))
     }
 
-    /// Names the holder of its certificate.
+    /// Names the holder of the binding's certificate.
     pub(crate) fn holder(self) -> String {
         self.with_user(Holder::App.as_ref())
     }
@@ -95,7 +95,7 @@ impl<'a> Desired<'a> {
         Some((secret, authentication.map_or(DEFAULT_PASSWORD_KEY, |wanted| &wanted.password_key)))
     }
 
-    /// Lists the binding for all keys, and those of the declared users whose entries are valid.
+    /// Lists the binding for all keys, and the bindings of the declared users whose entries are valid.
     pub(crate) fn bindings(self) -> impl Iterator<Item = Binding<'a>> {
         let faults = faults(self.users());
         let users = self.users().iter().enumerate().take(USERS_MAX);
@@ -103,7 +103,7 @@ impl<'a> Desired<'a> {
         std::iter::once(Binding { user: None }).chain(valid.map(|(_, user)| Binding::from_user(user)))
     }
 
-    /// Lists all Secrets that the controller writes for this or a later spec with these users, except the one with the CAs.
+    /// Lists all Secrets that the controller writes for this or a later spec with these users, except the Secret with the CAs.
     pub(crate) fn own_secrets(self) -> Vec<String> {
         let any = OwnedIssuerRef::default();
         let cert_manager = Issuer::CertManager(&any);

@@ -1,4 +1,4 @@
-//! Which field gives a port its certificates, and in which Secrets they are.
+//! Which field gives a port its certificates, and which Secrets hold the certificates.
 
 use serde::{Deserialize, Serialize};
 
@@ -28,7 +28,7 @@ pub(crate) enum TlsSource {
 }
 
 impl TlsSource {
-    /// Returns the one that takes precedence among those that a spec has.
+    /// Returns the source that takes precedence among the sources that a spec sets.
     pub(crate) fn choose(is_set: impl Fn(Self) -> bool) -> Option<Self> {
         [Self::Own, Self::Automatic, Self::Issued].into_iter().find(|source| is_set(*source))
     }
@@ -44,7 +44,7 @@ impl Port {
         }
     }
 
-    /// Returns the path of one of the fields that give it TLS.
+    /// Returns the path of one of the fields that give the port TLS.
     pub(crate) const fn field(self, source: TlsSource) -> &'static str {
         match (source, self) {
             (TlsSource::Own, Self::Peers) => "spec.etcd.peerUrlTls",
@@ -55,7 +55,7 @@ impl Port {
         }
     }
 
-    /// Returns the path of the field with its issuer of cert-manager.
+    /// Returns the path of the field with the port's cert-manager issuer.
     pub(crate) const fn issuer_field(self) -> &'static str {
         match self {
             Self::Peers => "spec.security.tls.peerIssuerRef",
@@ -72,7 +72,7 @@ pub(crate) enum PortTls<'a> {
     Issued(Issuer<'a>, &'a OwnedIssuedTls),
 }
 
-/// Where the certificates of a port come from. The members' ConfigMap stores it.
+/// Where the certificates of a port come from. The members' ConfigMap stores this value.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) enum Certificates {
@@ -99,9 +99,10 @@ impl OwnedTls {
 }
 
 impl<'a> Desired<'a> {
-    /// Returns the TLS of a port, if it has any.
+    /// Returns the TLS of a port, or `None` for a port without TLS.
     pub(crate) fn tls(self, port: Port) -> Option<PortTls<'a>> {
-        let (config, security) = (&self.spec.etcd, &self.spec.security);
+        let config = &self.spec.etcd;
+        let security = &self.spec.security;
         let (own, is_automatic) = match port {
             Port::Peers => (config.peer_url_tls.as_ref().map(|tls| &tls.secrets), security.peer_auto_tls),
             Port::Clients => (config.client_url_tls.as_ref(), security.client_auto_tls),
@@ -111,15 +112,19 @@ impl<'a> Desired<'a> {
             PortTls::Issued(named.as_ref().map_or(Issuer::Controller, Issuer::CertManager), tls)
         });
 
-        let from = |source| match source {
+        let source = TlsSource::choose(|source| match source {
+            TlsSource::Own => own.is_some(),
+            TlsSource::Automatic => is_automatic,
+            TlsSource::Issued => issued.is_some(),
+        })?;
+        match source {
             TlsSource::Own => own.map(PortTls::Own),
-            TlsSource::Automatic => is_automatic.then_some(PortTls::Automatic),
+            TlsSource::Automatic => Some(PortTls::Automatic),
             TlsSource::Issued => issued,
-        };
-        TlsSource::choose(|source| from(source).is_some()).and_then(from)
+        }
     }
 
-    /// Returns who issues the certificates of a port, if the spec asks for that.
+    /// Returns who issues the certificates of a port, if the spec asks for issued certificates.
     pub(crate) fn issuer(self, port: Port) -> Option<(Issuer<'a>, &'a OwnedIssuedTls)> {
         match self.tls(port)? {
             PortTls::Issued(issuer, tls) => Some((issuer, tls)),
@@ -127,7 +132,7 @@ impl<'a> Desired<'a> {
         }
     }
 
-    /// Whether the controller's own CA issues them.
+    /// Whether the controller's own CA issues the certificates of a port.
     pub(crate) fn has_own_ca(self, port: Port) -> bool {
         matches!(self.issuer(port), Some((Issuer::Controller, _)))
     }
@@ -137,17 +142,17 @@ impl<'a> Desired<'a> {
         self.has_own_ca(port) || port == Port::Peers && self.issuer(port).is_some()
     }
 
-    /// Whether members accept a peer's certificate whatever names it has.
+    /// Whether members accept a peer's certificate regardless of its SANs.
     pub(crate) fn skips_san_verification(self) -> bool {
         self.spec.etcd.peer_url_tls.as_ref().is_some_and(|tls| tls.skip_client_san_verification)
     }
 
-    /// Returns the certificates that the pods get for a port, if it has TLS.
+    /// Returns the certificates that the pods get for a port, or `None` for a port without TLS.
     pub(crate) fn certificates(self, port: Port) -> Option<Certificates> {
         let names = match self.tls(port)? {
             PortTls::Automatic => return Some(Certificates::Automatic),
             PortTls::Own(own) => {
-                let client = own.client_tls_secret_ref.as_ref().filter(|_| port == Port::Clients);
+                let client = if port == Port::Clients { own.client_tls_secret_ref.as_ref() } else { None };
                 let (ca, ca_key) = own.ca();
                 SecretNames {
                     ca: ca.to_owned(),
@@ -164,8 +169,13 @@ impl<'a> Desired<'a> {
                     (Port::Clients, _) => issuer.secret(self.name, Holder::Server),
                 };
                 let client = (port == Port::Clients).then(|| issuer.secret(self.name, Holder::Agent));
-                let (ca, ca_key) = (server.clone(), CA_KEY.to_owned());
-                SecretNames { ca, ca_key, server, client, skips_san_verification: false }
+                SecretNames {
+                    ca: server.clone(),
+                    ca_key: CA_KEY.to_owned(),
+                    server,
+                    client,
+                    skips_san_verification: false,
+                }
             }
         };
         Some(Certificates::Secrets(names))

@@ -15,11 +15,11 @@ const SETTINGS: &str = "spec.etcd.settings";
 
 /// What an edit does to the TLS of a port.
 struct TlsChange<'a> {
-    /// The old TLS and the new one.
+    /// The old and the new TLS.
     tls: [Option<PortTls<'a>>; 2],
-    /// The field whose change has led from one to the other.
+    /// The field whose change has led from the old TLS to the new.
     field: &'static str,
-    /// Whether the same CA signs the certificates, or there is still none.
+    /// Whether the same CA signs the certificates, or the port still has no CA.
     keeps_ca: bool,
 }
 
@@ -80,7 +80,7 @@ pub(super) fn find_after_sources(edit: &Edit<'_>, effects: &mut Effects) {
     }
 }
 
-/// A port changes its TLS in steps, and a hibernated cluster takes the later ones when its members run again.
+/// A port changes its TLS in steps, and a hibernated cluster takes the later steps when its members run again.
 pub(super) fn find_after_waking(edit: &Edit<'_>, effects: &mut Effects) {
     if let Some(port) =
         Port::ALL.into_iter().find(|port| edit.changes(|desired| desired.tls(*port).is_some()))
@@ -93,7 +93,7 @@ pub(super) fn find_after_waking(edit: &Edit<'_>, effects: &mut Effects) {
 }
 
 fn find_for_clients(edit: &Edit<'_>, effects: &mut Effects) {
-    const PERIOD: &str = "for a period with both schemes, set spec.security.plainClients first";
+    const BOTH_SCHEMES_ADVICE: &str = "for a period with both schemes, set spec.security.plainClients first";
 
     let TlsChange { tls, field, keeps_ca } = TlsChange::from_edit(edit, Port::Clients);
     let [was_plain, is_plain] = edit.both(|desired| desired.spec.security.plain_clients);
@@ -108,13 +108,13 @@ fn find_for_clients(edit: &Edit<'_>, effects: &mut Effects) {
                     ClientAccess,
                     field,
                     "clients that use http are locked out within minutes",
-                    PERIOD,
+                    BOTH_SCHEMES_ADVICE,
                 );
             }
             return;
         }
         [_, None] => {
-            let remedy = if was_plain { "move them to http first" } else { PERIOD };
+            let remedy = if was_plain { "move them to http first" } else { BOTH_SCHEMES_ADVICE };
             effects.add_with_advice(
                 ClientAccess,
                 field,

@@ -1,4 +1,4 @@
-//! What a change does to the backups: where they go, and which are kept.
+//! What a change does to the backups: where backups go, and which backups are kept.
 
 use super::edit::{Cluster, Edit};
 use super::result::{Backups, Effects};
@@ -9,30 +9,26 @@ use crate::etcd::{Operator, OwnedStore, StoreType};
 use crate::text::phrase::{phrase, plain};
 
 /// A store to which backups are taken.
-type Used<'a> = (StoreType, &'a OwnedStore);
+type UsedStore<'a> = (StoreType, &'a OwnedStore);
 
 pub(super) fn find(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects) {
     let [old, new] = edit.both(|desired| desired.store(cluster.operator));
-    if old.map(arguments) != new.map(arguments) {
+    if old.map(container_arguments) != new.map(container_arguments) {
         effects.add_restart("spec.backup.store");
     }
 
     let Some(old) = old else { return };
-    let Some(new) = new else { return effects.backups = Backups::Stop };
-    let parts =
-        place(old).into_iter().zip(place(new)).filter(|(old, new)| old != new).map(|((name, _), _)| name);
+    let Some(new) = new else {
+        effects.backups = Backups::Stop;
+        return;
+    };
 
-    let moved: Vec<&str> = (old.0 != new.0).then_some("provider").into_iter().chain(parts).collect();
+    let moved = moved_fields(old, new);
     if moved.is_empty() {
         find_deletions(edit, cluster.operator, effects);
     } else {
         effects.backups = Backups::Move(moved);
     }
-
-    let is_verified = |desired: Desired<'_>| {
-        desired.spec.backup.verification_schedule.is_some()
-            && desired.store(cluster.operator).is_some_and(|(kind, _)| kind != StoreType::Local)
-    };
 
     if cluster.operator == Operator::Warden && edit.both(is_verified) == [true, false] {
         let sentence = "backups aren't verified any more: damage shows only in a restore";
@@ -40,9 +36,32 @@ pub(super) fn find(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects
     }
 }
 
+/// Whether a job of etcd-warden's controller verifies the backups.
+fn is_verified(desired: Desired<'_>) -> bool {
+    desired.spec.backup.verification_schedule.is_some()
+        && desired.store(Operator::Warden).is_some_and(|(kind, _)| kind != StoreType::Local)
+}
+
+/// Returns the names of the store's fields whose change moves the backups.
+fn moved_fields(old: UsedStore<'_>, new: UsedStore<'_>) -> Vec<&'static str> {
+    let (old_kind, _) = old;
+    let (new_kind, _) = new;
+
+    let mut moved = Vec::new();
+    if old_kind != new_kind {
+        moved.push("provider");
+    }
+    for ((name, old), (_, new)) in place_fields(old).into_iter().zip(place_fields(new)) {
+        if old != new {
+            moved.push(name);
+        }
+    }
+    moved
+}
+
 /// Returns the fields that say where in a type of store the backups are.
-fn place((kind, store): Used<'_>) -> [(&'static str, &str); 3] {
-    let endpoint = store.endpoint_override.as_deref().filter(|_| kind != StoreType::Local);
+fn place_fields((kind, store): UsedStore<'_>) -> [(&'static str, &str); 3] {
+    let endpoint = if kind == StoreType::Local { None } else { store.endpoint_override.as_deref() };
     [
         ("endpointOverride", endpoint.unwrap_or_default().trim_end_matches('/')),
         ("container", store.container.as_deref().unwrap_or_default()),
@@ -51,20 +70,22 @@ fn place((kind, store): Used<'_>) -> [(&'static str, &str); 3] {
 }
 
 /// Returns the settings of the store that the backup container gets.
-fn arguments((kind, store): Used<'_>) -> (StoreType, [Option<&str>; 4]) {
+fn container_arguments((kind, store): UsedStore<'_>) -> (StoreType, [Option<&str>; 4]) {
     let prefix = if kind == StoreType::Local { store.prefix.trim_matches('/') } else { &store.prefix };
     let secret = store.secret_ref.as_ref().map(|secret| secret.name.as_str());
     (kind, [store.container.as_deref(), Some(prefix), store.endpoint_override.as_deref(), secret])
 }
 
+fn add_deletion(effects: &mut Effects, field: &'static str, what: &str) {
+    effects.add(Effect::BackupsDeleted, field, phrase!("{} ({} changed)", plain(what), field));
+}
+
 fn find_deletions(edit: &Edit<'_>, operator: Operator, effects: &mut Effects) {
-    let mut add = |field: &'static str, what: &str| {
-        effects.add(Effect::BackupsDeleted, field, phrase!("{} ({} changed)", plain(what), field));
-    };
     match edit.both(Desired::keeps_all_backups) {
         [_, true] => return,
         [true, false] => {
-            return add(
+            return add_deletion(
+                effects,
                 "spec.backup.garbageCollectionPeriod",
                 "all backups beyond the retention are deleted",
             );
@@ -73,7 +94,8 @@ fn find_deletions(edit: &Edit<'_>, operator: Operator, effects: &mut Effects) {
     }
 
     if edit.changes(|desired| &desired.spec.backup.garbage_collection_policy) {
-        add(
+        add_deletion(
+            effects,
             "spec.backup.garbageCollectionPolicy",
             "the full snapshots that the new policy doesn't keep are deleted",
         );
@@ -81,13 +103,14 @@ fn find_deletions(edit: &Edit<'_>, operator: Operator, effects: &mut Effects) {
         && new < old
     {
         let what = format!("full snapshots are deleted: the limit falls from {old} to {new}");
-        add("spec.backup.maxBackupsLimitBasedGC", &what);
+        add_deletion(effects, "spec.backup.maxBackupsLimitBasedGC", &what);
     }
 
     let retention =
         edit.change(|desired| desired.wal_retention(operator)).map(|both| both.map(Duration::read));
     if matches!(retention, Some([Some(old), Some(new)]) if new < old) {
-        add(
+        add_deletion(
+            effects,
             "spec.backup.deltaSnapshotRetentionPeriod",
             "older changes are deleted from the backups: point-in-time recovery reaches less far back",
         );

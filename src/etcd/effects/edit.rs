@@ -1,4 +1,4 @@
-//! The two specs of an update, and the cluster that it applies to.
+//! The two specs of an update, and the cluster that the update applies to.
 
 use crate::etcd::desired::{Desired, normalize};
 use crate::etcd::json::own::Own as _;
@@ -11,21 +11,21 @@ pub(crate) struct Cluster<'a> {
     pub(crate) has_members: bool,
     /// The members that a complete join has recorded, unless all have left.
     pub(crate) sources: Vec<&'a str>,
-    /// Whether it has voters of others.
+    /// Whether the cluster has voters that don't belong to this Etcd.
     pub(crate) is_shared: bool,
     /// What etcd-druid restarts or ignores isn't known.
     pub(crate) operator: Operator,
 }
 
-/// An edit of a spec. A list, a map or a value of Kubernetes' own types that it doesn't touch is absent on both sides.
+/// An edit of a spec. A list, a map or a value of Kubernetes' own types that the edit doesn't touch is absent on both sides.
 pub(crate) struct Edit<'a> {
     name: &'a str,
-    /// The old spec and the new one, normalized.
+    /// The old and the new spec, normalized.
     pub(super) specs: [OwnedSpec; 2],
 }
 
 impl<'a> Edit<'a> {
-    /// Compares two specs of an Etcd. Returns `None` if they are the same.
+    /// Compares two specs of an Etcd. Returns `None` for equal specs.
     pub(crate) fn between(name: &'a str, old: &Spec<'a>, new: &Spec<'a>, operator: Operator) -> Option<Self> {
         if old == new {
             return None;
@@ -36,7 +36,7 @@ impl<'a> Edit<'a> {
             normalize(spec, operator);
         }
 
-        // A limit has no part in another policy, or in the change to or from one.
+        // The limit only matters if the policy is `LimitBased` both before and after the edit.
         if edit.both(Desired::snapshot_limit).contains(&None) {
             let [old, new] = &mut edit.specs;
             new.backup.max_backups_limit_based_gc = old.backup.max_backups_limit_based_gc;
@@ -49,7 +49,7 @@ impl<'a> Edit<'a> {
         self.specs.each_ref().map(|spec| read(Desired { name: self.name, spec }))
     }
 
-    /// Returns the same, if the two differ.
+    /// Returns what `read` makes of the old and the new spec, if the two results differ.
     pub(super) fn change<'e, T: PartialEq>(&'e self, read: impl Fn(Desired<'e>) -> T) -> Option<[T; 2]> {
         Some(self.both(read)).filter(|[old, new]| old != new)
     }

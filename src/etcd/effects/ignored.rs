@@ -12,8 +12,8 @@ use crate::etcd::resource::declared::declared;
 use crate::etcd::store_type::StoreType;
 use crate::text::phrase::{Phrase, bare, phrase};
 
-/// The fields that the controller doesn't act on, and what that means.
-static NOT_ACTED_ON: LazyLock<Vec<(&Declared, &str)>> = LazyLock::new(|| {
+/// The fields that the controller doesn't act on, each with the reason.
+static IGNORED_FIELDS: LazyLock<Vec<(&Declared, &str)>> = LazyLock::new(|| {
     let ignored = declared().iter().filter_map(|field| match field.effects {
         [Effect::Ignored(why)] => Some((field, *why)),
         _ => None,
@@ -23,29 +23,31 @@ static NOT_ACTED_ON: LazyLock<Vec<(&Declared, &str)>> = LazyLock::new(|| {
     ignored
 });
 
-/// Returns why the controller ignores a field, or the one that contains it.
+/// Returns why the controller ignores a field or one of its parents.
 pub(crate) fn why_ignored(path: &str) -> Option<&'static str> {
-    NOT_ACTED_ON.iter().find(|(field, _)| is_within(path, &field.path)).map(|(_, why)| *why)
+    IGNORED_FIELDS.iter().find(|(field, _)| is_within(path, &field.path)).map(|(_, why)| *why)
 }
 
 /// Lists the fields that an Etcd sets and the controller ignores, each with the reason. The CRD's defaults don't count.
-/// `written` returns the value that some names lead to in the object, and `provider` is that of its store.
+/// `written` returns the value that some names lead to in the object, and `provider` is the provider of the backup store.
 pub(crate) fn ignored_fields(
     written: impl Fn(&[&str]) -> Value,
     provider: Option<&str>,
 ) -> Vec<(&'static str, Phrase)> {
-    let set = NOT_ACTED_ON.iter().filter(|(field, _)| {
+    let set = IGNORED_FIELDS.iter().filter(|(field, _)| {
         let value = written(&field.names);
         !value.is_null() && !is_default(&value, spec_schema(&field.path))
     });
-    let is_unsupported = |provider: &&str| {
-        !provider.is_empty() && !StoreType::of(provider).is_some_and(StoreType::is_supported)
-    };
-    let provider = provider.filter(is_unsupported);
+
+    let provider = provider.filter(|provider| is_unsupported(provider));
     let provider = provider.map(|provider| {
         ("spec.backup.store.provider", phrase!("no backups are taken to {}", bare(provider)))
     });
     set.map(|(field, why)| (field.path.as_str(), Phrase::from(*why))).chain(provider).collect()
+}
+
+fn is_unsupported(provider: &str) -> bool {
+    !provider.is_empty() && !StoreType::of(provider).is_some_and(StoreType::is_supported)
 }
 
 fn is_default(value: &Value, schema: &Value) -> bool {

@@ -8,13 +8,9 @@ use crate::etcd::desired::Desired;
 
 pub(super) const SERVER_PORT: &str = "spec.etcd.serverPort";
 
-/// Returns whether the last of them leaves.
+/// Finds the source members that an edit removes from the cluster. Returns whether the last source member leaves.
 pub(super) fn find_leaving_sources(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects) -> bool {
-    let unlisted = |desired: Desired<'_>| {
-        let listed = desired.spec.source().into_iter().flat_map(|source| &source.members);
-        leaving_sources(cluster.sources.iter().copied(), listed.map(|member| member.name.as_str()))
-    };
-    let Some([old, new]) = edit.change(unlisted) else { return false };
+    let Some([old, new]) = edit.change(|desired| unlisted_sources(desired, cluster)) else { return false };
 
     let left: HashSet<&str> = old.into_iter().collect();
     effects.leaving_sources =
@@ -22,7 +18,12 @@ pub(super) fn find_leaving_sources(edit: &Edit<'_>, cluster: &Cluster<'_>, effec
     new.len() == cluster.sources.len()
 }
 
-/// Returns the source members that must leave: the join has recorded them, and the spec no longer lists their names.
+fn unlisted_sources<'c>(desired: Desired<'_>, cluster: &Cluster<'c>) -> Vec<&'c str> {
+    let listed = desired.spec.source().into_iter().flat_map(|source| &source.members);
+    leaving_sources(cluster.sources.iter().copied(), listed.map(|member| member.name.as_str()))
+}
+
+/// Returns the source members that must leave: the members that the join has recorded and the spec no longer lists.
 pub(crate) fn leaving_sources<'r, 'l>(
     recorded: impl Iterator<Item = &'r str>,
     listed: impl Iterator<Item = &'l str>,
@@ -33,20 +34,20 @@ pub(crate) fn leaving_sources<'r, 'l>(
 
 /// Finds the changes of what members are registered with, and keep for good.
 pub(super) fn find_registered(edit: &Edit<'_>, effects: &mut Effects) {
-    const WHY: &str = "members keep the peer URLs that they are registered with";
+    const INEFFECTIVE_REASON: &str = "members keep the peer URLs that they are registered with";
 
     if edit.changes(Desired::peer_port) {
-        effects.add_ineffective(SERVER_PORT, WHY);
+        effects.add_ineffective(SERVER_PORT, INEFFECTIVE_REASON);
     }
 
     let [before, after] = edit.replicas();
-    if edit.changes(|desired| advertised(desired, before.min(after))) {
-        effects.add_ineffective("spec.etcd.additionalAdvertisePeerURLs", WHY);
+    if edit.changes(|desired| advertised_urls(desired, before.min(after))) {
+        effects.add_ineffective("spec.etcd.additionalAdvertisePeerURLs", INEFFECTIVE_REASON);
     }
 }
 
 /// Returns the further peer URLs of the first members, by ordinal, and all with one scheme.
-fn advertised(desired: Desired<'_>, members: u64) -> BTreeSet<(u64, Vec<String>)> {
+fn advertised_urls(desired: Desired<'_>, members: u64) -> BTreeSet<(u64, Vec<String>)> {
     let entries = desired.spec.etcd.additional_advertise_peer_urls.iter().filter_map(|entry| {
         let ordinal = entry.member_name.rsplit('-').next()?.parse().ok()?;
         let urls = entry.urls.iter().map(|url| url.replace("https:", "http:"));

@@ -1,8 +1,8 @@
 //! What a change of an Etcd does to its cluster: who leaves, whether pods restart, what is deleted, who is locked out, and what
 //! has no effect.
 //!
-//! Each field declares what changing it can do, and this module works out what an edit does, from two `Desired`. Admission and `lint` announce the
-//! result. The controller takes from here who leaves and what it ignores. `controller::tests::effects` holds declarations and
+//! Each field declares the possible effects of a change, and this module works out what an edit does, from two `Desired`. Admission and `lint` announce the
+//! result. The controller takes from here who leaves and which fields are ignored. `controller::tests::effects` holds declarations and
 //! announcements against the controller's writes.
 
 mod access;
@@ -55,7 +55,8 @@ pub(crate) fn effects(edit: &Edit<'_>, cluster: &Cluster<'_>) -> Effects {
     }
 
     // A hibernated Etcd in Git shows no members, and still has its volumes, backups and clients.
-    let is_kept = |effect| cluster.has_members || before == 0 && effect != Effect::Ineffective;
-    effects.consequences.retain(|consequence| is_kept(consequence.effect));
+    if !cluster.has_members {
+        effects.consequences.retain(|consequence| before == 0 && consequence.effect != Effect::Ineffective);
+    }
     effects
 }

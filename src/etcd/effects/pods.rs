@@ -1,6 +1,6 @@
 //! Whether a change gives other pods.
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::edit::{Cluster, Edit};
 use super::members::SERVER_PORT;
@@ -12,7 +12,7 @@ use crate::etcd::json::schema::Schema as _;
 use crate::etcd::{Minor, OwnedSpec};
 use crate::text::phrase::{phrase, plain};
 
-/// Finds the fields for which pods restart, and those for which they are resized.
+/// Finds the fields for which pods restart, and the fields for which pods are resized.
 pub(super) fn find(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects) {
     let has_backups = edit.both(|desired| desired.store(cluster.operator)).iter().all(Option::is_some);
     let mut changed = Vec::new();
@@ -26,18 +26,12 @@ pub(super) fn find(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects
             continue;
         };
 
-        let sizes = |desired: Desired<'_>, resizable| {
-            let mut resources = json!(desired.resources(container));
-            keep_sizes(&mut resources, resizable);
-            resources
-        };
-
         if !field.effects.contains(&Effect::Resize)
-            || edit.changes(|desired| sizes(desired, false))
+            || edit.changes(|desired| container_sizes(desired, container, false))
             || container == Container::Etcd && edit.changes(Desired::init_sizing)
         {
             effects.add_restart(&field.path);
-        } else if edit.changes(|desired| sizes(desired, true)) {
+        } else if edit.changes(|desired| container_sizes(desired, container, true)) {
             effects.resize.push(field.path);
         }
     }
@@ -46,6 +40,13 @@ pub(super) fn find(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects
     if !cluster.has_members && edit.changes(Desired::peer_port) {
         effects.add_restart(SERVER_PORT);
     }
+}
+
+/// Returns the requests and limits of a container that can be resized in place, or all other requests and limits.
+fn container_sizes(desired: Desired<'_>, container: Container, resizable: bool) -> Value {
+    let mut resources = json!(desired.resources(container));
+    keep_sizes(&mut resources, resizable);
+    resources
 }
 
 fn find_autoscaling(edit: &Edit<'_>, effects: &mut Effects) {
@@ -65,14 +66,14 @@ fn find_autoscaling(edit: &Edit<'_>, effects: &mut Effects) {
 }
 
 pub(super) fn find_downgrade(edit: &Edit<'_>, effects: &mut Effects) {
-    const BACKUPS: &str = "this Etcd can't restore the backups from before";
+    const BACKUPS_WARNING: &str = "this Etcd can't restore the backups from before";
 
     let sentence = match edit.change(|desired| Minor::of_image(desired.spec.etcd.image.as_deref()?)) {
         Some([Some(old), Some(new)]) if new < old => {
-            phrase!("etcd is downgraded from {} to {}: {}", plain(old), plain(new), BACKUPS)
+            phrase!("etcd is downgraded from {} to {}: {}", plain(old), plain(new), BACKUPS_WARNING)
         }
         Some([None, _] | [_, None]) if edit.new_spec().etcd.allow_downgrade => {
-            phrase!("etcd is downgraded if the new image has an earlier minor: {}", BACKUPS)
+            phrase!("etcd is downgraded if the new image has an earlier minor: {}", BACKUPS_WARNING)
         }
         _ => return,
     };

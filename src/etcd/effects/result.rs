@@ -1,4 +1,4 @@
-//! The effects of a change, as admission announces them.
+//! The effects of a change, which admission announces.
 
 use std::ops::Range;
 
@@ -10,24 +10,24 @@ use crate::text::phrase::{Phrase, phrase};
 pub(crate) struct Effects {
     /// The source members that leave the cluster.
     pub(crate) leaving_sources: Vec<String>,
-    /// The ordinals of the Etcd's own members that leave it.
+    /// The ordinals of the Etcd's own members that leave the cluster.
     pub(crate) leaving_members: Range<u64>,
     /// The fields for which the members restart.
     pub(crate) restart: Vec<String>,
-    /// The fields for which they get other CPU or memory.
+    /// The fields for which the members get other CPU or memory.
     pub(crate) resize: Vec<String>,
     pub(crate) backups: Backups,
     /// All other effects.
     pub(crate) consequences: Vec<Consequence>,
 }
 
-/// An effect of a change, with the field that causes it and a sentence for people.
+/// An effect of a change, with the field that causes the effect and a sentence for people.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Consequence {
     pub(crate) effect: Effect,
     pub(crate) field: &'static str,
     pub(crate) sentence: Phrase,
-    /// How to prepare for it. Mostly empty.
+    /// How to prepare for the effect. Mostly empty.
     pub(crate) advice: &'static str,
 }
 
@@ -64,10 +64,10 @@ impl Effects {
 /// What becomes of the backups.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Backups {
-    /// They go on at the same place, or begin, or there are none.
+    /// Backups continue at the same place, begin, or stay off.
     #[default]
     AsBefore,
     Stop,
-    /// They go to another place, because these fields of the store differ.
+    /// Backups go to another place, because these fields of the store differ.
     Move(Vec<&'static str>),
 }

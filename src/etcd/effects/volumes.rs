@@ -6,33 +6,33 @@ use crate::etcd::desired::Desired;
 use crate::etcd::json::declaration::Effect;
 use crate::text::phrase::phrase;
 
-const CLASS: &str = "spec.storageClass";
-const CAPACITY: &str = "spec.storageCapacity";
-const REPLACE: &str = "spec.replaceVolumes";
-const AUTOSCALING: &str = "spec.autoscaling.storage";
+const CLASS_FIELD: &str = "spec.storageClass";
+const CAPACITY_FIELD: &str = "spec.storageCapacity";
+const REPLACE_FIELD: &str = "spec.replaceVolumes";
+const AUTOSCALING_FIELD: &str = "spec.autoscaling.storage";
 
 pub(super) fn find(edit: &Edit<'_>, effects: &mut Effects) {
     let shrinks = matches!(edit.both(Desired::capacity), [Some(old), Some(new)] if new < old);
     if !edit.new_spec().replace_volumes {
         if shrinks {
-            effects.add_ineffective(CAPACITY, "volumes can't shrink without spec.replaceVolumes");
+            effects.add_ineffective(CAPACITY_FIELD, "volumes can't shrink without spec.replaceVolumes");
         }
         return;
     }
 
     // Admission doesn't see the PVCs, which earlier specs and autoscaling have shaped.
     let (field, who) = match edit.change(Desired::storage_class) {
-        Some([_, Some(_)]) => (CLASS, "every member on another storage class"),
-        _ if shrinks => (CAPACITY, "every member"),
+        Some([_, Some(_)]) => (CLASS_FIELD, "every member on another storage class"),
+        _ if shrinks => (CAPACITY_FIELD, "every member"),
         _ if edit.changes(|desired| desired.spec.replace_volumes) => {
-            (REPLACE, "every member with a larger PVC, or one of another class,")
+            (REPLACE_FIELD, "every member with a larger PVC, or one of another class,")
         }
         _ if edit.both(|desired| desired.spec.autoscaling.storage.is_some()) == [true, false] => {
-            (AUTOSCALING, "every member whose PVC has grown")
+            (AUTOSCALING_FIELD, "every member whose PVC has grown")
         }
         Some(_) => {
             return effects.add_ineffective(
-                CLASS,
+                CLASS_FIELD,
                 "existing PVCs keep their class; to move them, write the default class's name",
             );
         }

@@ -1,9 +1,9 @@
-//! What a field declares next to its type: what changing it can do, and which check its values must pass.
+//! What a field declares next to its type: the possible effects of a change, and the check that values must pass.
 
-/// What changing a field can do to a cluster of etcd-warden's controller. For a block, that is adding or removing it.
+/// What changing a field can do to a cluster of etcd-warden's controller. For a block, a change means adding or removing the block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Effect {
-    /// It is carried out without a disruption.
+    /// The change is carried out without a disruption.
     Nothing,
     /// The block only groups its fields, which declare their own effects.
     OfFields,
@@ -19,7 +19,7 @@ pub(crate) enum Effect {
     Autoscaling,
     /// Members restart for each change of what the field means.
     Restart,
-    /// The same, if the Etcd has backups: only the backup container gets the field.
+    /// Members restart if the Etcd has backups: only the backup container gets the field.
     RestartWithBackups,
     /// Members restart if what the field decides together with others changes: TLS, authentication or the store.
     RestartWithOthers,
@@ -35,7 +35,7 @@ pub(crate) enum Effect {
     BackupsInterrupted,
     /// etcd goes back by a minor version.
     Downgrade,
-    /// Clients need other settings, and are locked out without them.
+    /// Clients are locked out until they have other settings.
     ClientAccess,
     /// Members have to trust another CA.
     PeerTrust,
@@ -70,7 +70,7 @@ impl Effect {
     }
 }
 
-/// Returns the sentence about effects in a field's description. It is empty for a harmless change.
+/// Returns the sentence about effects in a field's description. The sentence is empty for a harmless change.
 pub(crate) fn describe(effects: &[Effect]) -> String {
     match effects.iter().filter_map(|effect| effect.words()).collect::<Vec<_>>().as_slice() {
         [] => String::new(),
@@ -104,17 +104,17 @@ pub(crate) enum Check {
     traffic_distribution,
 }
 
-/// A field, as it is declared.
+/// The declaration of a field.
 #[derive(Clone, Debug)]
 pub struct Declared {
-    /// Its path for people, without indices.
+    /// The field path for people, without indices.
     pub(crate) path: String,
-    /// The JSON names that lead to it.
+    /// The JSON names that lead to the field.
     pub(crate) names: Vec<&'static str>,
     pub(crate) rust_name: &'static str,
     pub(crate) effects: &'static [Effect],
     pub(crate) check: Option<Check>,
-    /// Whether it is an object with declared fields of its own.
+    /// Whether the field is an object with declared fields of its own.
     pub(crate) is_block: bool,
 }
 

@@ -154,20 +154,19 @@ pub(crate) use read;
 
 /// Declares a struct of the resource. One declaration generates:
 ///
-/// - the borrowed struct, which rules read: it tolerates values of the wrong type;
-/// - the owned struct, which the controller reads and writes, and the conversion to it;
+/// - the borrowed struct, which rules read, and which tolerates values of the wrong type;
+/// - the owned struct, which the controller reads and writes, and the conversion from the borrowed struct;
 /// - the description in the CRD, which `kubectl explain` shows.
 ///
 /// A field is declared as `"jsonName" => rust_name: Type`, where the type may be followed by
 ///
-/// - `?`, if the owned struct must tell an absent value from an empty one (`Option`);
+/// - `?`, if the owned struct must tell an absent value from an empty value (`Option`);
 /// - `as Other`, if the CRD and the owned struct have another type than the borrowed struct;
 /// - `= value`, its default in the CRD and in the owned struct.
 ///
-/// Each field of the spec also has `#[effect(…)]`, with what changing it can do: see [`super::declaration::Effect`].
+/// Each field of the spec also has `#[effect(…)]`, with the possible effects of a change: see [`super::declaration::Effect`].
 ///
-/// A list is written as `[Type]`. Rules don't read the fields in `unread`, so the borrowed struct lacks them. Those
-/// in `read` are only in the borrowed struct: a type that contains the owned struct adds them.
+/// A list is written as `[Type]`. Rules don't read the fields in `unread`, so only the owned struct has these fields. The fields in `read` are only in the borrowed struct; on the owned side, a wrapper type adds such fields.
 macro_rules! resource {
     (
         impl $de:lifetime;
@@ -252,7 +251,7 @@ macro_rules! owned {
                 $(#[doc = $doc:literal])+
                 $(#[effect($($effect:ident $(($why:literal))?),+)])?
                 $(#[validate $check:tt])?
-                // `?` can't be captured by itself. The lifetime after it never exists.
+                // `?` can't be captured by itself. The lifetime after `?` never exists.
                 $key:literal => $field:ident: $type:tt $(<$of:lifetime>)? $(? $($none:lifetime)?)?
                     $(as $other:ty)? $(= $default:expr)?,
             )*
@@ -352,7 +351,7 @@ macro_rules! optional {
 }
 pub(crate) use optional;
 
-/// Expands to the check that `#[validate(…)]` names, if it names one.
+/// Expands to the check that `#[validate(…)]` names, if any.
 macro_rules! check {
     ((custom(function = checks::$name:ident))) => {
         Some($crate::etcd::json::declaration::Check::$name)

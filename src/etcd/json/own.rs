@@ -11,10 +11,9 @@ use super::scalar::{Int, IntOrText, StringMap, Text};
 
 /// A value that has an owned form.
 pub(crate) trait Own<T> {
-    /// Returns the owned form. What that can't hold, such as a value of the wrong type, counts as absent.
+    /// Returns the owned form. What the owned form can't hold, such as a value of the wrong type, counts as absent.
     ///
-    /// The lists, maps and values of Kubernetes' own types that `other` has too count as absent as well. They are most of the
-    /// cost, and a comparison of the two doesn't need them.
+    /// The lists, maps and values of Kubernetes' own types that `other` has too count as absent as well. Converting such values is most of the cost, and a comparison of `self` and `other` doesn't need equal values.
     fn own(&self, other: Option<&Self>) -> Option<T>;
 }
 
@@ -67,7 +66,7 @@ impl<T: DeserializeOwned> Own<T> for Raw {
     }
 }
 
-/// Reads an owned struct, or one of Kubernetes' own types, as the API server has accepted it.
+/// Reads an owned struct, or one of Kubernetes' own types, from JSON that the API server has accepted.
 pub(crate) fn read_owned<T: DeserializeOwned>(value: Value) -> Result<T, serde_json::Error> {
     // A field that is `null` is the same as absent.
     let mut value = without_nulls(value);
@@ -75,7 +74,7 @@ pub(crate) fn read_owned<T: DeserializeOwned>(value: Value) -> Result<T, serde_j
     serde_json::from_value(value)
 }
 
-/// Removes every `null`: the API server rejects one in a field that isn't nullable.
+/// Removes every `null`: the API server rejects `null` in a field that isn't nullable.
 pub(crate) fn without_nulls(value: Value) -> Value {
     match value {
         Value::Array(items) => items.into_iter().map(without_nulls).collect(),

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-/// The Kubernetes field path of a value. It is built on the stack, and formatted only when needed.
+/// The Kubernetes field path of a value. A path is built on the stack, and formatted only when needed.
 #[derive(Clone, Copy, Debug)]
 pub enum Path<'p> {
     /// The object itself.
@@ -27,7 +27,7 @@ impl fmt::Display for Path<'_> {
     }
 }
 
-/// Whether a field path equals `above` or is below it.
+/// Whether a field path equals `above` or is nested in `above`.
 pub(crate) fn is_within(field: &str, above: &str) -> bool {
     field.strip_prefix(above).is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
 }

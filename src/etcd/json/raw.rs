@@ -9,7 +9,7 @@ use serde_json::value::RawValue;
 use super::field::{Decode, Field};
 use crate::util::tree::parse_value;
 
-/// A value that is kept as JSON text, and parsed only by the rules that read it.
+/// A value that is kept as JSON text, and parsed only on first use.
 #[derive(Clone, Debug)]
 pub struct Raw {
     text: Box<RawValue>,
@@ -32,19 +32,19 @@ impl<'de> Decode<'de> for Raw {
 }
 
 impl Raw {
-    /// Parses the value. It is `null` if it has a number that no Go program can read.
+    /// Returns a copy of the parsed value, or `null` if the text has a number that no Go program can read.
     pub fn value(&self) -> Value {
         self.parsed().clone()
     }
 
-    /// Returns the same, which is parsed only once.
+    /// Returns the parsed value. The text is parsed only once.
     pub(crate) fn parsed(&self) -> &Value {
         self.parsed.get_or_init(|| Box::new(parse_value(self.text.get())))
     }
 }
 
 impl Field<Raw> {
-    /// Returns the parsed value. It is `null` if it is absent.
+    /// Returns the parsed value, or `null` for an absent field.
     pub(crate) fn value(&self) -> &Value {
         self.get().map_or(&Value::Null, Raw::parsed)
     }
@@ -55,7 +55,7 @@ pub(crate) fn at<'v>(object: &'v Value, path: &str) -> &'v Value {
     path.split('.').fold(object, |value, name| &value[name])
 }
 
-/// Returns the items of a list, or none if the value isn't one.
+/// Returns the items of a list, or no items if the value isn't a list.
 pub(crate) fn items_of(list: &Value) -> &[Value] {
     list.as_array().map_or(&[], Vec::as_slice)
 }

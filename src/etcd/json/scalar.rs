@@ -7,7 +7,7 @@ use std::borrow::Cow;
 use std::collections::HashMap;
 use std::collections::hash_map::Entry::{Occupied, Vacant};
 
-/// A string, borrowed from the JSON text unless it contains escapes.
+/// A string. Without escapes, the string is borrowed from the JSON text.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(transparent)]
 pub struct Text<'a>(pub Cow<'a, str>);
@@ -63,7 +63,7 @@ impl<'de, const BITS: u32> Decode<'de> for Int<BITS> {
     fn scalar(json: Json<'de>) -> Field<Self> {
         let whole = match json {
             Json::Integer(value) => Some(value),
-            Json::Number(value) => whole(value),
+            Json::Number(value) => to_whole_number(value),
             _ => None,
         };
         match whole {
@@ -80,9 +80,9 @@ impl<const BITS: u32> Field<Int<BITS>> {
     }
 }
 
-/// Converts a floating-point number to an integer. Returns `None` if it has a fraction or doesn't fit 64 bits.
+/// Converts a floating-point number to an integer. Returns `None` if the number has a fraction or doesn't fit 64 bits.
 #[allow(clippy::cast_possible_truncation, clippy::cast_precision_loss)] // the bounds are checked first
-fn whole(value: f64) -> Option<i64> {
+fn to_whole_number(value: f64) -> Option<i64> {
     (value.fract() == 0.0 && value >= i64::MIN as f64 && value < i64::MAX as f64).then_some(value as i64)
 }
 
@@ -152,7 +152,7 @@ impl<'de> Decode<'de> for IntOrText<'de> {
         match json {
             Json::Text(text) => Field::Set(Self::Text(Text(text))),
             Json::Integer(value) => Field::Set(Self::Int(value)),
-            Json::Number(number) => match whole(number) {
+            Json::Number(number) => match to_whole_number(number) {
                 Some(value) => Field::Set(Self::Int(value)),
                 None => Field::Wrong(Wrong::new(Self::EXPECTED, &json)),
             },
@@ -183,8 +183,8 @@ impl<'de> Decode<'de> for StringMap<'de> {
             let value = object.next_value()?;
             match places.entry(key.clone()) {
                 Occupied(place) => {
-                    if let Some(entry) = entries.get_mut(*place.get()) {
-                        entry.1 = value;
+                    if let Some((_, earlier_value)) = entries.get_mut(*place.get()) {
+                        *earlier_value = value;
                     }
                 }
                 Vacant(place) => {
@@ -198,7 +198,7 @@ impl<'de> Decode<'de> for StringMap<'de> {
     }
 }
 
-/// A key of a JSON object, borrowed unless it contains escapes.
+/// A key of a JSON object. Without escapes, the key is borrowed from the JSON text.
 pub(crate) struct Key<'a>(pub(crate) Cow<'a, str>);
 
 impl<'de> Deserialize<'de> for Key<'de> {

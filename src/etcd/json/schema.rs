@@ -21,18 +21,18 @@ pub trait Schema {
     /// The type of such a value in an owned struct.
     type Owned;
 
-    /// Whether it is a list.
+    /// Whether the type is a list.
     const IS_LIST: bool = false;
 
     /// Returns the type's schema without a description, which belongs to the field.
     fn schema() -> Value;
 
-    /// Lists the fields of a struct, and those within them, with what changing each does.
+    /// Lists the fields of a struct, including nested fields, with the effects of a change.
     fn fields() -> Vec<Declared> {
         Vec::new()
     }
 
-    /// Adds the fields in which two values of a struct differ, each before those within it.
+    /// Adds the fields in which two values of a struct differ, each before its nested fields.
     fn find_changes(_values: [&Self::Owned; 2], _path: &Path<'_>, _found: &mut Vec<Changed>) {}
 }
 
@@ -127,7 +127,7 @@ impl Schema for Time {
     }
 }
 
-/// A volume, a mount or an environment variable. Only its name is described: the schema
+/// A volume, a mount or an environment variable. Only the name is described: the schema
 /// of a volume alone would make the CRD too large for `kubectl apply`.
 pub enum Named {}
 
@@ -146,22 +146,21 @@ impl Schema for Named {
 /// The name and the schema of a property.
 pub(crate) type Property = (&'static str, Value);
 
-/// Returns a property of type `T`. `documentation` is the lines of its doc comment, and `default` its default, if it
-/// has one.
+/// Returns a property of type `T`. `documentation` has the lines of the field's doc comment, and `default` the field's default, if any.
 pub(crate) fn property<T: Schema>(name: &'static str, documentation: &[&str], default: &[Value]) -> Property {
     let lines: Vec<&str> =
         documentation.iter().map(|line| line.trim()).filter(|line| !line.is_empty()).collect();
     let description = lines.join(" ");
-    let Some(default) = default.first() else { return (name, described(T::schema(), &description)) };
+    let Some(default) = default.first() else { return (name, with_description(T::schema(), &description)) };
 
-    let mut schema = described(T::schema(), &format!("{description} Default: {default}."));
+    let mut schema = with_description(T::schema(), &format!("{description} Default: {default}."));
     if let Some(schema) = schema.as_object_mut() {
         schema.insert("default".to_owned(), default.clone());
     }
     (name, schema)
 }
 
-/// Lists a field of type `T` with these names in Rust and in JSON, and those within it.
+/// Lists a field of type `T` with these names in Rust and in JSON, followed by its nested fields.
 pub(crate) fn declare<T: Schema>(
     [rust_name, name]: [&'static str; 2],
     effects: &'static [Effect],
@@ -174,7 +173,7 @@ pub(crate) fn declare<T: Schema>(
     std::iter::once(own).chain(within).collect()
 }
 
-/// Adds a field of type `T` if its two values differ, and those within it that do.
+/// Adds a field of type `T` if the two values differ, and then each nested field that differs.
 pub(crate) fn compare<T: Schema<Owned: PartialEq>>(
     [old, new]: [Option<&T::Owned>; 2],
     path: &Path<'_>,
@@ -186,7 +185,9 @@ pub(crate) fn compare<T: Schema<Owned: PartialEq>>(
     }
 
     found.push(Changed { path: path.to_string(), effects });
-    if let Some((old, new)) = old.zip(new) {
+    if let Some(old) = old
+        && let Some(new) = new
+    {
         T::find_changes([old, new], path, found);
     }
 }
@@ -207,12 +208,12 @@ pub(crate) fn object(properties: Vec<Property>) -> Value {
 /// Adds a property to an object's schema.
 pub(crate) fn with_property<T: Schema>(mut schema: Value, name: &str, description: &str) -> Value {
     if let Some(properties) = schema.get_mut("properties").and_then(Value::as_object_mut) {
-        properties.insert(name.to_owned(), described(T::schema(), description));
+        properties.insert(name.to_owned(), with_description(T::schema(), description));
     }
     schema
 }
 
-fn described(mut schema: Value, description: &str) -> Value {
+fn with_description(mut schema: Value, description: &str) -> Value {
     if let Some(schema) = schema.as_object_mut() {
         schema.insert("description".to_owned(), description.into());
     }
@@ -220,20 +221,20 @@ fn described(mut schema: Value, description: &str) -> Value {
 }
 
 /// Schemas of Kubernetes' own types, by name. A test generates the file from the types.
-static KUBERNETES: LazyLock<BTreeMap<&str, &RawValue>> = LazyLock::new(|| {
+static KUBERNETES_SCHEMAS: LazyLock<BTreeMap<&str, &RawValue>> = LazyLock::new(|| {
     // A test compares the file with the types.
     serde_json::from_str(include_str!("kubernetes.json")).unwrap_or_default()
 });
 
 /// Describes Kubernetes' own types.
-macro_rules! of_kubernetes {
+macro_rules! describe_kubernetes_types {
     ($($type:ident),*) => {
         $(
             impl Schema for $type {
                 type Owned = Self;
 
                 fn schema() -> Value {
-                    KUBERNETES.get(stringify!($type)).and_then(|text| serde_json::from_str(text.get()).ok()).unwrap_or_default()
+                    KUBERNETES_SCHEMAS.get(stringify!($type)).and_then(|text| serde_json::from_str(text.get()).ok()).unwrap_or_default()
                 }
             }
         )*
@@ -245,7 +246,7 @@ macro_rules! of_kubernetes {
     };
 }
 
-of_kubernetes!(
+describe_kubernetes_types!(
     Affinity,
     ResourceRequirements,
     TopologySpreadConstraint,

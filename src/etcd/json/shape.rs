@@ -28,14 +28,14 @@ pub(crate) enum Misfit<'m> {
     Type(Box<Wrong>),
     /// A required field is absent.
     Missing,
-    /// A required field is an empty string or list. A schema allows that, and a pod mostly doesn't.
+    /// A required field is an empty string or list. A schema allows such a value, and a pod mostly doesn't.
     Empty,
-    /// An object has a field with this name, and its schema has only those.
+    /// An object has a field with this name, but the schema has only the listed fields.
     Unknown(&'m str, &'m [(&'static str, Shape)]),
 }
 
 impl Shape {
-    /// Converts a schema. The names of its fields are never freed, so keep the result in a static.
+    /// Converts a schema. The field names are never freed, so keep the result in a static.
     pub(crate) fn from_schema(schema: &Value) -> Self {
         let leak = |name: &str| &*name.to_owned().leak();
         match schema["type"].as_str() {
@@ -82,6 +82,7 @@ impl Shape {
                         _ => {}
                     }
                 }
+
                 for (name, field) in given.iter().filter(|(_, field)| !field.is_null()) {
                     match fields.iter().find(|(known, _)| known == name) {
                         Some((name, shape)) => shape.find_misfits(field, &Path::Field(path, name), visit),
@@ -96,7 +97,7 @@ impl Shape {
         }
     }
 
-    /// Returns the expected type, or `None` if the value has it.
+    /// Returns the expected type, or `None` if the value has that type.
     fn expected(&self, value: &Value) -> Option<&'static str> {
         let whole = value.as_f64().filter(|number| number.fract() == 0.0);
         let int32 = f64::from(i32::MIN)..=f64::from(i32::MAX);
@@ -116,7 +117,7 @@ impl Shape {
     }
 }
 
-/// Returns a value as messages show it.
+/// Returns a value without the content of lists and objects, for messages.
 fn outline(value: &Value) -> Json<'_> {
     match value {
         Value::Null => Json::Null,

@@ -1,4 +1,4 @@
-//! `spec.backup`: the store for backups, and the process that takes them.
+//! `spec.backup`: the store for backups, and the backup process.
 
 use super::config::{SecretRef, Tls};
 use crate::etcd::checks;
@@ -10,7 +10,7 @@ use crate::etcd::store_type::StoreType;
 use k8s_openapi::api::core::v1::ResourceRequirements;
 use validator::Validate;
 
-/// The port of `spec.backup.port` if it is absent.
+/// The default of `spec.backup.port`.
 pub const BACKUP_PORT: u16 = 8080;
 
 resource! {
@@ -126,7 +126,7 @@ resource! {
 }
 
 impl Store<'_> {
-    /// Returns its type, if it names a known provider.
+    /// Returns the store's type, if the provider is known.
     pub(crate) fn kind(&self) -> Option<StoreType> {
         StoreType::of(self.provider.text()?)
     }

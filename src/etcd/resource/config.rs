@@ -1,4 +1,4 @@
-//! `spec.etcd`: how etcd runs, how clients and peers reach it, and the existing cluster that it joins.
+//! `spec.etcd`: how etcd runs, how clients and peers reach etcd, and the existing cluster to join.
 
 use super::advertised::AdditionalUrls;
 use super::source_member::SourceMember;
@@ -14,11 +14,11 @@ use k8s_openapi::api::core::v1::ResourceRequirements;
 use serde::{Deserialize, Serialize};
 use validator::Validate;
 
-/// The port of `spec.etcd.serverPort` if it is absent. The CRD has no default for ports, as in etcd-druid.
+/// The default of `spec.etcd.serverPort`. The CRD has no default for ports, as in etcd-druid.
 pub const PEER_PORT: u16 = 2380;
-/// The port of `spec.etcd.clientPort` if it is absent.
+/// The default of `spec.etcd.clientPort`.
 pub const CLIENT_PORT: u16 = 2379;
-/// The port of `spec.etcd.wrapperPort` if it is absent.
+/// The default of `spec.etcd.wrapperPort`.
 pub const READINESS_PORT: u16 = 9095;
 /// The port on which the controller's members serve etcd's metrics over plain HTTP.
 pub(crate) const METRICS_PORT: u16 = 2381;
@@ -170,7 +170,7 @@ resource! {
     }
 }
 
-/// `spec.etcd.peerUrlTls`, as the CRD describes it.
+/// `spec.etcd.peerUrlTls`, with the fields of the CRD.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct PeerTls {
@@ -235,7 +235,7 @@ resource! {
     }
 }
 
-/// A reference to the Secret of a certificate authority, as the CRD describes it.
+/// A reference to the Secret of a CA, with the fields of the CRD.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct CaSecretRef {

@@ -6,20 +6,20 @@ use super::object::Spec;
 use crate::etcd::json::declaration::{Declared, Effect};
 use crate::etcd::json::schema::declare;
 
-/// Lists all fields of the spec, each before those within it.
+/// Lists all fields of the spec, each before its nested fields.
 pub(crate) fn declared() -> &'static [Declared] {
     static ALL: LazyLock<Vec<Declared>> =
         LazyLock::new(|| declare::<Spec<'_>>(["spec"; 2], &[Effect::OfFields], None));
     &ALL
 }
 
-/// Returns the JSON name of a field. [`validator::ValidationErrors`] contains its Rust name.
+/// Returns the JSON name of a field. [`validator::ValidationErrors`] contains the Rust name.
 pub fn json_name(field: &str) -> &str {
     let declared = declared().iter().find(|declared| declared.rust_name == field);
     declared.and_then(|declared| declared.names.last()).map_or(field, |name| name)
 }
 
-/// Lists the blocks whose presence switches something on, and `spec.security`, which looks like one.
+/// Lists the blocks whose presence switches something on, and `spec.security`, which looks like such a block.
 pub(crate) fn switches() -> &'static [&'static str] {
     static ALL: LazyLock<Vec<&str>> = LazyLock::new(|| {
         let acting = declared().iter().filter(|field| {

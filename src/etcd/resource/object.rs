@@ -196,14 +196,14 @@ resource! {
 }
 
 impl OwnedSpec {
-    /// Returns the existing cluster that this Etcd is to join. Returns `None` if the spec names no member of one.
+    /// Returns the existing cluster that this Etcd is to join. Returns `None` if the spec names no source member.
     pub fn source(&self) -> Option<&OwnedBootstrap> {
         self.etcd.bootstrap_with_existing_cluster.as_ref().filter(|source| !source.members.is_empty())
     }
 }
 
 impl<'a> Etcd<'a> {
-    /// Parses an object. Returns `None` if the text isn't one.
+    /// Parses an Etcd. Returns `None` if the text isn't a JSON object.
     pub fn parse(json: &'a str) -> Option<Self> {
         match Self::read(json) {
             Ok(Field::Set(etcd)) => Some(etcd),

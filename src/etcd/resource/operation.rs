@@ -1,4 +1,4 @@
-//! `status.operations`: what was requested of a cluster once, how far that is, and its result.
+//! `status.operations`: the one-time requests to a cluster, with their progress and their results.
 
 use crate::etcd::json::fields::owned;
 use crate::etcd::json::scalar::Text;
@@ -89,7 +89,7 @@ pub(crate) enum State {
     InProgress,
     Succeeded,
     Failed,
-    /// It was impossible, and never began.
+    /// The operation was impossible, and never began.
     Rejected,
     Cancelled,
 }
@@ -118,7 +118,7 @@ impl State {
     }
 }
 
-/// A stage of an operation. It is stored by its name. The file of each kind of operation explains its stages.
+/// A stage of an operation. The status stores a stage by name. The file of each kind of operation explains its stages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display, strum::EnumString)]
 pub(crate) enum Stage {
     Cancel,
@@ -154,7 +154,7 @@ pub(crate) enum Source {
     Annotation,
     Schedule,
     Alarm,
-    /// The spec, or a Secret that it names.
+    /// The spec, or a Secret that the spec names.
     Spec,
 }
 
@@ -171,7 +171,7 @@ impl Source {
 }
 
 impl Operation {
-    /// Whether it is queued or running.
+    /// Whether the operation is queued or running.
     pub fn is_active(&self) -> bool {
         self.ended_at.is_none()
     }
@@ -184,16 +184,15 @@ impl Operation {
         self.source == source.name()
     }
 
-    /// Sets its message.
+    /// Sets the operation's message.
     pub(crate) fn say(&mut self, message: &str) {
         self.message = escaped(&shortened(message, MESSAGE_MAX));
     }
 
-    /// Returns a text in its parameters. The controller adds there what a later stage needs.
+    /// Returns a string parameter of the operation. The controller adds there what a later stage needs.
     pub(crate) fn parameter(&self, name: &str) -> Option<String> {
-        Some(
-            serde_json::from_str::<serde_json::Value>(&self.parameters).ok()?.get(name)?.as_str()?.to_owned(),
-        )
+        let parameters: serde_json::Value = serde_json::from_str(&self.parameters).ok()?;
+        parameters.get(name)?.as_str().map(str::to_owned)
     }
 
     pub(crate) fn stage(&self) -> Option<Stage> {
@@ -204,17 +203,17 @@ impl Operation {
         self.stage().is_some_and(|stage| stages.contains(&stage))
     }
 
-    /// Names it in requests to members, which do nothing twice for one occasion.
+    /// Names the operation in requests to members, which do nothing twice for one occasion.
     pub(crate) fn occasion(&self) -> String {
         self.task.as_ref().map_or_else(|| self.id.clone(), |task| format!("EtcdOpsTask {task} ({})", self.id))
     }
 
-    /// Whether a request with this occasion is its own. If it makes several, each adds a comma and a word to its own occasion.
+    /// Whether a request with this occasion belongs to the operation. If an operation makes several requests, each request appends a comma and a word to the operation's occasion.
     pub(crate) fn has_requested(&self, occasion: &str) -> bool {
         occasion.strip_prefix(&self.occasion()).is_some_and(|rest| rest.is_empty() || rest.starts_with(", "))
     }
 
-    /// Names it for a person.
+    /// Names the operation for a person.
     pub(crate) fn title(&self) -> String {
         format!("{} ({})", self.kind, self.task.as_ref().unwrap_or(&self.id))
     }

@@ -1,4 +1,4 @@
-//! A member of an existing cluster, in the spec of the Etcd that joins it and in the record of a join.
+//! A member of an existing cluster, in the spec of a joining Etcd and in the record of a join.
 
 use crate::etcd::json::fields::resource;
 use crate::etcd::json::scalar::Text;

@@ -185,16 +185,16 @@ impl Status<'_> {
             .filter(move |(_, condition)| condition.kind.text() == Some(kind))
     }
 
-    /// Whether a condition is `True`. If the list contains the type several times, all of them must be `True`.
+    /// Whether a condition is `True`. If the list contains the type several times, each entry must be `True`.
     fn is_true(&self, kind: &str) -> bool {
         let mut conditions = self.conditions_of(kind).peekable();
         conditions.peek().is_some()
             && conditions.all(|(_, condition)| condition.status.text() == Some("True"))
     }
 
-    /// Whether something is wrong with a member's volume. Its PVC may be deleted, and only kept by its pod.
+    /// Whether something is wrong with a member's volume. The PVC may be terminating, and only kept by the pod.
     pub(crate) fn has_unready_volume(&self) -> bool {
-        self.conditions_of("DataVolumesReady").any(|(_, it)| it.status.text() == Some("False"))
+        self.conditions_of("DataVolumesReady").any(|(_, condition)| condition.status.text() == Some("False"))
     }
 
     /// Whether the join into the existing cluster is complete.
@@ -212,7 +212,7 @@ impl Status<'_> {
         self.conditions_of(SCALE_OPERATION_COMPLETE).next().is_some()
     }
 
-    /// Whether the cluster is etcd-druid's, or on its way from or to it.
+    /// Whether the cluster is etcd-druid's, or is being taken over from or handed back to etcd-druid.
     pub(crate) fn is_not_taken_over(&self) -> bool {
         self.conditions_of("TakenOver").any(|(_, condition)| condition.status.text() == Some("False"))
     }
@@ -223,11 +223,11 @@ impl Status<'_> {
     }
 }
 
-/// Conditions that are good when they are `False`.
+/// Conditions whose healthy status is `False`.
 const GOOD_WHEN_FALSE: [&str; 3] = ["ClusterIDMismatch", "Reconciling", "Stalled"];
 
 impl OwnedCondition {
-    /// Whether its status is known, and not the good one.
+    /// Whether the condition's status is known, and isn't the healthy status.
     pub fn is_bad(&self) -> bool {
         let good = if GOOD_WHEN_FALSE.contains(&self.kind.as_str()) { "False" } else { "True" };
         self.status != good && self.status != "Unknown"
@@ -235,7 +235,7 @@ impl OwnedCondition {
 }
 
 impl OwnedStatus {
-    /// The condition of a type, if there is one.
+    /// Returns the condition of a type, if any.
     pub fn condition(&self, kind: &str) -> Option<&OwnedCondition> {
         self.conditions.iter().find(|condition| condition.kind == kind)
     }
@@ -250,13 +250,13 @@ impl OwnedStatus {
         self.operations.iter().filter(|operation| operation.is_active())
     }
 
-    /// Returns the operation of a kind that is queued or running, or else the last one.
+    /// Returns the operation of a kind that is queued or running, or else the last operation of that kind.
     pub(crate) fn latest_operation(&self, kind: &str) -> Option<&Operation> {
         let all = || self.operations.iter().filter(|operation| operation.kind == kind);
         all().find(|operation| operation.is_active()).or_else(|| all().next_back())
     }
 
-    /// Whether every pod is as the spec wants it. It may still wait for the agent of a later etcd-warden.
+    /// Whether every pod matches the spec. A pod may still wait for the agent of a later etcd-warden.
     pub(crate) fn is_up_to_date(&self) -> bool {
         let updated = self.condition("AllMembersUpdated");
         updated.is_some_and(|updated| updated.status == "True" || updated.reason == "UpgradePending")

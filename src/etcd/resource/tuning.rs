@@ -1,5 +1,4 @@
-//! The parts of the resource that fit a cluster to its load: health checks, autoscaling, and what the
-//! status says about them.
+//! The parts of the resource that fit a cluster to its load: health checks, autoscaling, and the related parts of the status.
 
 use crate::etcd::json::fields::{owned, resource};
 use crate::etcd::json::scalar::{Int32, Int64, IntOrText, Text};

@@ -1,7 +1,6 @@
-//! `spec.maintenanceWindow`, and when it is open.
+//! `spec.maintenanceWindow`, and when the window is open.
 //!
-//! [`Window`] declares the fields. The released public structs have no place for `timeZone`, so they are adapters that carry it
-//! as a crontab does: in a line `CRON_TZ=ZONE` before the schedule.
+//! [`Window`] declares the fields. The released public structs have no place for `timeZone`, so these structs are adapters that carry the zone as a crontab does: in a line `CRON_TZ=ZONE` before the schedule.
 
 use jiff::tz::{Offset, TimeZone};
 use jiff::{SignedDuration, Timestamp};
@@ -49,9 +48,9 @@ fn split_time_zone(schedule: &str) -> (Option<&str>, &str) {
 /// `spec.maintenanceWindow`.
 #[derive(Clone, Debug, Default, PartialEq, validator::Validate)]
 pub struct MaintenanceWindow<'a> {
-    /// When it opens: a cron expression. With `timeZone`, a line `CRON_TZ=ZONE` precedes it.
+    /// When the window opens: a cron expression. With `timeZone`, a line `CRON_TZ=ZONE` comes first.
     pub schedule: Field<Text<'a>>,
-    /// How long it stays open.
+    /// How long the window stays open.
     pub duration: Field<Text<'a>>,
 }
 
@@ -59,7 +58,7 @@ impl MaintenanceWindow<'_> {
     /// Rust name and JSON name of every field.
     pub const FIELDS: &'static [(&'static str, &'static str)] = Window::FIELDS;
 
-    /// Returns `timeZone` and `schedule` as they are written, if there is a schedule.
+    /// Returns `timeZone` and `schedule` as written, if there is a schedule.
     pub(crate) fn zone_and_schedule(&self) -> Option<(Option<&str>, &str)> {
         self.schedule.text().map(split_time_zone)
     }
@@ -82,7 +81,9 @@ impl<'de> Decode<'de> for MaintenanceWindow<'de> {
 
         // A value of another type names no zone, and is reported as such.
         let zone = time_zone.text().or_else(|| Some(&time_zone.wrong()?.shown));
-        if let Some((zone, text)) = zone.zip(schedule.get_mut()) {
+        if let Some(zone) = zone
+            && let Some(text) = schedule.get_mut()
+        {
             *text = Text(join_time_zone(zone, text).into());
         }
         Ok(Field::Set(Self { schedule, duration }))
@@ -117,9 +118,9 @@ impl Schema for MaintenanceWindow<'_> {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(from = "OwnedWindow", into = "OwnedWindow")]
 pub struct OwnedMaintenanceWindow {
-    /// When it opens: a cron expression. With `timeZone`, a line `CRON_TZ=ZONE` precedes it.
+    /// When the window opens: a cron expression. With `timeZone`, a line `CRON_TZ=ZONE` comes first.
     pub schedule: String,
-    /// How long it stays open.
+    /// How long the window stays open.
     pub duration: String,
 }
 
@@ -146,15 +147,14 @@ impl From<OwnedMaintenanceWindow> for OwnedWindow {
 }
 
 impl OwnedMaintenanceWindow {
-    /// Whether it is open. One that can't be read holds nothing back.
+    /// Whether the window is open. An invalid window counts as open.
     pub(crate) fn is_open(&self, now: Timestamp) -> bool {
         OwnedWindow::from(self.clone()).find_opening(now).is_none_or(|opens| opens <= now)
     }
 }
 
 impl OwnedWindow {
-    /// Returns when the first window opens that isn't over yet. A local time that daylight saving time skips counts as the one an
-    /// hour later, and one that it repeats counts once.
+    /// Returns when the first window opens that isn't over yet. A local time that daylight saving time skips counts as the time an hour later, and a repeated local time counts once.
     fn find_opening(&self, now: Timestamp) -> Option<Timestamp> {
         const LONGEST_SHIFT: SignedDuration = SignedDuration::from_hours(2);
 
@@ -162,10 +162,11 @@ impl OwnedWindow {
         let zone = TimeZone::tzif(name, rules).ok()?;
         let schedule = Schedule::read(&self.schedule)?;
         let seconds = Duration::read_with_days(&self.duration)?.seconds()?;
+
         let earliest = now.checked_sub(std::time::Duration::from_secs(seconds)).ok()?;
         let offset = zone.to_offset(earliest).min(zone.to_offset(earliest.checked_sub(LONGEST_SHIFT).ok()?));
 
-        // A schedule knows only UTC, so it gets the zone's wall clock as such.
+        // A schedule knows only UTC, so the zone's wall clock is passed as if it were UTC.
         let wall_clock = Offset::UTC.to_timestamp(offset.to_datetime(earliest)).ok()?;
         std::iter::successors(schedule.next(wall_clock), |last| schedule.next(*last))
             .map_while(|time| zone.to_timestamp(Offset::UTC.to_datetime(time)).ok())

@@ -1,5 +1,4 @@
-//! CEL rules about changes. Most of them are at the root, because the state of a join is in the status. None of them
-//! can fail if neither spec nor status changes.
+//! CEL rules about changes. Most of these rules are at the root, because the state of a join is in the status. No rule here can fail if neither spec nor status changes.
 
 use super::fragments::{
     ADVERTISED, BOOTSTRAP, has, has_tls, matches, not_joining, same_urls, takes_members_out, urls_within,
@@ -17,7 +16,7 @@ pub(super) fn validations() -> Vec<Validation> {
     all
 }
 
-/// At the root, because the API server doesn't evaluate rules below it if the stored object has no `spec.etcd`.
+/// At the root, because the API server doesn't evaluate rules below `spec.etcd` if the stored object lacks that block.
 fn bootstrap_create_only() -> Validation {
     Validation::change(
         "bootstrap-create-only",
@@ -28,16 +27,17 @@ fn bootstrap_create_only() -> Validation {
              with it",
         ),
     )
-    .at(".spec.etcd.bootstrapWithExistingCluster")
+    .with_field_path(".spec.etcd.bootstrapWithExistingCluster")
 }
 
 /// Returns the condition that the existing cluster of an object has members or client endpoints.
 fn has_entries(object: &str) -> String {
-    let filled = |list: &str| {
-        let path = format!("{BOOTSTRAP}.{list}");
-        format!("{} && size({object}.{path}) > 0", has(object, &path))
-    };
-    format!("({} || {})", filled("members"), filled("clientEndpoints"))
+    format!("({} || {})", has_entries_in(object, "members"), has_entries_in(object, "clientEndpoints"))
+}
+
+fn has_entries_in(object: &str, list: &str) -> String {
+    let path = format!("{BOOTSTRAP}.{list}");
+    format!("{} && size({object}.{path}) > 0", has(object, &path))
 }
 
 fn bootstrap_no_removal() -> Validation {
@@ -56,11 +56,11 @@ fn bootstrap_no_removal() -> Validation {
              field back, or delete the Etcd"
         )),
     )
-    .at(".spec.etcd.bootstrapWithExistingCluster")
+    .with_field_path(".spec.etcd.bootstrapWithExistingCluster")
 }
 
 /// Checks that a list is neither added, removed nor changed. Another rule reports the removal of the whole block.
-fn frozen(list: &str, same: &str) -> Validation {
+fn frozen_list(list: &str, same: &str) -> Validation {
     let path = format!("{BOOTSTRAP}.{list}");
     Validation::change(
         "bootstrap-frozen",
@@ -82,10 +82,10 @@ fn frozen(list: &str, same: &str) -> Validation {
 
 /// Compares the members in order, and their URLs in any order.
 fn frozen_members() -> Validation {
-    let members_of = |object: &str| format!("{object}.{BOOTSTRAP}.members");
-    let (old, new) = (members_of("oldSelf"), members_of("self"));
+    let old = format!("oldSelf.{BOOTSTRAP}.members");
+    let new = format!("self.{BOOTSTRAP}.members");
     let name = |member: &str| format!("(has({member}.name) ? {member}.name : '')");
-    frozen(
+    frozen_list(
         "members",
         &format!(
             "{old}.map(m, {0}) == {new}.map(m, {0}) && ({new} == {old} || {new}.all(m, {old}.exists(o, {1} == {0} && \
@@ -95,14 +95,14 @@ fn frozen_members() -> Validation {
             same_urls("o.peerUrls", "m.peerUrls")
         ),
     )
-    .at(".spec.etcd.bootstrapWithExistingCluster.members")
+    .with_field_path(".spec.etcd.bootstrapWithExistingCluster.members")
 }
 
 fn frozen_endpoints() -> Validation {
-    let endpoints_of = |object: &str| format!("{object}.{BOOTSTRAP}.clientEndpoints");
-    let (old, new) = (endpoints_of("oldSelf"), endpoints_of("self"));
-    frozen("clientEndpoints", &format!("({} && {})", urls_within(&old, &new), urls_within(&new, &old)))
-        .at(".spec.etcd.bootstrapWithExistingCluster.clientEndpoints")
+    let old = format!("oldSelf.{BOOTSTRAP}.clientEndpoints");
+    let new = format!("self.{BOOTSTRAP}.clientEndpoints");
+    frozen_list("clientEndpoints", &format!("({} && {})", urls_within(&old, &new), urls_within(&new, &old)))
+        .with_field_path(".spec.etcd.bootstrapWithExistingCluster.clientEndpoints")
 }
 
 fn bootstrap_replicas_frozen() -> Validation {
@@ -120,33 +120,21 @@ fn bootstrap_replicas_frozen() -> Validation {
              stored number, and scale after the join"
         )),
     )
-    .at(".spec.replicas")
+    .with_field_path(".spec.replicas")
 }
 
 /// Compares effective values: writing down a default isn't a change.
 fn bootstrap_settings_frozen() -> Vec<Validation> {
-    let port = |name: &str, default: u16| {
-        let port_of = |object: &str| {
-            format!("(has({object}.spec.etcd.{name}) ? {object}.spec.etcd.{name} : {default})")
-        };
-        format!("{} == {}", port_of("self"), port_of("oldSelf"))
-    };
-
-    let presence = |port| format!("{} == {}", has_tls("self.spec", port), has_tls("oldSelf.spec", port));
-    let same = |path: &str| {
-        let (new, old) = (has("self", path), has("oldSelf", path));
-        format!("{new} == {old} && (!{new} || self.{path} == oldSelf.{path})")
-    };
     [
-        (".spec.etcd.serverPort", "the port can't change", port("serverPort", PEER_PORT)),
-        (".spec.etcd.clientPort", "the port can't change", port("clientPort", CLIENT_PORT)),
-        (".spec.etcd.peerUrlTls", "TLS can't be switched on or off", presence(Port::Peers)),
-        (".spec.etcd.clientUrlTls", "TLS can't be switched on or off", presence(Port::Clients)),
+        (".spec.etcd.serverPort", "the port can't change", same_port("serverPort", PEER_PORT)),
+        (".spec.etcd.clientPort", "the port can't change", same_port("clientPort", CLIENT_PORT)),
+        (".spec.etcd.peerUrlTls", "TLS can't be switched on or off", same_tls_use(Port::Peers)),
+        (".spec.etcd.clientUrlTls", "TLS can't be switched on or off", same_tls_use(Port::Clients)),
         (".spec.etcd.additionalAdvertisePeerURLs", "the URLs can't change", same_advertised()),
         (
             ".spec.etcd.additionalAdvertisedURLs.peerURLs",
             "the URLs can't change",
-            same("spec.etcd.additionalAdvertisedURLs.peerURLs"),
+            same_value("spec.etcd.additionalAdvertisedURLs.peerURLs"),
         ),
     ]
     .into_iter()
@@ -156,21 +144,38 @@ fn bootstrap_settings_frozen() -> Vec<Validation> {
              stored value, and change it after the join"
         );
         let expression = format!("{} || !{} || ({same})", not_joining(), has("self", "spec.etcd"));
-        Validation::change("bootstrap-settings-frozen", "", expression, literal(&message)).at(field)
+        Validation::change("bootstrap-settings-frozen", "", expression, literal(&message)).with_field_path(field)
     })
     .collect()
 }
 
-/// Returns the condition that the advertised URLs are unchanged. The order of the entries makes no difference. An
-/// absent list equals an empty one, and entries without a name are ignored.
-fn same_advertised() -> String {
-    let named = |object: &str| {
-        format!(
-            "({} ? {object}.{ADVERTISED}.filter(m, has(m.memberName)).size() : 0)",
-            has(object, ADVERTISED)
-        )
-    };
+/// Returns the condition that a port is unchanged. An absent port counts as `default`.
+fn same_port(name: &str, default: u16) -> String {
+    let port_of =
+        |object: &str| format!("(has({object}.spec.etcd.{name}) ? {object}.spec.etcd.{name} : {default})");
+    format!("{} == {}", port_of("self"), port_of("oldSelf"))
+}
 
+/// Returns the condition that the TLS of a port is neither switched on nor off.
+fn same_tls_use(port: Port) -> String {
+    format!("{} == {}", has_tls("self.spec", port), has_tls("oldSelf.spec", port))
+}
+
+/// Returns the condition that a field is neither added, removed nor changed.
+fn same_value(path: &str) -> String {
+    let new = has("self", path);
+    let old = has("oldSelf", path);
+    format!("{new} == {old} && (!{new} || self.{path} == oldSelf.{path})")
+}
+
+/// Returns the number of entries in `additionalAdvertisePeerURLs` that name a member.
+fn count_named_entries(object: &str) -> String {
+    format!("({} ? {object}.{ADVERTISED}.filter(m, has(m.memberName)).size() : 0)", has(object, ADVERTISED))
+}
+
+/// Returns the condition that the advertised URLs are unchanged. The order of the entries makes no difference. An
+/// absent list equals an empty list, and entries without a name are ignored.
+fn same_advertised() -> String {
     let found = format!(
         "oldSelf.{ADVERTISED}.exists(o, has(o.memberName) && o.memberName == m.memberName && has(o.urls) == has(m.urls) && \
          (!has(m.urls) || {}))",
@@ -178,14 +183,14 @@ fn same_advertised() -> String {
     );
     format!(
         "{} == {} && (!{} || !{} || self.{ADVERTISED}.all(m, !has(m.memberName) || {found}))",
-        named("self"),
-        named("oldSelf"),
+        count_named_entries("self"),
+        count_named_entries("oldSelf"),
         has("self", ADVERTISED),
         has("oldSelf", ADVERTISED)
     )
 }
 
-/// Before a join is complete, `bootstrap-replicas-frozen` applies instead.
+/// Before a join is complete, `bootstrap-replicas-frozen_list` applies instead.
 fn replicas_no_shrink() -> Validation {
     // `replicas-range` rejects a negative number.
     Validation::change(
@@ -205,7 +210,7 @@ fn replicas_no_shrink() -> Validation {
              the cluster",
         ),
     )
-    .at(".spec.replicas")
+    .with_field_path(".spec.replicas")
 }
 
 /// Checks that a hibernated cluster wakes up with at least as many members as its status lists.
@@ -225,19 +230,21 @@ fn replicas_wake() -> Validation {
              number",
         ),
     )
-    .at(".spec.replicas")
+    .with_field_path(".spec.replicas")
+}
+
+/// Returns the minor version in the tag of an object's image, as a number.
+fn image_minor(object: &str) -> String {
+    format!(
+        "int({object}.image.find({}).find({}).substring(2))",
+        literal(r":v?3\.[0-9]{1,4}[^/:@]*(@[^@]*)?$"),
+        literal(r"3\.[0-9]{1,4}")
+    )
 }
 
 fn image_minor_jump() -> Validation {
     // A tag that is an etcd version: `3.<minor>`, further numbers, a suffix.
-    let readable = r":v?3\.(0|[1-9][0-9]{0,3})(\.(0|[1-9][0-9]*))*([-+_][^:/@]*)?(@[^@]*)?$";
-    let minor = |object: &str| {
-        format!(
-            "int({object}.image.find({}).find({}).substring(2))",
-            literal(r":v?3\.[0-9]{1,4}[^/:@]*(@[^@]*)?$"),
-            literal(r"3\.[0-9]{1,4}")
-        )
-    };
+    let version_tag = r":v?3\.(0|[1-9][0-9]{0,3})(\.(0|[1-9][0-9]*))*([-+_][^:/@]*)?(@[^@]*)?$";
 
     Validation::change(
         "image-minor-jump",
@@ -245,11 +252,11 @@ fn image_minor_jump() -> Validation {
         format!(
             "!has(self.image) || !has(oldSelf.image) || self.image == oldSelf.image || !{} || !{} || \
              ({} - {}) in (has(self.allowDowngrade) && self.allowDowngrade && {} >= 6 ? [-1, 0, 1] : [0, 1])",
-            matches("self.image", readable),
-            matches("oldSelf.image", readable),
-            minor("self"),
-            minor("oldSelf"),
-            minor("oldSelf")
+            matches("self.image", version_tag),
+            matches("oldSelf.image", version_tag),
+            image_minor("self"),
+            image_minor("oldSelf"),
+            image_minor("oldSelf")
         ),
         literal(
             "etcd's minor version can stay or rise by one: an older one can't read the data, and skipping one \
@@ -257,7 +264,7 @@ fn image_minor_jump() -> Validation {
              3.6 or newer, set allowDowngrade",
         ),
     )
-    .at(".image")
+    .with_field_path(".image")
 }
 
 fn immutable() -> Vec<Validation> {
@@ -282,7 +289,7 @@ fn immutable() -> Vec<Validation> {
             ),
             literal(&format!("{IMMUTABLE}{advice}")),
         )
-        .at(field)
+        .with_field_path(field)
     })
     .collect()
 }

@@ -1,7 +1,6 @@
 //! Parts that several CEL expressions share.
 //!
-//! The API server limits the estimated cost of an expression. It knows the size of a value only if plain field paths
-//! lead to it. The expressions therefore use chains of `has`, and no optional navigation to lists or maps that they
+//! The API server limits the estimated cost of an expression. The estimate knows the size of a value only if a plain field path leads to the value. The expressions therefore use chains of `has`, and no optional navigation to lists or maps that they
 //! iterate over.
 
 use super::{Validation, literal};
@@ -21,9 +20,8 @@ pub(super) fn has(object: &str, path: &str) -> String {
     format!("({})", parts.join(" && "))
 }
 
-/// Returns the condition that the join of the stored object is complete: the status has the condition, and it is
-/// `True`.
-fn complete() -> String {
+/// Returns the condition that the join of the stored object is complete: the status has the condition, with the value `True`.
+fn is_join_complete() -> String {
     format!(
         "({} && oldSelf.status.conditions.exists(c, c.type == '{BOOTSTRAPPED}') && \
          oldSelf.status.conditions.all(c, c.type != '{BOOTSTRAPPED}' || c.status == 'True'))",
@@ -31,12 +29,12 @@ fn complete() -> String {
     )
 }
 
-/// Returns the condition that the stored object isn't joining: it names no existing cluster, or its join is complete.
+/// Returns the condition that the stored object isn't joining: the spec names no existing cluster, or the join is complete.
 pub(super) fn not_joining() -> String {
-    format!("!{} || {}", has("oldSelf", BOOTSTRAP), complete())
+    format!("!{} || {}", has("oldSelf", BOOTSTRAP), is_join_complete())
 }
 
-/// Returns the condition that a controller takes members out of the stored cluster when the spec no longer wants them. Only such a
+/// Returns the condition that a controller removes the members that the spec no longer has from the stored cluster. Only such a
 /// controller writes this condition.
 pub(super) fn takes_members_out() -> String {
     format!(
@@ -45,29 +43,29 @@ pub(super) fn takes_members_out() -> String {
     )
 }
 
-/// Returns a URL in lower case and without a dot before the port, so that these make no difference in comparisons.
-fn plain(url: &str) -> String {
+/// Returns a URL in lower case and without a dot before the port, so that case and dot make no difference in comparisons.
+fn normalized_url(url: &str) -> String {
     format!("{url}.lowerAscii().replace('.:', ':')")
 }
 
-/// Returns a condition in which the variable `p` is the URL as `plain` spells it. CEL then evaluates it only once,
+/// Returns a condition in which the variable `p` is the normalized URL. CEL then normalizes the URL only once,
 /// which reduces the cost.
-pub(super) fn with_plain(url: &str, condition: &str) -> String {
-    format!("[{}].all(p, {condition})", plain(url))
+pub(super) fn with_normalized_url(url: &str, condition: &str) -> String {
+    format!("[{}].all(p, {condition})", normalized_url(url))
 }
 
-/// Returns the condition that a URL equals the one in [`with_plain`].
-pub(super) fn is_plain(url: &str) -> String {
-    format!("{} == p", plain(url))
+/// Returns the condition that a URL equals `p` of [`with_normalized_url`].
+pub(super) fn equals_normalized_url(url: &str) -> String {
+    format!("{} == p", normalized_url(url))
 }
 
 /// Returns the condition that every URL of a list is also in another list.
 pub(super) fn urls_within(some: &str, others: &str) -> String {
-    let found = with_plain("u", &format!("{others}.exists(v, {})", is_plain("v")));
+    let found = with_normalized_url("u", &format!("{others}.exists(v, {})", equals_normalized_url("v")));
     format!("{some}.all(u, u in {others} || {found})")
 }
 
-/// Returns the condition that two lists without duplicates contain the same URLs. Comparing their sizes saves the
+/// Returns the condition that two lists without duplicates contain the same URLs. Comparing the sizes saves the
 /// search in one direction, and thus half of the cost.
 pub(super) fn same_urls(one: &str, other: &str) -> String {
     format!("(size({one}) == size({other}) && {})", urls_within(one, other))
@@ -83,7 +81,7 @@ pub(super) fn matches(text: &str, pattern: &str) -> String {
     format!("{text}.matches({})", literal(pattern))
 }
 
-/// Returns the condition that a part of the spec equals the stored one.
+/// Returns the condition that a part of the spec equals the stored value.
 pub(super) fn unchanged(path: &str) -> String {
     format!(
         "(oldSelf.hasValue() && {} && oldSelf.value().{path} == self.{path})",
@@ -103,8 +101,8 @@ pub(super) fn has_tls(spec: &str, port: Port) -> String {
     format!("({own}.hasValue() || {issued}.hasValue() || {automatic}.orValue(false))")
 }
 
-/// Returns a rule about a text. Its message shows the text, followed by `fault`.
-pub(super) fn about_text(
+/// Returns a rule about a text. The message shows the text, followed by `fault`.
+pub(super) fn text_rule(
     rule: &'static str,
     path: &'static str,
     expression: String,

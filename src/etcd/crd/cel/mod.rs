@@ -1,12 +1,12 @@
 //! The CEL rules of the CRD, which are about several fields or about changes.
 //!
-//! Each rule is at the deepest node from which it can read everything that it needs. The API server evaluates a rule at
-//! the root on every write, even if only labels change. Its own ratcheting never tolerates a violation there. A rule
+//! Each rule is at the deepest node that contains all fields which the rule reads. The API server evaluates a rule at
+//! the root on every write, even if only labels change. The API server's own ratcheting never tolerates a violation there. A rule
 //! about the object that needs the root or `spec.etcd` (for the name or the TLS settings) therefore reads the old
 //! object too (`optionalOldSelf`), and tolerates what was stored before. CEL can't read annotations, finalizers, the
 //! namespace or the deletion timestamp.
 //!
-//! The rules need Kubernetes 1.31, because they use regular expressions, `quantity`, `isIP` and `ip`.
+//! The rules need Kubernetes 1.31, for regular expressions, `quantity`, `isIP` and `ip`.
 
 mod changes;
 mod fragments;
@@ -23,11 +23,11 @@ use serde_json::{Map, Value, json};
 /// One validation rule of the CRD.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Validation {
-    /// The rule of the catalogue that it enforces, completely or partly.
+    /// The rule of the catalogue that the expression enforces, completely or partly.
     pub rule: &'static str,
-    /// The path of its node, see [`super::Bound::path`].
+    /// The path of the rule's node in the schema, see [`super::Bound::path`].
     pub path: &'static str,
-    /// The CRDs that contain it.
+    /// The CRDs that contain the rule.
     pub stands: In,
     /// The field below the node that the error names.
     pub field: Option<&'static str>,
@@ -84,7 +84,7 @@ impl Validation {
         }
     }
 
-    /// Creates a rule about a change. It is in both CRDs, and its reason is [`Reason::Forbidden`].
+    /// Creates a rule about a change, for both CRDs and with the reason [`Reason::Forbidden`].
     fn change(
         rule: &'static str,
         path: &'static str,
@@ -94,24 +94,24 @@ impl Validation {
         Self { stands: In::Both, reason: Reason::Forbidden, ..Self::new(rule, path, expression, message) }
     }
 
-    fn at(self, field: &'static str) -> Self {
+    fn with_field_path(self, field: &'static str) -> Self {
         Self { field: Some(field), ..self }
     }
 
-    fn because(self, reason: Reason) -> Self {
+    fn with_reason(self, reason: Reason) -> Self {
         Self { reason, ..self }
     }
 
-    fn seeing_the_old(self) -> Self {
+    fn with_optional_old_self(self) -> Self {
         Self { old_is_optional: true, ..self }
     }
 
-    fn json(&self) -> Value {
+    fn to_json(&self) -> Value {
         let mut json = Map::new();
         let mut insert = |key: &str, value: Value| json.insert(key.to_owned(), value);
         insert("rule", self.expression.clone().into());
 
-        // The API server uses this message if it can't evaluate `messageExpression`.
+        // The API server uses this message if `messageExpression` can't be evaluated.
         insert("message", format!("breaks the rule [{}]", self.rule).into());
         insert("messageExpression", format!("{} + ' [{}]'", self.message, self.rule).into());
         insert("reason", self.reason.name().into());
@@ -140,12 +140,17 @@ pub fn validations() -> Vec<Validation> {
 }
 
 pub(super) fn apply(schema: &mut Value, strength: Strength) -> Result<(), NoSuchField> {
-    for validation in validations().iter().filter(|validation| validation.stands.holds(strength)) {
+    for validation in validations().iter().filter(|validation| validation.stands.applies_to(strength)) {
         let node = node::at(schema, validation.path)?;
         match node.get_mut("x-kubernetes-validations").and_then(Value::as_array_mut) {
-            Some(list) => list.push(validation.json()),
+            Some(list) => list.push(validation.to_json()),
             None => {
-                node::set(schema, validation.path, "x-kubernetes-validations", json!([validation.json()]))?;
+                node::set(
+                    schema,
+                    validation.path,
+                    "x-kubernetes-validations",
+                    json!([validation.to_json()]),
+                )?;
             }
         }
     }

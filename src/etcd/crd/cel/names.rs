@@ -1,6 +1,6 @@
 //! CEL rules about names, labels, and the presence of `spec`.
 
-use super::fragments::{about_text, has, matches, quoted};
+use super::fragments::{has, matches, quoted, text_rule};
 use super::{Reason, Validation, literal};
 
 const MEMBER_NAME: &str = "spec.etcd.bootstrapWithExistingCluster.members[].name";
@@ -21,9 +21,9 @@ fn required() -> Validation {
         "has(self.spec) || (oldSelf.hasValue() && !has(oldSelf.value().spec))",
         literal("an Etcd without spec describes no cluster; write labels, etcd, backup and replicas"),
     )
-    .at(".spec")
-    .because(Reason::Required)
-    .seeing_the_old()
+    .with_field_path(".spec")
+    .with_reason(Reason::Required)
+    .with_optional_old_self()
 }
 
 /// Checks the Etcd's name, on creation only.
@@ -45,11 +45,11 @@ fn name() -> Validation {
             )
         ),
     )
-    .seeing_the_old()
+    .with_optional_old_self()
 }
 
 fn member_name_prefix() -> Validation {
-    about_text(
+    text_rule(
         "member-name-prefix",
         "spec.memberNamePrefix",
         matches("self", "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"),
@@ -78,45 +78,41 @@ fn member_name_length() -> Validation {
              Etcd's name",
         ),
     )
-    .at(".spec.memberNamePrefix")
-    .seeing_the_old()
+    .with_field_path(".spec.memberNamePrefix")
+    .with_optional_old_self()
+}
+
+fn label_keys(path: &'static str) -> Validation {
+    const KEY_PATTERN: &str = "^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?\
+                               [A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$";
+
+    let expression = format!("self.all(k, k.indexOf('/') <= 253 && {})", matches("k", KEY_PATTERN));
+    let message = "a key is malformed: write 1 to 63 characters of A-Z a-z 0-9 - _ . that begin and end with a letter or \
+                   a digit, perhaps after a DNS name and \"/\"";
+    Validation::new("labels", path, expression, literal(message))
+}
+
+fn label_value(path: &'static str) -> Validation {
+    const VALUE_PATTERN: &str = "^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$";
+
+    let fault = " is no value for a label: write at most 63 characters of A-Z a-z 0-9 - _ . that begin and end with a \
+                 letter or a digit";
+    text_rule("labels", path, matches("self", VALUE_PATTERN), fault)
 }
 
 fn labels() -> Vec<Validation> {
-    const KEY: &str = "^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?\
-                       [A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$";
-    const VALUE: &str = "^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$";
-
-    let keys = |path| {
-        let good = format!("self.all(k, k.indexOf('/') <= 253 && {})", matches("k", KEY));
-        Validation::new(
-            "labels",
-            path,
-            good,
-            literal(
-                "a key is malformed: write 1 to 63 characters of A-Z a-z 0-9 - _ . that begin and end with a letter or \
-                 a digit, perhaps after a DNS name and \"/\"",
-            ),
-        )
-    };
-
-    let value = |path| {
-        let fault = " is no value for a label: write at most 63 characters of A-Z a-z 0-9 - _ . that begin and end with a \
-                     letter or a digit";
-        about_text("labels", path, matches("self", VALUE), fault)
-    };
     vec![
-        keys("spec.labels"),
-        value("spec.labels{}"),
-        keys("spec.annotations"),
-        keys("spec.etcd.clientService.labels"),
-        value("spec.etcd.clientService.labels{}"),
-        keys("spec.etcd.clientService.annotations"),
+        label_keys("spec.labels"),
+        label_value("spec.labels{}"),
+        label_keys("spec.annotations"),
+        label_keys("spec.etcd.clientService.labels"),
+        label_value("spec.etcd.clientService.labels{}"),
+        label_keys("spec.etcd.clientService.annotations"),
     ]
 }
 
 fn bootstrap_member_name() -> Validation {
-    about_text(
+    text_rule(
         "bootstrap-member-name",
         MEMBER_NAME,
         matches("self", "^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$"),

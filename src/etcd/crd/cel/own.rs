@@ -1,6 +1,8 @@
 //! CEL rules that compare names and URLs with the Etcd's own. Most are at the root, where the Etcd's name is available.
 
-use super::fragments::{ADVERTISED, BOOTSTRAP, has, is_plain, matches, unchanged, with_plain};
+use super::fragments::{
+    ADVERTISED, BOOTSTRAP, equals_normalized_url, has, matches, unchanged, with_normalized_url,
+};
 use super::{Validation, literal};
 
 pub(super) fn validations() -> Vec<Validation> {
@@ -18,14 +20,14 @@ pub(super) fn validations() -> Vec<Validation> {
 const STEM: &str = "((has(self.spec.memberNamePrefix) ? self.spec.memberNamePrefix + '-' : '') + \
                     self.metadata.name + '-')";
 
-/// Returns a condition in which the variable `stem` is [`STEM`]. CEL then evaluates it only once, which reduces the
+/// Returns a condition in which the variable `stem` is [`STEM`]. CEL then evaluates the stem only once, which reduces the
 /// cost.
 fn with_stem(condition: &str) -> String {
     format!("[{STEM}].all(stem, {condition})")
 }
 
 /// Returns the condition that a name is one of the Etcd's member names.
-fn is_members(name: &str) -> String {
+fn is_member_name(name: &str) -> String {
     format!(
         "(has({name}) && {name}.startsWith(stem) && {})",
         matches(&format!("{name}.substring(size(stem))"), "^(0|[1-9][0-9]*)$")
@@ -41,7 +43,7 @@ fn bootstrap_member_name_collision() -> Validation {
             "!{} || {} || {}",
             has("self", &members),
             unchanged(&members),
-            with_stem(&format!("self.{members}.all(m, !{})", is_members("m.name")))
+            with_stem(&format!("self.{members}.all(m, !{})", is_member_name("m.name")))
         ),
         format!(
             "{} + {STEM} + {}",
@@ -49,14 +51,14 @@ fn bootstrap_member_name_collision() -> Validation {
             literal("0 and so on); rename the Etcd, or set spec.memberNamePrefix")
         ),
     )
-    .at(".spec.etcd.bootstrapWithExistingCluster.members")
-    .seeing_the_old()
+    .with_field_path(".spec.etcd.bootstrapWithExistingCluster.members")
+    .with_optional_old_self()
 }
 
-/// Returns a condition in which the variable `own` lists the beginnings and ends of the Etcd's own host names. They are
-/// names of its Services without a namespace, which CEL doesn't know. CEL evaluates them only once. This matters
-/// because it assumes that a name is as long as the longest request.
-fn with_own(condition: &str) -> String {
+/// Returns a condition in which the variable `own` lists the beginnings and ends of the Etcd's own host names. These
+/// are the names of the Etcd's Services without a namespace, which CEL doesn't know. CEL evaluates the list only once.
+/// This matters because the cost estimate assumes that a name is as long as the longest request.
+fn with_own_hosts(condition: &str) -> String {
     let names = [
         "'://' + self.metadata.name + '-client",
         "'://' + self.metadata.name + '-peer",
@@ -68,12 +70,13 @@ fn with_own(condition: &str) -> String {
 }
 
 /// Returns the condition that the host of a URL, or its last label, is in `own`.
-fn is_own(url: &str) -> String {
+fn has_own_host(url: &str) -> String {
     let host = format!("{url}.find({}).lowerAscii()", literal("://[^:]+"));
     format!("[{host}].exists(h, own.exists(o, o == h || o == h.find({})))", literal(r"\.[^.]+\.?$"))
 }
 
-const OWN: &str = "one of them is an address of this Etcd itself; write an address of the existing cluster";
+const OWN_ADDRESS_MESSAGE: &str =
+    "one of them is an address of this Etcd itself; write an address of the existing cluster";
 
 fn peer_url_own() -> Validation {
     let members = format!("{BOOTSTRAP}.members");
@@ -84,15 +87,15 @@ fn peer_url_own() -> Validation {
             "!{} || {} || {}",
             has("self", &members),
             unchanged(&members),
-            with_own(&format!(
+            with_own_hosts(&format!(
                 "self.{members}.all(m, !has(m.peerUrls) || m.peerUrls.all(u, !{}))",
-                is_own("u")
+                has_own_host("u")
             ))
         ),
-        literal(OWN),
+        literal(OWN_ADDRESS_MESSAGE),
     )
-    .at(".spec.etcd.bootstrapWithExistingCluster.members")
-    .seeing_the_old()
+    .with_field_path(".spec.etcd.bootstrapWithExistingCluster.members")
+    .with_optional_old_self()
 }
 
 fn client_endpoint_own() -> Validation {
@@ -104,12 +107,12 @@ fn client_endpoint_own() -> Validation {
             "!{} || {} || {}",
             has("self", &endpoints),
             unchanged(&endpoints),
-            with_own(&format!("self.{endpoints}.all(u, !{})", is_own("u")))
+            with_own_hosts(&format!("self.{endpoints}.all(u, !{})", has_own_host("u")))
         ),
-        literal(OWN),
+        literal(OWN_ADDRESS_MESSAGE),
     )
-    .at(".spec.etcd.bootstrapWithExistingCluster.clientEndpoints")
-    .seeing_the_old()
+    .with_field_path(".spec.etcd.bootstrapWithExistingCluster.clientEndpoints")
+    .with_optional_old_self()
 }
 
 /// Checks that the Etcd advertises no peer URL of a source member for its own members.
@@ -125,15 +128,15 @@ fn peer_url_advertised() -> Validation {
             has("self", PEERS),
             unchanged(PEERS),
             unchanged(OWN_URLS),
-            with_plain("u", &format!("!self.{OWN_URLS}.exists(a, has(a.urls) && a.urls.exists(v, {}))", is_plain("v")))
+            with_normalized_url("u", &format!("!self.{OWN_URLS}.exists(a, has(a.urls) && a.urls.exists(v, {}))", equals_normalized_url("v")))
         ),
         literal(
             "one of them is an address that additionalAdvertisePeerURLs advertises for a member of this Etcd; a \
              source member has another",
         ),
     )
-    .at(".bootstrapWithExistingCluster.members")
-    .seeing_the_old()
+    .with_field_path(".bootstrapWithExistingCluster.members")
+    .with_optional_old_self()
 }
 
 fn advertised_member() -> Validation {
@@ -146,7 +149,7 @@ fn advertised_member() -> Validation {
             unchanged(ADVERTISED),
             with_stem(&format!(
                 "self.{ADVERTISED}.all(m, !has(m.memberName) || {})",
-                is_members("m.memberName")
+                is_member_name("m.memberName")
             ))
         ),
         format!(
@@ -155,8 +158,8 @@ fn advertised_member() -> Validation {
             literal("0 and so on")
         ),
     )
-    .at(".spec.etcd.additionalAdvertisePeerURLs")
-    .seeing_the_old()
+    .with_field_path(".spec.etcd.additionalAdvertisePeerURLs")
+    .with_optional_old_self()
 }
 
 /// Checks that no entry names a member beyond the last one. Skips this at 0 replicas. Tolerates stored entries as long
@@ -165,7 +168,7 @@ fn advertised_ordinal() -> Validation {
     let ordinal = "m.memberName.substring(size(stem))";
     let within = format!(
         "!{} || (size({ordinal}) < 10 && int({ordinal}) < self.spec.replicas)",
-        is_members("m.memberName")
+        is_member_name("m.memberName")
     );
     Validation::new(
         "advertise-peer-urls",
@@ -179,6 +182,6 @@ fn advertised_ordinal() -> Validation {
         ),
         literal("a memberName is beyond the last member; write ordinals from 0 to replicas - 1"),
     )
-    .at(".spec.etcd.additionalAdvertisePeerURLs")
-    .seeing_the_old()
+    .with_field_path(".spec.etcd.additionalAdvertisePeerURLs")
+    .with_optional_old_self()
 }

@@ -1,4 +1,4 @@
-//! CEL rules about the immutable parts of a completed join's status. They are at the root, because there is no node for
+//! CEL rules about the immutable parts of a completed join's status. These rules are at the root, because there is no node for
 //! a status that is removed as a whole.
 
 use super::fragments::has;
@@ -26,7 +26,7 @@ fn status_snapshot_write_once() -> Validation {
              on it. Restore the stored value",
         ),
     )
-    .at(".status.bootstrapWithExistingCluster")
+    .with_field_path(".status.bootstrapWithExistingCluster")
 }
 
 fn status_bootstrap_sticky() -> Validation {
@@ -47,5 +47,5 @@ fn status_bootstrap_sticky() -> Validation {
              the members have joined. Keep the condition, and say what is wrong in another one"
         )),
     )
-    .at(".status.conditions")
+    .with_field_path(".status.conditions")
 }

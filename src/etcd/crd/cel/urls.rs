@@ -1,15 +1,16 @@
-//! CEL rules about URLs: those of the existing cluster, and the further peer URLs of the Etcd's own members.
+//! CEL rules about URLs: the existing cluster's URLs, and the further peer URLs of the Etcd's own members.
 
 use super::fragments::{
-    ADVERTISED, about_text, has, has_tls, is_plain, matches, tls_field, unchanged, with_plain,
+    ADVERTISED, equals_normalized_url, has, has_tls, matches, text_rule, tls_field, unchanged,
+    with_normalized_url,
 };
 use super::{Reason, Validation, literal};
 use crate::etcd::desired::{Port, TlsSource};
 
 const MEMBERS: &str = "spec.etcd.bootstrapWithExistingCluster.members";
 
-/// A list of URLs, and the rules about it.
-struct Urls {
+/// A list of URLs, with the ids of its rules.
+struct UrlList {
     /// The path of one URL.
     path: &'static str,
     syntax: &'static str,
@@ -19,22 +20,22 @@ struct Urls {
     label: &'static str,
 }
 
-const LISTS: [Urls; 3] = [
-    Urls {
+const URL_LISTS: [UrlList; 3] = [
+    UrlList {
         path: "spec.etcd.bootstrapWithExistingCluster.members[].peerUrls[]",
         syntax: "bootstrap-peer-url-syntax",
         host: "bootstrap-peer-url-host",
         label: SOURCE_LABEL,
         port_is_optional: false,
     },
-    Urls {
+    UrlList {
         path: "spec.etcd.bootstrapWithExistingCluster.clientEndpoints[]",
         syntax: "bootstrap-client-endpoint-syntax",
         host: "bootstrap-client-endpoint-host",
         label: SOURCE_LABEL,
         port_is_optional: true,
     },
-    Urls {
+    UrlList {
         path: "spec.etcd.additionalAdvertisePeerURLs[].urls[]",
         syntax: "advertise-peer-urls",
         host: "advertise-peer-urls",
@@ -44,26 +45,25 @@ const LISTS: [Urls; 3] = [
 ];
 
 pub(super) fn validations() -> Vec<Validation> {
-    let mut all: Vec<Validation> = LISTS.iter().flat_map(|urls| [syntax(urls), host(urls)]).collect();
+    let mut all: Vec<Validation> = URL_LISTS.iter().flat_map(|urls| [syntax(urls), host(urls)]).collect();
     all.extend(schemes());
     all.extend([peer_url_unique(), client_endpoint_unique(), advertised_url_unique()]);
     all
 }
 
-/// The host of a URL, unless it is an IPv6 address.
+/// The host of a URL, except for an IPv6 address.
 const HOST: &str = "self.substring(self.indexOf('://') + 3).split(':')[0]";
 /// The text in the brackets of a URL.
 const BRACKETED: &str = "self.substring(self.indexOf('[') + 1, self.indexOf(']'))";
 const LABEL: &str = "[A-Za-z0-9]([-A-Za-z0-9]{0,61}[A-Za-z0-9])?";
-/// The same with underscores.
+/// A label of a source's host name, which may have underscores.
 const SOURCE_LABEL: &str = r"\w([-\w]{0,61}\w)?";
 
 const PORT: &str = "([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5])";
 
 /// Checks that a URL has a valid host: a name that resolvers don't read as an address, an IPv4 address, or an IPv6
-/// address in brackets. Checks the port too. Kubernetes' functions don't accept IPv4-mapped IPv6 addresses, so these
-/// aren't checked further.
-fn syntax(urls: &Urls) -> Validation {
+/// address in brackets. Checks the port too. Kubernetes' functions don't accept IPv4-mapped IPv6 addresses, so such addresses aren't checked further.
+fn syntax(urls: &UrlList) -> Validation {
     let port = if urls.port_is_optional { format!("(:{PORT})?") } else { format!(":{PORT}") };
     let label = urls.label;
     let shape = format!(r"^(?i:https?)://({label}(\.{label})*\.?|\[[0-9A-Fa-f:.]+\]){port}$");
@@ -71,7 +71,7 @@ fn syntax(urls: &Urls) -> Validation {
     let mapped = r"\[[0:]+:(?i:ffff):[^]]+\]";
     let is_ipv6 = format!("isIP({BRACKETED}) && ip({BRACKETED}).family() == 6");
 
-    about_text(
+    text_rule(
         urls.syntax,
         urls.path,
         format!(
@@ -90,14 +90,14 @@ fn syntax(urls: &Urls) -> Validation {
     )
 }
 
-fn host(urls: &Urls) -> Validation {
+fn host(urls: &UrlList) -> Validation {
     let local =
         r"^(?i)https?://(([^:]*\.)?localhost|localhost\.localdomain|ip6-localhost|ip6-loopback)\.?(:|$)";
     let bracketed = r"^[^:]+://\[[0-9A-Fa-f:.]+\]";
     let mapped = r"\[[0:]+:(?i:ffff):(127\.|0\.0\.0\.0|169\.254\.|22[4-9]\.|23[0-9]\.|255\.255\.255\.255)";
     let reachable = |ip: &str| format!("(!isIP({ip}) || ip({ip}).isGlobalUnicast())");
 
-    about_text(
+    text_rule(
         urls.host,
         urls.path,
         format!(
@@ -149,24 +149,18 @@ fn scheme(
     field: &'static str,
     every: fn(&str, &str) -> String,
 ) -> Validation {
-    let (has_tls, before) = (has_tls("self", port), has_tls("oldSelf.value()", port));
+    let had_tls = has_tls("oldSelf.value()", port);
+    let has_tls = has_tls("self", port);
     let own = tls_field(port, TlsSource::Own);
 
     // Another rule reports URLs that can't be parsed.
     let fits =
         format!("!{} || {} == {has_tls}", matches("u", "^(?i)https?://"), matches("u", "^(?i)https://"));
-    let stored = format!("({before} == {has_tls} && {})", unchanged(list));
+    let stored = format!("({had_tls} == {has_tls} && {})", unchanged(list));
     let either = if port == Port::Clients {
         format!("({has_tls} && self.?security.?plainClients.orValue(false)) || ")
     } else {
         String::new()
-    };
-
-    let remedy = |is: &str, with: &str, scheme: &str, then: &str| {
-        literal(&format!(
-            "spec.{own} {is} set, so etcd connects {with} TLS: write \"{scheme}://\" in every URL, or {then} \
-             spec.{own}"
-        ))
     };
 
     Validation::new(
@@ -180,21 +174,31 @@ fn scheme(
         format!(
             "({} ? {} : {has_tls} ? {} : {})",
             has("self", own),
-            remedy("is", "with", "https", "remove"),
+            scheme_message(own, true),
             literal("spec.security asks for TLS: write \"https://\" in every URL"),
-            remedy("is not", "without", "http", "set")
+            scheme_message(own, false)
         ),
     )
-    .at(field)
-    .seeing_the_old()
+    .with_field_path(field)
+    .with_optional_old_self()
 }
 
-const TWICE: &str =
+/// Returns the message about a scheme that contradicts `tls_field`, which is set or absent.
+fn scheme_message(tls_field: &str, is_set: bool) -> String {
+    let (is, with, scheme, then) =
+        if is_set { ("is", "with", "https", "remove") } else { ("is not", "without", "http", "set") };
+    literal(&format!(
+        "spec.{tls_field} {is} set, so etcd connects {with} TLS: write \"{scheme}://\" in every URL, or {then} \
+         spec.{tls_field}"
+    ))
+}
+
+const DUPLICATE_MESSAGE: &str =
     "an address appears twice (upper case and a final dot make no difference); remove one of the two";
 
 /// Checks that no URL occurs twice, within one entry or in two. `urls` is the field of an entry that contains its URLs.
 fn unique_in_entries(rule: &'static str, path: &'static str, urls: &str) -> Validation {
-    let same = is_plain("v");
+    let same = equals_normalized_url("v");
     let once = format!(
         "m.{urls}.exists_one(v, {same}) && self.exists_one(n, has(n.{urls}) && n.{urls}.exists(v, {same}))"
     );
@@ -202,10 +206,10 @@ fn unique_in_entries(rule: &'static str, path: &'static str, urls: &str) -> Vali
     Validation::new(
         rule,
         path,
-        format!("self.all(m, !has(m.{urls}) || m.{urls}.all(u, {}))", with_plain("u", &once)),
-        literal(TWICE),
+        format!("self.all(m, !has(m.{urls}) || m.{urls}.all(u, {}))", with_normalized_url("u", &once)),
+        literal(DUPLICATE_MESSAGE),
     )
-    .because(Reason::Duplicate)
+    .with_reason(Reason::Duplicate)
 }
 
 fn peer_url_unique() -> Validation {
@@ -220,8 +224,11 @@ fn client_endpoint_unique() -> Validation {
     Validation::new(
         "bootstrap-client-endpoint-unique",
         "spec.etcd.bootstrapWithExistingCluster.clientEndpoints",
-        format!("self.all(u, {})", with_plain("u", &format!("self.exists_one(v, {})", is_plain("v")))),
-        literal(TWICE),
+        format!(
+            "self.all(u, {})",
+            with_normalized_url("u", &format!("self.exists_one(v, {})", equals_normalized_url("v")))
+        ),
+        literal(DUPLICATE_MESSAGE),
     )
-    .because(Reason::Duplicate)
+    .with_reason(Reason::Duplicate)
 }

@@ -1,6 +1,6 @@
 //! CEL rules about the values of single fields, and about fields that depend on each other.
 
-use super::fragments::{about_text, has, matches, quoted};
+use super::fragments::{has, matches, quoted, text_rule};
 use super::{Reason, Validation, literal};
 use crate::etcd::checks::{own_schedule_pattern, schedule_pattern};
 use crate::etcd::json::declaration::Check;
@@ -11,7 +11,7 @@ pub(super) fn validations() -> Vec<Validation> {
     let mut all = tls_secret_refs();
     all.extend(["spec.etcd.serverPort", "spec.etcd.clientPort", "spec.etcd.wrapperPort"].map(free_port));
     for field in declared() {
-        all.extend(field.check.map(|check| of_field(check, &field.path)).unwrap_or_default());
+        all.extend(field.check.map(|check| field_validations(check, &field.path)).unwrap_or_default());
     }
 
     all.extend([different_ports(), auto_compaction_required(), auto_compaction(), auto_compaction_range()]);
@@ -21,7 +21,7 @@ pub(super) fn validations() -> Vec<Validation> {
 }
 
 /// Returns the rules that do what the declared check of a field does.
-fn of_field(check: Check, path: &'static str) -> Vec<Validation> {
+fn field_validations(check: Check, path: &'static str) -> Vec<Validation> {
     match check {
         Check::ports => vec![port(path)],
         Check::numbers => vec![number(path)],
@@ -36,7 +36,7 @@ fn of_field(check: Check, path: &'static str) -> Vec<Validation> {
         Check::provider => vec![provider(path)],
         Check::container => vec![container(path)],
         Check::endpoint_override => vec![endpoint(path)],
-        // The schema lists the values of these.
+        // The schema lists the values of these fields.
         Check::auto_compaction_mode
         | Check::compression_policy
         | Check::freelist_type
@@ -46,14 +46,8 @@ fn of_field(check: Check, path: &'static str) -> Vec<Validation> {
     }
 }
 
-/// Checks that each reference to a Secret has a name. Where it can, the schema checks which references are required.
+/// Checks that each reference to a Secret has a name. Where possible, the schema checks which references are required.
 fn tls_secret_refs() -> Vec<Validation> {
-    const MISSING: &str = "write the name of the Secret; a pod without it can't start";
-
-    let named = |path| {
-        Validation::new("tls-secret-refs", path, "has(self.name) && self.name != ''", literal(MISSING))
-            .because(Reason::Required)
-    };
     let mut all: Vec<Validation> = [
         "spec.etcd.clientUrlTls.tlsCASecretRef",
         "spec.etcd.clientUrlTls.serverTLSSecretRef",
@@ -66,7 +60,7 @@ fn tls_secret_refs() -> Vec<Validation> {
         "spec.backup.store.secretRef",
     ]
     .into_iter()
-    .map(named)
+    .map(secret_name_required)
     .collect();
 
     all.push(
@@ -79,10 +73,16 @@ fn tls_secret_refs() -> Vec<Validation> {
                  can't start",
             ),
         )
-        .at(".clientTLSSecretRef")
-        .because(Reason::Required),
+        .with_field_path(".clientTLSSecretRef")
+        .with_reason(Reason::Required),
     );
     all
+}
+
+fn secret_name_required(path: &'static str) -> Validation {
+    let message = literal("write the name of the Secret; a pod without it can't start");
+    Validation::new("tls-secret-refs", path, "has(self.name) && self.name != ''", message)
+        .with_reason(Reason::Required)
 }
 
 fn port(path: &'static str) -> Validation {
@@ -97,18 +97,8 @@ fn free_port(path: &'static str) -> Validation {
 
 /// Checks that all ports differ, including defaults. Another rule reports invalid ports.
 fn different_ports() -> Validation {
-    let ports_of = |object: &str| {
-        [
-            ("etcd.serverPort", PEER_PORT),
-            ("etcd.clientPort", CLIENT_PORT),
-            ("etcd.wrapperPort", READINESS_PORT),
-            ("backup.port", BACKUP_PORT),
-        ]
-        .map(|(path, default)| format!("({} ? {object}.{path} : {default})", has(object, path)))
-        .join(", ")
-    };
-
-    let (new, old) = (ports_of("self"), ports_of("oldSelf.value()"));
+    let new = list_ports("self");
+    let old = list_ports("oldSelf.value()");
     Validation::new(
         "ports",
         "spec",
@@ -121,8 +111,20 @@ fn different_ports() -> Validation {
              ({CLIENT_PORT}), etcd.wrapperPort ({READINESS_PORT}) and backup.port ({BACKUP_PORT}) must differ"
         )),
     )
-    .because(Reason::Duplicate)
-    .seeing_the_old()
+    .with_reason(Reason::Duplicate)
+    .with_optional_old_self()
+}
+
+/// Returns the ports of a spec with their defaults, separated by commas.
+fn list_ports(spec: &str) -> String {
+    [
+        ("etcd.serverPort", PEER_PORT),
+        ("etcd.clientPort", CLIENT_PORT),
+        ("etcd.wrapperPort", READINESS_PORT),
+        ("backup.port", BACKUP_PORT),
+    ]
+    .map(|(path, default)| format!("({} ? {spec}.{path} : {default})", has(spec, path)))
+    .join(", ")
 }
 
 fn quantity(path: &'static str) -> Validation {
@@ -138,8 +140,7 @@ fn quantity(path: &'static str) -> Validation {
     )
 }
 
-/// Checks a bound of the database or its volume, if the size is a number. For texts, which have no maximum length, that
-/// would exceed the API server's cost limit. Another rule reports what isn't above 0.
+/// Checks a bound of the database or its volume, if the size is a number. For texts, which have no maximum length, the check would exceed the API server's cost limit. Another rule reports what isn't above 0.
 fn size(path: &'static str, is_outside: &str, message: &str) -> Validation {
     Validation::new("quantities", path, format!("type(self) != int || !({is_outside})"), literal(message))
 }
@@ -168,18 +169,18 @@ fn number(path: &'static str) -> Validation {
 const TOO_LONG: &str = r"(^|[a-zµ])0*[1-9]([0-9]{6,}(\.[0-9]+)?h|[0-9]{8,}(\.[0-9]+)?m([^s]|$)|[0-9]{9,}(\.[0-9]+)?s|[0-9]{12,}(\.[0-9]+)?ms|[0-9]{15,}(\.[0-9]+)?[uµ]s|[0-9]{18,}(\.[0-9]+)?ns)";
 const DURATION: &str = r"^([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))+$";
 
-fn duration(path: &'static str, zero: bool) -> Validation {
+fn duration(path: &'static str, allows_zero: bool) -> Validation {
     // CEL can't convert longer durations, and the error would block every change of an object that is already stored.
     let shape = format!("self.matches({}) && !self.matches({})", literal(DURATION), literal(TOO_LONG));
 
     // A text without any digit from 1 to 9 is a duration of 0.
-    let expression = if zero { shape } else { format!("{shape} && self.matches('[1-9]')") };
-    let above = if zero { "" } else { " above 0" };
+    let expression = if allows_zero { shape } else { format!("{shape} && self.matches('[1-9]')") };
+    let above = if allows_zero { "" } else { " above 0" };
     let fault = format!(
         " is no duration{above}: write numbers with the units ns, us, ms, s, m or h, such as \"30s\" or \"1h30m\" \
          (a day is \"24h\")"
     );
-    about_text("durations", path, expression, &fault)
+    text_rule("durations", path, expression, &fault)
 }
 
 fn duration_with_days(path: &'static str) -> Validation {
@@ -187,19 +188,19 @@ fn duration_with_days(path: &'static str) -> Validation {
     let too_long = matches("self", &format!("{TOO_LONG}|(^|[a-zµ])0*[1-9][0-9]{{5,}}(\\.[0-9]+)?d"));
     let fault =
         " is no duration above 0: write numbers with the units s, m, h or d, such as \"90d\" or \"1h30m\"";
-    about_text("durations", path, format!("{shape} && !{too_long} && self.matches('[1-9]')"), fault)
+    text_rule("durations", path, format!("{shape} && !{too_long} && self.matches('[1-9]')"), fault)
 }
 
 fn schedule(path: &'static str) -> Validation {
     let fault = " is no schedule: write minute, hour, day of month, month and day of week (1-7), each as *, a number, \
                  a-b, a/step or */step, such as \"0 */24 * * *\"";
-    about_text("schedules", path, matches("self", &schedule_pattern()), fault)
+    text_rule("schedules", path, matches("self", &schedule_pattern()), fault)
 }
 
 fn own_schedule(path: &'static str) -> Validation {
     let fault =
         " is no schedule: write minute, hour, day of month, month and day of week, such as \"0 3 * * 1-5\"";
-    about_text("schedules", path, matches("self", &own_schedule_pattern()), fault)
+    text_rule("schedules", path, matches("self", &own_schedule_pattern()), fault)
 }
 
 /// The condition that the mode is `revision`.
@@ -215,8 +216,8 @@ fn auto_compaction_required() -> Validation {
              would never compact",
         ),
     )
-    .at(".autoCompactionRetention")
-    .because(Reason::Required)
+    .with_field_path(".autoCompactionRetention")
+    .with_reason(Reason::Required)
 }
 
 fn auto_compaction() -> Validation {
@@ -240,7 +241,7 @@ fn auto_compaction() -> Validation {
             )
         ),
     )
-    .at(".autoCompactionRetention")
+    .with_field_path(".autoCompactionRetention")
 }
 
 /// Checks a period that is longer than a century, or shorter than a second but not 0.
@@ -254,14 +255,16 @@ fn auto_compaction_range() -> Validation {
         format!("!has({RETENTION}) || {BY_REVISION} || !{}", matches(RETENTION, &outside.join("|"))),
         literal("must be at least 1s and below 1000000h in mode periodic: write a duration such as \"30m\""),
     )
-    .at(".autoCompactionRetention")
+    .with_field_path(".autoCompactionRetention")
 }
 
 /// Compares the periods only if both are durations that CEL can represent.
 fn backup_periods() -> Validation {
-    let (delta, garbage) = ("self.deltaSnapshotPeriod", "self.garbageCollectionPeriod");
+    let delta = "self.deltaSnapshotPeriod";
+    let garbage = "self.garbageCollectionPeriod";
     let representable = r"^([0-9]{1,5}(\.[0-9]{1,9})?(ns|us|µs|ms|s|m|h)){1,6}$";
-    let on = |text: &str| format!("{text}.matches({}) && {text}.matches('[1-9]')", literal(representable));
+    let is_positive =
+        |text: &str| format!("{text}.matches({}) && {text}.matches('[1-9]')", literal(representable));
     Validation::new(
         "backup-periods",
         "spec.backup",
@@ -270,8 +273,8 @@ fn backup_periods() -> Validation {
              (oldSelf.hasValue() && has(oldSelf.value().deltaSnapshotPeriod) && \
              has(oldSelf.value().garbageCollectionPeriod) && oldSelf.value().deltaSnapshotPeriod == {delta} && \
              oldSelf.value().garbageCollectionPeriod == {garbage})",
-            on(delta),
-            on(garbage)
+            is_positive(delta),
+            is_positive(garbage)
         ),
         format!(
             "{} + {} + {delta} + {}",
@@ -282,8 +285,8 @@ fn backup_periods() -> Validation {
             )
         ),
     )
-    .at(".garbageCollectionPeriod")
-    .seeing_the_old()
+    .with_field_path(".garbageCollectionPeriod")
+    .with_optional_old_self()
 }
 
 fn backup_store() -> [Validation; 2] {
@@ -295,8 +298,8 @@ fn backup_store() -> [Validation; 2] {
             format!("!has(self.provider) || self.provider in {local} || has(self.container)"),
             literal("write the bucket of the backups"),
         )
-        .at(".container")
-        .because(Reason::Required),
+        .with_field_path(".container")
+        .with_reason(Reason::Required),
         Validation::new(
             "backup-store",
             "spec.backup.store.prefix",
@@ -306,7 +309,7 @@ fn backup_store() -> [Validation; 2] {
     ]
 }
 
-/// Returns the list of the providers whose type is one of these.
+/// Returns the list of the providers whose type passes `is_listed`.
 fn providers(is_listed: fn(StoreType) -> bool) -> String {
     let literals: Vec<String> = StoreType::providers(is_listed).into_iter().map(literal).collect();
     format!("[{}]", literals.join(", "))
@@ -314,17 +317,17 @@ fn providers(is_listed: fn(StoreType) -> bool) -> String {
 
 fn provider(path: &'static str) -> Validation {
     let fault = format!(" is no provider: write one of {}", StoreType::providers(|_| true).join(", "));
-    about_text("backup-store", path, format!("self in {}", providers(|_| true)), &fault)
+    text_rule("backup-store", path, format!("self in {}", providers(|_| true)), &fault)
 }
 
 fn container(path: &'static str) -> Validation {
     let fault = " is no container's name: write 3 to 63 characters of A-Z a-z 0-9 . _ -, beginning and ending with a \
                  letter or a digit";
-    about_text("backup-store", path, matches("self", "^[A-Za-z0-9][A-Za-z0-9._-]{1,61}[A-Za-z0-9]$"), fault)
+    text_rule("backup-store", path, matches("self", "^[A-Za-z0-9][A-Za-z0-9._-]{1,61}[A-Za-z0-9]$"), fault)
 }
 
 fn endpoint(path: &'static str) -> Validation {
     let url = matches("self", r"^(?i:https?)://[^/?#\s[:cntrl:]]+[^\s[:cntrl:]]*$");
     let fault = " is no address of a store: write an http or https URL with a host, such as \"https://minio.example:9000\"";
-    about_text("backup-store", path, url, fault)
+    text_rule("backup-store", path, url, fault)
 }
