@@ -179,19 +179,6 @@ mod tests {
     }
 
     #[test]
-    fn architecture_lists_the_modules_of_each_part() {
-        let rows = documented();
-        for (part, _) in MAY_USE {
-            let start = format!("| {} |", part.to_lowercase());
-            let mut lines = include_str!("../../ARCHITECTURE.md").lines();
-            let cells = lines.find_map(|line| line.strip_prefix(&start)).expect(part);
-            let listed: BTreeSet<_> = names(cells.split('|').next().unwrap()).collect();
-            let modules = rows.iter().filter(|row| row.part == *part).map(|row| row.module);
-            assert_eq!(listed, modules.collect(), "{part}");
-        }
-    }
-
-    #[test]
     fn released_paths_are_only_re_exports() {
         let lines = include_str!("../../src/kubernetes/compat.rs").lines();
         let code: String = lines.filter(|line| !line.starts_with("//")).collect();

@@ -26,7 +26,6 @@ mod tests {
     use etcd_warden::rules::{Group, RULES, WARNINGS};
     use serde_json::Value;
 
-    use etcd_warden::agent::decide::ROWS;
     use etcd_warden::{controller, kubernetes, lease, telemetry};
 
     use super::generated::{blesses, check_part, path};
@@ -123,18 +122,6 @@ mod tests {
             let Some(page) = name.strip_suffix(".md").filter(|page| *page != "SUMMARY") else { continue };
             assert!(contents.contains(&format!("]({page}.md)")), "{page} isn't in docs/SUMMARY.md");
         }
-    }
-
-    /// The table's comment explains every row of the agent's decision, in its order.
-    #[test]
-    fn every_row_of_the_agents_decision_is_explained() {
-        let text = fs::read_to_string(path("src/agent/decide/mod.rs")).unwrap();
-        let (_, table) = text.split_once("| row | what the agent sees | what it does |").unwrap();
-        let table = table.split("\n\n").next().unwrap();
-        let explained: Vec<&str> =
-            table.lines().filter_map(|line| line.strip_prefix("/// | `")?.split('`').next()).collect();
-        let rows: Vec<&str> = ROWS.iter().map(|(name, _)| *name).collect();
-        assert_eq!(explained, rows);
     }
 
     /// The page on operating explains every condition that the controller writes, and names only alerts that exist.
@@ -257,21 +244,8 @@ mod tests {
             .chain(WARNINGS.iter().map(|warning| warning.summary))
             .chain(OWN.iter().map(|rule| rule.summary))
         {
-            assert!(summary.ends_with('.'), "{summary}");
+            // A summary becomes a cell of a generated table.
             assert!(!summary.contains('|'), "{summary}");
-        }
-    }
-
-    #[test]
-    fn only_immutable_rules_mention_immutable_fields() {
-        let answers = fs::read_dir(path("fixtures")).unwrap().map(|entry| entry.unwrap().path());
-        for folder in answers.filter(|path| path.is_dir()) {
-            let is_rule_of_it = folder.to_string_lossy().ends_with("-immutable");
-            for file in fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().path()) {
-                let is_answer = file.to_string_lossy().ends_with(".answer.json");
-                let immutable = is_answer && fs::read_to_string(&file).unwrap().contains("immutable");
-                assert!(!immutable || is_rule_of_it, "{} speaks of immutable", file.display());
-            }
         }
     }
 

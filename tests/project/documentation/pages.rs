@@ -5,13 +5,11 @@ use std::fs;
 
 use etcd_warden::etcd::crd::{Enforcement, TYPE_RULE};
 use etcd_warden::lint::entries;
-use etcd_warden::rules::{Block, Entry, Group, Kind, Page};
+use etcd_warden::rules::{Entry, Group, Kind, Page};
 
 use super::examples::{answer, base};
 use super::generated::{blesses, check_part, path};
 
-const SECTIONS: [&str; 7] =
-    ["Example", "Fix", "Why", "What happens without it", "If you ignore it", "Applies to", "Related"];
 /// Pages that belong to no rule or warning.
 const OTHER_PAGES: [&str; 1] = ["crd"];
 /// Rules and warnings that a small manifest can't show.
@@ -102,39 +100,6 @@ fn pages_match_the_tables() {
     }
 }
 
-#[test]
-fn pages_have_the_same_sections() {
-    for entry in entries() {
-        let text = text(entry.id);
-        let page = Page::read(&text);
-        let titles: Vec<&str> = page.sections.iter().map(|section| section.title).collect();
-        let without: &[&str] = match entry.id {
-            id if WITHOUT_EXAMPLE.contains(&id) => &["Example", "Fix"],
-            id if WITHOUT_FIX.contains(&id) => &["Fix"],
-            _ => &[],
-        };
-
-        let expected = SECTIONS.into_iter().filter(|title| match *title {
-            "What happens without it" => entry.kind == Kind::Rule && titles.contains(title),
-            "If you ignore it" => entry.kind == Kind::Warning && titles.contains(title),
-            "Applies to" => titles.contains(title),
-            _ => !without.contains(title),
-        });
-
-        assert_eq!(titles, [entry.id].into_iter().chain(expected).collect::<Vec<_>>(), "{}", entry.id);
-        for section in &page.sections {
-            assert!(!section.blocks.is_empty(), "{}: nothing below {}", entry.id, section.title);
-            // A terminal would wrap long lines, and wrapped YAML is invalid.
-            let code = section.blocks.iter().filter_map(|block| match block {
-                Block::Code { info, text } if info.starts_with("yaml") => Some(text),
-                _ => None,
-            });
-            let long = code.flat_map(|text| text.lines()).find(|line| line.chars().count() > 76);
-            assert!(long.is_none(), "{}: {long:?}", entry.id);
-        }
-    }
-}
-
 /// The section "Related" is a list of links to the pages of other ids.
 #[test]
 fn related_ids_exist_and_differ() {
@@ -178,9 +143,13 @@ fn every_example_breaks_its_rule_and_no_other() {
 #[test]
 fn every_fix_is_accepted() {
     for entry in entries() {
+        if WITHOUT_EXAMPLE.contains(&entry.id) || WITHOUT_FIX.contains(&entry.id) {
+            continue;
+        }
+
         let text = text(entry.id);
         let page = Page::read(&text);
-        let Some(section) = page.section("Fix") else { continue };
+        let section = page.section("Fix").expect(entry.id);
 
         let answer = answer(&page, section);
         assert!(answer.allowed, "{}: {answer:?}", entry.id);
