@@ -4,15 +4,22 @@
 //! It is a container of its own, so that it can't take memory from etcd. A missing Secret doesn't keep the pod from
 //! starting, and a supervisor in it outlives whatever fails: a pod with a container that has ended would be out of service.
 
-use serde_json::{Value, json};
+use k8s_openapi::api::core::v1::{
+    Container, DownwardAPIVolumeFile, DownwardAPIVolumeSource, HostPathVolumeSource, ObjectFieldSelector,
+    SecretVolumeSource, Volume, VolumeMount,
+};
+use serde_json::Value;
 
 use crate::controller::etcd::Etcd;
-use crate::controller::render::container::{DATA, container_security, environment};
+use crate::controller::render::container::{
+    DATA, base_container, environment, read_only_mount, writable_mount,
+};
 use crate::controller::render::inputs::etcd_container;
 use crate::controller::render::names::{template, volume_name};
-use crate::controller::render::tls::Mounted;
-use crate::controller::render::{Render, platform, with};
-use crate::etcd::desired::{BACKUP_CONTAINER, Certificates, Container};
+use crate::controller::render::tls::MountedSecret;
+use crate::controller::render::user_fields::{ContainerDraft, ListEntry, join_entries};
+use crate::controller::render::{Render, platform};
+use crate::etcd::desired::{self, BACKUP_CONTAINER, Certificates};
 use crate::etcd::raw::{at, items_of};
 use crate::etcd::{Operator, OwnedStore, RESTORE, RESTORE_PREFIX, StoreType};
 use crate::member::security::{TOKEN_DIRECTORY, TOKEN_KEY};
@@ -25,7 +32,7 @@ pub(super) const CREDENTIALS: &str = "/var/etcd/backup-credentials";
 const DIRECTORY: &str = "/var/etcd/backups";
 /// The directory of the node that has the buckets of the provider `Local`, the same as etcd-druid's.
 pub(super) const NODE_DIRECTORY: &str = "/etc/gardener/local-backupbuckets";
-pub(super) const CREDENTIALS_VOLUME: &str = "backup-credentials";
+const CREDENTIALS_VOLUME: &str = "backup-credentials";
 const DIRECTORY_VOLUME: &str = "backups";
 /// Where requests for snapshots are mounted.
 const REQUESTS: &str = "/var/etcd/backup-requests";
@@ -156,7 +163,7 @@ impl BackupStore {
 }
 
 /// Returns what the container of etcd mounts in order to begin with a backup.
-pub(super) fn restore_mounts(render: Render<'_>) -> Vec<Value> {
+pub(super) fn restore_mounts(render: Render<'_>) -> Vec<VolumeMount> {
     match destination(render) {
         Destination::Store(store, scheme) if render.target.restores => {
             store_mounts(render, store, scheme, restored_prefix(render.etcd, store))
@@ -166,7 +173,7 @@ pub(super) fn restore_mounts(render: Render<'_>) -> Vec<Value> {
 }
 
 /// Returns the backup's further variables or mounts if the container of etcd needs them, to begin with a backup.
-pub(super) fn of_restore<'a>(render: Render<'_>, further: &'a [Value]) -> &'a [Value] {
+pub(super) fn needed_for_restore<'a>(render: Render<'_>, further: &'a [Value]) -> &'a [Value] {
     if render.target.restores && matches!(destination(render), Destination::Store(..)) {
         further
     } else {
@@ -175,26 +182,24 @@ pub(super) fn of_restore<'a>(render: Render<'_>, further: &'a [Value]) -> &'a [V
 }
 
 /// Returns the container, if the Etcd is backed up.
-pub(super) fn container(render: Render<'_>) -> Option<Value> {
+pub(super) fn container(render: Render<'_>) -> Option<ContainerDraft> {
     let Destination::Store(store, scheme) = destination(render) else { return None };
-    let spec = &render.etcd.spec;
-    let data = json!({"name": template(render.etcd), "mountPath": DATA, "readOnly": true});
-    let requests =
-        json!({"name": volume_name(render, REQUESTS_VOLUME), "mountPath": REQUESTS, "readOnly": true});
-    let tls = Mounted::of_clients(render);
-    let mounts = [data, requests].into_iter().chain(tls.iter().map(|secret| secret.mount(render)));
-    let mounts = mounts.chain(platform::mounts(render, &spec.backup.volume_mounts));
+    let backup = &render.etcd.spec.backup;
+    let typed = Container {
+        args: Some(arguments(render, store, scheme)),
+        resources: Some(render.etcd.desired().resources(desired::Container::Backup)),
+        ..base_container(render, BACKUP_CONTAINER, &render.installation.settings.agent_image)
+    };
 
-    Some(json!({
-        "name": BACKUP_CONTAINER,
-        "image": render.installation.settings.agent_image,
-        "imagePullPolicy": "IfNotPresent",
-        "args": arguments(render, store, scheme),
-        "env": environment(&spec.backup.env),
-        "resources": render.etcd.desired().resources(Container::Backup),
-        "securityContext": container_security(spec.run_as_root),
-        "volumeMounts": mounts.chain(store_mounts(render, store, scheme, &store.prefix)).collect::<Vec<_>>(),
-    }))
+    let mut own_mounts = vec![
+        read_only_mount(template(render.etcd), DATA),
+        read_only_mount(volume_name(render, REQUESTS_VOLUME), REQUESTS),
+    ];
+    own_mounts.extend(MountedSecret::for_clients(render).iter().map(|secret| secret.mount(render)));
+    let mut volume_mounts = join_entries(own_mounts, platform::user_mounts(render, &backup.volume_mounts));
+    volume_mounts.extend(store_mounts(render, store, scheme, &store.prefix).into_iter().map(ListEntry::Own));
+
+    Some(ContainerDraft { typed, env: environment(&backup.env), volume_mounts, readiness_probe: None })
 }
 
 fn arguments(render: Render<'_>, store: &OwnedStore, scheme: &str) -> Vec<String> {
@@ -263,40 +268,65 @@ pub(in crate::controller) fn can_restore(stateful_set: &Value) -> bool {
 }
 
 /// Returns the mounts for a store with this prefix.
-fn store_mounts(render: Render<'_>, store: &OwnedStore, scheme: &str, prefix: &str) -> Vec<Value> {
+fn store_mounts(render: Render<'_>, store: &OwnedStore, scheme: &str, prefix: &str) -> Vec<VolumeMount> {
     let mut mounts = Vec::new();
     if store.secret_ref.is_some() {
-        let volume = volume_name(render, CREDENTIALS_VOLUME);
-        mounts.push(json!({"name": volume, "mountPath": CREDENTIALS, "readOnly": true}));
+        mounts.push(credentials_mount(render));
     }
 
     if scheme == "file" {
-        let mount = json!({"name": volume_name(render, DIRECTORY_VOLUME), "mountPath": DIRECTORY});
         // The kubelet creates this directory.
-        let path = Some(prefix.trim_matches('/')).filter(|prefix| !prefix.is_empty()).map(Value::from);
-        mounts.push(with(mount, "subPath", path));
+        let sub_path = prefix.trim_matches('/');
+        mounts.push(VolumeMount {
+            sub_path: (!sub_path.is_empty()).then(|| sub_path.to_owned()),
+            ..writable_mount(volume_name(render, DIRECTORY_VOLUME), DIRECTORY)
+        });
     }
     mounts
 }
 
-/// Returns the volumes that only this container mounts.
-pub(super) fn volumes(render: Render<'_>) -> Vec<Value> {
+pub(super) fn credentials_mount(render: Render<'_>) -> VolumeMount {
+    read_only_mount(volume_name(render, CREDENTIALS_VOLUME), CREDENTIALS)
+}
+
+/// Returns the volumes that a pod needs for backups.
+pub(super) fn volumes(render: Render<'_>) -> Vec<Volume> {
     let Destination::Store(store, scheme) = destination(render) else { return Vec::new() };
-    // The kubelet writes an annotation of the pod into this file as soon as it changes.
-    let field = format!("metadata.annotations['{SNAPSHOT_REQUEST}']");
-    let items = json!([{"path": REQUEST, "fieldRef": {"fieldPath": field}}]);
 
-    let mut volumes =
-        vec![json!({"name": volume_name(render, REQUESTS_VOLUME), "downwardAPI": {"items": items}})];
-    if let Some(secret) = &store.secret_ref {
-        let source = json!({"secretName": secret.name, "defaultMode": 0o440, "optional": true});
-        volumes.push(json!({"name": volume_name(render, CREDENTIALS_VOLUME), "secret": source}));
-    }
-
+    let mut volumes = vec![requests_volume(render)];
+    volumes.extend(credentials_volume(render));
     if scheme == "file" {
-        let path = format!("{NODE_DIRECTORY}/{}", store.container.as_deref().unwrap_or_default());
-        let source = json!({"path": path, "type": "DirectoryOrCreate"});
-        volumes.push(json!({"name": volume_name(render, DIRECTORY_VOLUME), "hostPath": source}));
+        volumes.push(directory_volume(render, store));
     }
     volumes
+}
+
+/// Returns the volume into which the kubelet writes the pod's snapshot request, as soon as that annotation changes.
+fn requests_volume(render: Render<'_>) -> Volume {
+    let field_path = format!("metadata.annotations['{SNAPSHOT_REQUEST}']");
+    let file = DownwardAPIVolumeFile {
+        path: REQUEST.to_owned(),
+        field_ref: Some(ObjectFieldSelector { field_path, api_version: None }),
+        ..DownwardAPIVolumeFile::default()
+    };
+    let source = DownwardAPIVolumeSource { items: Some(vec![file]), default_mode: None };
+    Volume { name: volume_name(render, REQUESTS_VOLUME), downward_api: Some(source), ..Volume::default() }
+}
+
+/// Returns the volume with the store's credentials, if the pods use a store that names a Secret.
+pub(super) fn credentials_volume(render: Render<'_>) -> Option<Volume> {
+    let Destination::Store(store, _) = destination(render) else { return None };
+    let source = SecretVolumeSource {
+        secret_name: Some(store.secret_ref.as_ref()?.name.clone()),
+        default_mode: Some(0o440),
+        optional: Some(true),
+        items: None,
+    };
+    Some(Volume { name: volume_name(render, CREDENTIALS_VOLUME), secret: Some(source), ..Volume::default() })
+}
+
+fn directory_volume(render: Render<'_>, store: &OwnedStore) -> Volume {
+    let path = format!("{NODE_DIRECTORY}/{}", store.container.as_deref().unwrap_or_default());
+    let source = HostPathVolumeSource { path, type_: Some("DirectoryOrCreate".to_owned()) };
+    Volume { name: volume_name(render, DIRECTORY_VOLUME), host_path: Some(source), ..Volume::default() }
 }

@@ -1,26 +1,31 @@
 //! Renders the Service through which clients reach the members that are ready.
 
-use serde_json::{Value, json};
+use k8s_openapi::api::core::v1::{Service, ServiceSpec};
+use serde_json::json;
 
-use crate::controller::render::{Kind, Part, Render, object, pod_selector, with};
+use crate::controller::render::{Kind, Part, Render, pod_selector, service_port};
 
-pub(super) fn part(render: Render<'_>) -> Part {
+pub(super) fn build(render: Render<'_>) -> Part {
     let wanted = &render.etcd.spec.etcd.client_service;
     let endpoints = &render.config.endpoints;
-    let port = |name: &str, number: u16| json!({"name": name, "protocol": "TCP", "port": number, "targetPort": number});
-    let spec = json!({
-        "type": "ClusterIP",
-        "sessionAffinity": "None",
-        "ipFamilyPolicy": "PreferDualStack",
-        "selector": pod_selector(&render.etcd.name),
-        "ports": [port("client", endpoints.client_port), port("server", endpoints.peer_port)],
-    });
+    let spec = ServiceSpec {
+        type_: Some("ClusterIP".to_owned()),
+        session_affinity: Some("None".to_owned()),
+        ip_family_policy: Some("PreferDualStack".to_owned()),
+        selector: Some(pod_selector(&render.etcd.name)),
+        ports: Some(vec![
+            service_port("client", endpoints.client_port),
+            service_port("server", endpoints.peer_port),
+        ]),
+        traffic_distribution: wanted.traffic_distribution.clone(),
+        ..ServiceSpec::default()
+    };
+    let service = Service { spec: Some(spec), ..Service::default() };
 
-    let preference = wanted.traffic_distribution.as_deref().map(Value::from);
-    let content = json!({"spec": with(spec, "trafficDistribution", preference)});
     let name = format!("{}-client", render.etcd.name);
-    let mut rendered = Part::new(Kind::Service, name, "etcd-client-service", content).owned();
-    rendered.labels = object(json!(wanted.labels));
-    rendered.annotations = object(json!(wanted.annotations));
-    rendered
+    Part {
+        labels: wanted.labels.clone(),
+        annotations: wanted.annotations.clone(),
+        ..Part::new(Kind::Service, name, "etcd-client-service", json!(service)).owned()
+    }
 }

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use k8s_openapi::api::core::v1::ConfigMap;
 use serde_json::json;
 
 use super::names::template;
 use super::target::Target;
 use crate::controller::etcd::Etcd;
 use crate::controller::render::protection::{Level, Protection, Side};
-use crate::controller::render::{ETCD_IMAGE, Kind, Part, Render, RenderError, with};
+use crate::controller::render::{ETCD_IMAGE, Kind, Part, Render, RenderError};
 use crate::etcd::checks::Quantity;
 use crate::etcd::desired::Desired;
 use crate::etcd::{IntOrText, OwnedAdvertisedUrls, OwnedBootstrap};
@@ -21,26 +22,30 @@ use crate::member::{
 /// Key of an entry that only people read: the intended cluster, with this Etcd's members before those of the source.
 const INITIAL_CLUSTER: &str = "initial-cluster";
 
-pub(super) fn part(render: Render<'_>) -> Part {
+pub(super) fn build(render: Render<'_>) -> Part {
     let mut config = render.config.clone();
     let protection = &render.target.protection;
     config.set_peer_scheme(protection.peers.shared_scheme());
     config.endpoints.client_scheme = protection.clients.shared_scheme();
 
-    let starts = render.target.starts.text();
-    let data =
-        json!({Config::KEY: config.text(), INITIAL_CLUSTER: initial_cluster(&config), Starts::KEY: starts});
-    let data = with(data, Users::KEY, render.target.users.as_ref().map(|users| encode_pretty(users).into()));
-    let data = with(data, CLAIM_TEMPLATE_KEY, Some(template(render.etcd).into()));
-    let drain = render.installation.platform.drain_seconds;
-    let data = with(data, DRAIN_KEY, drain.map(|seconds| seconds.to_string().into()));
-    let content = json!({"data": with(data, Protection::KEY, protection.text().map(Into::into))});
+    let entries = [
+        (Config::KEY, Some(config.text())),
+        (INITIAL_CLUSTER, Some(initial_cluster(&config))),
+        (Starts::KEY, Some(render.target.starts.text())),
+        (Users::KEY, render.target.users.as_ref().map(encode_pretty)),
+        (CLAIM_TEMPLATE_KEY, Some(template(render.etcd).to_owned())),
+        (DRAIN_KEY, render.installation.platform.drain_seconds.map(|seconds| seconds.to_string())),
+        (Protection::KEY, protection.text()),
+    ];
+    let data = entries.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?))).collect();
+    let config_map = ConfigMap { data: Some(data), ..ConfigMap::default() };
 
     // An image that is held back must stay if the StatefulSet is deleted.
-    let annotations = render.target.image.iter().map(|image| (ETCD_IMAGE.to_owned(), json!(image))).collect();
+    let annotations =
+        render.target.image.iter().map(|image| (ETCD_IMAGE.to_owned(), image.clone())).collect();
     Part {
         annotations,
-        ..Part::new(Kind::ConfigMap, Config::name(&render.etcd.name), "etcd-configmap", content)
+        ..Part::new(Kind::ConfigMap, Config::name(&render.etcd.name), "etcd-configmap", json!(config_map))
     }
 }
 

@@ -46,7 +46,7 @@ impl Hold {
     }
 }
 
-pub(super) fn part(render: Render<'_>) -> Part {
+pub(super) fn build(render: Render<'_>) -> Part {
     let least = least(render.target.pods, render.target.others);
     // Members without a vote can be evicted at any time, since the quorum doesn't need them. Under `IfHealthyBudget`, a budget of 0
     // would allow the eviction of a ready pod, and forbid that of one which isn't ready.

@@ -26,10 +26,16 @@ mod stateful_set;
 mod target;
 mod tls;
 mod tuning;
+mod user_fields;
 pub(super) mod users;
 mod verification;
 mod volumes;
 
+use std::collections::BTreeMap;
+
+use k8s_openapi::api::core::v1::ServicePort;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};
+use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use serde_json::{Map, Value, json};
 
 use crate::controller::etcd::Etcd;
@@ -146,21 +152,21 @@ struct Part {
     component: &'static str,
     /// Whether the object has an owner reference, so that Kubernetes deletes it together with the Etcd.
     owned: bool,
-    labels: Map<String, Value>,
-    annotations: Map<String, Value>,
+    labels: BTreeMap<String, String>,
+    annotations: BTreeMap<String, String>,
     content: Value,
 }
 
 /// Renders each object of an Etcd but the StatefulSet. The controller applies them in this order, and the StatefulSet last.
 const PARTS: [fn(Render<'_>) -> Part; 8] = [
-    service_account::part,
-    role::part,
-    role_binding::part,
-    config_map::part,
-    peer_service::part,
-    client_service::part,
-    members_service::part,
-    disruption_budget::part,
+    service_account::build,
+    role::build,
+    role_binding::build,
+    config_map::build,
+    peer_service::build,
+    client_service::build,
+    members_service::build,
+    disruption_budget::build,
 ];
 
 /// Renders every object of an Etcd for an installation.
@@ -170,8 +176,8 @@ pub(super) fn render_for(
     target: &Target,
 ) -> Result<Vec<Rendered>, RenderError> {
     let render = Render { etcd, installation, target, config: &config(etcd, target)? };
-    let parts = PARTS.iter().map(|part| part(render)).chain([stateful_set::part(render)?]);
-    let mut all: Vec<Rendered> = parts.map(|part| part.rendered(etcd)).collect();
+    let parts = PARTS.iter().map(|build| build(render)).chain([stateful_set::build(render)?]);
+    let mut all: Vec<Rendered> = parts.map(|part| part.into_rendered(etcd)).collect();
 
     // One of the user's own accounts may have the Etcd's name.
     if installation.platform.own_account(etcd).is_some() {
@@ -198,7 +204,12 @@ pub fn names(etcd: &str) -> Vec<(Kind, String)> {
 
 /// Returns the labels that all objects of an Etcd share.
 pub fn common_labels(etcd: &str) -> Map<String, Value> {
-    object(json!({MANAGED_BY: MANAGER, PART_OF: etcd}))
+    ownership_labels(etcd).into_iter().map(|(key, value)| (key, value.into())).collect()
+}
+
+/// Returns [`common_labels`] in the type that k8s-openapi takes.
+fn ownership_labels(etcd: &str) -> BTreeMap<String, String> {
+    string_map([(MANAGED_BY, MANAGER), (PART_OF, etcd)])
 }
 
 /// Returns the same labels as a label selector.
@@ -207,9 +218,9 @@ pub fn selector(etcd: &str) -> String {
 }
 
 /// Returns the labels by which Services select the pods.
-fn pod_selector(etcd: &str) -> Map<String, Value> {
-    let mut labels = common_labels(etcd);
-    labels.insert(COMPONENT.to_owned(), MEMBERS.into());
+fn pod_selector(etcd: &str) -> BTreeMap<String, String> {
+    let mut labels = ownership_labels(etcd);
+    labels.insert(COMPONENT.to_owned(), MEMBERS.to_owned());
     labels
 }
 
@@ -223,10 +234,23 @@ pub(super) fn hash(value: &Value) -> String {
     sha256(value.to_string().as_bytes())
 }
 
-fn object(value: Value) -> Map<String, Value> {
-    match value {
-        Value::Object(fields) => fields,
-        _ => Map::new(),
+fn string_map<const N: usize>(entries: [(&str, &str); N]) -> BTreeMap<String, String> {
+    entries.map(|(key, value)| (key.to_owned(), value.to_owned())).into()
+}
+
+/// Returns `None` for an empty list or map, so that its field isn't rendered.
+fn non_empty<T: Default + PartialEq>(collection: T) -> Option<T> {
+    (collection != T::default()).then_some(collection)
+}
+
+/// Returns a TCP port of a Service that forwards to the same port of the pods.
+fn service_port(name: &str, port: u16) -> ServicePort {
+    ServicePort {
+        name: Some(name.to_owned()),
+        protocol: Some("TCP".to_owned()),
+        port: port.into(),
+        target_port: Some(IntOrString::Int(port.into())),
+        ..ServicePort::default()
     }
 }
 
@@ -240,8 +264,8 @@ pub(super) fn with(mut object: Value, name: &str, field: Option<Value>) -> Value
 
 impl Part {
     fn new(kind: Kind, name: impl Into<String>, component: &'static str, content: Value) -> Self {
-        let labels = Map::new();
-        let annotations = Map::new();
+        let labels = BTreeMap::new();
+        let annotations = BTreeMap::new();
         Self { kind, name: name.into(), component, owned: false, labels, annotations, content }
     }
 
@@ -250,39 +274,48 @@ impl Part {
         self
     }
 
-    fn rendered(self, etcd: &Etcd) -> Rendered {
+    fn into_rendered(self, etcd: &Etcd) -> Rendered {
         let mut labels = own_labels(&self.name, &etcd.name, self.component);
         // As in etcd-druid, the user's labels of the client Service override the others. They don't override the
         // labels by which the controller finds its objects.
         labels.extend(self.labels);
-        labels.extend(common_labels(&etcd.name));
+        labels.extend(ownership_labels(&etcd.name));
 
         let mut annotations = self.annotations;
-        annotations.insert(BELONGS_TO.to_owned(), etcd.uid.clone().into());
-        let metadata = json!({
-            "name": self.name, "namespace": etcd.namespace, "labels": labels, "annotations": annotations,
-        });
-        let metadata = with(metadata, "ownerReferences", self.owned.then(|| json!([owner(etcd)])));
-        let mut all = object(self.content);
-        all.insert("apiVersion".to_owned(), self.kind.api_version().into());
-        all.insert("kind".to_owned(), self.kind.name().into());
-        all.insert("metadata".to_owned(), metadata);
-        Rendered { kind: self.kind, name: self.name, object: Value::Object(all) }
+        annotations.insert(BELONGS_TO.to_owned(), etcd.uid.clone());
+        let metadata = ObjectMeta {
+            name: Some(self.name.clone()),
+            namespace: Some(etcd.namespace.clone()),
+            labels: Some(labels),
+            annotations: Some(annotations),
+            owner_references: self.owned.then(|| vec![owner(etcd)]),
+            ..ObjectMeta::default()
+        };
+
+        let object = with(self.content, "apiVersion", Some(self.kind.api_version().into()));
+        let object = with(object, "kind", Some(self.kind.name().into()));
+        let object = with(object, "metadata", Some(json!(metadata)));
+        Rendered { kind: self.kind, name: self.name, object }
     }
 }
 
-fn own_labels(name: &str, etcd: &str, component: &str) -> Map<String, Value> {
+fn own_labels(name: &str, etcd: &str, component: &str) -> BTreeMap<String, String> {
     let label = name.replace(':', "-");
     // If the Etcd has a long name, the Role's name is too long for a label.
     let label = if crate::etcd::is_label_value(&label) { label.as_str() } else { etcd };
-    object(json!({NAME: label, COMPONENT: component}))
+    string_map([(NAME, label), (COMPONENT, component)])
 }
 
-pub(super) fn owner(etcd: &Etcd) -> Value {
-    json!({
-        "apiVersion": format!("{GROUP}/{VERSION}"), "kind": KIND, "name": etcd.name, "uid": etcd.uid,
-        "controller": true, "blockOwnerDeletion": true,
-    })
+/// Returns the reference that makes an Etcd the controller of an object.
+pub(super) fn owner(etcd: &Etcd) -> OwnerReference {
+    OwnerReference {
+        api_version: format!("{GROUP}/{VERSION}"),
+        kind: KIND.to_owned(),
+        name: etcd.name.clone(),
+        uid: etcd.uid.clone(),
+        controller: Some(true),
+        block_owner_deletion: Some(true),
+    }
 }
 
 #[cfg(test)]

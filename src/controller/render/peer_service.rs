@@ -1,27 +1,30 @@
 //! Renders the headless Service that gives each member a DNS name, even before it is ready.
 
+use k8s_openapi::api::core::v1::{Service, ServiceSpec};
 use serde_json::json;
 
-use crate::controller::render::{Kind, Part, Render, needed_objects, object, pod_selector};
+use crate::controller::render::{Kind, Part, Render, needed_objects, pod_selector, service_port, string_map};
 use crate::etcd::METRICS_PORT;
 
-pub(super) fn part(render: Render<'_>) -> Part {
-    let port = render.config.endpoints.peer_port;
-    let content = json!({"spec": {
-        "clusterIP": "None",
-        "publishNotReadyAddresses": true,
-        "ipFamilyPolicy": "PreferDualStack",
-        "selector": pod_selector(&render.etcd.name),
-        "ports": [{"name": "peer", "protocol": "TCP", "port": port, "targetPort": port}],
-    }});
+pub(super) fn build(render: Render<'_>) -> Part {
+    let spec = ServiceSpec {
+        cluster_ip: Some("None".to_owned()),
+        publish_not_ready_addresses: Some(true),
+        ip_family_policy: Some("PreferDualStack".to_owned()),
+        selector: Some(pod_selector(&render.etcd.name)),
+        ports: Some(vec![service_port("peer", render.config.endpoints.peer_port)]),
+        ..ServiceSpec::default()
+    };
+    let service = Service { spec: Some(spec), ..Service::default() };
 
-    // For a Prometheus without its operator. On the pods, they would restart the members.
+    // These annotations serve a Prometheus without its operator. On the pods, they would restart the members.
+    let metrics_port = METRICS_PORT.to_string();
     let mut annotations =
-        object(json!({"prometheus.io/scrape": "true", "prometheus.io/port": METRICS_PORT.to_string()}));
-    annotations.extend(object(json!(needed_objects::annotations(render))));
-
-    Part {
-        annotations,
-        ..Part::new(Kind::Service, format!("{}-peer", render.etcd.name), "etcd-peer-service", content)
+        string_map([("prometheus.io/scrape", "true"), ("prometheus.io/port", &metrics_port)]);
+    for (key, value) in needed_objects::annotations(render) {
+        annotations.insert(key.to_owned(), value);
     }
+
+    let name = format!("{}-peer", render.etcd.name);
+    Part { annotations, ..Part::new(Kind::Service, name, "etcd-peer-service", json!(service)) }
 }

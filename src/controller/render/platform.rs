@@ -3,10 +3,11 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::{Value, json};
+use k8s_openapi::api::core::v1::{LocalObjectReference, PodSpec};
+use serde_json::Value;
 
 use super::names::volume_name;
-use super::{Render, with};
+use super::{Render, non_empty, with};
 use crate::controller::etcd::Etcd;
 use crate::etcd::allowances::Allowances;
 use crate::etcd::desired;
@@ -59,22 +60,26 @@ pub(super) fn account(render: Render<'_>) -> &str {
     render.installation.platform.own_account(render.etcd).unwrap_or(&render.etcd.name)
 }
 
-/// Adds to a pod's spec on which nodes it runs, and how they pull its images.
-pub(super) fn placed(render: Render<'_>, pod: Value) -> Value {
-    let spec = &render.etcd.spec;
+/// Returns the spec of a pod that only says on which nodes the pod runs, and how they pull its images.
+pub(super) fn placement(render: Render<'_>) -> PodSpec {
+    let constraints = &render.etcd.spec.scheduling_constraints;
     let installation = render.installation;
-    let mut nodes = spec.scheduling_constraints.node_selector.clone();
-    nodes.extend(installation.architecture.clone().map(|name| ("kubernetes.io/arch".to_owned(), name)));
+
+    let mut node_selector = constraints.node_selector.clone();
+    if let Some(architecture) = &installation.architecture {
+        node_selector.insert("kubernetes.io/arch".to_owned(), architecture.clone());
+    }
 
     let mut secrets = render.etcd.desired().pull_secrets();
     secrets.extend(installation.platform.pull_secrets.iter().filter(|name| !name.is_empty()));
-    let fields = [
-        ("nodeSelector", json!(nodes)),
-        ("tolerations", json!(spec.scheduling_constraints.tolerations)),
-        ("imagePullSecrets", secrets.into_iter().map(|name| json!({"name": name})).collect()),
-    ];
-    let is_set = |value: &Value| *value != json!([]) && *value != json!({});
-    fields.into_iter().fold(pod, |pod, (field, value)| with(pod, field, Some(value).filter(is_set)))
+    let secrets = secrets.into_iter().map(|name| LocalObjectReference { name: name.clone() });
+
+    PodSpec {
+        node_selector: non_empty(node_selector),
+        tolerations: non_empty(constraints.tolerations.clone()),
+        image_pull_secrets: non_empty(secrets.collect()),
+        ..PodSpec::default()
+    }
 }
 
 fn allowed_volumes(render: Render<'_>) -> impl Iterator<Item = Value> {
@@ -83,12 +88,12 @@ fn allowed_volumes(render: Render<'_>) -> impl Iterator<Item = Value> {
 }
 
 /// Returns the further volumes of a pod.
-pub(super) fn volumes(render: Render<'_>) -> impl Iterator<Item = Value> {
+pub(super) fn user_volumes(render: Render<'_>) -> impl Iterator<Item = Value> {
     allowed_volumes(render).map(move |volume| renamed(render, volume))
 }
 
 /// Returns the further mounts of a container.
-pub(super) fn mounts<'a>(render: Render<'_>, wanted: impl IntoIterator<Item = &'a Value>) -> Vec<Value> {
+pub(super) fn user_mounts<'a>(render: Render<'_>, wanted: impl IntoIterator<Item = &'a Value>) -> Vec<Value> {
     let volumes: Vec<Value> = allowed_volumes(render).collect();
     let has_volume = |mount: &&Value| volumes.iter().any(|volume| name(volume) == name(mount));
     desired::mounts(wanted.into_iter().filter(has_volume))

@@ -1,189 +1,252 @@
 //! Renders a member's pod: it runs etcd's image, with the agent as the first process.
 
-use k8s_openapi::api::core::v1::ResourceRequirements;
+use std::collections::BTreeMap;
+
+use k8s_openapi::api::core::v1::{
+    Affinity, Container, ContainerPort, HTTPGetAction, PodAffinityTerm, PodAntiAffinity, PodSecurityContext,
+    PodSpec, Probe, ResourceRequirements, SeccompProfile, WeightedPodAffinityTerm,
+};
+use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
+use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use serde_json::{Value, json};
 
-use crate::controller::render::container::{container_security, environment};
+use crate::controller::render::container::{base_container, environment};
 use crate::controller::render::inputs::SERVICE_ENDPOINTS;
-use crate::controller::render::volumes::{PROGRAM_DIRECTORY, mounts, program_mount, volumes};
-use crate::controller::render::{Render, RenderError, backup, platform, pod_selector, tuning, with};
+use crate::controller::render::user_fields::{ContainerDraft, PodDraft};
+use crate::controller::render::volumes::{PROGRAM_DIRECTORY, etcd_mounts, pod_volumes, program_mount};
+use crate::controller::render::{Render, RenderError, backup, non_empty, platform, pod_selector, tuning};
 use crate::etcd::METRICS_PORT;
 use crate::etcd::desired::{CONTAINER, COPY_AGENT, default_resources};
 
 /// User and group of members that don't run as root. As in etcd-druid, this is the user `nonroot` of distroless
 /// images.
-const USER: i64 = 65532;
+const USER_ID: i64 = 65532;
 
 /// Time for a member to hand over leadership, write a last snapshot to disk and close its connections.
 const GRACE_SECONDS: i64 = 60;
 
+/// Name of the port at which the agent answers probes.
+const PROBE_PORT_NAME: &str = "readiness";
+
 /// Returns the `spec` of the pod template.
-pub(super) fn spec(render: Render<'_>) -> Result<Value, RenderError> {
+pub(super) fn build_spec(render: Render<'_>) -> Result<PodDraft, RenderError> {
     let wanted = &render.etcd.spec;
-    let constraints = &wanted.scheduling_constraints;
-    let spec = json!({
-        "serviceAccountName": platform::account(render),
-        "automountServiceAccountToken": true,
+    let typed = PodSpec {
+        service_account_name: Some(platform::account(render).to_owned()),
+        automount_service_account_token: Some(true),
         // The default, rendered so that an edit is undone: members find each other by the cluster's DNS.
-        "dnsPolicy": "ClusterFirst",
-        "enableServiceLinks": false,
-        "terminationGracePeriodSeconds": GRACE_SECONDS,
-        "securityContext": pod_security(render),
-        "initContainers": [copy(render)],
-        "containers": std::iter::once(container(render)?).chain(backup::container(render)).collect::<Vec<_>>(),
-        "volumes": volumes(render),
-    });
-
-    let spread = &constraints.topology_spread_constraints;
-    let affinity = match &constraints.affinity {
-        Some(affinity) => Some(json!(affinity)),
-        None if render.target.spreads && spread.is_empty() => Some(default_affinity(&render.etcd.name)),
-        None => None,
+        dns_policy: Some("ClusterFirst".to_owned()),
+        enable_service_links: Some(false),
+        termination_grace_period_seconds: Some(GRACE_SECONDS),
+        security_context: Some(pod_security(render)),
+        init_containers: Some(vec![init_container(render)]),
+        affinity: affinity(render),
+        priority_class_name: wanted.priority_class_name.clone(),
+        topology_spread_constraints: non_empty(
+            wanted.scheduling_constraints.topology_spread_constraints.clone(),
+        ),
+        ..platform::placement(render)
     };
 
-    let spec = platform::placed(render, spec);
-    let spec = with(spec, "affinity", affinity);
-    let spec = with(spec, "priorityClassName", wanted.priority_class_name.as_ref().map(|class| json!(class)));
-    Ok(with(spec, "topologySpreadConstraints", (!spread.is_empty()).then(|| json!(spread))))
+    let mut containers = vec![etcd_container(render)?];
+    containers.extend(backup::container(render));
+    Ok(PodDraft { typed, containers, volumes: pod_volumes(render) })
 }
 
-/// Prefers different nodes, and then different zones. It keeps no pod from being scheduled.
-fn default_affinity(etcd: &str) -> Value {
-    let terms = [(100, "kubernetes.io/hostname"), (50, "topology.kubernetes.io/zone")].map(|(weight, key)| {
-        json!({"weight": weight, "podAffinityTerm": {"topologyKey": key, "labelSelector": {"matchLabels": pod_selector(etcd)}}})
-    });
-    json!({"podAntiAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": terms}})
+fn affinity(render: Render<'_>) -> Option<Affinity> {
+    let constraints = &render.etcd.spec.scheduling_constraints;
+    if let Some(affinity) = &constraints.affinity {
+        return Some(affinity.clone());
+    }
+
+    let spreads = render.target.spreads && constraints.topology_spread_constraints.is_empty();
+    spreads.then(|| default_affinity(&render.etcd.name))
 }
 
-/// Whether a pod of an Etcd, or its template, has that preference.
+/// Prefers different nodes, and then different zones. A preference keeps no pod from being scheduled.
+fn default_affinity(etcd: &str) -> Affinity {
+    let preferences = vec![
+        avoid_members(etcd, "kubernetes.io/hostname", 100),
+        avoid_members(etcd, "topology.kubernetes.io/zone", 50),
+    ];
+    let anti_affinity = PodAntiAffinity {
+        preferred_during_scheduling_ignored_during_execution: Some(preferences),
+        ..PodAntiAffinity::default()
+    };
+    Affinity { pod_anti_affinity: Some(anti_affinity), ..Affinity::default() }
+}
+
+fn avoid_members(etcd: &str, topology_key: &str, weight: i32) -> WeightedPodAffinityTerm {
+    let members = LabelSelector { match_labels: Some(pod_selector(etcd)), ..LabelSelector::default() };
+    let pod_affinity_term = PodAffinityTerm {
+        topology_key: topology_key.to_owned(),
+        label_selector: Some(members),
+        ..PodAffinityTerm::default()
+    };
+    WeightedPodAffinityTerm { pod_affinity_term, weight }
+}
+
+/// Whether a pod of an Etcd, or a pod template, has the default anti-affinity.
 pub(in crate::controller) fn is_spread(etcd: &str, pod: &Value) -> bool {
-    pod.pointer("/spec/affinity") == Some(&default_affinity(etcd))
+    pod.pointer("/spec/affinity") == Some(&json!(default_affinity(etcd)))
 }
 
-pub(super) fn pod_security(render: Render<'_>) -> Value {
-    let seccomp = json!({"type": "RuntimeDefault"});
+pub(super) fn pod_security(render: Render<'_>) -> PodSecurityContext {
+    let seccomp = SeccompProfile { type_: "RuntimeDefault".to_owned(), localhost_profile: None };
+    let common = PodSecurityContext { seccomp_profile: Some(seccomp), ..PodSecurityContext::default() };
     if render.etcd.spec.run_as_root {
-        return json!({"runAsUser": 0, "runAsGroup": 0, "runAsNonRoot": false, "seccompProfile": seccomp});
-    }
-    if render.installation.platform.assigns_users {
-        return json!({"runAsNonRoot": true, "fsGroupChangePolicy": "OnRootMismatch", "seccompProfile": seccomp});
+        return PodSecurityContext {
+            run_as_user: Some(0),
+            run_as_group: Some(0),
+            run_as_non_root: Some(false),
+            ..common
+        };
     }
 
-    json!({
-        "runAsUser": USER, "runAsGroup": USER, "runAsNonRoot": true, "fsGroup": USER,
+    let user = if render.installation.platform.assigns_users { None } else { Some(USER_ID) };
+    PodSecurityContext {
+        run_as_user: user,
+        run_as_group: user,
+        run_as_non_root: Some(true),
+        fs_group: user,
         // The kubelet then doesn't change the owner of every file of a large volume at each start.
-        "fsGroupChangePolicy": "OnRootMismatch", "seccompProfile": seccomp,
-    })
+        fs_group_change_policy: Some("OnRootMismatch".to_owned()),
+        ..common
+    }
 }
 
-/// Returns the init container that copies the agent into the pod, since etcd's image doesn't contain it.
-pub(super) fn copy(render: Render<'_>) -> Value {
-    json!({
-        "name": COPY_AGENT,
-        "image": render.installation.settings.agent_image,
-        "imagePullPolicy": "IfNotPresent",
-        "args": ["agent", "--copy-to", format!("{PROGRAM_DIRECTORY}/etcd-warden")],
-        "securityContext": container_security(render.etcd.spec.run_as_root),
-        "resources": init_resources(render),
-        "volumeMounts": [program_mount(render)],
-    })
+/// Returns the init container that copies the agent into the pod, since etcd's image doesn't contain the agent.
+pub(super) fn init_container(render: Render<'_>) -> Container {
+    let destination = format!("{PROGRAM_DIRECTORY}/etcd-warden");
+    Container {
+        args: Some(vec!["agent".to_owned(), "--copy-to".to_owned(), destination]),
+        resources: Some(init_resources(render)),
+        volume_mounts: Some(vec![program_mount(render)]),
+        ..base_container(render, COPY_AGENT, &render.installation.settings.agent_image)
+    }
 }
 
-/// Fixed values let etcd's own change without a restart.
-fn init_resources(render: Render<'_>) -> Value {
+/// Returns the resources of the init container. The sizes are fixed, so that etcd's own can change without a restart.
+fn init_resources(render: Render<'_>) -> ResourceRequirements {
     let sizing = render.etcd.desired().init_sizing();
-    let sized = |(name, default): (&'static str, &str)| {
-        let configured = render.installation.platform.init_resources.get(name);
-        (name, configured.map_or(default, String::as_str).to_owned())
-    };
-    let limits =
-        [("cpu", "200m"), ("memory", "256Mi"), ("ephemeral-storage", "256Mi")].map(sized).into_iter();
-    let limits: Value = limits.filter(|(name, _)| sizing.limited.contains(name)).collect();
+    let mut limits =
+        init_sizes(render, &[("cpu", "200m"), ("memory", "256Mi"), ("ephemeral-storage", "256Mi")]);
+    limits.retain(|name, _| sizing.limited.contains(&name.as_str()));
+
     let requests = if sizing.is_guaranteed {
         limits.clone()
     } else {
-        [("cpu", "10m"), ("memory", "16Mi")].map(sized).into_iter().collect()
+        init_sizes(render, &[("cpu", "10m"), ("memory", "16Mi")])
     };
-    with(json!({"requests": requests}), "limits", Some(limits).filter(|limits| *limits != json!({})))
+    ResourceRequirements {
+        requests: Some(requests),
+        limits: non_empty(limits),
+        ..ResourceRequirements::default()
+    }
+}
+
+/// Returns the administrator's size for each resource in `defaults`, or else the default.
+fn init_sizes(render: Render<'_>, defaults: &[(&str, &str)]) -> BTreeMap<String, Quantity> {
+    let configured = &render.installation.platform.init_resources;
+    let mut sizes = BTreeMap::new();
+    for &(name, default) in defaults {
+        let size = configured.get(name).map_or(default, String::as_str);
+        sizes.insert(name.to_owned(), Quantity(size.to_owned()));
+    }
+    sizes
 }
 
 /// Returns the image of etcd.
-pub(super) fn image(render: Render<'_>) -> Result<&str, RenderError> {
+pub(super) fn etcd_image(render: Render<'_>) -> Result<&str, RenderError> {
     match &render.target.image {
         Some(held_back) => Ok(held_back),
         None => render.installation.settings.image(render.etcd).ok_or(RenderError::NoImage),
     }
 }
 
-fn container(render: Render<'_>) -> Result<Value, RenderError> {
-    let wanted = &render.etcd.spec.etcd;
-    let image = image(render)?;
-    let check = &render.etcd.spec.health_check;
+fn etcd_container(render: Render<'_>) -> Result<ContainerDraft, RenderError> {
+    let typed = Container {
+        command: Some(agent_command(render)),
+        ports: Some(container_ports(render)),
+        resources: Some(etcd_resources(render)),
+        // The agent listens once it has read its configuration. An unavailable API server delays that, while etcd may
+        // be running already.
+        startup_probe: Some(Probe {
+            period_seconds: Some(1),
+            failure_threshold: Some(3600),
+            ..livez_probe()
+        }),
+        liveness_probe: Some(Probe { period_seconds: Some(10), failure_threshold: Some(6), ..livez_probe() }),
+        ..base_container(render, CONTAINER, etcd_image(render)?)
+    };
+
+    let spec = &render.etcd.spec;
+    Ok(ContainerDraft {
+        typed,
+        env: environment(backup::needed_for_restore(render, &spec.backup.env).iter().chain(&spec.etcd.env)),
+        volume_mounts: etcd_mounts(render),
+        readiness_probe: Some(readiness_probe(render)),
+    })
+}
+
+fn agent_command(render: Render<'_>) -> Vec<String> {
     let program = format!("{PROGRAM_DIRECTORY}/etcd-warden");
     let endpoints = service_endpoints(render);
     let command = [&program, "agent", "--etcd-name", &render.etcd.name, SERVICE_ENDPOINTS, &endpoints];
+
     let mut command = Vec::from(command.map(str::to_owned));
     command.extend(render.target.protection.flags());
     command.extend(tuning::flags(render));
-
-    let readiness = Probe {
-        period_seconds: check.period_seconds,
-        timeout_seconds: check.timeout_seconds,
-        failures: check.failure_threshold,
-    };
-    Ok(json!({
-        "name": CONTAINER,
-        "image": image,
-        "imagePullPolicy": "IfNotPresent",
-        "command": command,
-        "env": environment(backup::of_restore(render, &render.etcd.spec.backup.env).iter().chain(&wanted.env)),
-        "ports": ports(render),
-        "resources": resources(render),
-        "securityContext": container_security(render.etcd.spec.run_as_root),
-        // The agent answers both probes, not etcd: an alarm or a long snapshot is no reason to restart the container.
-        "readinessProbe": readiness.at("/readyz"),
-        // The agent listens once it has read its configuration. An unavailable API server delays that, while etcd may
-        // be running already.
-        "startupProbe": Probe { period_seconds: 1, timeout_seconds: 5, failures: 3600 }.at("/livez"),
-        "livenessProbe": Probe { period_seconds: 10, timeout_seconds: 5, failures: 6 }.at("/livez"),
-        "volumeMounts": mounts(render),
-    }))
+    command
 }
 
-/// Returns the resources of etcd's container for now.
-pub(super) fn resources(render: Render<'_>) -> ResourceRequirements {
+/// Returns the resources that etcd's container has in the target.
+pub(super) fn etcd_resources(render: Render<'_>) -> ResourceRequirements {
     render.target.resources.clone().unwrap_or_else(default_resources)
 }
 
-fn ports(render: Render<'_>) -> Vec<Value> {
+fn container_ports(render: Render<'_>) -> Vec<ContainerPort> {
     let endpoints = &render.config.endpoints;
-    [
-        ("server", endpoints.peer_port),
-        ("client", endpoints.client_port),
-        (READINESS, endpoints.readiness_port),
-        ("metrics", METRICS_PORT),
+    vec![
+        tcp_port("server", endpoints.peer_port),
+        tcp_port("client", endpoints.client_port),
+        tcp_port(PROBE_PORT_NAME, endpoints.readiness_port),
+        tcp_port("metrics", METRICS_PORT),
     ]
-    .map(|(name, port)| json!({"name": name, "containerPort": port, "protocol": "TCP"}))
-    .to_vec()
 }
 
-const READINESS: &str = "readiness";
-
-struct Probe {
-    period_seconds: u32,
-    timeout_seconds: u32,
-    failures: u32,
+fn tcp_port(name: &str, port: u16) -> ContainerPort {
+    ContainerPort {
+        name: Some(name.to_owned()),
+        container_port: port.into(),
+        protocol: Some("TCP".to_owned()),
+        ..ContainerPort::default()
+    }
 }
 
-impl Probe {
-    fn at(self, path: &str) -> Value {
-        // The API server would replace 0 by a default of its own.
-        json!({
-            "httpGet": {"path": path, "port": READINESS, "scheme": "HTTP"},
-            "periodSeconds": self.period_seconds.max(1),
-            "timeoutSeconds": self.timeout_seconds.max(1),
-            "failureThreshold": self.failures.max(1),
-        })
+fn readiness_probe(render: Render<'_>) -> Value {
+    let check = &render.etcd.spec.health_check;
+    // The API server would replace 0 by a default of its own.
+    json!({
+        "httpGet": probe_request("/readyz"),
+        "periodSeconds": check.period_seconds.max(1),
+        "timeoutSeconds": check.timeout_seconds.max(1),
+        "failureThreshold": check.failure_threshold.max(1),
+    })
+}
+
+fn livez_probe() -> Probe {
+    Probe { http_get: Some(probe_request("/livez")), timeout_seconds: Some(5), ..Probe::default() }
+}
+
+/// The agent answers all probes, not etcd: an alarm or a long snapshot is no reason to restart the container.
+fn probe_request(path: &str) -> HTTPGetAction {
+    HTTPGetAction {
+        path: Some(path.to_owned()),
+        port: IntOrString::String(PROBE_PORT_NAME.to_owned()),
+        scheme: Some("HTTP".to_owned()),
+        ..HTTPGetAction::default()
     }
 }
 

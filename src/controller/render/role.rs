@@ -1,37 +1,42 @@
 //! Renders the Role that lets members report their state, see the other members' pods, and read their configuration and passwords.
 
+use k8s_openapi::api::rbac::v1::{PolicyRule, Role};
 use serde_json::json;
 
 use crate::controller::render::{Kind, Part, Render, claim_name, role_name};
 use crate::member::{ClusterRecord, Config};
 
-pub(super) fn part(render: Render<'_>) -> Part {
+pub(super) fn build(render: Render<'_>) -> Part {
     let name = &render.etcd.name;
-    let mut rules = vec![json!({
-        "apiGroups": [""], "resources": ["configmaps"], "verbs": ["get"],
-        "resourceNames": [Config::name(name), ClusterRecord::name(name)],
-    })];
-    let pods: Vec<String> = (0..render.config.replicas).map(|ordinal| render.config.pod(ordinal)).collect();
+    let config_maps = vec![Config::name(name), ClusterRecord::name(name)];
+    let mut rules = vec![allow(&["get"], "configmaps", config_maps)];
 
+    let pods: Vec<String> = (0..render.config.replicas).map(|ordinal| render.config.pod(ordinal)).collect();
     // A rule without names would grant access to all pods.
     if !pods.is_empty() {
-        rules.push(json!({
-            "apiGroups": [""], "resources": ["pods"], "verbs": ["get", "patch"], "resourceNames": pods,
-        }));
-
+        let claims = pods.iter().map(|pod| claim_name(render.etcd, pod)).collect();
+        rules.push(allow(&["get", "patch"], "pods", pods));
         // By the UID of its PVC, an agent finds out that its volume was restored.
-        let claims: Vec<String> = pods.iter().map(|pod| claim_name(render.etcd, pod)).collect();
-        rules.push(json!({
-            "apiGroups": [""], "resources": ["persistentvolumeclaims"], "verbs": ["get"], "resourceNames": claims,
-        }));
+        rules.push(allow(&["get"], "persistentvolumeclaims", claims));
     }
 
     if let Some(credentials) = &render.target.protection.authentication {
-        let bindings = render.etcd.desired().bindings().map(|binding| binding.secret(&render.etcd.name));
-        let secrets: Vec<String> = std::iter::once(credentials.root.secret.clone()).chain(bindings).collect();
-        rules.push(
-            json!({"apiGroups": [""], "resources": ["secrets"], "verbs": ["get"], "resourceNames": secrets}),
-        );
+        let mut secrets = vec![credentials.root.secret.clone()];
+        secrets.extend(render.etcd.desired().bindings().map(|binding| binding.secret(name)));
+        rules.push(allow(&["get"], "secrets", secrets));
     }
-    Part::new(Kind::Role, role_name(name), "etcd-role", json!({"rules": rules}))
+
+    let role = Role { rules: Some(rules), ..Role::default() };
+    Part::new(Kind::Role, role_name(name), "etcd-role", json!(role))
+}
+
+/// Returns a rule that allows verbs on the named objects of a resource in the core API group.
+fn allow(verbs: &[&str], resource: &str, names: Vec<String>) -> PolicyRule {
+    PolicyRule {
+        api_groups: Some(vec![String::new()]),
+        resources: Some(vec![resource.to_owned()]),
+        verbs: verbs.iter().copied().map(str::to_owned).collect(),
+        resource_names: Some(names),
+        ..PolicyRule::default()
+    }
 }

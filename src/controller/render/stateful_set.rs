@@ -2,12 +2,19 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::{Map, Value, json};
+use k8s_openapi::api::apps::v1::{
+    StatefulSet, StatefulSetOrdinals, StatefulSetPersistentVolumeClaimRetentionPolicy, StatefulSetSpec,
+    StatefulSetUpdateStrategy,
+};
+use k8s_openapi::api::core::v1::PodTemplateSpec;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, ObjectMeta};
+use serde_json::{Value, json};
 
 use super::inputs::{AGENT_IMAGE, ETCD_IMAGE};
 use crate::controller::render::protection::SECURITY_HASH;
+use crate::controller::render::user_fields::with_pod_spec;
 use crate::controller::render::volumes::claim_template;
-use crate::controller::render::{Kind, Part, Render, RenderError, common_labels, hash, object, pod};
+use crate::controller::render::{Kind, Part, Render, RenderError, hash, ownership_labels, pod, string_map};
 use crate::etcd::desired::{MEMBERS, keep_sizes};
 use crate::member::{Config, Endpoints};
 
@@ -20,53 +27,64 @@ pub(in crate::controller) const POD_HASH: &str = "checksum/pod";
 /// The field that says whether Kubernetes deletes the PVCs of the pods that a StatefulSet no longer has.
 pub(in crate::controller) const RETENTION: &str = "persistentVolumeClaimRetentionPolicy";
 
-pub(super) fn part(render: Render<'_>) -> Result<Part, RenderError> {
+pub(super) fn build(render: Render<'_>) -> Result<Part, RenderError> {
     let etcd = render.etcd;
-    let content = json!({"spec": {
-        "replicas": render.target.pods,
-        "serviceName": format!("{}-peer", etcd.name),
+    let pod_spec = pod::build_spec(render)?.into_json();
+    let spec = StatefulSetSpec {
+        replicas: Some(i32::try_from(render.target.pods).unwrap_or(i32::MAX)),
+        service_name: Some(format!("{}-peer", etcd.name)),
         // Members wait for each other and determine by themselves in which order they join.
-        "podManagementPolicy": "Parallel",
+        pod_management_policy: Some("Parallel".to_owned()),
         // The controller replaces the pods itself, one at a time, when the state of the cluster allows it.
-        "updateStrategy": {"type": "OnDelete"},
-        RETENTION: {"whenScaled": "Retain", "whenDeleted": "Retain"},
-        "ordinals": {"start": 0},
-        "selector": {"matchLabels": common_labels(&etcd.name)},
-        "template": pod_template(render)?,
-        "volumeClaimTemplates": [claim_template(render)],
-    }});
+        update_strategy: Some(StatefulSetUpdateStrategy {
+            type_: Some("OnDelete".to_owned()),
+            rolling_update: None,
+        }),
+        persistent_volume_claim_retention_policy: Some(StatefulSetPersistentVolumeClaimRetentionPolicy {
+            when_scaled: Some("Retain".to_owned()),
+            when_deleted: Some("Retain".to_owned()),
+        }),
+        ordinals: Some(StatefulSetOrdinals { start: Some(0) }),
+        selector: LabelSelector {
+            match_labels: Some(ownership_labels(&etcd.name)),
+            ..LabelSelector::default()
+        },
+        template: PodTemplateSpec { metadata: Some(pod_metadata(render, &pod_spec)), spec: None },
+        volume_claim_templates: Some(vec![claim_template(render)]),
+        ..StatefulSetSpec::default()
+    };
+    let content = with_pod_spec(&StatefulSet { spec: Some(spec), ..StatefulSet::default() }, pod_spec);
 
-    let annotations = object(
-        json!({AGENT_IMAGE: render.installation.settings.agent_image, ETCD_IMAGE: pod::image(render)?}),
-    );
+    let agent_image = render.installation.settings.agent_image.as_str();
+    let annotations = string_map([(AGENT_IMAGE, agent_image), (ETCD_IMAGE, pod::etcd_image(render)?)]);
     Ok(Part { annotations, ..Part::new(Kind::StatefulSet, &etcd.name, MEMBERS, content) })
 }
 
-fn pod_template(render: Render<'_>) -> Result<Value, RenderError> {
+fn pod_metadata(render: Render<'_>, pod_spec: &Value) -> ObjectMeta {
     let mut labels = render.etcd.desired().pod_labels();
-    let mut annotations = pod_annotations(render);
-    let spec = pod::spec(render)?;
-    let mut lasting = spec.clone();
+    let mut annotations = render.etcd.spec.annotations.clone();
+    annotations.insert(CONFIG_HASH.to_owned(), config_hash(render.config));
+    if let Some(security_hash) = render.target.protection.hash() {
+        annotations.insert(SECURITY_HASH.to_owned(), security_hash);
+    }
 
-    let containers = lasting.get_mut("containers").and_then(Value::as_array_mut);
+    let pod_hash = hash(&json!([labels, annotations, without_resizable_sizes(pod_spec)]));
+    annotations.insert(POD_HASH.to_owned(), pod_hash);
+
+    // A restored pod would bring old reports and requests along, so admission rejects it.
+    labels.entry("velero.io/exclude-from-backup".to_owned()).or_insert_with(|| "true".to_owned());
+    ObjectMeta { labels: Some(labels), annotations: Some(annotations), ..ObjectMeta::default() }
+}
+
+/// Returns a pod's spec without the requests and limits that can be changed while the pod runs.
+fn without_resizable_sizes(pod_spec: &Value) -> Value {
+    let mut pod_spec = pod_spec.clone();
+    let containers = pod_spec.get_mut("containers").and_then(Value::as_array_mut);
     for resources in containers.into_iter().flatten().filter_map(|container| container.get_mut("resources")) {
         let resizable = false;
         keep_sizes(resources, resizable);
     }
-
-    let hash = hash(&json!([labels, annotations, lasting]));
-    annotations.insert(POD_HASH.to_owned(), hash.into());
-
-    // A restored pod would bring old reports and requests along, so admission rejects it.
-    labels.entry("velero.io/exclude-from-backup".to_owned()).or_insert_with(|| "true".to_owned());
-    Ok(json!({"metadata": {"labels": labels, "annotations": annotations}, "spec": spec}))
-}
-
-fn pod_annotations(render: Render<'_>) -> Map<String, Value> {
-    let mut annotations = object(json!(render.etcd.spec.annotations));
-    annotations.insert(CONFIG_HASH.to_owned(), config_hash(render.config).into());
-    annotations.extend(render.target.protection.hash().map(|hash| (SECURITY_HASH.to_owned(), hash.into())));
-    annotations
+    pod_spec
 }
 
 /// Hashes the settings of a running etcd. Excludes the number of members, the source cluster, and the URLs with which

@@ -5,7 +5,7 @@ use std::{env, fs};
 
 use serde_json::{Value, json};
 
-use crate::controller::render::inputs::{source_endpoints, storage};
+use crate::controller::render::inputs::{named, source_endpoints, storage};
 use crate::controller::render::*;
 use crate::controller::sample;
 
@@ -139,6 +139,37 @@ fn every_field_exists_in_kubernetes_types() {
             Kind::StatefulSet => round_trip::<k8s_openapi::api::apps::v1::StatefulSet>(&object.object),
         };
         assert_eq!(read, object.object, "{}", object.name);
+    }
+}
+
+/// A round trip through k8s-openapi's types would add `"name": ""` to both references.
+#[test]
+fn user_entries_are_rendered_as_written() {
+    let variable =
+        json!({"name": "TOKEN", "valueFrom": {"secretKeyRef": {"key": "token", "optional": true}}});
+    let etcd = etcd(json!({
+        "replicas": 1,
+        "volumes": [{"name": "settings", "configMap": {"optional": true}}],
+        "etcd": {"env": [variable]},
+        "backup": {
+            "env": [variable],
+            "store": {"provider": "aws", "container": "backups"},
+            "verificationSchedule": "0 3 * * *",
+        },
+    }));
+    let installation = Installation { settings: settings(), ..Installation::default() };
+    let target = Target::from_etcd(&etcd);
+
+    let set = find(&render_for(&installation, &etcd, &target).unwrap(), Kind::StatefulSet, "main");
+    let job = verification(&installation, &etcd, &target).unwrap().unwrap();
+    let member = &set["spec"]["template"]["spec"];
+    let verifier = &job["spec"]["jobTemplate"]["spec"]["template"]["spec"];
+
+    for pod in [member, verifier] {
+        assert_eq!(named(&pod["volumes"], "extra-settings")["configMap"], json!({"optional": true}));
+    }
+    for container in [&member["containers"][0], &member["containers"][1], &verifier["containers"][0]] {
+        assert_eq!(*named(&container["env"], "TOKEN"), variable);
     }
 }
 
@@ -326,7 +357,7 @@ fn policy_protects_each_label_that_selects_members() {
     let selected = selected["expression"].as_str().unwrap();
 
     for (key, value) in pod_selector("main") {
-        let entry = match value.as_str().unwrap() {
+        let entry = match value.as_str() {
             "main" => format!("'{key}': request.name"),
             constant => format!("'{key}': '{constant}'"),
         };

@@ -1,9 +1,10 @@
 //! Mounts the Secrets for TLS and for tokens into the members' pods.
 
-use serde_json::{Value, json};
+use k8s_openapi::api::core::v1::{EmptyDirVolumeSource, KeyToPath, SecretVolumeSource, Volume, VolumeMount};
 
+use crate::controller::render::Render;
+use crate::controller::render::container::{read_only_mount, writable_mount};
 use crate::controller::render::names::volume_name;
-use crate::controller::render::{Render, with};
 use crate::etcd::desired::{CA_KEY, OwnSecret, Port, SecretNames};
 use crate::member::TlsFiles;
 use crate::member::security::{CHECKED, TOKEN_DIRECTORY};
@@ -22,7 +23,7 @@ const CLIENT_VOLUMES: VolumeNames =
 
 /// A Secret that a pod mounts.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Mounted {
+pub(super) struct MountedSecret {
     volume: &'static str,
     path: &'static str,
     secret: String,
@@ -30,68 +31,79 @@ pub(super) struct Mounted {
     key: Option<String>,
 }
 
-impl Mounted {
+impl MountedSecret {
     /// Returns every Secret that an Etcd's pods mount.
     pub(super) fn all(render: Render<'_>) -> Vec<Self> {
-        let mut all = Self::of_clients(render);
+        let mut all = Self::for_clients(render);
         if let Some(names) = render.target.protection.peers.secrets() {
-            all.extend(of_port(names, TlsFiles::PEER, &PEER_VOLUMES));
+            all.extend(port_secrets(names, TlsFiles::PEER, &PEER_VOLUMES));
         }
         all
     }
 
-    /// Returns those that a client of the members needs.
-    pub(super) fn of_clients(render: Render<'_>) -> Vec<Self> {
+    /// Returns the Secrets that a client of the members needs.
+    pub(super) fn for_clients(render: Render<'_>) -> Vec<Self> {
         let mut all = Vec::new();
         if let Some(names) = render.target.protection.clients.secrets() {
-            all.extend(of_port(names, TlsFiles::CLIENT, &CLIENT_VOLUMES));
+            all.extend(port_secrets(names, TlsFiles::CLIENT, &CLIENT_VOLUMES));
         }
         if render.target.protection.authentication.is_some() {
-            all.push(whole("etcd-token-key", TOKEN_DIRECTORY, &OwnSecret::TokenKey.name(&render.etcd.name)));
+            all.push(whole_secret(
+                "etcd-token-key",
+                TOKEN_DIRECTORY,
+                &OwnSecret::TokenKey.name(&render.etcd.name),
+            ));
         }
         all
     }
 
     /// Returns the volume for the pod.
-    pub(super) fn volume(&self, render: Render<'_>) -> Value {
-        // etcd runs with group 65532, which has to be able to read the files.
-        let secret = json!({"secretName": self.secret, "defaultMode": 0o440});
-        let items = self.key.as_ref().map(|key| json!([{"key": key, "path": CA_KEY}]));
-        json!({"name": volume_name(render, self.volume), "secret": with(secret, "items", items)})
+    pub(super) fn volume(&self, render: Render<'_>) -> Volume {
+        let item = self.key.clone().map(|key| KeyToPath { key, path: CA_KEY.to_owned(), mode: None });
+        let source = SecretVolumeSource {
+            secret_name: Some(self.secret.clone()),
+            // etcd runs with group 65532, which has to be able to read the files.
+            default_mode: Some(0o440),
+            items: item.map(|item| vec![item]),
+            optional: None,
+        };
+        Volume { name: volume_name(render, self.volume), secret: Some(source), ..Volume::default() }
     }
 
     /// Returns the mount for the container.
-    pub(super) fn mount(&self, render: Render<'_>) -> Value {
-        json!({"name": volume_name(render, self.volume), "mountPath": self.path, "readOnly": true})
+    pub(super) fn mount(&self, render: Render<'_>) -> VolumeMount {
+        read_only_mount(volume_name(render, self.volume), self.path)
     }
 }
 
 /// Where the agent keeps its checked copies of the certificates.
-pub(super) struct Copies {
-    pub(super) volume: Value,
-    pub(super) mount: Value,
+pub(super) struct CheckedCopies {
+    pub(super) volume: Volume,
+    pub(super) mount: VolumeMount,
 }
 
-pub(super) fn copies(render: Render<'_>) -> Option<Copies> {
+pub(super) fn checked_copies(render: Render<'_>) -> Option<CheckedCopies> {
     let has_secrets = Port::ALL.iter().any(|port| render.target.protection.side(*port).secrets().is_some());
     if !has_secrets {
         return None;
     }
 
     let name = volume_name(render, "etcd-checked-tls");
-    Some(Copies {
-        volume: json!({"name": name, "emptyDir": {"medium": "Memory"}}),
-        mount: json!({"name": name, "mountPath": CHECKED}),
+    let in_memory = EmptyDirVolumeSource { medium: Some("Memory".to_owned()), size_limit: None };
+    Some(CheckedCopies {
+        volume: Volume { name: name.clone(), empty_dir: Some(in_memory), ..Volume::default() },
+        mount: writable_mount(name, CHECKED),
     })
 }
 
-fn of_port(names: &SecretNames, files: TlsFiles, volumes: &VolumeNames) -> Vec<Mounted> {
-    let ca = Mounted { key: Some(names.ca_key.clone()), ..whole(volumes.ca, files.ca, &names.ca) };
-    let server = whole(volumes.server, files.server, &names.server);
-    let client = names.client.as_ref().map(|secret| whole(volumes.client, files.client, secret));
+fn port_secrets(names: &SecretNames, files: TlsFiles, volumes: &VolumeNames) -> Vec<MountedSecret> {
+    let ca =
+        MountedSecret { key: Some(names.ca_key.clone()), ..whole_secret(volumes.ca, files.ca, &names.ca) };
+    let server = whole_secret(volumes.server, files.server, &names.server);
+    let client = names.client.as_ref().map(|secret| whole_secret(volumes.client, files.client, secret));
     [ca, server].into_iter().chain(client).collect()
 }
 
-fn whole(volume: &'static str, path: &'static str, secret: &str) -> Mounted {
-    Mounted { volume, path, secret: secret.to_owned(), key: None }
+fn whole_secret(volume: &'static str, path: &'static str, secret: &str) -> MountedSecret {
+    MountedSecret { volume, path, secret: secret.to_owned(), key: None }
 }

@@ -1,14 +1,15 @@
 //! Renders the `CronJob` that verifies the backups. Its pods run apart from the members, and take nothing from them.
 
+use k8s_openapi::api::core::v1::{Container, PodSpec};
 use serde_json::{Value, json};
 
-use super::backup::{CREDENTIALS, CREDENTIALS_VOLUME, backup_store, has_local_store, volumes};
+use super::backup::{CREDENTIALS, backup_store, credentials_mount, credentials_volume, has_local_store};
 use super::config_map::config;
-use super::container::container_security;
-use super::names::volume_name;
-use super::pod::{copy, image, pod_security, resources};
+use super::container::{base_container, writable_mount};
+use super::pod::{etcd_image, etcd_resources, init_container, pod_security};
 use super::target::Target;
-use super::volumes::{PROGRAM_DIRECTORY, program_mount};
+use super::user_fields::{ContainerDraft, PodDraft, join_entries};
+use super::volumes::{PROGRAM_DIRECTORY, empty_dir, program_mount, program_volume};
 use super::{BELONGS_TO, Installation, Render, owner, platform, with};
 use crate::controller::etcd::Etcd;
 use crate::etcd::checks::Schedule;
@@ -27,7 +28,8 @@ const PASSED_ON: [&str; 4] = [
     "istio.io/dataplane-mode",
     "kuma.io/sidecar-injection",
 ];
-const SCRATCH: &str = "/var/etcd/scratch";
+const SCRATCH_DIRECTORY: &str = "/var/etcd/scratch";
+const SCRATCH_VOLUME: &str = "scratch";
 
 /// Returns the name of an Etcd's `CronJob`.
 pub(crate) fn verification_name(etcd: &str) -> String {
@@ -72,52 +74,60 @@ fn cron_job(render: Render<'_>, schedule: &str) -> Result<Value, String> {
             "jobTemplate": {
                 "metadata": {"labels": labels},
                 // An object can expire while it is read.
-                "spec": {"backoffLimit": 1, "activeDeadlineSeconds": SECONDS_MAX, "template": {"metadata": metadata, "spec": pod(render)?}},
+                "spec": {"backoffLimit": 1, "activeDeadlineSeconds": SECONDS_MAX, "template": {"metadata": metadata, "spec": pod_spec(render)?.into_json()}},
             },
         },
     }))
 }
 
-fn pod(render: Render<'_>) -> Result<Value, String> {
-    let spec = &render.etcd.spec;
+fn pod_spec(render: Render<'_>) -> Result<PodDraft, String> {
+    let container = verify_container(render)?;
+    let typed = PodSpec {
+        restart_policy: Some("Never".to_owned()),
+        service_account_name: Some(platform::account(render).to_owned()),
+        automount_service_account_token: Some(false),
+        enable_service_links: Some(false),
+        security_context: Some(pod_security(render)),
+        init_containers: Some(vec![init_container(render)]),
+        ..platform::placement(render)
+    };
+
+    let mut own_volumes = vec![program_volume(render), empty_dir(SCRATCH_VOLUME.to_owned())];
+    own_volumes.extend(credentials_volume(render));
+    let volumes = join_entries(own_volumes, platform::user_volumes(render));
+    Ok(PodDraft { typed, containers: vec![container], volumes })
+}
+
+fn verify_container(render: Render<'_>) -> Result<ContainerDraft, String> {
     let store = backup_store(render.etcd)?;
     if has_local_store(render.etcd) {
         return Err("a Local store is on the members' nodes: run etcd-warden backup verify there".to_owned());
     }
 
-    let program = program_mount(render);
-    let credentials = volume_name(render, CREDENTIALS_VOLUME);
     let mut command = vec![
         format!("{PROGRAM_DIRECTORY}/etcd-warden"),
         "backup".into(),
         "verify".into(),
-        format!("--scratch-dir={SCRATCH}"),
+        format!("--scratch-dir={SCRATCH_DIRECTORY}"),
     ];
-
-    let mut mounts = vec![program.clone(), json!({"name": "scratch", "mountPath": SCRATCH})];
+    let mut own_mounts = vec![program_mount(render), writable_mount(SCRATCH_VOLUME, SCRATCH_DIRECTORY)];
     if store.secret.is_some() {
         command.push(format!("--credentials={CREDENTIALS}"));
-        mounts.push(json!({"name": credentials, "mountPath": CREDENTIALS, "readOnly": true}));
+        own_mounts.push(credentials_mount(render));
     }
-
     command.extend(store.endpoint_url.map(|url| format!("--endpoint-url={url}")));
     command.push(store.url);
-    mounts.extend(platform::mounts(render, &spec.backup.volume_mounts));
-    let own =
-        [json!({"name": program.get("name"), "emptyDir": {}}), json!({"name": "scratch", "emptyDir": {}})];
-    let secret = volumes(render)
-        .into_iter()
-        .filter(|volume| volume.get("name").is_some_and(|name| *name == credentials));
-    let pod = json!({
-        "restartPolicy": "Never", "serviceAccountName": platform::account(render), "automountServiceAccountToken": false,
-        "enableServiceLinks": false, "securityContext": pod_security(render),
-        "initContainers": [copy(render)],
-        "containers": [{
-            "name": "verify", "image": image(render).map_err(|error| error.to_string())?, "imagePullPolicy": "IfNotPresent",
-            "command": command, "env": variables(&spec.backup.env), "resources": resources(render),
-            "securityContext": container_security(spec.run_as_root), "volumeMounts": mounts,
-        }],
-        "volumes": own.into_iter().chain(secret).chain(platform::volumes(render)).collect::<Vec<_>>(),
-    });
-    Ok(platform::placed(render, pod))
+
+    let backup = &render.etcd.spec.backup;
+    let image = etcd_image(render).map_err(|error| error.to_string())?;
+    Ok(ContainerDraft {
+        typed: Container {
+            command: Some(command),
+            resources: Some(etcd_resources(render)),
+            ..base_container(render, "verify", image)
+        },
+        env: join_entries([], variables(&backup.env)),
+        volume_mounts: join_entries(own_mounts, platform::user_mounts(render, &backup.volume_mounts)),
+        readiness_probe: None,
+    })
 }
