@@ -215,7 +215,8 @@ impl Environment for Session<'_> {
         let Reconciler { upgrades, watches, installation, .. } = self.reconciler;
         let is_queued = Turn::from_upgrade(inputs.etcd.status.upgrade.as_ref()) == Some(Turn::Waiting);
         if is_queued && let Some(most) = installation.concurrent_upgrades {
-            inputs.upgrade_waits = upgrades.take(&watches.etcds, self.name.clone(), most).err();
+            let refusal = upgrades.take(&watches.etcds, self.name.clone(), most).err();
+            inputs.upgrade_waits = refusal.map(|refusal| refusal.to_string());
         }
 
         self.scope.extend(scope(&inputs));

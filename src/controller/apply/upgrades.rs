@@ -28,22 +28,31 @@ pub(super) fn keys(etcd: &DynamicObject) -> Vec<Key> {
     }
 }
 
+/// Why an Etcd has to wait for its turn.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(super) enum TurnRefused {
+    #[error("a member of the Etcd {namespace}/{name} hasn't returned from its upgrade")]
+    Stalled { namespace: String, name: String },
+    #[error("other Etcds come first, {most} at a time")]
+    LimitReached { most: NonZeroUsize },
+}
+
 /// The Etcds that have got their turn. The watch may not show that yet.
 #[derive(Default)]
 pub(super) struct Turns(Mutex<BTreeSet<Name>>);
 
 impl Turns {
-    /// Gives an Etcd its turn. The error says what it waits for.
-    pub(super) fn take(&self, etcds: &Cache, etcd: Name, most: NonZeroUsize) -> Result<(), String> {
-        if let Some((namespace, name)) = etcds.names(&HAS_STALLED).first() {
-            return Err(format!("a member of the Etcd {namespace}/{name} hasn't returned from its upgrade"));
+    /// Gives an Etcd its turn.
+    pub(super) fn take(&self, etcds: &Cache, etcd: Name, most: NonZeroUsize) -> Result<(), TurnRefused> {
+        if let Some((namespace, name)) = etcds.names(&HAS_STALLED).pop_first() {
+            return Err(TurnRefused::Stalled { namespace, name });
         }
 
         let mut taken = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         taken.retain(|other| etcds.contains(other));
         let under_way = etcds.names(&UNDER_WAY);
         if taken.union(&under_way).filter(|other| **other != etcd).count() >= most.get() {
-            return Err(format!("other Etcds come first, {most} at a time"));
+            return Err(TurnRefused::LimitReached { most });
         }
 
         taken.insert(etcd);
@@ -84,7 +93,7 @@ mod tests {
         assert_eq!(["b", "c", "b"].map(|etcd| take(etcd).is_ok()), [true, false, true]);
         turns.give_back(&name("b"));
         set("a", "Stalled");
-        assert!(take("c").unwrap_err().contains("shop/a"));
+        assert!(take("c").unwrap_err().to_string().contains("shop/a"));
 
         set("a", "");
         assert_eq!(take("c"), Ok(()));

@@ -114,20 +114,28 @@ pub struct BackupStore {
     pub secret: Option<String>,
 }
 
+/// An Etcd names no store that this program supports.
+#[derive(Debug, thiserror::Error)]
+#[error("spec.backup.store of {etcd} names no store of aws, azure, gcp or Local: write where the backup is")]
+pub(super) struct NoSupportedStore {
+    etcd: String,
+}
+
 /// Returns the store that an Etcd is backed up to. The error says what to write.
 pub fn backup_store(etcd: &Etcd) -> Result<BackupStore, String> {
+    find_store(etcd).map_err(|error| error.to_string())
+}
+
+pub(super) fn find_store(etcd: &Etcd) -> Result<BackupStore, NoSupportedStore> {
     store_with_prefix(etcd, |_, store| &store.prefix)
 }
 
 fn store_with_prefix(
     etcd: &Etcd,
     prefix: for<'a> fn(&'a Etcd, &'a OwnedStore) -> &'a str,
-) -> Result<BackupStore, String> {
+) -> Result<BackupStore, NoSupportedStore> {
     let Destination::Store(store, scheme) = Destination::from_etcd(etcd) else {
-        return Err(format!(
-            "spec.backup.store of {} names no store of aws, azure, gcp or Local: write where the backup is",
-            etcd.name
-        ));
+        return Err(NoSupportedStore { etcd: etcd.name.clone() });
     };
     Ok(BackupStore {
         url: location(store, scheme, prefix(etcd, store)),
@@ -142,7 +150,9 @@ pub(in crate::controller) fn restore_request(etcd: &Etcd) -> Result<Option<Resto
     if let Err(error) = moment.parse::<Moment>() {
         return Err(format!("its annotation {RESTORE} is {moment:?}: {error}"));
     }
-    Ok(Some(store_with_prefix(etcd, restored_prefix)?.request(moment)))
+
+    let store = store_with_prefix(etcd, restored_prefix).map_err(|error| error.to_string())?;
+    Ok(Some(store.request(moment)))
 }
 
 impl BackupStore {

@@ -160,6 +160,14 @@ fn secret_volume<'p>(pod: &'p Value, path: &str) -> Option<&'p Value> {
     named(at(pod, "spec.volumes"), mount["name"].as_str()?).get("secret")
 }
 
+/// The protection in the members' ConfigMap can't be decoded.
+#[derive(Debug, thiserror::Error)]
+#[error("{key}: {cause}", key = Protection::KEY)]
+pub(super) struct UnreadableProtection {
+    /// The message of [`format::decode`].
+    cause: String,
+}
+
 impl Protection {
     /// Key of it in the ConfigMap.
     pub(super) const KEY: &'static str = "security.json";
@@ -182,9 +190,9 @@ impl Protection {
         config_map: &Value,
         config: &Config,
         stateful_set: Option<&Value>,
-    ) -> Result<Self, String> {
+    ) -> Result<Self, UnreadableProtection> {
         if let Some(text) = config_map.get("data").and_then(|data| data.get(Self::KEY)?.as_str()) {
-            return format::decode(text).map_err(|error| format!("{}: {error}", Self::KEY));
+            return format::decode(text).map_err(|cause| UnreadableProtection { cause });
         }
 
         // Early releases stored no protection.

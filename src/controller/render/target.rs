@@ -124,6 +124,8 @@ impl Frozen {
     pub fn of(config_map: &Value, stateful_set: Option<&Value>) -> Result<Self, String> {
         let text = config_map.get("data").and_then(|data| data.get(Config::KEY)).and_then(Value::as_str);
         let config = Config::read(text.ok_or_else(|| format!("it has no {}", Config::KEY))?)?;
-        Ok(Self { protection: Protection::read(config_map, &config, stateful_set)?, config })
+        let protection =
+            Protection::read(config_map, &config, stateful_set).map_err(|error| error.to_string())?;
+        Ok(Self { config, protection })
     }
 }

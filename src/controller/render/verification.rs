@@ -3,14 +3,16 @@
 use k8s_openapi::api::core::v1::{Container, PodSpec};
 use serde_json::{Value, json};
 
-use super::backup::{CREDENTIALS, backup_store, credentials_mount, credentials_volume, has_local_store};
+use super::backup::{
+    CREDENTIALS, NoSupportedStore, credentials_mount, credentials_volume, find_store, has_local_store,
+};
 use super::config_map::config;
 use super::container::{base_container, writable_mount};
 use super::pod::{etcd_image, etcd_resources, init_container, pod_security};
 use super::target::Target;
 use super::user_fields::{ContainerDraft, PodDraft, join_entries};
 use super::volumes::{PROGRAM_DIRECTORY, empty_dir, program_mount, program_volume};
-use super::{BELONGS_TO, Installation, Render, owner, platform, with};
+use super::{BELONGS_TO, Installation, Render, RenderError, owner, platform, with};
 use crate::controller::etcd::Etcd;
 use crate::etcd::checks::Schedule;
 use crate::etcd::desired::{COMPONENT, NAME, variables};
@@ -31,6 +33,19 @@ const PASSED_ON: [&str; 4] = [
 const SCRATCH_DIRECTORY: &str = "/var/etcd/scratch";
 const SCRATCH_VOLUME: &str = "scratch";
 
+/// Why an Etcd can't have the `CronJob` that it asks for.
+#[derive(Debug, thiserror::Error)]
+enum VerificationError {
+    #[error("spec.backup.verificationSchedule is never due: write one such as \"0 3 * * *\"")]
+    NeverDue,
+    #[error("a Local store is on the members' nodes: run etcd-warden backup verify there")]
+    LocalStore,
+    #[error(transparent)]
+    NoStore(#[from] NoSupportedStore),
+    #[error(transparent)]
+    Render(#[from] RenderError),
+}
+
 /// Returns the name of an Etcd's `CronJob`.
 pub(crate) fn verification_name(etcd: &str) -> String {
     let name = format!("{etcd}-verify");
@@ -44,15 +59,18 @@ pub(in crate::controller) fn verification(
     target: &Target,
 ) -> Option<Result<Value, String>> {
     let schedule = etcd.spec.backup.verification_schedule.as_deref()?;
-    let config = config(etcd, target).map_err(|error| error.to_string());
-    Some(config.and_then(|config| cron_job(Render { etcd, installation, target, config: &config }, schedule)))
+    Some(cron_job(installation, etcd, target, schedule).map_err(|error| error.to_string()))
 }
 
-fn cron_job(render: Render<'_>, schedule: &str) -> Result<Value, String> {
-    let etcd = render.etcd;
-    let schedule = Schedule::read(schedule).filter(Schedule::is_ever_due);
+fn cron_job(
+    installation: &Installation,
+    etcd: &Etcd,
+    target: &Target,
+    schedule: &str,
+) -> Result<Value, VerificationError> {
+    let render = Render { etcd, installation, target, config: &config(etcd, target)? };
     let schedule =
-        schedule.ok_or("spec.backup.verificationSchedule is never due: write one such as \"0 3 * * *\"")?;
+        Schedule::read(schedule).filter(Schedule::is_ever_due).ok_or(VerificationError::NeverDue)?;
 
     // Whatever selects the members must not select its pods.
     let mut labels = json!({NAME: verification_name(&etcd.name), COMPONENT: "backup-verification"});
@@ -80,7 +98,7 @@ fn cron_job(render: Render<'_>, schedule: &str) -> Result<Value, String> {
     }))
 }
 
-fn pod_spec(render: Render<'_>) -> Result<PodDraft, String> {
+fn pod_spec(render: Render<'_>) -> Result<PodDraft, VerificationError> {
     let container = verify_container(render)?;
     let typed = PodSpec {
         restart_policy: Some("Never".to_owned()),
@@ -98,10 +116,10 @@ fn pod_spec(render: Render<'_>) -> Result<PodDraft, String> {
     Ok(PodDraft { typed, containers: vec![container], volumes })
 }
 
-fn verify_container(render: Render<'_>) -> Result<ContainerDraft, String> {
-    let store = backup_store(render.etcd)?;
+fn verify_container(render: Render<'_>) -> Result<ContainerDraft, VerificationError> {
+    let store = find_store(render.etcd)?;
     if has_local_store(render.etcd) {
-        return Err("a Local store is on the members' nodes: run etcd-warden backup verify there".to_owned());
+        return Err(VerificationError::LocalStore);
     }
 
     let mut command = vec![
@@ -119,7 +137,7 @@ fn verify_container(render: Render<'_>) -> Result<ContainerDraft, String> {
     command.push(store.url);
 
     let backup = &render.etcd.spec.backup;
-    let image = etcd_image(render).map_err(|error| error.to_string())?;
+    let image = etcd_image(render)?;
     Ok(ContainerDraft {
         typed: Container {
             command: Some(command),
