@@ -15,6 +15,7 @@ mod compat;
 mod kubeconfig;
 mod oidc;
 mod proxy;
+mod watch_stream;
 
 pub use crate::text::causes;
 pub use backoff::Backoff;
@@ -23,3 +24,4 @@ pub use call::{CallError, Target};
 pub use client::{Cluster, is_in_cluster};
 pub use compat::{Etcds, Health, Metrics, watch};
 pub use kubeconfig::ConnectError;
+pub(crate) use watch_stream::{PAGE_SIZE, WatchStream};

@@ -3,10 +3,9 @@
 use kube::api::ListParams;
 use kube::{Api, Client};
 
-use super::watch::PAGE;
 use super::watched::Watched;
 use crate::etcd::{DEFINITION, GROUP, RESOURCE, VERSION};
-use crate::kubernetes::{CallError, Target};
+use crate::kubernetes::{CallError, PAGE_SIZE, Target};
 
 /// Lists the Etcds of a namespace, or of all.
 pub(crate) async fn list(client: &Client, namespace: Option<&str>) -> Result<Vec<Watched>, CallError> {
@@ -14,7 +13,7 @@ pub(crate) async fn list(client: &Client, namespace: Option<&str>) -> Result<Vec
         Some(namespace) => Api::namespaced(client.clone(), namespace),
         None => Api::all(client.clone()),
     };
-    let (mut all, mut params) = (Vec::new(), ListParams::default().limit(PAGE));
+    let (mut all, mut params) = (Vec::new(), ListParams::default().limit(PAGE_SIZE));
 
     loop {
         let page = Target::list(DEFINITION, namespace).call(api.list(&params)).await?;

@@ -1,11 +1,9 @@
 //! Watches all Etcds, and keeps one row for each.
 
 use std::collections::BTreeMap;
-use std::pin::pin;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use futures_util::StreamExt as _;
 use kube::api::ListParams;
 use kube::core::DynamicObject;
 use kube::runtime::watcher::{self, Event};
@@ -15,17 +13,27 @@ use serde_json::{Value, json};
 use super::PageError;
 use crate::controller::etcds;
 use crate::etcd::DEFINITION;
-use crate::kubernetes::Target;
+use crate::kubernetes::{Target, WatchStream};
 use crate::overview::row::{Row, ranked};
 use crate::remote::{ControllerLease, RemoteError};
 
+const RETRY_DELAY: Duration = Duration::from_secs(2);
+
+/// Rows by namespace and name.
 type Rows = BTreeMap<(String, String), Row>;
+
+enum FleetRows {
+    /// The first list isn't complete yet.
+    Pending,
+    Current(Rows),
+    /// The watch has failed, and no list has completed since.
+    Failed(Arc<watcher::Error>),
+}
 
 pub(crate) struct Fleet {
     api: Api<DynamicObject>,
     namespace: Option<String>,
-    /// `None` until the first list is complete. An error stays until the next one is.
-    rows: Mutex<Result<Option<Rows>, String>>,
+    rows: Mutex<FleetRows>,
 }
 
 impl Fleet {
@@ -34,38 +42,47 @@ impl Fleet {
             Some(namespace) => Api::namespaced_with(client, namespace, &etcds()),
             None => Api::all_with(client, &etcds()),
         };
-        Self { api, namespace: namespace.map(str::to_owned), rows: Mutex::new(Ok(None)) }
+        Self { api, namespace: namespace.map(str::to_owned), rows: Mutex::new(FleetRows::Pending) }
     }
 
-    fn rows(&self) -> MutexGuard<'_, Result<Option<Rows>, String>> {
+    fn rows(&self) -> MutexGuard<'_, FleetRows> {
         self.rows.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Never returns. After an error it lists again, since only that shows that the rows are current.
+    /// Watches the Etcds, and never returns. Lists again after a failure, since only a list shows that the rows are current.
     pub(super) async fn watch(&self) {
+        let api = self.api.clone();
+        let mut events = WatchStream::new(move || watcher::watcher(api.clone(), watcher::Config::default()));
+        let mut listed = Rows::new();
+
         loop {
-            let (mut events, mut listed) =
-                (pin!(watcher::watcher(self.api.clone(), watcher::Config::default())), Rows::new());
-            while let Some(event) = events.next().await {
-                let mut rows = self.rows();
-                match (event, &mut *rows) {
-                    (Ok(Event::InitApply(object)), _) => {
-                        listed.insert(name(&object), Row::read(&object));
-                    }
-                    (Ok(Event::InitDone), rows) => *rows = Ok(Some(std::mem::take(&mut listed))),
-                    (Ok(Event::Apply(object)), Ok(Some(rows))) => {
-                        rows.insert(name(&object), Row::read(&object));
-                    }
-                    (Ok(Event::Delete(object)), Ok(Some(rows))) => drop(rows.remove(&name(&object))),
-                    (Ok(_), _) => {}
-                    (Err(error), rows) => {
-                        *rows = Err(error.to_string());
-                        break;
-                    }
+            match events.next().await {
+                Ok(event) => self.apply_event(event, &mut listed),
+                Err(error) => {
+                    *self.rows() = FleetRows::Failed(Arc::new(error));
+                    listed.clear();
+                    events.relist();
+                    events.pause(RETRY_DELAY);
                 }
             }
+        }
+    }
 
-            tokio::time::sleep(Duration::from_secs(2)).await;
+    /// Updates the rows. `listed` collects the rows of a list until that list is complete.
+    fn apply_event(&self, event: Event<DynamicObject>, listed: &mut Rows) {
+        let mut rows = self.rows();
+        match (event, &mut *rows) {
+            (Event::InitApply(object), _) => {
+                listed.insert(row_key(&object), Row::read(&object));
+            }
+            (Event::InitDone, rows) => *rows = FleetRows::Current(std::mem::take(listed)),
+            (Event::Apply(object), FleetRows::Current(rows)) => {
+                rows.insert(row_key(&object), Row::read(&object));
+            }
+            (Event::Delete(object), FleetRows::Current(rows)) => {
+                rows.remove(&row_key(&object));
+            }
+            _ => {}
         }
     }
 
@@ -79,15 +96,16 @@ impl Fleet {
             .map_err(RemoteError::from)?;
 
         let lease = ControllerLease::find(&self.api.clone().into_client()).await;
-        let rows = self.rows();
-        let rows = rows.as_ref().map_err(String::clone)?;
-        Ok(json!(
-            rows.as_ref()
-                .map(|rows| ranked(rows.values().cloned(), |namespace| lease.as_ref()?.absence(namespace)))
-        ))
+        match &*self.rows() {
+            FleetRows::Pending => Ok(Value::Null),
+            FleetRows::Current(rows) => {
+                Ok(json!(ranked(rows.values().cloned(), |namespace| lease.as_ref()?.absence(namespace))))
+            }
+            FleetRows::Failed(error) => Err(Arc::clone(error).into()),
+        }
     }
 }
 
-fn name(object: &DynamicObject) -> (String, String) {
+fn row_key(object: &DynamicObject) -> (String, String) {
     (object.namespace().unwrap_or_default(), object.name_any())
 }

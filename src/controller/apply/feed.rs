@@ -87,7 +87,7 @@ impl Feed {
             self.health.not_watched(resource, extent, &fault);
 
             let gone = self.cache.deny(extent);
-            self.watcher.restart();
+            self.watcher.relist();
             return vanished(gone);
         }
 

@@ -171,7 +171,7 @@ impl Lookups {
                 Err(error) => error,
             };
 
-            watcher.restart();
+            watcher.relist();
             if error.is_final() {
                 watcher.extend_backoff(LASTING);
             }
