@@ -1,6 +1,6 @@
-//! Compares a rendered object with the one that exists: an object that is as it should be isn't written.
+//! Compares a rendered object with the existing one, so that an up-to-date object isn't written.
 //!
-//! The API server adds fields and defaults, and others may add theirs: only what is rendered has to be there. A hash of what
+//! The API server adds fields and defaults, and other clients may add fields too: only what is rendered has to be there. A hash of what
 //! was applied last shows whether a field that isn't rendered any more has to go.
 
 use std::collections::BTreeMap;
@@ -13,19 +13,19 @@ use crate::etcd::checks::Quantity;
 use crate::etcd::raw::{at, items_of};
 
 /// Annotation with the hash of what was applied last.
-const APPLIED: &str = "etcd-warden.dev/applied";
+const APPLIED_ANNOTATION: &str = "etcd-warden.dev/applied";
 
 /// A place at which an object differs from the wanted one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Difference {
-    /// The keys and indices that lead to it.
+    /// The keys and indices that lead to the place.
     keys: Vec<String>,
     /// The value that the object has there.
     value: Value,
 }
 
 impl Difference {
-    fn at(keys: &[&str], value: &Value) -> Self {
+    fn new(keys: &[&str], value: &Value) -> Self {
         Self { keys: keys.iter().map(|key| (*key).to_owned()).collect(), value: value.clone() }
     }
 
@@ -33,7 +33,7 @@ impl Difference {
         self.keys.first().is_some_and(|key| key == "metadata")
     }
 
-    /// Whether the safety of a cluster rests on it. No webhook may change it.
+    /// Whether the safety of a cluster rests on the field, so that no webhook may change it.
     fn is_essential(&self) -> bool {
         match self.keys.iter().map(String::as_str).collect::<Vec<_>>()[..] {
             ["data", ..]
@@ -52,18 +52,18 @@ impl Difference {
     }
 }
 
-/// How the API server has changed the objects that were applied last, by kind and name. Its answer is accepted: a webhook or a
+/// How the API server has changed the objects that were applied last, by kind and name. The controller accepts these changes: a webhook or a
 /// platform would make the same change again.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Adjustments(BTreeMap<String, Vec<Difference>>);
 
 impl Adjustments {
-    /// Notes the answer to an apply. Returns a warning if it differs in a new way, and an error if it can't be accepted.
+    /// Notes the answer to an apply. Returns a warning if the answer differs in a new way, and an error if an essential field differs.
     pub(super) fn note(&mut self, wanted: &Value, answer: &Value) -> Result<Option<String>, String> {
-        let title = title(wanted);
+        let title = kind_and_name(wanted);
         let found = differences(wanted, answer);
         let before = self.0.remove(&title);
-        if let Some(path) = found.iter().find(|it| it.is_essential()).map(Difference::path) {
+        if let Some(path) = found.iter().find(|difference| difference.is_essential()).map(Difference::path) {
             return Err(format!(
                 "a webhook changes {path} of the {title}, which the controller must decide: exempt it"
             ));
@@ -82,23 +82,23 @@ impl Adjustments {
 
     /// Whether this object was applied last, and hasn't changed since.
     pub(super) fn is_applied(&self, wanted: &Value, existing: &Value) -> bool {
-        if annotation(existing, APPLIED) != Some(&hash(wanted)) {
+        if annotation(existing, APPLIED_ANNOTATION) != Some(&hash(wanted)) {
             return false;
         }
         let found = differences(wanted, existing);
-        found.is_empty() || self.0.get(&title(wanted)) == Some(&found)
+        found.is_empty() || self.0.get(&kind_and_name(wanted)) == Some(&found)
     }
 }
 
-fn title(object: &Value) -> String {
+fn kind_and_name(object: &Value) -> String {
     ["kind", "metadata.name"].map(|path| at(object, path).as_str().unwrap_or_default()).join(" ")
 }
 
-/// Returns an object with the hash of itself.
+/// Annotates an object with its own hash.
 pub(super) fn with_hash(mut object: Value) -> Value {
     let hash = hash(&object);
     if let Some(annotations) = object.pointer_mut("/metadata/annotations") {
-        annotations[APPLIED] = hash.into();
+        annotations[APPLIED_ANNOTATION] = hash.into();
     }
     object
 }
@@ -110,11 +110,11 @@ pub(super) fn differences(wanted: &Value, existing: &Value) -> Vec<Difference> {
 }
 
 fn compare(wanted: &Value, existing: &Value, keys: &[&str], found: &mut Vec<Difference>) {
-    // In these lists an added element takes effect, so they must be equal as a whole.
+    // In these lists an added element takes effect, so the lists must be equal as a whole.
     let is_whole = matches!(keys, ["rules" | "subjects"]);
     for (key, value) in existing.as_object().into_iter().flatten() {
         if is_conflicting_field(wanted, key, value) {
-            found.push(Difference::at(&[keys, &[key.as_str()]].concat(), value));
+            found.push(Difference::new(&[keys, &[key.as_str()]].concat(), value));
         }
     }
 
@@ -141,7 +141,7 @@ fn compare(wanted: &Value, existing: &Value, keys: &[&str], found: &mut Vec<Diff
         (Value::String(wanted), Value::Null) if wanted.is_empty() => {}
         (Value::String(wanted), Value::String(existing)) if same_quantity(wanted, existing) => {}
         _ if wanted == existing => {}
-        _ => found.push(Difference::at(keys, existing)),
+        _ => found.push(Difference::new(keys, existing)),
     }
 }
 
@@ -152,7 +152,7 @@ fn compare_in_any_order(entries: &[Value], existing: &Value, keys: &[&str], foun
         let list = keys.last().copied().unwrap_or_default();
         if all.iter().any(|one| contains(one, wanted)) {
             if all.iter().any(|one| is_edited_copy(list, wanted, one) && !entries.contains(one)) {
-                found.push(Difference::at(keys, existing));
+                found.push(Difference::new(keys, existing));
             }
             continue;
         }
@@ -161,30 +161,39 @@ fn compare_in_any_order(entries: &[Value], existing: &Value, keys: &[&str], foun
         let keys = [keys, &[index.as_str()]].concat();
         match all.iter().find(|one| wanted.get("name").is_some_and(|name| one["name"] == *name)) {
             Some(namesake) => compare(wanted, namesake, &keys, found),
-            None => found.push(Difference::at(&keys, existing)),
+            None => found.push(Difference::new(&keys, existing)),
         }
     }
 }
 
 /// Whether an entry of a list is the wanted one with an edited key. An apply would keep both, and no pod could run.
 fn is_edited_copy(list: &str, wanted: &Value, entry: &Value) -> bool {
-    let is_same = |field: &&str| wanted.get(field) == entry.get(field);
+    let has_same_name = agree_on(&["name"], wanted, entry);
     match list {
         "ports" => {
-            let protocols = [wanted, entry].map(|port| at(port, "protocol").as_str().unwrap_or("TCP"));
-            is_same(&"name")
-                && (!["port", "containerPort"].iter().all(is_same) || protocols[0] != protocols[1])
+            let has_same_key =
+                agree_on(&["port", "containerPort"], wanted, entry) && protocol(wanted) == protocol(entry);
+            has_same_name && !has_same_key
         }
         // Of two variables with one name, the later one counts.
-        "env" => is_same(&"name") && !contains(entry, wanted),
+        "env" => has_same_name && !contains(entry, wanted),
         "containers" | "initContainers" => {
-            !is_same(&"name") && ["image", "command", "args"].iter().all(is_same)
+            !has_same_name && agree_on(&["image", "command", "args"], wanted, entry)
         }
         _ => false,
     }
 }
 
-/// Whether an added field invalidates the wanted ones, or changes what they mean. An apply would keep it, since it isn't rendered.
+/// Whether each of these fields is equal in two objects, or absent from both.
+fn agree_on(fields: &[&str], one: &Value, other: &Value) -> bool {
+    fields.iter().all(|field| one.get(field) == other.get(field))
+}
+
+fn protocol(port: &Value) -> &str {
+    at(port, "protocol").as_str().unwrap_or("TCP")
+}
+
+/// Whether an added field invalidates the wanted ones, or changes what they mean. An apply would keep the added field, which isn't rendered.
 fn is_conflicting_field(wanted: &Value, name: &str, value: &Value) -> bool {
     let is_wanted = |field: &str| wanted.get(field).is_some();
     let conflicts = match name {
@@ -199,7 +208,7 @@ fn is_conflicting_field(wanted: &Value, name: &str, value: &Value) -> bool {
     conflicts && !is_wanted(name)
 }
 
-/// Returns a value in which the wanted entries replace their edited copies. `name` is that of its field.
+/// Returns a value in which the wanted entries replace their edited copies. `name` is the name of the field that has the value.
 pub(super) fn without_edited_copies(name: &str, wanted: &Value, existing: &Value) -> Value {
     match (wanted, existing) {
         (Value::Object(_), Value::Object(fields)) => fields
@@ -207,36 +216,36 @@ pub(super) fn without_edited_copies(name: &str, wanted: &Value, existing: &Value
             .filter(|(name, field)| !is_conflicting_field(wanted, name, field))
             .map(|(name, field)| (name, without_edited_copies(name, &wanted[name], field)))
             .collect(),
-        (Value::Array(wanted), Value::Array(entries)) => {
-            let mut kept = Vec::new();
-            let mut originals = Vec::new();
-            for entry in entries {
-                // A template that is kept wants others' additions too, which may resemble each other.
-                if wanted.contains(entry) {
-                    kept.push(entry.clone());
-                    continue;
-                }
-
-                // A volume can be mounted at several paths.
-                let namesake = wanted
-                    .iter()
-                    .find(|wanted| ["name", "mountPath"].iter().all(|key| wanted.get(key) == entry.get(key)));
-
-                match wanted.iter().find(|wanted| is_edited_copy(name, wanted, entry)) {
-                    Some(original) => originals.push(original),
-                    None => kept.push(without_edited_copies("", namesake.unwrap_or(&Value::Null), entry)),
-                }
-            }
-
-            for original in originals {
-                if kept.iter().all(|entry| entry.get("name") != original.get("name")) {
-                    kept.push(original.clone());
-                }
-            }
-            kept.into()
-        }
+        (Value::Array(wanted), Value::Array(entries)) => replace_edited_entries(name, wanted, entries).into(),
         _ => existing.clone(),
     }
+}
+
+/// Drops the edited copies from the entries of a list, and appends each original whose name the list lacks then.
+fn replace_edited_entries(list: &str, wanted: &[Value], entries: &[Value]) -> Vec<Value> {
+    let mut kept = Vec::new();
+    let mut originals = Vec::new();
+    for entry in entries {
+        // A template that is kept wants others' additions too, which may resemble each other.
+        if wanted.contains(entry) {
+            kept.push(entry.clone());
+            continue;
+        }
+
+        // A volume can be mounted at several paths.
+        let namesake = wanted.iter().find(|wanted| agree_on(&["name", "mountPath"], wanted, entry));
+        match wanted.iter().find(|wanted| is_edited_copy(list, wanted, entry)) {
+            Some(original) => originals.push(original),
+            None => kept.push(without_edited_copies("", namesake.unwrap_or(&Value::Null), entry)),
+        }
+    }
+
+    for original in originals {
+        if kept.iter().all(|entry| entry.get("name") != original.get("name")) {
+            kept.push(original.clone());
+        }
+    }
+    kept
 }
 
 /// Whether an object has all that is wanted.
@@ -282,7 +291,9 @@ mod tests {
             let object = |value: &str| json!({"metadata": {"annotations": {key: value}}});
             Adjustments::default().note(&object("a"), &object("b"))
         };
-        assert!(note(APPLIED).unwrap_err().contains("/metadata/annotations/etcd-warden.dev/applied"));
+        assert!(
+            note(APPLIED_ANNOTATION).unwrap_err().contains("/metadata/annotations/etcd-warden.dev/applied")
+        );
         assert!(note("example.com/owner").is_ok());
     }
 
@@ -316,7 +327,7 @@ mod tests {
         let after = with_hash(json!({"metadata": {"annotations": {}}, "a": 1}));
         assert_eq!(
             difference(&after, &before).as_deref(),
-            Some(&*format!("/metadata/annotations/{APPLIED}"))
+            Some(&*format!("/metadata/annotations/{APPLIED_ANNOTATION}"))
         );
     }
 

@@ -1,6 +1,6 @@
 //! An `EtcdOpsTask`: the request for an operation, and its history. The format extends etcd-druid's.
 //!
-//! The Etcd's status has the operation itself, so that one write decides about it. The task's status is a copy.
+//! The Etcd's status has the operation itself, so that one write decides about the operation. The task's status is a copy.
 
 use jiff::Timestamp;
 use kube::core::{ApiResource, DynamicObject, GroupVersionKind};
@@ -17,14 +17,14 @@ pub(crate) const TASKS: &str = "etcdopstasks.druid.gardener.cloud";
 
 /// Annotation with the UID that a task had when the controller took it up. A backup tool restores a task without its status.
 pub(super) const HANDLED_AS: &str = "etcd-warden.dev/task-uid";
-/// How long a finished task is kept, in seconds, if it doesn't say so.
-const KEPT: u32 = 3600;
+/// How long a finished task is kept, in seconds, if the task sets no `ttlSecondsAfterFinished`.
+const DEFAULT_TTL_SECONDS: u32 = 3600;
 /// The kinds of tasks that never expire.
-const GO_BACK: [&str; 2] = ["restore", "revert"];
+const NEVER_EXPIRING_KINDS: [&str; 2] = ["restore", "revert"];
 /// How long a full snapshot may take, in seconds, if the Etcd has no time limit for snapshots.
-const SNAPSHOT_TIME: u64 = 900;
-/// How long it may take at most.
-const SNAPSHOT_TIME_MAX: u64 = 24 * 3600;
+const DEFAULT_SNAPSHOT_SECONDS: u64 = 900;
+/// How long a full snapshot may take at most, in seconds.
+const SNAPSHOT_SECONDS_MAX: u64 = 24 * 3600;
 
 /// Describes `EtcdOpsTasks` for the API server's client.
 pub(crate) fn ops_tasks() -> ApiResource {
@@ -33,12 +33,14 @@ pub(crate) fn ops_tasks() -> ApiResource {
 
 /// Returns how long a full snapshot of an Etcd may take, in seconds.
 pub(super) fn snapshot_time(etcd: &Etcd) -> u64 {
-    Duration::limit(&etcd.spec.backup.etcd_snapshot_timeout).unwrap_or(SNAPSHOT_TIME).min(SNAPSHOT_TIME_MAX)
+    Duration::limit(&etcd.spec.backup.etcd_snapshot_timeout)
+        .unwrap_or(DEFAULT_SNAPSHOT_SECONDS)
+        .min(SNAPSHOT_SECONDS_MAX)
 }
 
 /// Returns a task about a full snapshot of an Etcd.
 pub(super) fn full_snapshot(etcd: &Etcd, name: &str) -> DynamicObject {
-    // The definition accepts no shorter time.
+    // The CRD accepts no shorter time.
     let time = snapshot_time(etcd).max(120);
     let snapshot = json!({"type": "full", "timeoutSecondsFull": time});
     let spec = json!({"etcdName": etcd.name, "config": {"onDemandSnapshot": snapshot}});
@@ -86,9 +88,9 @@ pub(super) struct TaskStatus {
 /// A write about a task.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum TaskStep {
-    /// Change its status.
+    /// Change the task's status.
     Report(Box<TaskStatus>),
-    /// Delete it, since it has been finished for long enough.
+    /// Delete the task, which has been finished for long enough.
     Delete,
 }
 
@@ -122,71 +124,73 @@ impl OpsTask {
         Self { created, is_terminating: has_ended, ..Self::read(&DynamicObject::new(name, &ops_tasks())) }
     }
 
-    /// Returns how far it is, or `None` if nothing has happened yet.
+    /// Returns the task's state, or `None` if nothing has happened yet.
     pub(crate) fn state(&self) -> Option<State> {
         State::read(self.status.state.as_ref()?)
     }
 
-    /// Returns the result, or what it waits for.
+    /// Returns the result, or what the task waits for.
     pub(crate) fn message(&self) -> &str {
         self.status.message()
     }
 
-    /// Whether there is something left to do for it.
+    /// Whether the task is neither finished nor being deleted.
     pub(crate) fn is_active(&self) -> bool {
         !self.is_terminating && self.state().is_none_or(State::is_active)
     }
 
-    /// Whether it is a copy of a task that was taken up before. To carry it out again could take back all writes since then.
+    /// Whether this is a copy of a task that was taken up before. Running the copy could take back all writes since then.
     pub(super) fn is_copy(&self) -> bool {
         self.handled_as.as_ref().is_some_and(|uid| *uid != self.uid)
     }
 
-    /// Whether it was taken up, and a copy wouldn't show that yet.
+    /// Whether the task was taken up, but still lacks the annotation by which a copy is recognized.
     pub(super) fn lacks_mark(&self) -> bool {
         !self.is_terminating && self.state().is_some() && self.handled_as.is_none()
     }
 
-    /// Whether it waits for its record in the status of this Etcd.
+    /// Whether the task waits for its record in the status of this Etcd.
     pub(crate) fn is_new_to(&self, etcd: &Etcd) -> bool {
         self.spec.etcd_name == etcd.name
             && self.is_active()
             && etcd.status.operations.iter().all(|operation| operation.id != self.uid)
     }
 
-    /// Whether it requests this kind of operation, with these parameters.
+    /// Whether the task requests this kind of operation, with these parameters.
     pub(crate) fn requests(&self, kind: &str, parameters: &Value) -> bool {
         self.spec.config.get(kind) == Some(parameters)
     }
 
-    /// Decides what is written about it, given the operations of its Etcd. They are `None` if there is no such Etcd.
+    /// Decides the next write for the task, given the operations of its Etcd. `operations` is `None` if there is no such Etcd.
     pub(super) fn next(&self, operations: Option<&[Operation]>, now: Timestamp) -> Option<TaskStep> {
         if self.is_terminating {
             return None;
         }
+
         if !self.is_active() {
-            // If it is in Git, it would be created again, and each time take back all writes since its moment.
-            if self.spec.config.keys().any(|kind| GO_BACK.contains(&kind.as_str())) {
+            // A task that is in Git would be created again, and each time take back all writes since its point in time.
+            if self.spec.config.keys().any(|kind| NEVER_EXPIRING_KINDS.contains(&kind.as_str())) {
                 return None;
             }
 
             let ended = self.status.last_transition_time.as_ref()?.parse::<Timestamp>().ok()?;
-            let kept = self.spec.ttl_seconds_after_finished.unwrap_or(KEPT);
+            let kept = self.spec.ttl_seconds_after_finished.unwrap_or(DEFAULT_TTL_SECONDS);
             return (now.duration_since(ended).as_secs() >= kept.into()).then_some(TaskStep::Delete);
         }
+
         if self.is_copy() {
             let message = format!(
                 "it is a copy of a task that was taken up before. To run it again, create it without the annotation {HANDLED_AS}"
             );
-            return self.report(&self.unrecorded("ERR_COPIED_TASK", message), now);
+            return self.report_step(&self.unrecorded_outcome("ERR_COPIED_TASK", message), now);
         }
-        let Some(operations) = operations else { return self.report(&self.without_etcd(), now) };
+        let Some(operations) = operations else { return self.report_step(&self.missing_etcd_outcome(), now) };
 
         let operation = operations.iter().find(|operation| operation.id == self.uid)?;
-        self.report(operation, now)
+        self.report_step(operation, now)
     }
 
-    fn without_etcd(&self) -> Operation {
+    fn missing_etcd_outcome(&self) -> Operation {
         let name = &self.spec.etcd_name;
         let namespace = &self.namespace;
         let message = if name.is_empty() {
@@ -194,11 +198,11 @@ impl OpsTask {
         } else {
             format!("spec.etcdName: namespace {namespace} has no Etcd {name:?}, or it is being deleted")
         };
-        self.unrecorded("ERR_GET_ETCD", message)
+        self.unrecorded_outcome("ERR_GET_ETCD", message)
     }
 
-    /// Returns the end of a task that has no record in an Etcd.
-    fn unrecorded(&self, code: &str, message: String) -> Operation {
+    /// Returns the outcome of a task that has no record in an Etcd.
+    fn unrecorded_outcome(&self, code: &str, message: String) -> Operation {
         let state = if self.state() == Some(State::InProgress) { State::Failed } else { State::Rejected };
         Operation {
             kind: self.spec.config.keys().next().cloned().unwrap_or_default(),
@@ -210,8 +214,8 @@ impl OpsTask {
         }
     }
 
-    /// Returns the new status, or `None` if it says nothing new. Only what etcd-druid's definition stores is compared.
-    fn report(&self, operation: &Operation, now: Timestamp) -> Option<TaskStep> {
+    /// Returns the new status, or `None` if state and message are unchanged. Only what etcd-druid's CRD stores is compared.
+    fn report_step(&self, operation: &Operation, now: Timestamp) -> Option<TaskStep> {
         let (state, phase, progress) = match State::read(&operation.state)? {
             State::Pending => (State::Pending, "Admit", "InProgress"),
             State::Rejected => (State::Rejected, "Admit", "Failed"),
@@ -227,9 +231,10 @@ impl OpsTask {
 
         let now = format!("{now:.0}");
         let description = operation.message.clone();
-        let error = |code: &String| {
-            vec![LastError { code: code.clone(), description: description.clone(), observed_at: now.clone() }]
-        };
+        let last_errors = operation
+            .code
+            .clone()
+            .map(|code| vec![LastError { code, description: description.clone(), observed_at: now.clone() }]);
 
         Some(TaskStep::Report(Box::new(TaskStatus {
             state: Some(state.name().to_owned()),
@@ -242,7 +247,7 @@ impl OpsTask {
             } else {
                 self.status.last_transition_time.clone()
             },
-            last_errors: operation.code.as_ref().map(error),
+            last_errors,
             last_operation: Some(LastOperation {
                 kind: phase.to_owned(),
                 state: progress.to_owned(),

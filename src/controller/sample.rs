@@ -4,9 +4,9 @@ use serde_json::{Value, json};
 
 use crate::etcd::crd::{Strength, schema};
 
-/// Returns a sample of one of Kubernetes' own types, if the CRD has one at this path. Their fields are not visited
+/// Returns a sample of one of Kubernetes' own types, if the CRD has one at this path. The fields of such a type are not visited
 /// one by one.
-fn own_types(path: &str) -> Option<Value> {
+fn kubernetes_sample(path: &str) -> Option<Value> {
     Some(match path {
         "spec.selector" | "status.labelSelector" => json!({"matchLabels": {"a": "b"}}),
         "spec.schedulingConstraints.affinity" => json!({"podAntiAffinity": {
@@ -27,7 +27,7 @@ fn own_types(path: &str) -> Option<Value> {
 }
 
 /// Strings that must have a certain format, by path.
-const SHAPED: &[(&str, &str)] = &[
+const FORMATTED_STRINGS: &[(&str, &str)] = &[
     ("spec.etcd.image", "registry.example/etcd:v3.6.4"),
     ("spec.backup.store.provider", "aws"),
     ("spec.backup.garbageCollectionPolicy", "LimitBased"),
@@ -35,7 +35,7 @@ const SHAPED: &[(&str, &str)] = &[
     ("spec.etcd.additionalAdvertisePeerURLs.memberName", "main-0"),
 ];
 
-/// Returns the sample's `spec` and `status`. It has no metadata, which the CRD doesn't describe.
+/// Returns the sample's `spec` and `status`. The sample has no metadata, which the CRD doesn't describe.
 pub(in crate::controller) fn etcd() -> Value {
     let schema = schema(Strength::Full, false).unwrap();
     ["spec", "status"]
@@ -45,7 +45,7 @@ pub(in crate::controller) fn etcd() -> Value {
 }
 
 fn sample_value(schema: &Value, path: &str) -> Value {
-    if let Some(value) = own_types(path) {
+    if let Some(value) = kubernetes_sample(path) {
         return value;
     }
     match schema["type"].as_str() {
@@ -59,13 +59,13 @@ fn sample_value(schema: &Value, path: &str) -> Value {
         Some("array") => json!([sample_value(&schema["items"], path)]),
         Some("boolean") => true.into(),
         Some("integer") => 3.into(),
-        Some("string") => text(path).into(),
+        Some("string") => sample_string(path).into(),
         _ => "2Gi".into(),
     }
 }
 
-fn text(path: &str) -> &'static str {
-    SHAPED.iter().find(|(at, _)| *at == path).map_or("text", |(_, text)| text)
+fn sample_string(path: &str) -> &'static str {
+    FORMATTED_STRINGS.iter().find(|(at, _)| *at == path).map_or("text", |(_, text)| text)
 }
 
 /// A field of the sample: its path in the CRD, and its JSON pointer in the sample.
@@ -77,19 +77,19 @@ pub(in crate::controller) struct Place {
 /// Lists every leaf of a part of the sample. Each of Kubernetes' own types counts as one leaf.
 pub(in crate::controller) fn places(value: &Value, part: &str) -> Vec<Place> {
     let mut found = Vec::new();
-    walk(value, part, "", &mut found);
+    collect_leaves(value, part, "", &mut found);
     found
 }
 
-fn walk(value: &Value, path: &str, pointer: &str, found: &mut Vec<Place>) {
+fn collect_leaves(value: &Value, path: &str, pointer: &str, found: &mut Vec<Place>) {
     match value {
-        Value::Object(fields) if own_types(path).is_none() => {
+        Value::Object(fields) if kubernetes_sample(path).is_none() => {
             for (name, value) in fields {
-                walk(value, &format!("{path}.{name}"), &format!("{pointer}/{name}"), found);
+                collect_leaves(value, &format!("{path}.{name}"), &format!("{pointer}/{name}"), found);
             }
         }
-        Value::Array(items) if own_types(path).is_none() && items[0].is_object() => {
-            walk(&items[0], path, &format!("{pointer}/0"), found);
+        Value::Array(items) if kubernetes_sample(path).is_none() && items[0].is_object() => {
+            collect_leaves(&items[0], path, &format!("{pointer}/0"), found);
         }
         _ => found.push(Place { path: path.to_owned(), pointer: pointer.to_owned() }),
     }

@@ -8,19 +8,19 @@ use zeroize::Zeroizing;
 /// The values of a Secret, by key.
 pub(super) type Data = BTreeMap<String, Zeroizing<Vec<u8>>>;
 
-/// A Secret. Its `Debug` output has no values.
+/// A Secret, whose `Debug` output has no values.
 #[derive(Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Secret {
-    /// Its name.
+    /// The Secret's name.
     pub name: String,
-    /// Its resource version. `None` if it is yet to be created.
+    /// The resource version. `None` if the Secret is yet to be created.
     pub version: Option<String>,
-    /// The Etcd for which the controller has created it. `None` if it is another owner's.
+    /// The Etcd for which the controller has created the Secret. `None` if the Secret is another owner's.
     pub etcd: Option<String>,
-    /// Its type.
+    /// The Secret's `type`.
     pub kind: String,
-    /// Its values.
+    /// The Secret's values, by key.
     pub data: Data,
 }
 
@@ -35,7 +35,7 @@ impl Secret {
         self.data.get(key).map(|value| value.as_slice())
     }
 
-    /// Returns a value as text, which is empty if there is none.
+    /// Returns a value as text, which is empty if the key is missing or the value isn't UTF-8.
     pub(super) fn text(&self, key: &str) -> &str {
         self.get(key).and_then(|value| str::from_utf8(value).ok()).unwrap_or_default()
     }

@@ -25,7 +25,7 @@ impl Backoff {
             .with_min_delay(self.first.min(self.longest))
             .with_max_delay(self.longest);
 
-        // After 64 doublings, every wait is the longest. The crate's own jitter could double it again.
+        // After 64 doublings, every wait is the longest. The crate's own jitter could double the wait again.
         let wait =
             doubling.without_max_times().build().nth(self.failures.min(64) as usize).unwrap_or(self.longest);
         self.failures = self.failures.saturating_add(1);

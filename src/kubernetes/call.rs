@@ -12,7 +12,7 @@ use tokio::time::timeout;
 use crate::text::causes;
 
 /// How long a request may take: longer than a healthy API server needs. The API server itself gives up after 60 s.
-const CALL: Duration = Duration::from_secs(10);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// What a request does, in the terms of an RBAC rule.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,13 +31,13 @@ pub struct Target {
 #[derive(Debug)]
 pub struct CallError {
     target: Target,
-    cause: Cause,
+    cause: CallFailure,
 }
 
 #[derive(Debug)]
-enum Cause {
-    Late,
-    Odd(Cow<'static, str>),
+enum CallFailure {
+    Timeout,
+    UnexpectedAnswer(Cow<'static, str>),
     Client(Box<kube::Error>),
 }
 
@@ -64,21 +64,21 @@ impl Target {
 
     /// Waits for the response to a request, for a limited time.
     pub async fn call<T>(self, request: impl Future<Output = kube::Result<T>>) -> Result<T, CallError> {
-        match timeout(CALL, request).await {
+        match timeout(REQUEST_TIMEOUT, request).await {
             Ok(Ok(answer)) => Ok(answer),
             Ok(Err(error)) => Err(self.failed(error)),
-            Err(_) => Err(CallError { target: self, cause: Cause::Late }),
+            Err(_) => Err(CallError { target: self, cause: CallFailure::Timeout }),
         }
     }
 
     /// Returns the error for a response that makes no sense.
     pub fn odd(self, fault: impl Into<Cow<'static, str>>) -> CallError {
-        CallError { target: self, cause: Cause::Odd(fault.into()) }
+        CallError { target: self, cause: CallFailure::UnexpectedAnswer(fault.into()) }
     }
 
     /// Returns the error for a request that failed elsewhere, such as in a watch.
     pub fn failed(self, error: kube::Error) -> CallError {
-        CallError { target: self, cause: Cause::Client(Box::new(error)) }
+        CallError { target: self, cause: CallFailure::Client(Box::new(error)) }
     }
 }
 
@@ -98,24 +98,28 @@ impl CallError {
         self.status().is_some_and(lacks_permission)
     }
 
-    /// Whether the API server will never accept the request: it doesn't know the resource, finds the change invalid, or a
+    /// Whether the API server will never accept the request: the resource is unknown, the change is invalid, or a
     /// permission is missing.
     pub fn is_final(&self) -> bool {
         matches!(self.code(), Some(404 | 405 | 422)) || self.is_forbidden()
     }
 
-    /// Whether a resize is rejected because the pod's node can never carry it out. Before Kubernetes 1.36, the kubelet says that.
+    /// Whether a resize is rejected because the pod's node can never carry the resize out. Before Kubernetes 1.36, the kubelet reports that instead.
     pub(crate) fn is_infeasible(&self) -> bool {
-        let mut causes =
-            self.status().and_then(|status| status.details.as_ref()).into_iter().flat_map(|it| &it.causes);
+        let mut causes = self
+            .status()
+            .and_then(|status| status.details.as_ref())
+            .into_iter()
+            .flat_map(|details| &details.causes);
         causes.any(|cause| ["NodeCapacity", "UnsupportedPlatform"].contains(&cause.reason.as_str()))
     }
 
-    /// Returns the message for a user of the command line. If a permission is missing, it is the user's own.
+    /// Returns the message for a user of the command line. A missing permission is then the user's own.
     pub fn to_person(&self) -> String {
         match self.status() {
             Some(status) if lacks_permission(status) => {
-                let (target, message) = (&self.target, &status.message);
+                let target = &self.target;
+                let message = &status.message;
                 format!("can't {target}: no permission: ask for the verb {:?} on it ({message})", target.verb)
             }
             _ => self.to_string(),
@@ -131,14 +135,14 @@ impl CallError {
         self.status().map(|status| status.code)
     }
 
-    /// Returns the API server's error, or `None` if it did not answer.
+    /// Returns the API server's error, or `None` if the API server did not answer.
     fn status(&self) -> Option<&Status> {
         match &self.cause {
-            Cause::Client(error) => match &**error {
+            CallFailure::Client(error) => match &**error {
                 kube::Error::Api(status) => Some(status),
                 _ => None,
             },
-            Cause::Late | Cause::Odd(_) => None,
+            CallFailure::Timeout | CallFailure::UnexpectedAnswer(_) => None,
         }
     }
 }
@@ -169,11 +173,11 @@ impl fmt::Display for CallError {
         let Self { target, cause } = self;
         write!(formatter, "can't {target}: ")?;
         match cause {
-            Cause::Late => {
-                write!(formatter, "the API server did not answer within {} s", CALL.as_secs())
+            CallFailure::Timeout => {
+                write!(formatter, "the API server did not answer within {} s", REQUEST_TIMEOUT.as_secs())
             }
-            Cause::Odd(fault) => formatter.write_str(fault),
-            Cause::Client(error) => match &**error {
+            CallFailure::UnexpectedAnswer(fault) => formatter.write_str(fault),
+            CallFailure::Client(error) => match &**error {
                 kube::Error::Api(status) if lacks_permission(status) => write!(
                     formatter,
                     "no permission: grant the verb {:?} on it to this pod's ServiceAccount ({})",

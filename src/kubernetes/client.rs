@@ -12,17 +12,17 @@ use super::oidc;
 use crate::util::crypto::with_any_version;
 
 /// Where the kubelet mounts the service account token.
-const TOKEN: &str = "/var/run/secrets/kubernetes.io/serviceaccount/token";
+const TOKEN_PATH: &str = "/var/run/secrets/kubernetes.io/serviceaccount/token";
 
 /// How long the API server may send nothing while a response is expected: slightly longer than a watch lasts.
-const SILENCE: Duration = Duration::from_secs(305);
+const READ_TIMEOUT: Duration = Duration::from_secs(305);
 
-/// A client for a cluster's API server. Creating it sends no request.
+/// A client for a cluster's API server. Creating the client sends no request.
 #[derive(Clone)]
 pub struct Cluster {
     /// The client.
     pub client: Client,
-    /// The pod's own namespace, or the one of the kubeconfig's context.
+    /// The pod's own namespace, or the namespace of the kubeconfig's context.
     pub namespace: String,
     /// The API server's address, for the log.
     pub address: String,
@@ -32,24 +32,25 @@ pub struct Cluster {
 
 /// Whether a service account token is mounted.
 pub fn is_in_cluster() -> bool {
-    Path::new(TOKEN).exists()
+    Path::new(TOKEN_PATH).exists()
 }
 
 impl Cluster {
-    /// Returns the cluster of `kubeconfig` if that is given, otherwise the one in which this pod runs. Returns `None`
+    /// Returns the cluster of `kubeconfig` if a file is given, otherwise the cluster in which this pod runs. Returns `None`
     /// outside of a pod. Sends no request, so an unreachable API server is no error here. Needs a tokio runtime.
     pub async fn connect(kubeconfig: Option<&Path>) -> Result<Option<Self>, ConnectError> {
         let config = match kubeconfig {
             Some(path) => from_files(&[path.to_owned()], None).await?,
-            None if is_in_cluster() => in_cluster()?,
+            None if is_in_cluster() => in_cluster_config()?,
             None => return Ok(None),
         };
-        let user = kubeconfig.is_none().then(|| fs::read_to_string(TOKEN).ok()).flatten();
-        let user = user.as_deref().and_then(subject);
-        Self::with(config, user).map(Some)
+
+        let token = if kubeconfig.is_none() { fs::read_to_string(TOKEN_PATH).ok() } else { None };
+        let user = token.as_deref().and_then(subject);
+        Self::from_config(config, user).map(Some)
     }
 
-    /// Returns the cluster that a user means, found as kubectl finds it: the given file, else those of `KUBECONFIG`,
+    /// Returns the cluster that a user means, found as kubectl finds it: the given file, else the files in `KUBECONFIG`,
     /// else `~/.kube/config`. In a pod without any of these files, returns the pod's own cluster. Needs a tokio
     /// runtime.
     pub async fn of_person(kubeconfig: Option<&Path>, context: Option<&str>) -> Result<Self, ConnectError> {
@@ -58,23 +59,26 @@ impl Cluster {
             None => default_files(),
         };
         let config = match files.as_slice() {
-            [] if is_in_cluster() => in_cluster()?,
-            [] => return Err(missing(&files_from_env())),
+            [] if is_in_cluster() => in_cluster_config()?,
+            [] => return Err(no_kubeconfig_error(&files_from_env())),
             files => from_files(files, context).await?,
         };
-        Self::with(config, None)
+        Self::from_config(config, None)
     }
 
-    fn with(mut config: Config, user: Option<String>) -> Result<Self, ConnectError> {
-        (config.read_timeout, config.reset_reader_on_write) = (Some(SILENCE), true);
-        let (namespace, address) = (config.default_namespace.clone(), config.cluster_url.to_string());
+    fn from_config(mut config: Config, user: Option<String>) -> Result<Self, ConnectError> {
+        config.read_timeout = Some(READ_TIMEOUT);
+        config.reset_reader_on_write = true;
+
+        let namespace = config.default_namespace.clone();
+        let address = config.cluster_url.to_string();
         let client = with_any_version(|| Client::try_from(config.clone()))
             .map_err(|error| ConnectError::Client(causes(&error)))?;
         Ok(Self { client, namespace, address, user })
     }
 }
 
-fn in_cluster() -> Result<Config, ConnectError> {
+fn in_cluster_config() -> Result<Config, ConnectError> {
     Config::incluster().map_err(|error| ConnectError::InCluster(causes(&error)))
 }
 
@@ -93,7 +97,7 @@ fn files_from_env() -> Vec<PathBuf> {
     std::env::split_paths(&named).filter(|path| !path.as_os_str().is_empty()).collect()
 }
 
-fn missing(files: &[PathBuf]) -> ConnectError {
+fn no_kubeconfig_error(files: &[PathBuf]) -> ConnectError {
     let Some(first) = files.first() else { return ConnectError::NoCluster };
     let cause = fs::metadata(first).map_or_else(|error| error.to_string(), |_| "it was just made".to_owned());
     let files: Vec<String> = files.iter().map(|file| file.display().to_string()).collect();

@@ -1,6 +1,6 @@
 //! Turns kubeconfig files into the settings of a client.
 //!
-//! kube's own loader can't be used together with its proxy support: it matches `NO_PROXY` against the proxy instead of
+//! kube's own loader can't be used together with its proxy support: the loader matches `NO_PROXY` against the proxy instead of
 //! the API server, and fails on entries that kubectl accepts, such as a trailing comma.
 
 use std::error::Error;
@@ -12,7 +12,7 @@ use rustls_pki_types::CertificateDer;
 use rustls_pki_types::pem::PemObject as _;
 
 use super::causes;
-use super::proxy::{Environment, FORMS, InvalidProxy};
+use super::proxy::{InvalidProxy, PROXY_URL_ADVICE, ProxyVariables};
 
 /// Why there is no client. Every message says what to do.
 #[derive(Debug, thiserror::Error)]
@@ -22,7 +22,7 @@ pub enum ConnectError {
     Kubeconfig {
         /// The file.
         path: PathBuf,
-        /// What is wrong with it.
+        /// What is wrong with the file.
         cause: String,
     },
     /// None of the kubeconfigs in `KUBECONFIG` exists.
@@ -35,8 +35,8 @@ pub enum ConnectError {
         /// Why the first file can't be read.
         cause: String,
     },
-    /// The cluster's `proxy-url` is invalid. The message omits it, since it can contain a password.
-    #[error("the kubeconfig {path} has an invalid proxy-url: {FORMS}", path = .path.display())]
+    /// The cluster's `proxy-url` is invalid. The message omits the URL, which can contain a password.
+    #[error("the kubeconfig {path} has an invalid proxy-url: {PROXY_URL_ADVICE}", path = .path.display())]
     Proxy {
         /// The file.
         path: PathBuf,
@@ -59,16 +59,19 @@ pub(super) fn load(paths: &[PathBuf], context: Option<&str>) -> Result<Config, C
     let mut merged = Kubeconfig::default();
     for path in paths {
         let read = Kubeconfig::read_from(path).and_then(|file| merged.merge(file));
-        merged = read.map_err(|error| unusable(path, &error))?;
+        merged = read.map_err(|error| kubeconfig_error(path, &error))?;
     }
 
     let path = paths.first().cloned().unwrap_or_default();
-    let (context, cluster) = select_context(&merged, context).map_err(|error| unusable(&path, &error))?;
-    let mut config = configure_client(&merged, context, cluster).map_err(|error| unusable(&path, &*error))?;
-    let proxy = Environment::read().choose_proxy(&config.cluster_url, cluster.proxy_url.as_deref());
+    let (context, cluster) =
+        select_context(&merged, context).map_err(|error| kubeconfig_error(&path, &error))?;
+    let mut config =
+        configure_client(&merged, context, cluster).map_err(|error| kubeconfig_error(&path, &*error))?;
+
+    let proxy = ProxyVariables::read().choose_proxy(&config.cluster_url, cluster.proxy_url.as_deref());
     config.proxy_url = proxy.map_err(|invalid| match invalid {
         InvalidProxy::Kubeconfig => ConnectError::Proxy { path },
-        InvalidProxy::Variable => ConnectError::Client(format!("HTTPS_PROXY is invalid: {FORMS}")),
+        InvalidProxy::Variable => ConnectError::Client(format!("HTTPS_PROXY is invalid: {PROXY_URL_ADVICE}")),
     })?;
     Ok(config)
 }
@@ -81,6 +84,7 @@ fn select_context<'a>(
     let context =
         file.contexts.iter().find(|named| named.name == name).and_then(|named| named.context.as_ref());
     let context = context.ok_or_else(|| KubeconfigError::LoadContext(name.to_owned()))?;
+
     let cluster = file.clusters.iter().find(|named| named.name == context.cluster);
     let cluster = cluster.and_then(|named| named.cluster.as_ref());
     Ok((context, cluster.ok_or_else(|| KubeconfigError::LoadClusterOfContext(context.cluster.clone()))?))
@@ -116,6 +120,6 @@ fn configure_client(
     Ok(config)
 }
 
-fn unusable(path: &Path, error: &dyn Error) -> ConnectError {
+fn kubeconfig_error(path: &Path, error: &dyn Error) -> ConnectError {
     ConnectError::Kubeconfig { path: path.to_owned(), cause: causes(error) }
 }

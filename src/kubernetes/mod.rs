@@ -1,12 +1,4 @@
-//! The API server's client.
-//!
-//! | file | what is in it |
-//! |---|---|
-//! | `client` | creates a client from a service account token or a kubeconfig |
-//! | `kubeconfig`, `proxy`, `oidc` | the settings of a context, its proxy, and the refresh of its OIDC token |
-//! | `call` | sends a request with a time limit; its error names verb, resource and object |
-//! | `backoff` | how long to wait after consecutive failures |
-//! | `compat` | released names, as re-exports |
+//! The API server's client: connects, sends requests with a time limit, and watches.
 
 mod backoff;
 mod call;

@@ -1,7 +1,7 @@
 //! Refreshes the ID token of a kubeconfig's `auth-provider: oidc`.
 //!
-//! kube refreshes a token in memory only. If the provider rotates refresh tokens, that invalidates the one in the
-//! kubeconfig, and the user has to log in again. So kubectl is asked first: it locks the file and saves both tokens.
+//! kube refreshes a token in memory only. If the provider rotates refresh tokens, such a refresh invalidates the refresh token in the
+//! kubeconfig, and the user has to log in again. So kubectl is asked first, since kubectl locks the file and saves both tokens.
 
 use std::path::PathBuf;
 use std::process::Stdio;
@@ -30,13 +30,15 @@ pub(super) fn claim(token: &str, name: &str) -> Option<Value> {
 
 /// Whether the user logs in by OIDC, and has no valid ID token.
 pub(super) fn needs_refresh(user: &AuthInfo) -> bool {
-    user.auth_provider.as_ref().filter(|provider| provider.name == PROVIDER).is_some_and(|provider| {
-        let expiry = provider.config.get("id-token").and_then(|token| claim(token, "exp")?.as_i64());
-        expiry.is_none_or(|expiry| expiry <= Timestamp::now().as_second() + EXPIRY_MARGIN_SECONDS)
-    })
+    let Some(provider) = user.auth_provider.as_ref().filter(|provider| provider.name == PROVIDER) else {
+        return false;
+    };
+
+    let expiry = provider.config.get("id-token").and_then(|token| claim(token, "exp")?.as_i64());
+    expiry.is_none_or(|expiry| expiry <= Timestamp::now().as_second() + EXPIRY_MARGIN_SECONDS)
 }
 
-/// Has kubectl send one request, for which it refreshes the token. Returns whether it ran, and may have changed the files.
+/// Has kubectl send one request, which makes kubectl refresh the token. Returns whether kubectl ran, and may have changed the files.
 pub(super) async fn refresh_with_kubectl(paths: &[PathBuf], context: Option<&str>) -> bool {
     let Ok(paths) = std::env::join_paths(paths) else { return false };
     let mut kubectl = Command::new("kubectl");

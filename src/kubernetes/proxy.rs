@@ -6,7 +6,7 @@ use hyper::Uri;
 use hyper_util::client::proxy::matcher::Matcher;
 
 /// What to write instead of an invalid URL.
-pub(super) const FORMS: &str =
+pub(super) const PROXY_URL_ADVICE: &str =
     "write http(s)://[USER:PASSWORD@]HOST:PORT, or socks5://HOST:PORT without a user";
 
 /// Returns what to check if `error` comes from a proxy. hyper-util doesn't export the types of these errors.
@@ -26,19 +26,18 @@ pub(super) enum InvalidProxy {
 }
 
 /// The values of `HTTPS_PROXY` and `NO_PROXY`; empty if unset.
-pub(super) struct Environment {
+pub(super) struct ProxyVariables {
     https_proxy: String,
     no_proxy: String,
 }
 
-impl Environment {
+impl ProxyVariables {
     /// Reads the variables. Upper case takes precedence.
     pub(super) fn read() -> Self {
-        let first = |names: [&str; 2]| {
-            let mut values = names.into_iter().filter_map(|name| std::env::var(name).ok());
-            values.find(|value| !value.is_empty()).unwrap_or_default()
-        };
-        Self { https_proxy: first(["HTTPS_PROXY", "https_proxy"]), no_proxy: first(["NO_PROXY", "no_proxy"]) }
+        Self {
+            https_proxy: first_set_variable(["HTTPS_PROXY", "https_proxy"]),
+            no_proxy: first_set_variable(["NO_PROXY", "no_proxy"]),
+        }
     }
 
     /// Returns the proxy for `server`. The cluster's `proxy-url` overrides both variables.
@@ -75,16 +74,22 @@ impl Environment {
     }
 }
 
+/// Returns the first of these environment variables that isn't empty, or an empty string.
+fn first_set_variable(names: [&str; 2]) -> String {
+    let mut values = names.into_iter().filter_map(|name| std::env::var(name).ok());
+    values.find(|value| !value.is_empty()).unwrap_or_default()
+}
+
 fn parse_proxy(url: &str) -> Option<Uri> {
     let (scheme, rest) = url.trim().split_once("://").unwrap_or_else(|| ("http", url.trim()));
     let scheme = match scheme {
         "http" | "https" => scheme,
-        // The proxy resolves names with either.
+        // The proxy resolves names with either scheme.
         "socks5" | "socks5h" => "socks5",
         _ => return None,
     };
 
-    // This escapes an `@` in the password, at which kube would cut it.
+    // This escapes an `@` in the password, at which kube would cut the password.
     let url = url::Url::parse(&format!("{scheme}://{rest}")).ok()?;
     if scheme == "socks5" && !url.username().is_empty() {
         return None;
@@ -102,7 +107,8 @@ mod tests {
         server: &'static str,
         proxy_url: Option<&str>,
     ) -> Result<String, InvalidProxy> {
-        let environment = Environment { https_proxy: https_proxy.to_owned(), no_proxy: no_proxy.to_owned() };
+        let environment =
+            ProxyVariables { https_proxy: https_proxy.to_owned(), no_proxy: no_proxy.to_owned() };
         let proxy = environment.choose_proxy(&Uri::from_static(server), proxy_url)?;
         Ok(proxy.map(|proxy| proxy.to_string()).unwrap_or_default())
     }

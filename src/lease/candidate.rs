@@ -34,7 +34,7 @@ impl Default for Timing {
 pub(super) struct Candidate {
     identity: String,
     timing: Timing,
-    /// The Lease when it last changed, and when this replica noticed the change.
+    /// The Lease as of its last change, and when this replica noticed the change.
     seen: Option<(Record, Instant)>,
     /// When the last accepted renewal was sent.
     renewed: Option<Instant>,
@@ -42,7 +42,7 @@ pub(super) struct Candidate {
 
 /// What to do next.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Step {
+pub(super) enum ElectionStep {
     /// Read the Lease again later: another replica leads.
     Wait,
     /// Write this record, unless the stored Lease has changed since it was read.
@@ -55,13 +55,17 @@ impl Candidate {
     }
 
     /// Returns the next step for a stored Lease.
-    pub(super) fn step(&mut self, stored: Option<&Record>, now: Instant, wall: Timestamp) -> Step {
+    pub(super) fn step(&mut self, stored: Option<&Record>, now: Instant, wall: Timestamp) -> ElectionStep {
         if let Some(stored) = stored
             && self.seen.as_ref().is_none_or(|(seen, _)| seen != stored)
         {
             self.seen = Some((stored.clone(), now));
         }
-        if self.must_wait(now) { Step::Wait } else { Step::Write(self.record(stored, wall)) }
+        if self.must_wait(now) {
+            ElectionStep::Wait
+        } else {
+            ElectionStep::Write(self.next_record(stored, wall))
+        }
     }
 
     /// Whether another replica may still act. Deleting a Lease doesn't stop its holder, so a candidate waits then as
@@ -73,7 +77,7 @@ impl Candidate {
         })
     }
 
-    /// Records that a write was accepted, and when it was sent. From now on this replica leads, or continues to.
+    /// Records that a write was accepted, and when the write was sent. From now on this replica leads, or continues to.
     pub(super) fn accepted(&mut self, sent: Instant) {
         self.renewed = Some(sent);
     }
@@ -83,22 +87,22 @@ impl Candidate {
         self.renewed = None;
     }
 
-    /// Returns until when this replica may act, or `None` if it doesn't lead.
+    /// Returns until when this replica may act, or `None` unless this replica leads.
     pub(super) fn acts_until(&self) -> Option<Instant> {
         Some(self.renewed? + self.timing.renew_deadline)
     }
 
-    /// Returns the released Lease, which other replicas can take at once. Returns `None` if another replica holds it.
+    /// Returns the released Lease, which other replicas can take at once. Returns `None` if another replica holds the Lease.
     pub(super) fn released(&self, stored: &Record, wall: Timestamp) -> Option<Record> {
         let free = Record {
             holder: String::new(),
             duration: Duration::from_secs(1),
-            ..self.record(Some(stored), wall)
+            ..self.next_record(Some(stored), wall)
         };
         (stored.holder == self.identity).then_some(free)
     }
 
-    fn record(&self, stored: Option<&Record>, wall: Timestamp) -> Record {
+    fn next_record(&self, stored: Option<&Record>, wall: Timestamp) -> Record {
         let held = stored.filter(|stored| stored.holder == self.identity);
         let acquired = held.and_then(|stored| stored.acquired).unwrap_or(wall);
         let transitions = stored
@@ -114,19 +118,19 @@ impl Candidate {
     }
 }
 
-/// Returns the time of a renewal. The other replicas recognize a renewal only by its time, so it must change even if
+/// Returns the time of a renewal. The other replicas recognize a renewal only by its time, so the time must change even if
 /// the clock has stopped or was set back.
 fn renewal_time(wall: Timestamp, last: Option<Timestamp>) -> Timestamp {
     let tick = jiff::SignedDuration::from_micros(1);
-    let wall = microseconds(wall);
+    let wall = truncate_to_microseconds(wall);
     match last {
         Some(last) if last == wall => wall.checked_add(tick).unwrap_or(wall),
         _ => wall,
     }
 }
 
-/// Rounds a time down to microseconds, as a Lease stores it.
-fn microseconds(time: Timestamp) -> Timestamp {
+/// Rounds a time down to microseconds, the precision of a Lease.
+fn truncate_to_microseconds(time: Timestamp) -> Timestamp {
     Timestamp::from_microsecond(time.as_microsecond()).unwrap_or(time)
 }
 
@@ -154,8 +158,8 @@ mod tests {
         Candidate::new("me".to_owned(), Timing::default())
     }
 
-    fn takes(step: &Step) -> bool {
-        matches!(step, Step::Write(record) if record.holder == "me")
+    fn takes(step: &ElectionStep) -> bool {
+        matches!(step, ElectionStep::Write(record) if record.holder == "me")
     }
 
     #[test]
@@ -182,8 +186,8 @@ mod tests {
     #[test]
     fn step_waits_for_the_holder_of_a_deleted_lease() {
         let (mut candidate, start) = (candidate(), Instant::now());
-        assert_eq!(candidate.step(Some(&held("other", 1)), start, wall(9)), Step::Wait);
-        assert_eq!(candidate.step(None, start + 14 * SECOND, wall(9)), Step::Wait);
+        assert_eq!(candidate.step(Some(&held("other", 1)), start, wall(9)), ElectionStep::Wait);
+        assert_eq!(candidate.step(None, start + 14 * SECOND, wall(9)), ElectionStep::Wait);
         assert!(takes(&candidate.step(None, start + 15 * SECOND, wall(9))));
     }
 
@@ -208,8 +212,8 @@ mod tests {
     fn only_a_new_holder_counts_as_a_transition() {
         let now = Instant::now();
         let written = |stored: &Record| match candidate().step(Some(stored), now, wall(9)) {
-            Step::Write(record) => (record.transitions, record.acquired),
-            Step::Wait => panic!("waits"),
+            ElectionStep::Write(record) => (record.transitions, record.acquired),
+            ElectionStep::Wait => panic!("waits"),
         };
 
         assert_eq!(written(&held("", 1)), (5, Some(wall(9))));
@@ -218,7 +222,8 @@ mod tests {
 
     #[test]
     fn renewal_with_a_stopped_clock_changes_the_time() {
-        let Step::Write(record) = candidate().step(Some(&held("me", 9)), Instant::now(), wall(9)) else {
+        let ElectionStep::Write(record) = candidate().step(Some(&held("me", 9)), Instant::now(), wall(9))
+        else {
             panic!("does not renew")
         };
         assert_ne!(record.renewed, Some(wall(9)));

@@ -12,16 +12,16 @@ use tokio::task::{JoinError, JoinHandle};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
 
-use super::candidate::{Candidate, Step, Timing};
+use super::candidate::{Candidate, ElectionStep, Timing};
 use super::store::{Store, StoreError, Stored};
 use crate::kubernetes::Backoff;
 
-/// The random part of a candidate's wait: at most this many retry periods, on top of one. It is client-go's jitter
+/// The random part of a candidate's wait: at most this many retry periods, on top of one. client-go has the same
 /// factor.
-const JITTER: f64 = 1.2;
+const JITTER_FACTOR: f64 = 1.2;
 
 /// The longest wait of a candidate to which the API server doesn't answer, in retry periods.
-const LONGEST_WAIT: u32 = 8;
+const BACKOFF_PERIODS_MAX: u32 = 8;
 
 /// Why an election ended without a signal to stop. The process can't continue.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -48,7 +48,7 @@ impl Metrics {
         self.register_as(registry, "etcd_warden", "the lease");
     }
 
-    /// Registers the metrics for the controller's Lease, next to those for the certificates' Lease.
+    /// Registers the metrics for the controller's Lease, next to the metrics for the certificates' Lease.
     pub fn register_for_loop(&self, registry: &mut Registry) {
         self.register_as(registry, "etcd_warden_controller", "the controller's lease");
     }
@@ -64,7 +64,6 @@ impl Metrics {
             format!("How often this replica has acquired {lease}"),
             self.terms.clone(),
         );
-
         registry.register(
             format!("{prefix}_lease_errors"),
             format!("Failed reads and writes of {lease}"),
@@ -73,20 +72,20 @@ impl Metrics {
     }
 }
 
-/// Competes for a Lease, and runs work while it holds the Lease.
+/// Competes for a Lease, and runs work while holding the Lease.
 pub struct Elector<S> {
     store: Arc<S>,
     candidate: Candidate,
     timing: Timing,
     metrics: Metrics,
-    /// The stored Lease, as far as known; `None` if it must be read first.
+    /// The stored Lease, as far as known; `None` if the Lease must be read first.
     known: Option<Stored>,
     /// Why the Lease can't be used; `None` after a successful attempt.
     fault: watch::Sender<Option<String>>,
 }
 
 /// Why a term as leader ended.
-enum End {
+enum TermEnd {
     Stopped,
     Lost,
     Work(Result<(), JoinError>),
@@ -107,7 +106,7 @@ impl<S: Store> Elector<S> {
 
     /// Runs `work` whenever this replica becomes the leader, until `stop` is cancelled. At the end of the term, the
     /// token of `work` is cancelled: `work` must start nothing new, and return. Only then does this replica compete for
-    /// the Lease again, or release it.
+    /// the Lease again, or release the Lease.
     pub async fn run<F>(
         mut self,
         stop: CancellationToken,
@@ -125,9 +124,9 @@ impl<S: Store> Elector<S> {
             self.metrics.leader.set(0);
 
             match end {
-                End::Work(result) => return Err(self.work_ended(result).await),
-                End::Lost => tracing::warn!("lease lost: the leader's work is stopped"),
-                End::Stopped => {}
+                TermEnd::Work(result) => return Err(self.work_ended(result).await),
+                TermEnd::Lost => tracing::warn!("lease lost: the leader's work is stopped"),
+                TermEnd::Stopped => {}
             }
 
             match timeout(self.timing.renew_deadline, working).await {
@@ -143,9 +142,9 @@ impl<S: Store> Elector<S> {
         Ok(())
     }
 
-    /// Tries to acquire the Lease. Returns true once this replica holds it, or false if `stop` is cancelled.
+    /// Tries to acquire the Lease. Returns true once this replica is the holder, or false if `stop` is cancelled.
     async fn acquire(&mut self, stop: &CancellationToken) -> bool {
-        let mut backoff = Backoff::new(self.timing.retry, self.timing.retry * LONGEST_WAIT);
+        let mut backoff = Backoff::new(self.timing.retry, self.timing.retry * BACKOFF_PERIODS_MAX);
         loop {
             let wait = tokio::select! {
                 biased;
@@ -159,7 +158,7 @@ impl<S: Store> Elector<S> {
                     }
                     Ok(false) | Err(StoreError::Conflict) => {
                         backoff.succeeded();
-                        self.timing.retry.mul_f64(1.0 + JITTER * fastrand::f64())
+                        self.timing.retry.mul_f64(1.0 + JITTER_FACTOR * fastrand::f64())
                     }
                     Err(StoreError::Failed(_)) => backoff.failed(),
                 },
@@ -169,46 +168,47 @@ impl<S: Store> Elector<S> {
     }
 
     /// Renews the Lease until the term ends.
-    async fn lead(&mut self, stop: &CancellationToken, working: &mut JoinHandle<()>) -> End {
+    async fn lead(&mut self, stop: &CancellationToken, working: &mut JoinHandle<()>) -> TermEnd {
         loop {
-            let Some(deadline) = self.candidate.acts_until() else { return End::Lost };
+            let Some(deadline) = self.candidate.acts_until() else { return TermEnd::Lost };
             let renewal = async {
                 sleep(self.timing.retry).await;
                 self.attempt().await
             };
             let renewed = tokio::select! {
                 biased;
-                () = stop.cancelled() => return End::Stopped,
-                result = &mut *working => return End::Work(result),
+                () = stop.cancelled() => return TermEnd::Stopped,
+                result = &mut *working => return TermEnd::Work(result),
                 renewed = timeout_at(deadline, renewal) => renewed,
             };
 
             match renewed {
                 // Another replica holds the Lease, or the renewal wasn't accepted in time.
-                Ok(Ok(false)) | Err(_) => return End::Lost,
+                Ok(Ok(false)) | Err(_) => return TermEnd::Lost,
                 Ok(Ok(true) | Err(_)) => {}
             }
         }
     }
 
-    /// Reads the Lease, and writes it if necessary. Returns whether this replica holds it now.
+    /// Reads the Lease, and writes it if necessary. Returns whether this replica is the holder then.
     async fn attempt(&mut self) -> Result<bool, StoreError> {
         let attempted = self.try_acquire_or_renew().await;
         match &attempted {
             Ok(_) | Err(StoreError::Conflict) => drop(self.fault.send_replace(None)),
-            Err(StoreError::Failed(fault)) => self.failed(fault),
+            Err(StoreError::Failed(fault)) => self.record_fault(fault),
         }
         attempted
     }
 
     async fn try_acquire_or_renew(&mut self) -> Result<bool, StoreError> {
-        // A leader knows what it wrote last. If that has changed, its next write is rejected.
+        // A leader remembers its last write. If the Lease has changed since, the API server rejects the next write.
         let stored = match self.known.take() {
             Some(known) if self.candidate.acts_until().is_some() => Some(known),
             _ => self.store.read().await?,
         };
         let record = stored.as_ref().map(|stored| &stored.record);
-        let Step::Write(record) = self.candidate.step(record, Instant::now(), Timestamp::now()) else {
+        let ElectionStep::Write(record) = self.candidate.step(record, Instant::now(), Timestamp::now())
+        else {
             return Ok(false);
         };
 
@@ -218,7 +218,7 @@ impl<S: Store> Elector<S> {
         Ok(true)
     }
 
-    fn failed(&self, fault: &str) {
+    fn record_fault(&self, fault: &str) {
         self.metrics.errors.inc();
         if self.fault.send_replace(Some(fault.to_owned())).as_deref() != Some(fault) {
             tracing::warn!(%fault, "leader election goes on trying");
@@ -242,7 +242,7 @@ impl<S: Store> Elector<S> {
     }
 
     async fn write_released(&mut self) -> Result<(), StoreError> {
-        // If a renewal was cut short, it isn't known what is stored.
+        // After a renewal that was cut short, the stored Lease is unknown.
         let known = match self.known.take() {
             Some(known) => Some(known),
             None => self.store.read().await?,

@@ -1,5 +1,5 @@
 //! Simulates two candidates with a slow API server that loses responses, and with clocks that run at different rates.
-//! Both must never act at once. Also tests the elector itself, with a store in memory.
+//! The two candidates must never act at once. Also tests the elector itself, with a store in memory.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
@@ -10,7 +10,7 @@ use proptest::prelude::*;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
-use super::candidate::{Candidate, Step};
+use super::candidate::{Candidate, ElectionStep};
 use super::{Elector, LeaseError, Metrics, Record, Store, StoreError, Stored, Timing};
 
 /// One attempt of a candidate. Times are in milliseconds of true time.
@@ -38,7 +38,7 @@ fn attempts() -> impl Strategy<Value = Vec<Attempt>> {
 /// A candidate in the simulation.
 struct Actor {
     candidate: Candidate,
-    /// How fast its clock runs, in thousandths of true time.
+    /// How fast the candidate's clock runs, in thousandths of true time.
     rate: u64,
     zero: Instant,
     script: std::vec::IntoIter<Attempt>,
@@ -58,7 +58,7 @@ impl Actor {
 }
 
 /// An event of the simulation.
-enum Event {
+enum SimulationEvent {
     Begin,
     Read(Attempt),
     Arrive { attempt: Attempt, record: Record, version: u64, sent: u64 },
@@ -82,16 +82,17 @@ fn simulate(scripts: [Vec<Attempt>; 2], rates: [u64; 2]) -> [Vec<(u64, u64)>; 2]
     });
 
     let mut server = Server::default();
-    let mut events: Vec<(u64, usize, Event)> = vec![(0, 0, Event::Begin), (0, 1, Event::Begin)];
+    let mut events: Vec<(u64, usize, SimulationEvent)> =
+        vec![(0, 0, SimulationEvent::Begin), (0, 1, SimulationEvent::Begin)];
     while let Some(next) = (0..events.len()).min_by_key(|index| events[*index].0) {
         let (now, index, event) = events.swap_remove(next);
         let actor = &mut actors[index];
         match event {
-            Event::Begin => {
+            SimulationEvent::Begin => {
                 let Some(attempt) = actor.script.next() else { continue };
-                events.push((now + attempt.pause + attempt.read, index, Event::Read(attempt)));
+                events.push((now + attempt.pause + attempt.read, index, SimulationEvent::Read(attempt)));
             }
-            Event::Read(attempt) => {
+            SimulationEvent::Read(attempt) => {
                 let local = actor.local(now);
                 if actor.candidate.acts_until().is_some_and(|until| until <= local) {
                     actor.candidate.stopped();
@@ -99,28 +100,32 @@ fn simulate(scripts: [Vec<Attempt>; 2], rates: [u64; 2]) -> [Vec<(u64, u64)>; 2]
 
                 let wall = Timestamp::from_microsecond(i64::try_from(now).unwrap() * 1000).unwrap();
                 match actor.candidate.step(server.stored.as_ref(), local, wall) {
-                    Step::Write(record) => {
+                    ElectionStep::Write(record) => {
                         // The next attempt doesn't wait for a response that may be lost.
-                        events.push((now + 5000, index, Event::Begin));
+                        events.push((now + 5000, index, SimulationEvent::Begin));
                         let version = server.version;
                         let arrives = now + attempt.write;
-                        events.push((arrives, index, Event::Arrive { attempt, record, version, sent: now }));
+                        events.push((
+                            arrives,
+                            index,
+                            SimulationEvent::Arrive { attempt, record, version, sent: now },
+                        ));
                     }
-                    Step::Wait => {
+                    ElectionStep::Wait => {
                         actor.candidate.stopped();
-                        events.push((now, index, Event::Begin));
+                        events.push((now, index, SimulationEvent::Begin));
                     }
                 }
             }
-            Event::Arrive { attempt, record, version, sent } if version == server.version => {
+            SimulationEvent::Arrive { attempt, record, version, sent } if version == server.version => {
                 server.stored = Some(record);
                 server.version += 1;
                 if !attempt.answer_lost {
-                    events.push((now + attempt.answer, index, Event::Answered { sent }));
+                    events.push((now + attempt.answer, index, SimulationEvent::Answered { sent }));
                 }
             }
-            Event::Arrive { .. } => {}
-            Event::Answered { sent } => {
+            SimulationEvent::Arrive { .. } => {}
+            SimulationEvent::Answered { sent } => {
                 actor.candidate.accepted(actor.local(sent));
                 let until = actor.true_time(actor.candidate.acts_until().unwrap());
                 if until > now {

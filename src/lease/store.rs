@@ -18,9 +18,9 @@ const RESOURCE: &str = "leases.coordination.k8s.io";
 pub struct Record {
     /// The identity of the holder; empty if there is none.
     pub holder: String,
-    /// How long the Lease must be unchanged before another candidate may take it.
+    /// How long the Lease must be unchanged before another candidate may become the holder.
     pub duration: Duration,
-    /// Since when the holder has had the Lease. It is only shown to people.
+    /// Since when the holder has had the Lease. This time is only shown to people.
     pub acquired: Option<Timestamp>,
     /// When the holder renewed the Lease. Changes with every renewal.
     pub renewed: Option<Timestamp>,
@@ -33,7 +33,7 @@ pub struct Record {
 pub struct Stored {
     /// The content of the Lease.
     pub record: Record,
-    /// The resource version. A write includes it, so that it can't replace a version that wasn't read.
+    /// The resource version. A write includes the version, and so can't replace a version that wasn't read.
     pub version: String,
 }
 
@@ -67,7 +67,7 @@ pub struct KubernetesLease {
     api: Api<Lease>,
     namespace: String,
     name: String,
-    /// Metadata that other clients have set, as of the last read. A write preserves it.
+    /// Metadata that other clients have set, as of the last read. A write preserves this metadata.
     kept: Arc<Mutex<ObjectMeta>>,
     annotation: Option<(&'static str, Option<String>)>,
 }
@@ -85,7 +85,7 @@ impl KubernetesLease {
         }
     }
 
-    /// Sets an annotation with every write, or removes it if it has no value.
+    /// Sets an annotation with every write, or removes the annotation if `value` is `None`.
     pub(crate) fn with_annotation(self, key: &'static str, value: Option<String>) -> Self {
         Self { annotation: Some((key, value)), ..self }
     }
@@ -109,7 +109,7 @@ impl Store for KubernetesLease {
     }
 
     async fn write(&self, record: Record, version: Option<String>) -> Result<Stored, StoreError> {
-        let (params, creates) = (PostParams::default(), version.is_none());
+        let creates = version.is_none();
         let kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner).clone();
         let mut metadata = ObjectMeta { name: Some(self.name.clone()), resource_version: version, ..kept };
         if let Some((key, value)) = &self.annotation {
@@ -121,6 +121,7 @@ impl Store for KubernetesLease {
         }
 
         let lease = Lease { metadata, spec: Some(record.into()) };
+        let params = PostParams::default();
         let written = if creates {
             self.target("create").call(self.api.create(&params, &lease)).await
         } else {

@@ -3,7 +3,7 @@
 //! An ordinary Etcd takes 1 to 3 KB here: only the fields that rules read, as compact JSON.
 //!
 //! The limits exist because anybody who may create Etcds decides how much there is to keep. The controller has a watch of
-//! its own: it needs whole objects, and runs in another Deployment with another account.
+//! its own, since the controller needs whole objects, and runs in another Deployment with another account.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
@@ -28,17 +28,17 @@ struct Bounds {
     objects: usize,
     /// The most bytes of JSON in total.
     bytes: usize,
-    /// The most bytes of JSON per Etcd. One with a source cluster of ten members, with five long URLs each, has 100 KB.
+    /// The most bytes of JSON per Etcd. An Etcd with a source cluster of ten members, with five long URLs each, has 100 KB.
     object_bytes: usize,
 }
 
 const BOUNDS: Bounds = Bounds { objects: 10_000, bytes: 64 * 1024 * 1024, object_bytes: 256 * 1024 };
 
-/// The most values of an Etcd that is checked against the rules. It takes up to 3 MiB for that moment.
-const CHECKED_VALUES: usize = 10_000;
+/// The most values of an Etcd that is checked against the rules. Checking such an Etcd takes up to 3 MiB for a moment.
+const CHECKED_VALUES_MAX: usize = 10_000;
 
 /// The rules that an Etcd breaks and the warnings that it gets, each once.
-type Broken = Box<[(&'static str, Level)]>;
+type BrokenRules = Box<[(&'static str, Level)]>;
 
 /// The metrics of the cache.
 #[derive(Clone, Debug, Default)]
@@ -63,7 +63,6 @@ impl Metrics {
             "Size of the Etcds in the watch cache",
             self.bytes.clone(),
         );
-
         registry.register(
             "etcd_warden_cache_errors",
             "Failed requests to list or watch Etcds",
@@ -90,40 +89,46 @@ pub struct Etcds {
     metrics: Metrics,
     /// Checks each Etcd that comes in.
     scanner: Option<ReviewSettings>,
-    inner: RwLock<Inner>,
+    state: RwLock<CacheState>,
 }
 
 #[derive(Debug, Default)]
-struct Inner {
-    kept: Kept,
-    /// A list in progress. It replaces `kept` once it is complete.
-    listing: Option<Kept>,
+struct CacheState {
+    kept: CachedEtcds,
+    /// A list in progress, which replaces `kept` once the list is complete.
+    listing: Option<CachedEtcds>,
     synced: bool,
-    /// Why the watch is interrupted, and whether the reason is that the resource doesn't exist.
-    fault: Option<(String, bool)>,
+    fault: Option<WatchFault>,
+}
+
+/// Why the watch is interrupted.
+#[derive(Debug)]
+struct WatchFault {
+    message: String,
+    is_crd_missing: bool,
 }
 
 #[derive(Debug, Default)]
-struct Kept {
-    entries: HashMap<String, Entry>,
+struct CachedEtcds {
+    entries: HashMap<String, CachedEtcd>,
     bytes: usize,
     /// The keys of the Etcds that there was no room for.
     left_out: HashSet<String>,
 }
 
 #[derive(Debug)]
-struct Entry {
+struct CachedEtcd {
     uid: String,
     version: String,
-    /// `None` if it is too long for the cache.
+    /// `None` if the Etcd is too long for the cache.
     json: Option<Arc<str>>,
-    /// Where its backups are.
+    /// Where the Etcd's backups are.
     backups: Option<BackupPlace>,
-    /// What it breaks by itself, or `None` if it wasn't checked.
-    broken: Option<Broken>,
+    /// The rules that the Etcd breaks regardless of other Etcds, or `None` if the Etcd wasn't checked.
+    broken: Option<BrokenRules>,
 }
 
-impl Entry {
+impl CachedEtcd {
     /// Returns the bytes that count for the limit of the cache.
     fn bytes(&self) -> usize {
         self.json.as_deref().map_or(0, str::len) + self.broken.as_deref().map_or(0, size_of_val)
@@ -132,10 +137,10 @@ impl Entry {
 
 /// Numbers of stored Etcds.
 #[derive(Debug, Default)]
-pub(super) struct Counts {
-    /// Those that break a rule, or get a warning.
+pub(super) struct FindingCounts {
+    /// The Etcds that break a rule, or get a warning.
     pub(super) by_rule: BTreeMap<(&'static str, Level), i64>,
-    /// Those that are too large, or too many, to be checked.
+    /// The Etcds that are too large, or too many, to be checked.
     pub(super) unchecked: i64,
 }
 
@@ -146,7 +151,7 @@ impl Etcds {
     }
 
     fn bounded(metrics: Metrics, bounds: Bounds) -> Self {
-        Self { bounds, metrics, scanner: None, inner: RwLock::default() }
+        Self { bounds, metrics, scanner: None, state: RwLock::default() }
     }
 
     /// Creates an empty cache that also checks its Etcds against the rules.
@@ -157,37 +162,44 @@ impl Etcds {
     /// Fills the cache without a cluster.
     pub(crate) fn fill(&self, etcds: Vec<Watched>) {
         let events = [Event::Init].into_iter().chain(etcds.into_iter().map(Event::InitApply));
-        events.chain([Event::InitDone]).for_each(|event| self.take(event));
+        events.chain([Event::InitDone]).for_each(|event| self.apply_event(event));
     }
 
-    fn entry(&self, watched: &Watched) -> Entry {
+    fn build_entry(&self, watched: &Watched) -> CachedEtcd {
         let json = Some(watched.json()).filter(|json| json.len() <= self.bounds.object_bytes);
-        let check = |(scanner, json): (&ReviewSettings, &str)| {
-            let found = scanner.scan(json, watched.key()?.0, Neighbours::default(), CHECKED_VALUES)?;
-            let broken: BTreeSet<_> = found.iter().map(|found| (found.rule, found.level)).collect();
-            Some(broken.into_iter().collect())
-        };
-
-        Entry {
+        CachedEtcd {
             uid: watched.uid().to_owned(),
             version: watched.version().to_owned(),
             json: json.map(Arc::from),
             backups: watched.backup_place(),
-            broken: self.scanner.as_ref().zip(json).and_then(check),
+            broken: json.and_then(|json| self.find_broken_rules(watched, json)),
         }
     }
 
-    /// Counts the Etcds that break each rule. Returns `None` until they are listed.
-    pub(super) fn count_findings(&self) -> Option<Counts> {
-        let inner = self.read();
-        let scanner = self.scanner.as_ref().filter(|_| inner.synced)?;
+    fn find_broken_rules(&self, watched: &Watched, json: &str) -> Option<BrokenRules> {
+        let scanner = self.scanner.as_ref()?;
+        let (namespace, _) = watched.key()?;
+        let findings = scanner.scan(json, namespace, Neighbours::default(), CHECKED_VALUES_MAX)?;
+
+        let broken: BTreeSet<_> = findings.iter().map(|finding| (finding.rule, finding.level)).collect();
+        Some(broken.into_iter().collect())
+    }
+
+    /// Counts the Etcds that break each rule. Returns `None` until the first list is complete.
+    pub(super) fn count_findings(&self) -> Option<FindingCounts> {
+        let state = self.read();
+        if !state.synced {
+            return None;
+        }
+
+        let scanner = self.scanner.as_ref()?;
         let in_use = scanner.levels.in_use().filter(|(_, level)| *level != Level::Off);
-        let mut counts = Counts {
+        let mut counts = FindingCounts {
             by_rule: in_use.map(|series| (series, 0)).collect(),
-            unchecked: i64::try_from(inner.kept.left_out.len()).unwrap_or(i64::MAX),
+            unchecked: i64::try_from(state.kept.left_out.len()).unwrap_or(i64::MAX),
         };
 
-        let entries = &inner.kept.entries;
+        let entries = &state.kept.entries;
         let mut places = BackupPlaces::default();
         places.extend(entries.iter().filter_map(|(key, entry)| Some((entry.backups.as_ref()?, key.clone()))));
         places.compare();
@@ -211,72 +223,73 @@ impl Etcds {
     }
 
     /// Applies an event of the watch.
-    pub(super) fn take(&self, event: Event<Watched>) {
+    pub(super) fn apply_event(&self, event: Event<Watched>) {
         // The rules run before the lock is taken, so that no review waits for them.
         let entry = match &event {
-            Event::InitApply(watched) | Event::Apply(watched) => Some(self.entry(watched)),
+            Event::InitApply(watched) | Event::Apply(watched) => Some(self.build_entry(watched)),
             Event::Init | Event::InitDone | Event::Delete(_) => None,
         };
-        let mut inner = self.write();
+
+        let mut state = self.write();
         match (event, entry) {
-            (Event::Init, _) => inner.listing = Some(Kept::default()),
+            (Event::Init, _) => state.listing = Some(CachedEtcds::default()),
             (Event::InitApply(watched), Some(entry)) => {
-                if let Some(listing) = &mut inner.listing {
+                if let Some(listing) = &mut state.listing {
                     listing.put(&watched, entry, self.bounds);
                 }
             }
             (Event::InitDone, _) => {
-                inner.kept = inner.listing.take().unwrap_or_default();
-                inner.synced = true;
+                state.kept = state.listing.take().unwrap_or_default();
+                state.synced = true;
             }
-            (Event::Apply(watched), Some(entry)) => inner.kept.put(&watched, entry, self.bounds),
-            (Event::Delete(watched), _) => inner.kept.remove(&watched),
+            (Event::Apply(watched), Some(entry)) => state.kept.put(&watched, entry, self.bounds),
+            (Event::Delete(watched), _) => state.kept.remove(&watched),
             (Event::InitApply(_) | Event::Apply(_), None) => {}
         }
 
         // A list that has only begun doesn't prove that the watch works again.
-        if inner.listing.is_none() && inner.fault.take().is_some() {
-            tracing::info!(etcds = inner.kept.entries.len(), "Etcds are watched again");
+        if state.listing.is_none() && state.fault.take().is_some() {
+            tracing::info!(etcds = state.kept.entries.len(), "Etcds are watched again");
         }
-        self.update_metrics(&inner);
+        self.update_metrics(&state);
     }
 
-    /// Records that a list or watch failed. `no_resource` is whether the cluster has no such resource. Returns whether
-    /// the fault is new.
-    pub(super) fn failed(&self, fault: String, no_resource: bool) -> bool {
+    /// Records that a list or watch failed. Returns whether the fault is new.
+    pub(super) fn record_fault(&self, message: String, is_crd_missing: bool) -> bool {
         self.metrics.errors.inc();
-        let mut inner = self.write();
-        let is_news = inner.fault.as_ref().is_none_or(|(known, _)| *known != fault);
-        inner.fault = Some((fault, no_resource));
-        is_news
+        let mut state = self.write();
+        let is_new = state.fault.as_ref().is_none_or(|known| known.message != message);
+        state.fault = Some(WatchFault { message, is_crd_missing });
+        is_new
     }
 
     /// Returns whether the cache is complete and up to date.
     pub fn health(&self) -> Health {
-        let inner = self.read();
-        match (&inner.fault, inner.synced) {
+        let state = self.read();
+        match (&state.fault, state.synced) {
             // Without the CRD there are no Etcds to wait for.
-            (Some((fault, true)), _) => {
-                Health::Degraded(format!("there are no Etcds in this cluster, install the CRD: {fault}"))
+            (Some(WatchFault { message, is_crd_missing: true }), _) => {
+                Health::Degraded(format!("there are no Etcds in this cluster, install the CRD: {message}"))
             }
-            (Some((fault, false)), false) => Health::Waiting(fault.clone()),
+            (Some(fault), false) => Health::Waiting(fault.message.clone()),
             (None, false) => Health::Waiting("the first list of all Etcds is under way".to_owned()),
-            (Some((fault, false)), true) => Health::Degraded(format!("the watch is interrupted: {fault}")),
-            (None, true) if !inner.kept.left_out.is_empty() => {
-                Health::Degraded(self.describe_full(&inner.kept))
+            (Some(fault), true) => Health::Degraded(format!("the watch is interrupted: {}", fault.message)),
+            (None, true) if !state.kept.left_out.is_empty() => {
+                Health::Degraded(self.describe_full(&state.kept))
             }
             (None, true) => Health::Good,
         }
     }
 
-    /// Returns the first Etcd, apart from one, whose backups are at a matching place.
+    /// Returns the first Etcd, apart from the named Etcd, whose backups are at a matching place.
     fn find_by_backups(
         &self,
         (namespace, name): (&str, &str),
         matches: impl Fn(&BackupPlace) -> bool,
     ) -> Option<String> {
-        let (inner, own) = (self.read(), key(namespace, name));
-        let others = inner
+        let state = self.read();
+        let own = key(namespace, name);
+        let others = state
             .kept
             .entries
             .iter()
@@ -284,7 +297,7 @@ impl Etcds {
         others.map(|(key, _)| key).min().cloned()
     }
 
-    fn describe_full(&self, kept: &Kept) -> String {
+    fn describe_full(&self, kept: &CachedEtcds) -> String {
         format!(
             "{} Etcds are not kept: there is room for {} of {} MiB together",
             kept.left_out.len(),
@@ -293,25 +306,25 @@ impl Etcds {
         )
     }
 
-    fn update_metrics(&self, inner: &Inner) {
+    fn update_metrics(&self, state: &CacheState) {
         let number = |number: usize| i64::try_from(number).unwrap_or(i64::MAX);
-        self.metrics.synced.set(i64::from(inner.synced));
-        self.metrics.objects.set(number(inner.kept.entries.len()));
-        self.metrics.bytes.set(number(inner.kept.bytes));
+        self.metrics.synced.set(i64::from(state.synced));
+        self.metrics.objects.set(number(state.kept.entries.len()));
+        self.metrics.bytes.set(number(state.kept.bytes));
     }
 
     // No code that can panic runs while a lock is held.
-    fn read(&self) -> RwLockReadGuard<'_, Inner> {
-        self.inner.read().unwrap_or_else(PoisonError::into_inner)
+    fn read(&self) -> RwLockReadGuard<'_, CacheState> {
+        self.state.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn write(&self) -> RwLockWriteGuard<'_, Inner> {
-        self.inner.write().unwrap_or_else(PoisonError::into_inner)
+    fn write(&self) -> RwLockWriteGuard<'_, CacheState> {
+        self.state.write().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Kept {
-    fn put(&mut self, watched: &Watched, entry: Entry, bounds: Bounds) {
+impl CachedEtcds {
+    fn put(&mut self, watched: &Watched, entry: CachedEtcd, bounds: Bounds) {
         let Some((namespace, name)) = watched.key() else {
             tracing::warn!("an Etcd without a readable name is passed over");
             return;
@@ -355,28 +368,29 @@ fn key(namespace: &str, name: &str) -> String {
 
 impl Stored for Etcds {
     fn etcd(&self, asked: &Asked<'_>) -> Lookup {
-        let inner = self.read();
-        let not_yet = |why: String| Lookup::NotYet(why);
-        if !inner.synced {
-            return not_yet("this server has not listed the Etcds of the cluster yet".to_owned());
+        let state = self.read();
+        if !state.synced {
+            return Lookup::NotYet("this server has not listed the Etcds of the cluster yet".to_owned());
         }
-        let Some(entry) = inner.kept.entries.get(&key(asked.namespace, asked.name)) else {
-            return not_yet(if inner.kept.left_out.is_empty() {
+        let Some(entry) = state.kept.entries.get(&key(asked.namespace, asked.name)) else {
+            return Lookup::NotYet(if state.kept.left_out.is_empty() {
                 "this server has not seen the Etcd yet".to_owned()
             } else {
-                format!("{}, or {REMEDY}", self.describe_full(&inner.kept))
+                format!("{}, or {REMEDY}", self.describe_full(&state.kept))
             });
         };
 
         let is_same = asked.uid.is_none_or(|uid| uid == entry.uid);
         let is_current = asked.resource_version.is_none_or(|version| version == entry.version);
         match &entry.json {
-            _ if !is_same => not_yet("this server has seen an earlier Etcd of that name only".to_owned()),
-            // While the watch works, the cache is behind by a moment at most.
-            _ if !is_current && inner.fault.is_some() => {
-                not_yet("this server's watch is interrupted, and the Etcd has changed since".to_owned())
+            _ if !is_same => {
+                Lookup::NotYet("this server has seen an earlier Etcd of that name only".to_owned())
             }
-            None => not_yet(format!("the Etcd is too long to be kept here, {REMEDY}")),
+            // While the watch works, the cache is behind by a moment at most.
+            _ if !is_current && state.fault.is_some() => Lookup::NotYet(
+                "this server's watch is interrupted, and the Etcd has changed since".to_owned(),
+            ),
+            None => Lookup::NotYet(format!("the Etcd is too long to be kept here, {REMEDY}")),
             Some(json) => Lookup::Found(Arc::clone(json)),
         }
     }
@@ -404,12 +418,12 @@ mod tests {
 
     fn cache(listed: &[Watched]) -> Etcds {
         let etcds = Etcds::bounded(Metrics::default(), SMALL);
-        etcds.take(Event::Init);
+        etcds.apply_event(Event::Init);
         for watched in listed {
-            etcds.take(Event::InitApply(watched.clone()));
+            etcds.apply_event(Event::InitApply(watched.clone()));
         }
 
-        etcds.take(Event::InitDone);
+        etcds.apply_event(Event::InitDone);
         etcds
     }
 
@@ -425,11 +439,11 @@ mod tests {
     fn lookup_before_the_list_is_complete_fails() {
         let etcds = Etcds::new(Metrics::default());
         assert!(matches!(etcds.health(), Health::Waiting(_)));
-        etcds.take(Event::Init);
-        etcds.take(Event::InitApply(etcd("main", "u", "1", "")));
+        etcds.apply_event(Event::Init);
+        etcds.apply_event(Event::InitApply(etcd("main", "u", "1", "")));
 
         assert!(look_up(&etcds, "main", "u", "1").unwrap_err().contains("not listed"));
-        etcds.take(Event::InitDone);
+        etcds.apply_event(Event::InitDone);
         assert!(look_up(&etcds, "main", "u", "1").unwrap().contains("main"));
         assert_eq!(etcds.health(), Health::Good);
     }
@@ -438,9 +452,9 @@ mod tests {
     fn lookup_of_a_deleted_or_recreated_etcd_fails() {
         let etcds = cache(&[etcd("main", "u", "1", "")]);
         assert!(look_up(&etcds, "main", "other", "9").unwrap_err().contains("earlier"));
-        etcds.take(Event::Delete(etcd("main", "u", "1", "")));
+        etcds.apply_event(Event::Delete(etcd("main", "u", "1", "")));
         assert!(look_up(&etcds, "main", "u", "1").unwrap_err().contains("not seen"));
-        etcds.take(Event::Apply(etcd("main", "other", "9", "new")));
+        etcds.apply_event(Event::Apply(etcd("main", "other", "9", "new")));
         assert!(look_up(&etcds, "main", "other", "9").unwrap().contains("new"));
     }
 
@@ -448,18 +462,18 @@ mod tests {
     fn lookup_of_an_old_version_needs_a_working_watch() {
         let etcds = cache(&[etcd("main", "u", "1", "")]);
         assert!(look_up(&etcds, "main", "u", "2").is_ok());
-        assert!(etcds.failed("away".to_owned(), false));
-        assert!(!etcds.failed("away".to_owned(), false), "said once");
+        assert!(etcds.record_fault("away".to_owned(), false));
+        assert!(!etcds.record_fault("away".to_owned(), false), "said once");
         assert_eq!(etcds.health(), Health::Degraded("the watch is interrupted: away".to_owned()));
         assert!(look_up(&etcds, "main", "u", "2").unwrap_err().contains("interrupted"));
         assert!(look_up(&etcds, "main", "u", "1").is_ok());
 
         // A list that has only begun doesn't prove that the watch works again.
-        etcds.take(Event::Init);
+        etcds.apply_event(Event::Init);
         assert!(look_up(&etcds, "main", "u", "2").is_err());
 
-        etcds.take(Event::InitApply(etcd("main", "u", "2", "")));
-        etcds.take(Event::InitDone);
+        etcds.apply_event(Event::InitApply(etcd("main", "u", "2", "")));
+        etcds.apply_event(Event::InitDone);
         assert!(look_up(&etcds, "main", "u", "2").is_ok());
     }
 
@@ -481,14 +495,14 @@ mod tests {
         assert_eq!(other("x", "old"), None);
         assert_eq!(other("z", "new"), None);
 
-        etcds.take(Event::Delete(Watched::from_json(&backed_up("old", "x"))));
+        etcds.apply_event(Event::Delete(Watched::from_json(&backed_up("old", "x"))));
         assert_eq!(other("x", "new"), None);
     }
 
     #[test]
     fn health_without_the_crd_is_degraded() {
         let etcds = Etcds::new(Metrics::default());
-        etcds.failed("404".to_owned(), true);
+        etcds.record_fault("404".to_owned(), true);
         assert!(matches!(etcds.health(), Health::Degraded(why) if why.contains("CRD")));
     }
 
@@ -500,14 +514,14 @@ mod tests {
         assert!(matches!(etcds.health(), Health::Degraded(why) if why.starts_with("1 Etcds are not kept")));
 
         // An update of an Etcd without room doesn't make it two.
-        etcds.take(Event::Apply(etcd("c", "u", "2", "")));
+        etcds.apply_event(Event::Apply(etcd("c", "u", "2", "")));
         assert!(matches!(etcds.health(), Health::Degraded(why) if why.starts_with("1 Etcds are not kept")));
 
         // An Etcd that is already in the cache is updated, not left out.
-        etcds.take(Event::Apply(etcd("a", "u", "2", "changed")));
+        etcds.apply_event(Event::Apply(etcd("a", "u", "2", "changed")));
         assert!(look_up(&etcds, "a", "u", "2").unwrap().contains("changed"));
 
-        etcds.take(Event::Delete(etcd("c", "u", "2", "")));
+        etcds.apply_event(Event::Delete(etcd("c", "u", "2", "")));
         assert_eq!(etcds.health(), Health::Good);
     }
 
@@ -521,9 +535,9 @@ mod tests {
     fn metrics_follow_the_bytes_in_the_cache() {
         let etcds = cache(&[etcd("a", "u", "1", "")]);
         let before = etcds.metrics.bytes.get();
-        etcds.take(Event::Apply(etcd("a", "u", "2", &"x".repeat(50))));
+        etcds.apply_event(Event::Apply(etcd("a", "u", "2", &"x".repeat(50))));
         assert_eq!(etcds.metrics.bytes.get(), before + 50);
-        etcds.take(Event::Delete(etcd("a", "u", "2", "")));
+        etcds.apply_event(Event::Delete(etcd("a", "u", "2", "")));
         assert_eq!((etcds.metrics.bytes.get(), etcds.metrics.objects.get()), (0, 0));
     }
 }

@@ -1,4 +1,4 @@
-//! The gauges of the stored Etcds that break each rule. They are counted from the cache when Prometheus asks.
+//! The gauges of the stored Etcds that break each rule. The Etcds are counted from the cache when Prometheus asks.
 
 use std::fmt;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Lists the stored Etcds once, as the watch sees them.
+//! Lists the stored Etcds once, in the same reduced form as the watch.
 
 use kube::api::ListParams;
 use kube::{Api, Client};
@@ -7,14 +7,15 @@ use super::watched::Watched;
 use crate::etcd::{DEFINITION, GROUP, RESOURCE, VERSION};
 use crate::kubernetes::{CallError, PAGE_SIZE, Target};
 
-/// Lists the Etcds of a namespace, or of all.
+/// Lists the Etcds of a namespace, or of all namespaces.
 pub(crate) async fn list(client: &Client, namespace: Option<&str>) -> Result<Vec<Watched>, CallError> {
     let api: Api<Watched> = match namespace {
         Some(namespace) => Api::namespaced(client.clone(), namespace),
         None => Api::all(client.clone()),
     };
-    let (mut all, mut params) = (Vec::new(), ListParams::default().limit(PAGE_SIZE));
 
+    let mut all = Vec::new();
+    let mut params = ListParams::default().limit(PAGE_SIZE);
     loop {
         let page = Target::list(DEFINITION, namespace).call(api.list(&params)).await?;
         all.extend(page.items);
@@ -25,7 +26,7 @@ pub(crate) async fn list(client: &Client, namespace: Option<&str>) -> Result<Vec
     }
 }
 
-/// Whether the installed CRD is etcd-warden's, and not etcd-druid's. Discovery says so without a permission.
+/// Whether the installed CRD is etcd-warden's, and not etcd-druid's. Asks API discovery, which needs no permission.
 pub(crate) async fn has_own_crd(client: &Client) -> Result<bool, CallError> {
     let version = format!("{GROUP}/{VERSION}");
     let found = Target::all("get", DEFINITION).call(client.list_api_group_resources(&version)).await?;

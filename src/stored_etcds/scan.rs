@@ -7,14 +7,14 @@ use crate::admission::{ReviewSettings, Scanned, VALUES_MAX};
 use crate::etcd::BackupPlaces;
 use crate::rules::Level;
 
-/// The result. The field names are the format of `scan --output json`.
+/// The result of a scan. The field names are the format of `scan --output json`.
 #[derive(Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Scan {
     /// Who runs the clusters: `etcd-warden` or `etcd-druid`.
     pub(crate) operator: &'static str,
     pub(crate) etcds: usize,
-    /// Number of Etcds with a finding that rejects, and of those that only get warnings.
+    /// Number of Etcds with a finding that rejects, and of Etcds that only get warnings.
     pub(crate) rejected: usize,
     pub(crate) warned: usize,
     /// The Etcds that can't be read, as `namespace/name`.
@@ -34,11 +34,10 @@ impl Scan {
     pub(crate) fn new(etcds: &[Watched], settings: &ReviewSettings) -> Self {
         let operator = settings.rules.operator().name();
         let mut scan = Self { operator, etcds: etcds.len(), ..Self::default() };
-        let with_place =
-            |etcd: &Watched| (etcd.backup_place(), etcd.key().map(|(space, name)| format!("{space}/{name}")));
-        let named: Vec<_> = etcds.iter().map(with_place).collect();
+
+        let named: Vec<_> = etcds.iter().map(|etcd| (etcd.backup_place(), qualified_name(etcd))).collect();
         let mut places = BackupPlaces::default();
-        places.extend(named.iter().filter_map(|(place, key)| place.as_ref().zip(key.clone())));
+        places.extend(named.iter().filter_map(|(place, key)| Some((place.as_ref()?, key.clone()?))));
         places.compare();
 
         for (etcd, (place, key)) in etcds.iter().zip(&named) {
@@ -63,4 +62,10 @@ impl Scan {
 
         scan
     }
+}
+
+/// Returns `namespace/name`.
+fn qualified_name(etcd: &Watched) -> Option<String> {
+    let (namespace, name) = etcd.key()?;
+    Some(format!("{namespace}/{name}"))
 }

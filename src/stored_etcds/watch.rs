@@ -21,19 +21,19 @@ pub async fn watch(client: Client, etcds: Arc<Etcds>, stop: CancellationToken) -
 
     while let Some(event) = stop.run_until_cancelled(events.next()).await {
         match event {
-            Ok(event) => etcds.take(event),
-            Err(error) => failed(&etcds, error),
+            Ok(event) => etcds.apply_event(event),
+            Err(error) => report_failure(&etcds, error),
         }
     }
 
     Ok(())
 }
 
-fn failed(etcds: &Etcds, error: Error) {
+fn report_failure(etcds: &Etcds, error: Error) {
     let fault = watch_failed(error, DEFINITION, None);
     let no_resource = fault.is_not_found();
     let fault = fault.to_string();
-    if etcds.failed(fault.clone(), no_resource) {
+    if etcds.record_fault(fault.clone(), no_resource) {
         tracing::warn!(%fault, "Etcds can't be watched: Scales are validated by what is known, or rejected");
     } else {
         tracing::debug!(%fault, "Etcds can't be watched");

@@ -25,8 +25,8 @@ pub(crate) struct Watched {
 
 impl Watched {
     pub(crate) fn from_json(json: &str) -> Self {
-        let object = fields(json);
-        let metadata = object.get("metadata").map(|raw| fields(raw.get())).unwrap_or_default();
+        let object = raw_fields(json);
+        let metadata = object.get("metadata").map(|raw| raw_fields(raw.get())).unwrap_or_default();
         let text = |name: &str| metadata.get(name).and_then(|raw| serde_json::from_str(raw.get()).ok());
         Self {
             metadata: ObjectMeta {
@@ -40,7 +40,7 @@ impl Watched {
         }
     }
 
-    /// Returns namespace and name, or `None` if one of them is missing.
+    /// Returns namespace and name, or `None` if either is missing.
     pub(crate) fn key(&self) -> Option<(&str, &str)> {
         Some((self.metadata.namespace.as_deref()?, self.metadata.name.as_deref()?))
     }
@@ -57,7 +57,7 @@ impl Watched {
         &self.json
     }
 
-    /// Returns where its backups are.
+    /// Returns where the Etcd's backups are.
     pub(crate) fn backup_place(&self) -> Option<BackupPlace> {
         BackupPlace::of(&Etcd::parse(&self.json)?, self.metadata.namespace.as_deref()?)
     }
@@ -65,41 +65,42 @@ impl Watched {
 
 type Fields<'a> = BTreeMap<String, &'a RawValue>;
 
-/// Returns the fields of an object without parsing them. Returns none if the JSON isn't an object.
-fn fields(json: &str) -> Fields<'_> {
+/// Returns the fields of an object as unparsed JSON. Returns no fields if the JSON isn't an object.
+fn raw_fields(json: &str) -> Fields<'_> {
     serde_json::from_str(json).unwrap_or_default()
 }
 
 #[derive(Serialize)]
-struct Reduced<'a> {
+struct ReducedEtcd<'a> {
     metadata: Fields<'a>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    spec: Option<Part<'a>>,
+    spec: Option<ReducedPart<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    status: Option<Part<'a>>,
+    status: Option<ReducedPart<'a>>,
 }
 
 /// The known fields of an object, or another value in its place.
 #[derive(Serialize)]
 #[serde(untagged)]
-enum Part<'a> {
+enum ReducedPart<'a> {
     Known(Fields<'a>),
     Other(&'a RawValue),
 }
 
 fn reduce(object: &Fields<'_>, metadata: Fields<'_>) -> String {
-    // Of the others, rules only check the form, which the API server has done for a stored object.
-    let maps = ["labels", "annotations"].map(|name| (name, metadata.get(name).and_then(|map| own(map))));
-    let mut metadata = known(metadata, Metadata::FIELDS);
+    // Of other programs' labels and annotations, rules only check the form, which the API server has done for a stored object.
+    let maps =
+        ["labels", "annotations"].map(|name| (name, metadata.get(name).and_then(|map| own_entries(map))));
+    let mut metadata = keep_known(metadata, Metadata::FIELDS);
     for (name, map) in &maps {
         metadata.remove(*name);
         metadata.extend(map.as_deref().map(|map| ((*name).to_owned(), map)));
     }
 
-    let reduced = Reduced {
+    let reduced = ReducedEtcd {
         metadata,
-        spec: object.get("spec").map(|raw| part(raw, Spec::FIELDS)),
-        status: object.get("status").map(|raw| part(raw, Status::FIELDS)),
+        spec: object.get("spec").map(|raw| reduce_part(raw, Spec::FIELDS)),
+        status: object.get("status").map(|raw| reduce_part(raw, Status::FIELDS)),
     };
 
     // Raw values can always be serialized.
@@ -107,20 +108,23 @@ fn reduce(object: &Fields<'_>, metadata: Fields<'_>) -> String {
 }
 
 /// Returns the labels or annotations that are meant for this program, or `None` if there are none.
-fn own(map: &RawValue) -> Option<Box<RawValue>> {
-    let mut entries = fields(map.get());
+fn own_entries(map: &RawValue) -> Option<Box<RawValue>> {
+    let mut entries = raw_fields(map.get());
     entries.retain(|key, _| etcd::annotations::has_similar_domain(key));
-    serde_json::value::to_raw_value(&entries).ok().filter(|_| !entries.is_empty())
+    if entries.is_empty() {
+        return None;
+    }
+    serde_json::value::to_raw_value(&entries).ok()
 }
 
-fn part<'a>(raw: &'a RawValue, names: &[(&str, &str)]) -> Part<'a> {
+fn reduce_part<'a>(raw: &'a RawValue, names: &[(&str, &str)]) -> ReducedPart<'a> {
     match serde_json::from_str::<Fields<'a>>(raw.get()) {
-        Ok(fields) => Part::Known(known(fields, names)),
-        Err(_) => Part::Other(raw),
+        Ok(fields) => ReducedPart::Known(keep_known(fields, names)),
+        Err(_) => ReducedPart::Other(raw),
     }
 }
 
-fn known<'a>(mut fields: Fields<'a>, names: &[(&str, &str)]) -> Fields<'a> {
+fn keep_known<'a>(mut fields: Fields<'a>, names: &[(&str, &str)]) -> Fields<'a> {
     fields.retain(|field, _| names.iter().any(|(_, name)| name == field));
     fields
 }

@@ -1,15 +1,6 @@
 //! A live, read-only page about Etcds, backups and rejected manifests.
 //!
-//! The page needs no build step, and polls for JSON.
-//!
-//! | file | contents |
-//! |---|---|
-//! | `routes` | who gets an answer, and which |
-//! | `fleet` | watches all Etcds, and keeps one row for each |
-//! | `recoverable` | the periods, snapshots and requests in a store |
-//! | `rejected` | follows audit logs |
-//! | `rejection` | what is kept of one record |
-//! | `page/` | the page, which the program contains |
+//! The page needs no build step, and polls for JSON. The program embeds the files in `page/`.
 
 mod fleet;
 mod recoverable;
@@ -36,15 +27,15 @@ pub(crate) struct Sources {
     /// The first segment of every path.
     pub(crate) token: String,
     pub(crate) cluster: Option<(Named, Arc<Fleet>)>,
-    /// The flags that name that cluster in a command.
+    /// The flags that name the Kubernetes cluster in a command.
     pub(crate) cluster_flags: Vec<String>,
-    /// A store, and the words that name it in a command.
+    /// A store, and the arguments that name the store in a command.
     pub(crate) store: Option<(Store, Vec<String>)>,
     pub(crate) backups: Backups,
     pub(crate) rejected: Option<Rejected>,
 }
 
-/// Serves the page until this is dropped.
+/// Serves the page until the future is dropped.
 pub(crate) async fn serve(listener: TcpListener, sources: Sources) -> io::Result<()> {
     let fleet = sources.cluster.as_ref().map(|(_, fleet)| Arc::clone(fleet));
     let watch = async {

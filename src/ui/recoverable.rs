@@ -11,7 +11,7 @@ use crate::backup::plan::describe_losses;
 use crate::backup::store::Store;
 use crate::text::in_shell;
 
-/// Number of columns of the chart. Each has a second at least, since the WAL has no finer times.
+/// Number of columns of the chart. Each column spans at least a second, since the WAL has no finer times.
 const COLUMNS: u64 = 120;
 
 /// The time that the chart shows.
@@ -26,18 +26,19 @@ pub(super) struct Window {
 impl Window {
     /// Parses two numbers, of which 0 means `None`.
     pub(super) fn parse(until: &str, length: &str) -> Option<Self> {
-        let number = |text: &str| {
-            text.parse::<u32>().ok().map(|number| Some(i64::from(number)).filter(|number| *number != 0))
-        };
-        Some(Self { until: number(until)?, length: number(length)? })
+        let until = i64::from(until.parse::<u32>().ok()?);
+        let length = i64::from(length.parse::<u32>().ok()?);
+        Some(Self { until: (until != 0).then_some(until), length: (length != 0).then_some(length) })
     }
 
-    /// Steps begin at multiples of their length, so that they stay the same while the backup grows.
+    /// Steps begin at multiples of their length, so that the steps stay the same while the backup grows.
     fn steps(self, start: Timestamp, end: Timestamp) -> Steps {
         let end = self.until.unwrap_or(i64::MAX).min(end.as_second()).max(start.as_second());
         let whole = (end - start.as_second()).min(self.length.unwrap_or(i64::MAX));
         let length = whole.unsigned_abs().div_ceil(COLUMNS).max(1).cast_signed();
-        let (first, last) = ((end - whole) / length, end / length);
+
+        let first = (end - whole) / length;
+        let last = end / length;
         Steps { from: first * length * 1000, length: length * 1000, count: last - first + 1 }
     }
 }
@@ -71,7 +72,7 @@ impl Commands<'_> {
 pub(crate) struct Backups(Mutex<Counter>);
 
 impl Backups {
-    /// Times are milliseconds since 1970.
+    /// Describes the backups in a store for the page. Times are milliseconds since 1970.
     pub(super) async fn describe(
         &self,
         store: &Store,
@@ -81,9 +82,9 @@ impl Backups {
         let catalog = Catalog::read(store).await?;
         let histories = catalog.select(None);
         let periods: Vec<_> = histories.iter().flat_map(|history| history.periods()).collect();
-        let Some((start, end)) =
-            periods.iter().map(|it| it.from).min().zip(periods.iter().map(|it| it.until).max())
-        else {
+        let start = periods.iter().map(|period| period.from).min();
+        let end = periods.iter().map(|period| period.until).max();
+        let (Some(start), Some(end)) = (start, end) else {
             return Ok(
                 json!({"none": format!("{} has no backup with a WAL. etcd-warden backup list says more.", store.location())}),
             );
@@ -111,7 +112,7 @@ impl Backups {
             "now": Timestamp::now().as_millisecond(),
             "start": start.as_millisecond(),
             "end": end.as_millisecond(),
-            "periods": periods.iter().map(|it| [it.from.as_millisecond(), it.until.as_millisecond()]).collect::<Vec<_>>(),
+            "periods": periods.iter().map(|period| [period.from.as_millisecond(), period.until.as_millisecond()]).collect::<Vec<_>>(),
             "snapshots": snapshots.collect::<Vec<_>>(),
             "verified": histories.last().and_then(|history| history.timeline.verified()).map(Timestamp::as_millisecond),
             "warnings": histories.iter().flat_map(|history| describe_losses(history)).chain(activity.damaged.clone()).collect::<Vec<_>>(),

@@ -15,10 +15,10 @@ use crate::audit::report::Groups;
 
 /// Number of entries that are kept. All repeats of a request are one entry.
 const ENTRIES_MAX: usize = 200;
-/// Number of records that wait for the collector. Each can have 8 MiB.
+/// Number of records that wait for the collector. Each record can have 8 MiB.
 const WAITING_MAX: usize = 8;
 /// If a record of `/mutate` has no partner after this time, the CRD has rejected its request.
-const QUIET: Duration = Duration::from_secs(1);
+const PARTNER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Why audit logs can't be followed.
 #[derive(Debug, thiserror::Error)]
@@ -29,9 +29,9 @@ pub(crate) enum FollowError {
     Thread(#[from] std::io::Error),
 }
 
-struct Found {
+struct CollectedRejections {
     groups: Groups<Rejection>,
-    /// The logs that are still being read, as people know them.
+    /// The logs that are still being read, by their display names.
     watched: Vec<String>,
     skipped: u64,
     /// Why later records may be missing.
@@ -39,27 +39,24 @@ struct Found {
 }
 
 #[derive(Clone)]
-pub(crate) struct Rejected(Arc<Mutex<Found>>);
+pub(crate) struct Rejected(Arc<Mutex<CollectedRejections>>);
 
 impl Rejected {
-    /// Starts a thread for each log, and one that collects. They exit with the process.
+    /// Starts a thread for each log, and a collector thread. The threads exit with the process.
     pub(crate) fn follow(paths: &[PathBuf]) -> Result<Self, FollowError> {
-        let watched = paths.iter().map(|path| name(path)).collect();
-        let found = Found { groups: Groups::new(ENTRIES_MAX), watched, skipped: 0, notes: Vec::new() };
-        let (rejected, (sender, receiver)) = (Self(Arc::new(Mutex::new(found))), sync_channel(WAITING_MAX));
+        let watched = paths.iter().map(|path| log_name(path)).collect();
+        let collected =
+            CollectedRejections { groups: Groups::new(ENTRIES_MAX), watched, skipped: 0, notes: Vec::new() };
+        let rejected = Self(Arc::new(Mutex::new(collected)));
+        let (sender, receiver) = sync_channel(WAITING_MAX);
         let thread = |name: &str| std::thread::Builder::new().name(name.to_owned());
 
         for path in paths {
             let log = Log::open(path)?.follow();
-            let (rejected, sender) = (rejected.clone(), sender.clone());
-            let name = name(path);
-            let read = move || {
-                let why = read(log, &sender);
-                let mut found = rejected.found();
-                found.notes.push(why);
-                found.watched.retain(|other| *other != name);
-            };
-            thread("audit-log").spawn(read)?;
+            let reader = rejected.clone();
+            let sender = sender.clone();
+            let name = log_name(path);
+            thread("audit-log").spawn(move || reader.read_log(log, &name, &sender))?;
         }
 
         let collector = rejected.clone();
@@ -67,8 +64,17 @@ impl Rejected {
         Ok(rejected)
     }
 
-    fn found(&self) -> MutexGuard<'_, Found> {
+    fn lock(&self) -> MutexGuard<'_, CollectedRejections> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Forwards the records of a log to the collector, and finally notes why no more records follow.
+    fn read_log(&self, log: Log, name: &str, sender: &SyncSender<Item>) {
+        let why = forward_records(log, sender);
+
+        let mut collected = self.lock();
+        collected.notes.push(why);
+        collected.watched.retain(|other| other != name);
     }
 
     fn collect(&self, receiver: &Receiver<Item>) {
@@ -76,7 +82,7 @@ impl Rejected {
         let started = Timestamp::now();
         let mut quiet_since = Instant::now();
         loop {
-            let next = receiver.recv_timeout(QUIET);
+            let next = receiver.recv_timeout(PARTNER_TIMEOUT);
             // While old records are read, the partner may still come from another log.
             if let Ok(Ok(recorded)) = &next
                 && (recorded.entry.decision == Decision::Found || recorded.entry.time.at < started)
@@ -84,11 +90,11 @@ impl Rejected {
                 quiet_since = Instant::now();
             }
 
-            let is_quiet = next.is_err() || quiet_since.elapsed() >= QUIET;
+            let is_quiet = next.is_err() || quiet_since.elapsed() >= PARTNER_TIMEOUT;
             let is_over = matches!(next, Err(RecvTimeoutError::Disconnected));
             match next {
                 Ok(Ok(recorded)) => pairs.add(recorded).iter().for_each(|recorded| self.add(recorded)),
-                Ok(Err(_)) => self.found().skipped += 1,
+                Ok(Err(_)) => self.lock().skipped += 1,
                 Err(_) => {}
             }
 
@@ -105,40 +111,40 @@ impl Rejected {
     fn add(&self, recorded: &Recorded) {
         if recorded.entry.decision != Decision::Allowed {
             let rejection = Rejection::new(recorded);
-            self.found().groups.add(recorded, rejection);
+            self.lock().groups.add(recorded, rejection);
         }
     }
 
     /// Returns the newest record of each entry, without its manifest.
     pub(super) fn to_json(&self) -> Value {
-        let found = self.found();
+        let collected = self.lock();
         let records: Vec<_> =
-            found.groups.newest_first().map(|(_, it)| it.newest.to_json(it.times)).collect();
-        json!({"records": records, "count": found.groups.added(), "skipped": found.skipped, "notes": found.notes})
+            collected.groups.newest_first().map(|(_, group)| group.newest.to_json(group.times)).collect();
+        json!({"records": records, "count": collected.groups.added(), "skipped": collected.skipped, "notes": collected.notes})
     }
 
-    /// Returns all entries for a page that has seen `count` records. Only those that have changed since have HTML.
+    /// Returns all entries for a page that has seen `count` records. Only the entries that have changed since have HTML.
     pub(super) fn entries_after(&self, count: u64) -> Value {
-        let found = self.found();
-        let entries = found.groups.newest_first().map(|((time, number), group)| {
+        let collected = self.lock();
+        let entries = collected.groups.newest_first().map(|((time, number), group)| {
             let html = (group.last > count).then(|| group.newest.to_html(group.times));
             json!({"id": group.first, "rank": [time.as_millisecond(), number], "times": group.times, "html": html})
         });
         let entries: Vec<_> = entries.collect();
 
         json!({
-            "entries": entries, "count": found.groups.added(), "skipped": found.skipped, "notes": found.notes,
-            "watched": found.watched,
+            "entries": entries, "count": collected.groups.added(), "skipped": collected.skipped, "notes": collected.notes,
+            "watched": collected.watched,
         })
     }
 }
 
-fn name(log: &Path) -> String {
+fn log_name(log: &Path) -> String {
     if log.as_os_str() == "-" { "standard input".to_owned() } else { log.display().to_string() }
 }
 
-/// Passes records on while there can be more. Returns why there can't.
-fn read(mut log: Log, sender: &SyncSender<Item>) -> String {
+/// Sends the records of a log until the log ends or fails. Returns the reason, as a note for the page.
+fn forward_records(mut log: Log, sender: &SyncSender<Item>) -> String {
     loop {
         match log.next_item() {
             // The collector runs as long as any reader.
@@ -175,9 +181,9 @@ mod tests {
 
         let started = Instant::now();
         while rejected.to_json()["count"] == 0 {
-            assert!(started.elapsed() < 30 * QUIET);
+            assert!(started.elapsed() < 30 * PARTNER_TIMEOUT);
             writeln!(log, "{}", record("validate", "allowed")).unwrap();
-            std::thread::sleep(QUIET / 10);
+            std::thread::sleep(PARTNER_TIMEOUT / 10);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! What the live page keeps of one record. Its size is bounded, whatever the record contains.
+//! What the live page keeps of one record. The size is bounded, whatever the record contains.
 
 use serde_json::{Value, json};
 
@@ -8,14 +8,14 @@ use crate::rules::RULES;
 use crate::text::shortened;
 
 /// Length in bytes up to which a record is kept whole.
-const WHOLE_MAX: usize = 32 * 1024;
+const WHOLE_BYTES_MAX: usize = 32 * 1024;
 /// Number of violations in the JSON of a record.
 const VIOLATIONS_MAX: usize = 20;
 /// Maximum length of a text in that JSON, in characters. The server records no longer names or messages.
 const TEXT_MAX: usize = 1024;
 
 pub(super) enum Rejection {
-    /// Rendered only when a page asks: most records of a long log are displaced before that.
+    /// Rendered only when a page asks: most records of a long log are displaced before any page asks.
     Whole(Box<Recorded>),
     /// A record that is too long to keep.
     Shortened { rendered: Rendered, json: Value },
@@ -23,14 +23,14 @@ pub(super) enum Rejection {
 
 impl Rejection {
     pub(super) fn new(recorded: &Recorded) -> Self {
-        if recorded.line().len() <= WHOLE_MAX {
+        if recorded.line().len() <= WHOLE_BYTES_MAX {
             Self::Whole(Box::new(recorded.clone()))
         } else {
             Self::Shortened { rendered: render(recorded), json: describe(recorded) }
         }
     }
 
-    /// Returns the entry of a request that was sent so many times.
+    /// Returns the entry of a request that was sent `times` times.
     pub(super) fn to_html(&self, times: u64) -> String {
         match self {
             Self::Whole(recorded) => render(recorded).to_html(times),
@@ -63,14 +63,16 @@ fn render(recorded: &Recorded) -> Rendered {
 fn describe(recorded: &Recorded) -> Value {
     let entry = &recorded.without_credentials().entry;
     let short = |text: &str| shortened(text, TEXT_MAX);
-    let violations = entry.violations.iter().take(VIOLATIONS_MAX).map(|it| {
-        json!({"rule": short(&it.rule), "field": short(&it.field), "message": short(&it.message), "about": about_rule(&it.rule)})
+    let violations = entry.violations.iter().take(VIOLATIONS_MAX).map(|violation| {
+        json!({"rule": short(&violation.rule), "field": short(&violation.field), "message": short(&violation.message), "about": about_rule(&violation.rule)})
     });
+
+    let message = if entry.violations.is_empty() { entry.message.as_deref().map(short) } else { None };
 
     json!({
         "time": entry.time.at.as_millisecond(), "decision": entry.decision.word(), "operation": short(&entry.operation()),
         "object": short(&entry.object()), "user": short(&entry.user.name), "dryRun": entry.dry_run,
-        "message": entry.message.as_deref().filter(|_| entry.violations.is_empty()).map(short),
+        "message": message,
         "violations": violations.collect::<Vec<_>>(),
         "more": entry.violations.len().saturating_sub(VIOLATIONS_MAX).saturating_add(entry.violations_left_out),
     })

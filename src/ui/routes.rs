@@ -1,4 +1,4 @@
-//! Decides who gets an answer, and which. Nothing here writes.
+//! Authorizes and routes the requests of the page. No route writes anything.
 
 use std::sync::Arc;
 
@@ -13,21 +13,21 @@ use super::recoverable::{Commands, Window};
 use super::{PageError, Sources};
 use crate::remote::Named;
 
-const SCRIPT: &str = "text/javascript; charset=utf-8";
-const STYLE: &str = "text/css; charset=utf-8";
-const FILES: [(&str, &str, &str); 9] = [
+const SCRIPT_TYPE: &str = "text/javascript; charset=utf-8";
+const STYLE_TYPE: &str = "text/css; charset=utf-8";
+const STATIC_FILES: [(&str, &str, &str); 9] = [
     ("", "text/html; charset=utf-8", include_str!("page/index.html")),
-    ("report.css", STYLE, crate::audit::report::STYLE),
-    ("ui.css", STYLE, include_str!("page/ui.css")),
-    ("main.js", SCRIPT, include_str!("page/main.js")),
-    ("dom.js", SCRIPT, include_str!("page/dom.js")),
-    ("views.js", SCRIPT, include_str!("page/views.js")),
-    ("list.js", SCRIPT, crate::audit::report::LIST_SCRIPT),
-    ("rejected.js", SCRIPT, include_str!("page/rejected.js")),
-    ("backups.js", SCRIPT, include_str!("page/backups.js")),
+    ("report.css", STYLE_TYPE, crate::audit::report::STYLE),
+    ("ui.css", STYLE_TYPE, include_str!("page/ui.css")),
+    ("main.js", SCRIPT_TYPE, include_str!("page/main.js")),
+    ("dom.js", SCRIPT_TYPE, include_str!("page/dom.js")),
+    ("views.js", SCRIPT_TYPE, include_str!("page/views.js")),
+    ("list.js", SCRIPT_TYPE, crate::audit::report::LIST_SCRIPT),
+    ("rejected.js", SCRIPT_TYPE, include_str!("page/rejected.js")),
+    ("backups.js", SCRIPT_TYPE, include_str!("page/backups.js")),
 ];
 
-const HEADERS: [(&str, &str); 5] = [
+const SECURITY_HEADERS: [(&str, &str); 5] = [
     (
         "content-security-policy",
         "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; base-uri 'none'; \
@@ -48,25 +48,28 @@ async fn handle(State(sources): State<Arc<Sources>>, request: Request) -> Respon
     let host = head.headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
     let mut response = match admit(&head.method, host, head.uri.path(), &sources.token) {
         Err(refusal) => refusal.into_response(),
-        Ok(path) => match FILES.iter().find(|(name, ..)| *name == path) {
-            Some((_, kind, content)) => ([(header::CONTENT_TYPE, *kind)], *content).into_response(),
-            None => match Box::pin(sources.answer(path)).await {
-                Ok(Some(json)) => {
-                    ([(header::CONTENT_TYPE, "application/json")], json.to_string()).into_response()
-                }
-                Ok(None) => (StatusCode::NOT_FOUND, "there is no such page").into_response(),
-                Err(failure) => (StatusCode::BAD_GATEWAY, failure.to_string()).into_response(),
-            },
-        },
+        Ok(path) => respond(&sources, path).await,
     };
 
-    for (name, value) in HEADERS {
+    for (name, value) in SECURITY_HEADERS {
         response.headers_mut().insert(name, HeaderValue::from_static(value));
     }
     response
 }
 
-/// Returns the path after the token.
+async fn respond(sources: &Sources, path: &str) -> Response {
+    if let Some((_, content_type, content)) = STATIC_FILES.iter().find(|(name, ..)| *name == path) {
+        return ([(header::CONTENT_TYPE, *content_type)], *content).into_response();
+    }
+
+    match Box::pin(sources.answer(path)).await {
+        Ok(Some(json)) => ([(header::CONTENT_TYPE, "application/json")], json.to_string()).into_response(),
+        Ok(None) => (StatusCode::NOT_FOUND, "there is no such page").into_response(),
+        Err(failure) => (StatusCode::BAD_GATEWAY, failure.to_string()).into_response(),
+    }
+}
+
+/// Checks host, token and method of a request. Returns the path after the token.
 fn admit<'p>(
     method: &Method,
     host: &str,
@@ -108,7 +111,7 @@ impl Sources {
                 self.backups.describe(store, window, Commands { store: words, is_etcd: false }).await?
             }
             (["api", "etcds", namespace, name, rest @ ..], Some((any, _)), ..)
-                if is_name(namespace) && is_name(name) =>
+                if is_object_name(namespace) && is_object_name(name) =>
             {
                 let named = Named {
                     cluster: any.cluster.clone(),
@@ -118,7 +121,7 @@ impl Sources {
                 match rest {
                     [] => json!(named.summary().await?),
                     ["store", until, length] if let Some(window) = Window::parse(until, length) => {
-                        self.backups_of(&named, window).await?
+                        self.describe_backups(&named, window).await?
                     }
                     _ => return Ok(None),
                 }
@@ -127,7 +130,7 @@ impl Sources {
         }))
     }
 
-    async fn backups_of(&self, named: &Named, window: Window) -> Result<Value, PageError> {
+    async fn describe_backups(&self, named: &Named, window: Window) -> Result<Value, PageError> {
         let etcd = named.etcd().await?;
         if etcd.spec.backup.store.is_none() {
             return Ok(json!({"none": "This Etcd has no backups. Set spec.backup.store."}));
@@ -145,8 +148,8 @@ impl Sources {
     }
 }
 
-/// Whether a text can go into a path of the API server as it is.
-fn is_name(text: &str) -> bool {
+/// Whether a text can go into a path of the API server without escaping.
+fn is_object_name(text: &str) -> bool {
     text.starts_with(|first: char| first.is_ascii_alphanumeric())
         && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-.".contains(&byte))
 }

@@ -1,5 +1,5 @@
-//! The objects of one resource. They are kept as JSON text, which takes a tenth of the memory of parsed objects, and are indexed, so
-//! that a reconciliation reads only those of its Etcd.
+//! Caches the objects of one resource. The objects are kept as JSON text, which takes a tenth of the memory of parsed objects, and are indexed, so
+//! that a reconciliation reads only the objects of its Etcd.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -16,22 +16,22 @@ pub(super) type Name = (String, String);
 /// What objects are looked up by.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Key {
-    /// It belongs to this Etcd.
+    /// The object belongs to this Etcd.
     Etcd(Name),
-    /// It reports or records the cluster with this id.
+    /// The object reports or records the cluster with this id.
     Cluster(String),
-    /// It joins a member at this place.
+    /// The Etcd joins a source member at this place.
     Source(String),
-    /// It is in a set that has a name, such as the Etcds in one phase.
+    /// The object is in a set that has a name, such as the Etcds in one phase.
     Set(&'static str),
 }
 
 /// Returns the keys of an object.
-pub(super) type Keys = fn(&DynamicObject) -> Vec<Key>;
+pub(super) type KeyFunction = fn(&DynamicObject) -> Vec<Key>;
 
 pub(super) struct Cache {
-    content: Mutex<Content>,
-    keys: Keys,
+    content: Mutex<CacheContent>,
+    keys: KeyFunction,
 }
 
 /// What has become of the first list of an extent.
@@ -40,19 +40,19 @@ pub(super) enum Listing {
     #[default]
     Pending,
     Failed,
-    /// The controller has no permission in this namespace, which may not exist. The cache has none of its objects.
+    /// The controller has no permission in this namespace, which may not exist. The cache has no objects of the namespace.
     Denied,
     Complete,
 }
 
-struct Stored {
+struct CachedObject {
     json: Arc<str>,
     keys: Box<[Key]>,
 }
 
 #[derive(Default)]
-struct Content {
-    objects: HashMap<Name, Stored>,
+struct CacheContent {
+    objects: HashMap<Name, CachedObject>,
     index: HashMap<Key, BTreeSet<Name>>,
     /// The objects that the lists under way have yet to bring.
     unconfirmed: HashSet<Name>,
@@ -60,23 +60,23 @@ struct Content {
 }
 
 pub(super) fn name_of(object: &DynamicObject) -> Name {
-    let text = |text: &Option<String>| text.clone().unwrap_or_default();
-    (text(&object.metadata.namespace), text(&object.metadata.name))
+    let metadata = &object.metadata;
+    (metadata.namespace.clone().unwrap_or_default(), metadata.name.clone().unwrap_or_default())
 }
 
 impl Cache {
-    pub(super) fn new(keys: Keys) -> Self {
+    pub(super) fn new(keys: KeyFunction) -> Self {
         Self { content: Mutex::default(), keys }
     }
 
-    /// Follows a watch. A new list replaces the objects one by one, so that there are never two copies of all. At its end, this
+    /// Applies an event of a watch. A new list replaces the objects one by one, so that there are never two copies of all objects. At the end of a list,
     /// returns the objects that were deleted without an event.
     pub(super) fn apply(&self, extent: &Extent, event: &mut Event<DynamicObject>) -> Vec<DynamicObject> {
         match event {
             Event::Init => self.content().begin_list(extent),
             Event::Apply(object) | Event::InitApply(object) => {
                 object.metadata.managed_fields = None;
-                // What was read can be written.
+                // Serializing an object that was parsed from JSON can't fail.
                 let text = serde_json::to_string(object).unwrap_or_default();
                 let keys = (self.keys)(object);
                 self.content().insert(name_of(object), text.into(), keys);
@@ -94,7 +94,7 @@ impl Cache {
         content.end_list(extent, Listing::Denied)
     }
 
-    /// Notes any other failure. What was listed stays.
+    /// Records a failure other than a missing permission. What was listed stays.
     pub(super) fn fail(&self, extent: &Extent) {
         if self.listing(extent) != Listing::Complete {
             self.content().listings.insert(extent.clone(), Listing::Failed);
@@ -127,12 +127,12 @@ impl Cache {
         self.names(key).iter().filter_map(|(namespace, name)| self.get(namespace, name)).collect()
     }
 
-    fn content(&self) -> MutexGuard<'_, Content> {
+    fn content(&self) -> MutexGuard<'_, CacheContent> {
         self.content.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Content {
+impl CacheContent {
     fn begin_list(&mut self, extent: &Extent) {
         let known = self.objects.keys().filter(|(namespace, _)| extent.contains(namespace));
         self.unconfirmed.extend(known.cloned());
@@ -156,7 +156,7 @@ impl Content {
         for key in &keys {
             self.index.entry(key.clone()).or_default().insert(name.clone());
         }
-        self.objects.insert(name, Stored { json: text, keys: keys.into() });
+        self.objects.insert(name, CachedObject { json: text, keys: keys.into() });
     }
 
     fn remove(&mut self, name: &Name) {

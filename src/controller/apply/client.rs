@@ -1,4 +1,4 @@
-//! Requests for the objects of one namespace. Their errors name verb, resource and object.
+//! Requests for the objects of one namespace. An error names verb, resource and object.
 
 use k8s_openapi::api::batch::v1::CronJob;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, ResourceQuota, Secret};
@@ -23,7 +23,7 @@ pub fn etcds() -> ApiResource {
 }
 
 impl Resource {
-    /// Returns its description for the client.
+    /// Returns the description of the resource that kube's dynamic client needs.
     pub(super) fn api_resource(self) -> ApiResource {
         match self {
             Self::Object(kind) => kind.api_resource(),
@@ -40,7 +40,7 @@ impl Resource {
         }
     }
 
-    /// Returns its name in errors.
+    /// Returns the name of the resource in error messages.
     pub(super) const fn name(self) -> &'static str {
         match self {
             Self::Object(kind) => kind.resource(),
@@ -68,6 +68,7 @@ impl Resource {
     }
 }
 
+/// A client for the objects of one namespace.
 #[derive(Clone, Copy)]
 pub(super) struct Namespaced<'a> {
     pub(super) client: &'a Client,
@@ -95,7 +96,7 @@ impl Namespaced<'_> {
         unless_gone(target.call(api.get(name)).await)
     }
 
-    /// Returns whole objects. Typed ones lack what a later Kubernetes adds.
+    /// Returns whole objects. Typed objects would lack what a later Kubernetes adds.
     pub(super) async fn list(self, resource: Resource, labels: &str) -> Result<Vec<Value>, CallError> {
         let (api, target) = self.request("list", resource, "");
         let listed =
@@ -121,13 +122,13 @@ impl Namespaced<'_> {
         object: &Value,
         params: PostParams,
     ) -> Result<DynamicObject, CallError> {
-        let (api, target) = self.request("create", resource, name(object));
+        let (api, target) = self.request("create", resource, object_name(object));
         let object =
             DynamicObject::deserialize(object).map_err(|error| target.clone().odd(error.to_string()))?;
         target.call(api.create(&params, &object)).await
     }
 
-    /// Applies an existing object by its UID, and a new one without force: another owner's object that was created in between
+    /// Applies an existing object by its UID, and a new object without force: another owner's object that was created in between
     /// is a conflict.
     pub(super) async fn apply(
         self,
@@ -135,7 +136,7 @@ impl Namespaced<'_> {
         object: &Value,
         uid: Option<&String>,
     ) -> Result<Value, CallError> {
-        let (api, target) = self.request("patch", resource, name(object));
+        let (api, target) = self.request("patch", resource, object_name(object));
         let params = PatchParams {
             force: uid.is_some() || resource == Resource::Certificate,
             ..PatchParams::apply(MANAGER)
@@ -143,7 +144,7 @@ impl Namespaced<'_> {
         let mut patch = object.clone();
         json_patch::merge(&mut patch, &json!({"metadata": {"uid": uid}}));
 
-        match target.clone().call(api.patch(name(object), &params, &Patch::Apply(patch))).await {
+        match target.clone().call(api.patch(object_name(object), &params, &Patch::Apply(patch))).await {
             Err(error) if error.is_not_found() && resource == Resource::Certificate => {
                 Err(target.odd("the resource doesn't exist: install cert-manager"))
             }
@@ -159,12 +160,12 @@ impl Namespaced<'_> {
         mut patch: Value,
     ) -> Result<(), CallError> {
         let (api, target) = self.request("patch", resource, &object.name);
-        json_patch::merge(&mut patch, &json!({"metadata": version(object)}));
+        json_patch::merge(&mut patch, &json!({"metadata": version_preconditions(object)}));
         unless_gone(target.call(api.patch(&object.name, &PatchParams::default(), &Patch::Merge(patch))).await)
             .map(drop)
     }
 
-    /// Sends a merge patch for the status, and returns the object as the API server has kept it.
+    /// Sends a merge patch for the status, and returns the object as the API server has stored it.
     pub(super) async fn patch_status(
         self,
         resource: Resource,
@@ -178,7 +179,7 @@ impl Namespaced<'_> {
         target.call(api.patch_status(name, &PatchParams::default(), &Patch::Merge(patch))).await
     }
 
-    /// Deletes the object with this UID, and with this version if it has one.
+    /// Deletes the object with this UID, and with this resource version unless the version is empty.
     pub(super) async fn delete(
         self,
         resource: Resource,
@@ -192,11 +193,11 @@ impl Namespaced<'_> {
     }
 }
 
-fn name(object: &Value) -> &str {
+fn object_name(object: &Value) -> &str {
     at(object, "metadata.name").as_str().unwrap_or_default()
 }
 
-pub(super) fn version(object: &VersionedRef) -> Value {
+pub(super) fn version_preconditions(object: &VersionedRef) -> Value {
     if object.resource_version.is_empty() {
         return json!({"uid": object.uid});
     }

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::cache::{Key, Name};
 use super::client::Namespaced;
-use super::related_etcds::Current;
+use super::related_etcds::RelatedObjects;
 use super::secrets::read_secrets;
 use super::watches::{WITH_HOST_PATH, Watches};
 use crate::controller::change::secrets::certificate_names;
@@ -25,7 +25,7 @@ use crate::controller::observe::source_set::{SourceSet, leaving, place};
 use crate::controller::observe::{Claim, Inputs, LiveObject, Pod, RelatedEtcd, clusters, connected};
 use crate::controller::ops_task::OpsTask;
 use crate::controller::render::{
-    Destination, Frozen, Installation, claim_name, names, selector, verification_name,
+    Frozen, Installation, claim_name, has_local_store, names, selector, verification_name,
 };
 use crate::etcd::raw::at;
 use crate::etcd::{ALLOW_DELETION, DEFINITION, REPLICAS_MAX};
@@ -43,27 +43,27 @@ pub(super) struct Collector<'a> {
 impl Collector<'_> {
     pub(super) async fn collect(&self, etcd: Etcd, installation: &Installation) -> Result<Inputs, CallError> {
         let mut inputs = Inputs { installation: installation.clone(), ..self.collect_own(etcd).await? };
-        self.others(&mut inputs).await?;
+        self.collect_other_members(&mut inputs).await?;
         inputs.awaited_source = self.awaited_source(&inputs).await?;
-        self.secrets(&mut inputs).await?;
-        self.platform(&mut inputs).await?;
+        self.collect_secrets(&mut inputs).await?;
+        self.collect_platform(&mut inputs).await?;
         inputs.last_reports = self.watches.last_reports.for_etcd(&inputs.etcd.key());
-        self.verification(&mut inputs).await;
-        inputs.tasks = self.tasks(&inputs.etcd);
+        self.collect_verification(&mut inputs).await;
+        inputs.tasks = self.find_tasks(&inputs.etcd);
         Ok(Inputs { now: Timestamp::now(), ..inputs })
     }
 
     /// Reads only the Etcd's own objects, pods and PVCs.
     pub(super) async fn collect_own(&self, etcd: Etcd) -> Result<Inputs, CallError> {
         let mut inputs = Inputs { etcd, now: Timestamp::now(), ..Inputs::default() };
-        self.objects(&mut inputs).await?;
-        self.pods(&mut inputs).await?;
-        self.claims(&mut inputs).await?;
+        self.collect_objects(&mut inputs).await?;
+        self.collect_pods(&mut inputs).await?;
+        self.collect_claims(&mut inputs).await?;
         Ok(inputs)
     }
 
-    /// Reads the `CronJob` that verifies backups, if the Etcd wants one or has had one.
-    async fn verification(&self, inputs: &mut Inputs) {
+    /// Reads the `CronJob` that verifies backups, if the Etcd has a verification schedule or has had one.
+    async fn collect_verification(&self, inputs: &mut Inputs) {
         let etcd = &inputs.etcd;
         if etcd.spec.backup.verification_schedule.is_some()
             || etcd.status.condition(VERIFICATION_SCHEDULED).is_some()
@@ -75,7 +75,7 @@ impl Collector<'_> {
         }
     }
 
-    fn tasks(&self, etcd: &Etcd) -> Option<Vec<OpsTask>> {
+    fn find_tasks(&self, etcd: &Etcd) -> Option<Vec<OpsTask>> {
         if !self.watches.sees_tasks(&etcd.namespace) {
             return None;
         }
@@ -96,12 +96,12 @@ impl Collector<'_> {
         }
 
         let found = Namespaced { client: self.api.client, namespace }.get(resource, &name).await?;
-        lookups.note(resource, (namespace.to_owned(), name), found.as_ref());
+        lookups.record_fresh_read(resource, (namespace.to_owned(), name), found.as_ref());
         Ok(found)
     }
 
-    /// Takes what is in another namespace for unknown if a limited controller has just lost its permissions there. Its watches notice
-    /// that only minutes later.
+    /// Counts an object in another namespace as unknown if a limited controller has just lost its permissions there. The watches notice
+    /// the loss only minutes later.
     fn unless_denied<T>(
         &self,
         namespace: &str,
@@ -114,10 +114,10 @@ impl Collector<'_> {
         }
     }
 
-    /// The watches don't have objects without the controller's label, which may still be in the way.
-    async fn objects(&self, inputs: &mut Inputs) -> Result<(), CallError> {
+    /// Reads the Etcd's objects. The watches don't have objects without the controller's label, which may still be in the way.
+    async fn collect_objects(&self, inputs: &mut Inputs) -> Result<(), CallError> {
         if may_concern(&inputs.etcd) {
-            return self.api.inventory(inputs, &self.watches.namespaces.extents()).await;
+            return self.api.read_inventory(inputs, &self.watches.namespaces.extents()).await;
         }
 
         // What is missing during a change is about to be created, and isn't worth another watch.
@@ -136,7 +136,7 @@ impl Collector<'_> {
         Ok(())
     }
 
-    async fn pods(&self, inputs: &mut Inputs) -> Result<(), CallError> {
+    async fn collect_pods(&self, inputs: &mut Inputs) -> Result<(), CallError> {
         let etcd = &inputs.etcd;
         let all = match &inputs.inventory {
             Some(inventory) => inventory.pods.clone(),
@@ -144,28 +144,12 @@ impl Collector<'_> {
             None => self.watches.pods.find(&Key::Etcd(etcd.key())),
         };
 
-        let set = inputs.stateful_set().map(|set| set.uid.as_str());
-        let is_foreign = set.is_none() && inputs.object(Kind::StatefulSet, &etcd.name).is_some();
-        let read = |whole| {
-            let mut pod = if is_foreign || inputs.inventory.is_some() {
-                Pod::read(whole, etcd, set.unwrap_or_default())?
-            } else {
-                Pod::read_labelled(whole, etcd)?
-            };
-            let is_outdated =
-                set.is_none() || inputs.revision().is_some_and(|revision| pod.revision != revision);
-
-            // What is being deleted isn't updated.
-            pod.outdated = (is_outdated && !etcd.is_terminating).then(|| Value::clone(&pod.whole));
-            Some(pod)
-        };
-
-        inputs.pods = all.into_iter().filter_map(read).collect();
+        inputs.pods = all.into_iter().filter_map(|whole| read_member_pod(inputs, whole)).collect();
         inputs.pods.sort_by_key(|pod| pod.ordinal);
         Ok(())
     }
 
-    async fn claims(&self, inputs: &mut Inputs) -> Result<(), CallError> {
+    async fn collect_claims(&self, inputs: &mut Inputs) -> Result<(), CallError> {
         let etcd = &inputs.etcd;
         let mut ordinals: BTreeSet<u32> =
             inputs.pods.iter().map(|pod| pod.ordinal).chain(spare_member(etcd)).collect();
@@ -175,7 +159,7 @@ impl Collector<'_> {
 
         for ordinal in ordinals {
             let pod = etcd.pod_name(ordinal);
-            if let Some(claim) = self.claim(etcd, &pod).await? {
+            if let Some(claim) = self.read_claim(etcd, &pod).await? {
                 inputs.claims.insert(pod, claim);
             }
         }
@@ -190,16 +174,17 @@ impl Collector<'_> {
     }
 
     fn find_last_claimed_ordinal(&self, etcd: &Etcd) -> Option<u32> {
-        let has_volume = |ordinal: &u32| {
-            let name = claim_name(etcd, &etcd.pod_name(*ordinal));
-            let claim = self.watches.claims.get(&etcd.namespace, &name).and_then(|claim| Claim::read(&claim));
-            claim.is_some_and(|claim| claim.capacity.is_some() && !claim.is_deleted)
-        };
-        (0..u32::try_from(REPLICAS_MAX).ok()?).rfind(has_volume)
+        (0..u32::try_from(REPLICAS_MAX).ok()?).rfind(|ordinal| self.has_volume(etcd, *ordinal))
     }
 
-    /// The watch doesn't have a claim that a person has created, without the controller's label.
-    async fn claim(&self, etcd: &Etcd, pod: &str) -> Result<Option<Claim>, CallError> {
+    fn has_volume(&self, etcd: &Etcd, ordinal: u32) -> bool {
+        let name = claim_name(etcd, &etcd.pod_name(ordinal));
+        let claim = self.watches.claims.get(&etcd.namespace, &name).and_then(|claim| Claim::read(&claim));
+        claim.is_some_and(|claim| claim.capacity.is_some() && !claim.is_deleted)
+    }
+
+    /// Reads a pod's PVC. The watch doesn't have a PVC that a person has created, without the controller's label.
+    async fn read_claim(&self, etcd: &Etcd, pod: &str) -> Result<Option<Claim>, CallError> {
         let name = claim_name(etcd, pod);
         if !self.is_fresh
             && let Some(known) = self.watches.claims.get(&etcd.namespace, &name)
@@ -212,7 +197,7 @@ impl Collector<'_> {
     }
 
     /// Reads what runs the other members of the cluster: `StatefulSets` of the source, and other Etcds.
-    async fn others(&self, inputs: &mut Inputs) -> Result<(), CallError> {
+    async fn collect_other_members(&self, inputs: &mut Inputs) -> Result<(), CallError> {
         for member in leaving(&inputs.etcd) {
             let Some((namespace, name, ordinal)) = place(member) else { continue };
             if !self.watches.namespaces.contains(&namespace) {
@@ -236,28 +221,32 @@ impl Collector<'_> {
         let mut candidates = Vec::new();
         for name in &names {
             let (namespace, _) = name;
-            let found = self.related_etcd(name).await;
+            let found = self.read_related_etcd(name).await;
             candidates.extend(self.unless_denied(namespace, found)?);
         }
 
         inputs.related_etcds = connected(&inputs.etcd, &inputs.pods, candidates);
-        self.watches.related.note(&inputs.etcd.key(), &names);
+        self.watches.related.record(&inputs.etcd.key(), &names);
         Ok(())
     }
 
-    async fn related_etcd(&self, name: &Name) -> Result<Option<RelatedEtcd>, CallError> {
+    async fn read_related_etcd(&self, name: &Name) -> Result<Option<RelatedEtcd>, CallError> {
         let (namespace, _) = name;
         if !self.watches.sees(namespace) {
             return Ok(None);
         }
 
-        let current = if self.is_fresh { self.current(name).await? } else { self.watches.current(name) };
-        let claims = self.claims_of_other(name, &current.pods).await?;
+        let current = if self.is_fresh {
+            self.read_related_objects(name).await?
+        } else {
+            self.watches.related_objects(name)
+        };
+        let claims = self.read_related_claims(name, &current.pods).await?;
         Ok(self.watches.related_etcd(name, current, &claims))
     }
 
-    /// Reads the claims of another Etcd's pods, by pod.
-    async fn claims_of_other(
+    /// Reads the PVCs of another Etcd's pods, by pod.
+    async fn read_related_claims(
         &self,
         (namespace, name): &Name,
         pods: &[Value],
@@ -268,14 +257,14 @@ impl Collector<'_> {
         };
 
         for pod in pods.iter().filter_map(|pod| at(pod, "metadata.name").as_str()) {
-            if let Some(claim) = self.claim(&etcd, pod).await? {
+            if let Some(claim) = self.read_claim(&etcd, pod).await? {
                 claims.insert(pod.to_owned(), claim);
             }
         }
         Ok(claims)
     }
 
-    /// Says why no pod is created yet for a join. An Etcd that has a volume doesn't wait: the source may need its members for a quorum.
+    /// Says why no pod is created yet for a join. An Etcd that has a volume doesn't wait: the source may need the Etcd's members for a quorum.
     async fn awaited_source(&self, inputs: &Inputs) -> Result<Option<String>, CallError> {
         let etcd = &inputs.etcd;
         let Some(source) = etcd.spec.source() else { return Ok(None) };
@@ -295,23 +284,23 @@ impl Collector<'_> {
         Ok(claim.is_none().then_some(why))
     }
 
-    async fn current(&self, (namespace, name): &Name) -> Result<Current, CallError> {
+    async fn read_related_objects(&self, (namespace, name): &Name) -> Result<RelatedObjects, CallError> {
         let api = Namespaced { client: self.api.client, namespace };
-        // In this order, an admitted eviction shows in one of the two.
+        // In this order, an admitted eviction shows in the budget or in the pods.
         let budget = api.get(Resource::Object(Kind::PodDisruptionBudget), name).await?;
         let set = api.get(Resource::Object(Kind::StatefulSet), name).await?;
-        Ok(Current { budget, set, pods: api.list(Resource::Pod, &selector(name)).await? })
+        Ok(RelatedObjects { budget, set, pods: api.list(Resource::Pod, &selector(name)).await? })
     }
 
-    /// Without the permission for Secrets, everything else still works.
-    async fn secrets(&self, inputs: &mut Inputs) -> Result<(), CallError> {
+    /// Reads the Secrets and cert-manager's Certificates. Without the permission for Secrets, everything else still works.
+    async fn collect_secrets(&self, inputs: &mut Inputs) -> Result<(), CallError> {
         let etcd = &inputs.etcd;
         let set = inputs.stateful_set().map(|set| &set.object);
         let config = inputs.object(Kind::ConfigMap, &Config::name(&etcd.name));
         let present = config.and_then(|config| Some(Frozen::of(&config.object, set).ok()?.protection));
 
         let get = |name| self.look_up(Resource::Secret, &etcd.namespace, name);
-        match tokio::try_join!(read_secrets(etcd, present.as_ref(), get), self.certificates(etcd)) {
+        match tokio::try_join!(read_secrets(etcd, present.as_ref(), get), self.read_certificates(etcd)) {
             Ok((secrets, certificates)) => {
                 inputs.secrets = Some(secrets);
                 inputs.certificates = certificates;
@@ -325,7 +314,7 @@ impl Collector<'_> {
         Ok(())
     }
 
-    async fn certificates(&self, etcd: &Etcd) -> Result<BTreeMap<String, Value>, CallError> {
+    async fn read_certificates(&self, etcd: &Etcd) -> Result<BTreeMap<String, Value>, CallError> {
         let mut all = BTreeMap::new();
         for name in certificate_names(etcd) {
             let found = self.look_up(Resource::Certificate, &etcd.namespace, name.clone()).await?;
@@ -335,11 +324,12 @@ impl Collector<'_> {
     }
 
     /// Reads what the namespace and the administrator allow.
-    async fn platform(&self, inputs: &mut Inputs) -> Result<(), CallError> {
+    async fn collect_platform(&self, inputs: &mut Inputs) -> Result<(), CallError> {
         let etcd = &inputs.etcd;
         let platform = &inputs.installation.platform;
-        inputs.namespace_ends = (etcd.is_terminating || self.is_fresh) && self.namespace_ends().await;
-        inputs.definition_ends = etcd.is_terminating && self.definition_ends().await?;
+        inputs.namespace_ends =
+            (etcd.is_terminating || self.is_fresh) && self.is_namespace_terminating().await;
+        inputs.definition_ends = etcd.is_terminating && self.is_crd_terminating().await?;
 
         if !etcd.is_terminating
             && let Some(account) = platform.own_account(etcd)
@@ -361,7 +351,7 @@ impl Collector<'_> {
             };
         }
 
-        let is_local = matches!(Destination::from_etcd(etcd), Destination::Store(_, "file"));
+        let is_local = has_local_store(etcd);
         let sets = if is_local { self.watches.find(Kind::StatefulSet, &WITH_HOST_PATH) } else { Vec::new() };
         let sets = sets.iter().filter_map(|set| {
             Some((set.metadata.namespace.as_deref()?, set.metadata.name.as_deref()?, set.data.get("spec")?))
@@ -370,9 +360,9 @@ impl Collector<'_> {
         Ok(())
     }
 
-    /// Whether the namespace is being deleted, so that no pod can be created. If the request fails, the namespace counts as one
-    /// that stays: members are then waited for.
-    async fn namespace_ends(&self) -> bool {
+    /// Whether the namespace is being deleted, so that no pod can be created. If the request fails, the namespace counts as not
+    /// terminating, and the controller waits for the members.
+    async fn is_namespace_terminating(&self) -> bool {
         let api: Api<Namespace> = Api::all(self.api.client.clone());
         match Target::all("get", "namespaces").call(api.get_metadata_opt(self.api.namespace)).await {
             Ok(found) => found.is_none_or(|namespace| namespace.metadata.deletion_timestamp.is_some()),
@@ -383,12 +373,29 @@ impl Collector<'_> {
         }
     }
 
-    /// Whether the definition is being deleted without a confirmation.
-    async fn definition_ends(&self) -> Result<bool, CallError> {
+    /// Whether the CRD is being deleted without a confirmation.
+    async fn is_crd_terminating(&self) -> Result<bool, CallError> {
         let api: Api<CustomResourceDefinition> = Api::all(self.api.client.clone());
         let target = Target::of_cluster("get", "customresourcedefinitions", DEFINITION);
         let Some(found) = target.call(api.get_metadata_opt(DEFINITION)).await? else { return Ok(false) };
         let confirmed = found.annotations().get(ALLOW_DELETION).is_some_and(|value| value == "true");
         Ok(found.metadata.deletion_timestamp.is_some() && !confirmed)
     }
+}
+
+/// Reads a pod, and marks an outdated pod as such. Returns `None` unless the pod is one of the Etcd's members.
+fn read_member_pod(inputs: &Inputs, whole: Value) -> Option<Pod> {
+    let etcd = &inputs.etcd;
+    let set_uid = inputs.stateful_set().map(|set| set.uid.as_str());
+    let is_set_foreign = set_uid.is_none() && inputs.object(Kind::StatefulSet, &etcd.name).is_some();
+    let mut pod = if is_set_foreign || inputs.inventory.is_some() {
+        Pod::read(whole, etcd, set_uid.unwrap_or_default())?
+    } else {
+        Pod::read_labelled(whole, etcd)?
+    };
+
+    let is_outdated = set_uid.is_none() || inputs.revision().is_some_and(|revision| pod.revision != revision);
+    // The pods of an Etcd that is being deleted aren't updated.
+    pod.outdated = (is_outdated && !etcd.is_terminating).then(|| Value::clone(&pod.whole));
+    Some(pod)
 }

@@ -15,7 +15,7 @@ use crate::controller::observe::Derived;
 use crate::etcd::namespaces::Namespaces;
 use crate::kubernetes::CallError;
 
-/// Returns why the controller would refuse a request now. It reads no Secret, and no other Etcd.
+/// Returns why the controller would refuse a request now. Reads no Secret, and no other Etcd.
 pub(crate) async fn find_refusal(
     client: &Client,
     etcd: &Etcd,

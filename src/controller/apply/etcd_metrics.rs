@@ -1,4 +1,4 @@
-//! The gauges of each Etcd, by which an alert names it. A scrape sees one whole sample, and no series of a deleted Etcd.
+//! The gauges that have a series for each Etcd, so that an alert can name the Etcd. A scrape sees one whole sample, and no series of a deleted Etcd.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -17,7 +17,7 @@ use crate::member::{BACKUP_REPORT, BackupReport};
 
 /// The values of one Etcd.
 #[derive(Debug)]
-pub(super) struct Sample {
+pub(super) struct EtcdSample {
     pub(super) name: Name,
     pub(super) phase: &'static str,
     pub(super) problems: Vec<(&'static str, bool)>,
@@ -26,37 +26,37 @@ pub(super) struct Sample {
 }
 
 struct Series {
-    /// The label that it has next to namespace and name.
+    /// The label that the series has next to namespace and name.
     label: Option<(&'static str, &'static str)>,
     value: i64,
 }
 
-struct Gauge {
+struct EtcdGauge {
     name: &'static str,
     help: &'static str,
-    /// Returns its series for one Etcd.
-    series: fn(&Sample) -> Vec<Series>,
+    /// Returns the gauge's series for one Etcd.
+    series: fn(&EtcdSample) -> Vec<Series>,
 }
 
-const GAUGES: [Gauge; 3] = [
-    Gauge {
+const GAUGES: [EtcdGauge; 3] = [
+    EtcdGauge {
         name: "etcd_warden_etcd_phase",
         help: "1 for the phase that an Etcd is in, by the labels namespace, etcd and phase.",
         series: |sample| vec![Series { label: Some(("phase", sample.phase)), value: 1 }],
     },
-    Gauge {
+    EtcdGauge {
         name: "etcd_warden_etcd_problem",
         help: "Whether an Etcd counts in the metric etcd_warden_etcds_PROBLEM, by the labels namespace, etcd and problem.",
         series: problem_series,
     },
-    Gauge {
+    EtcdGauge {
         name: "etcd_warden_etcd_backup_timestamp_seconds",
         help: "Time of the newest backup that the pods of an Etcd with a store report, or 0. They report every five minutes.",
         series: |sample| Vec::from_iter(sample.newest_backup.map(|value| Series { label: None, value })),
     },
 ];
 
-fn problem_series(sample: &Sample) -> Vec<Series> {
+fn problem_series(sample: &EtcdSample) -> Vec<Series> {
     let mut all = Vec::new();
     for &(problem, is_present) in &sample.problems {
         all.push(Series { label: Some(("problem", problem)), value: i64::from(is_present) });
@@ -65,10 +65,10 @@ fn problem_series(sample: &Sample) -> Vec<Series> {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct EtcdMetrics(Arc<ArcSwap<Vec<Sample>>>);
+pub(super) struct EtcdMetrics(Arc<ArcSwap<Vec<EtcdSample>>>);
 
 impl EtcdMetrics {
-    pub(super) fn replace(&self, samples: Vec<Sample>) {
+    pub(super) fn replace(&self, samples: Vec<EtcdSample>) {
         self.0.store(Arc::new(samples));
     }
 }
@@ -76,7 +76,7 @@ impl EtcdMetrics {
 impl Collector for EtcdMetrics {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let samples = self.0.load_full();
-        for Gauge { name, help, series } in GAUGES {
+        for EtcdGauge { name, help, series } in GAUGES {
             let mut metric = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
             for sample in samples.iter() {
                 let (namespace, etcd) = &sample.name;
@@ -92,20 +92,23 @@ impl Collector for EtcdMetrics {
     }
 }
 
+/// A pod, of which only the annotations are parsed.
+#[derive(Deserialize)]
+struct AnnotatedPod {
+    metadata: AnnotatedMetadata,
+}
+
+#[derive(Deserialize)]
+struct AnnotatedMetadata {
+    annotations: BTreeMap<String, String>,
+}
+
 /// Returns the time of the newest backup that a pod of an Etcd reports, or 0.
 pub(super) fn newest_backup(pods: &Cache, etcd: &Name) -> i64 {
-    #[derive(Deserialize)]
-    struct Pod {
-        metadata: Metadata,
-    }
-    #[derive(Deserialize)]
-    struct Metadata {
-        annotations: BTreeMap<String, String>,
-    }
+    pods.find(&Key::Etcd(etcd.clone())).iter().filter_map(reported_backup_time).max().unwrap_or_default()
+}
 
-    let time = |pod: &Pod| {
-        let report: BackupReport = decode(pod.metadata.annotations.get(BACKUP_REPORT)?).ok()?;
-        report.until?.parse().ok().map(Timestamp::as_second)
-    };
-    pods.find(&Key::Etcd(etcd.clone())).iter().filter_map(time).max().unwrap_or_default()
+fn reported_backup_time(pod: &AnnotatedPod) -> Option<i64> {
+    let report: BackupReport = decode(pod.metadata.annotations.get(BACKUP_REPORT)?).ok()?;
+    report.until?.parse().ok().map(Timestamp::as_second)
 }

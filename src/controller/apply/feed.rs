@@ -15,14 +15,14 @@ use super::watcher::Watcher;
 use crate::kubernetes::CallError;
 
 /// Longer than the longest backoff and the timeout of a connection together.
-const RESUMED_WITHIN: Duration = Duration::from_secs(90);
+const RESUME_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// What has happened to an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Change {
+pub(super) enum CacheChange {
     Stored,
     Deleted,
-    /// It has left the cache without an event, so its last state isn't known.
+    /// The object has left the cache without an event, so its last state isn't known.
     Vanished,
 }
 
@@ -33,12 +33,12 @@ pub(super) struct Feed {
 }
 
 impl Feed {
-    /// Returns each change after the cache has it.
-    pub(super) fn into_changes(self) -> BoxStream<'static, (Change, DynamicObject)> {
+    /// Returns each change after applying it to the cache.
+    pub(super) fn into_changes(self) -> BoxStream<'static, (CacheChange, DynamicObject)> {
         let steps = unfold(self, |mut feed| async move {
             let changes = match feed.next_event().await {
-                Ok(event) => feed.apply(event),
-                Err(error) => feed.fail(&error),
+                Ok(event) => feed.apply_event(event),
+                Err(error) => feed.handle_failure(&error),
             };
             Some((iter(changes), feed))
         });
@@ -47,33 +47,33 @@ impl Feed {
 
     /// A watch that has resumed after a failure shows no event, so it counts as working once it hasn't failed again.
     async fn next_event(&mut self) -> Result<Event<DynamicObject>, CallError> {
-        if let Ok(event) = timeout(RESUMED_WITHIN, self.watcher.next()).await {
+        if let Ok(event) = timeout(RESUME_TIMEOUT, self.watcher.next()).await {
             return event;
         }
 
         if self.cache.listing(&self.watcher.extent) == Listing::Complete {
-            self.health.watched(self.watcher.resource.name(), &self.watcher.extent);
+            self.health.clear_fault(self.watcher.resource.name(), &self.watcher.extent);
         }
         self.watcher.next().await
     }
 
-    fn apply(&self, mut event: Event<DynamicObject>) -> Vec<(Change, DynamicObject)> {
+    fn apply_event(&self, mut event: Event<DynamicObject>) -> Vec<(CacheChange, DynamicObject)> {
         let Watcher { resource, extent, .. } = &self.watcher;
         let gone = self.cache.apply(extent, &mut event);
 
         // The beginning of a list proves nothing.
         if !matches!(event, Event::Init) {
-            self.health.watched(resource.name(), extent);
+            self.health.clear_fault(resource.name(), extent);
         }
 
         match event {
-            Event::Apply(object) | Event::InitApply(object) => vec![(Change::Stored, object)],
-            Event::Delete(object) => vec![(Change::Deleted, object)],
+            Event::Apply(object) | Event::InitApply(object) => vec![(CacheChange::Stored, object)],
+            Event::Delete(object) => vec![(CacheChange::Deleted, object)],
             Event::Init | Event::InitDone => vanished(gone),
         }
     }
 
-    fn fail(&mut self, error: &CallError) -> Vec<(Change, DynamicObject)> {
+    fn handle_failure(&mut self, error: &CallError) -> Vec<(CacheChange, DynamicObject)> {
         let resource = self.watcher.resource.name();
         let extent = &self.watcher.extent;
         if let Some(namespace) = extent.namespace()
@@ -84,19 +84,19 @@ impl Feed {
                 "the namespace {namespace} is missing, or the controller lacks permissions there: see etcd-warden explain \
                  docs/namespaces.md#a-namespace-is-missing"
             );
-            self.health.not_watched(resource, extent, &fault);
+            self.health.record_fault(resource, extent, &fault);
 
             let gone = self.cache.deny(extent);
             self.watcher.relist();
             return vanished(gone);
         }
 
-        self.health.not_watched(resource, extent, &error.to_string());
+        self.health.record_fault(resource, extent, &error.to_string());
         self.cache.fail(extent);
         Vec::new()
     }
 }
 
-fn vanished(objects: Vec<DynamicObject>) -> Vec<(Change, DynamicObject)> {
-    objects.into_iter().map(|object| (Change::Vanished, object)).collect()
+fn vanished(objects: Vec<DynamicObject>) -> Vec<(CacheChange, DynamicObject)> {
+    objects.into_iter().map(|object| (CacheChange::Vanished, object)).collect()
 }

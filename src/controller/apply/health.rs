@@ -1,4 +1,4 @@
-//! What the controller reports of itself: metrics, and whether it can watch.
+//! What the controller reports of itself: metrics, and whether the watches work.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -20,7 +20,7 @@ pub struct Metrics {
 }
 
 impl Metrics {
-    /// Shows them.
+    /// Registers the metrics.
     pub fn register(&self, registry: &mut Registry) {
         registry.register(
             "etcd_warden_reconciles",
@@ -45,7 +45,7 @@ impl Metrics {
 #[derive(Debug, Default)]
 pub struct Health {
     pub(super) metrics: Metrics,
-    /// By resource: why it can't be watched.
+    /// Why a resource can't be watched in an extent.
     faults: Mutex<BTreeMap<(&'static str, Extent), String>>,
 }
 
@@ -55,7 +55,7 @@ impl Health {
         Self { metrics, faults: Mutex::default() }
     }
 
-    /// Returns why the controller can't watch something that it can't do without; nothing while it can, or another replica leads.
+    /// Returns why a watch that the controller needs fails. Returns `None` while all such watches work, or another replica leads.
     pub fn fault(&self) -> Option<String> {
         // Clusters run without requested snapshots. But a limited controller needs all its permissions in a namespace.
         let faults = self.faults();
@@ -68,11 +68,11 @@ impl Health {
         (!faults.is_empty()).then(|| faults.join("; "))
     }
 
-    pub(super) fn watched(&self, resource: &'static str, extent: &Extent) {
+    pub(super) fn clear_fault(&self, resource: &'static str, extent: &Extent) {
         self.faults().remove(&(resource, extent.clone()));
     }
 
-    pub(super) fn not_watched(&self, resource: &'static str, extent: &Extent, fault: &str) {
+    pub(super) fn record_fault(&self, resource: &'static str, extent: &Extent, fault: &str) {
         let mut faults = self.faults();
         let is_known = faults.values().any(|known| known == fault);
         faults.insert((resource, extent.clone()), fault.to_owned());
@@ -84,7 +84,7 @@ impl Health {
     }
 
     /// Resets what this replica reports as the leader.
-    pub(super) fn rest(&self) {
+    pub(super) fn reset(&self) {
         self.faults().clear();
         self.metrics.phases.forget();
     }

@@ -10,20 +10,20 @@ use crate::etcd::MemberUrl;
 use crate::etcd::raw::{at, items_of};
 use crate::member::{ClusterRecord, MEMBER_REPORT, Report};
 
-/// Returns the places of the source's members. Once the spec has none, the record of the cluster finds the Etcd.
+/// Returns a key for each peer URL of the source's members. Once the spec has no source, the record of the cluster finds the Etcd.
 pub(super) fn sources(etcd: &DynamicObject) -> Vec<Key> {
     let members = items_of(at(&etcd.data, "spec.etcd.bootstrapWithExistingCluster.members"));
     let urls = members.iter().flat_map(|member| items_of(at(member, "peerUrls")));
-    urls.filter_map(Value::as_str).map(source).collect()
+    urls.filter_map(Value::as_str).map(source_key).collect()
 }
 
-/// Does the same for an Etcd that was read.
+/// Returns the keys of [`sources`] for a parsed Etcd.
 pub(super) fn own_sources(etcd: &Etcd) -> impl Iterator<Item = Key> {
     let members = etcd.spec.source().into_iter().flat_map(|source| &source.members);
-    members.flat_map(|member| &member.peer_urls).map(|url| source(url))
+    members.flat_map(|member| &member.peer_urls).map(|url| source_key(url))
 }
 
-pub(super) fn source(url: &str) -> Key {
+pub(super) fn source_key(url: &str) -> Key {
     match MemberUrl::read(url).place() {
         Some(place) => Key::Source(format!("{place:?}")),
         None => Key::Source(url.to_owned()),
@@ -35,7 +35,7 @@ pub(super) fn recorded_cluster(map: &DynamicObject) -> Vec<Key> {
     id.map(|id| Key::Cluster(id.to_owned())).into_iter().collect()
 }
 
-/// Returns the clusters of a pod's member, unless it has left.
+/// Returns the clusters of a pod's member, unless the member has left.
 pub(super) fn reported_clusters(pod: &DynamicObject) -> Vec<Key> {
     let text = crate::util::renamed::annotation(pod.metadata.annotations.as_ref(), MEMBER_REPORT);
     let report = text.and_then(|text| Report::read(text).ok()).filter(|report| !report.left);

@@ -1,20 +1,20 @@
-//! Lets one Etcd of a cluster at a time take a voter away. Other clusters don't wait for it.
+//! Lets one Etcd of a cluster at a time take a voter away. Etcds of other clusters don't wait for that Etcd.
 
 use std::collections::HashSet;
 
 use tokio::sync::watch::Sender;
 
 use super::cache::Key;
-use super::index::{own_sources, source};
+use super::index::{own_sources, source_key};
 use crate::controller::observe::source_set::place;
 use crate::controller::observe::{Inputs, clusters};
 
 /// All that a cluster is known by. Two Etcds may share a cluster if their scopes overlap.
-pub(super) type Scope = HashSet<Key>;
+pub(super) type LockScope = HashSet<Key>;
 
-/// Returns the scope of an Etcd. A join that only begins has no cluster id yet, but it names the places of the source's members.
-pub(super) fn scope(inputs: &Inputs) -> Scope {
-    let mut scope = Scope::from([Key::Etcd(inputs.etcd.key())]);
+/// Returns the scope of an Etcd. A join that only begins has no cluster id yet, but names the places of the source's members.
+pub(super) fn lock_scope(inputs: &Inputs) -> LockScope {
+    let mut scope = LockScope::from([Key::Etcd(inputs.etcd.key())]);
     let related = inputs.related_etcds.iter().filter_map(|related| related.etcd.split_once('/'));
     scope.extend(related.map(|(namespace, name)| Key::Etcd((namespace.to_owned(), name.to_owned()))));
 
@@ -27,39 +27,40 @@ pub(super) fn scope(inputs: &Inputs) -> Scope {
     scope.extend(sources.filter_map(place).map(|(namespace, set, _)| Key::Etcd((namespace, set))));
     if let Some(config) = inputs.config() {
         let urls = inputs.pods.iter().flat_map(|pod| config.peer_urls(pod.ordinal));
-        scope.extend(urls.map(|url| source(&url)));
+        scope.extend(urls.map(|url| source_key(&url)));
     }
     scope
 }
 
 /// The keys of all scopes that are locked.
 #[derive(Default)]
-pub(super) struct Locks(Sender<Scope>);
+pub(super) struct Locks(Sender<LockScope>);
 
-/// Holds a scope until it is dropped.
+/// A guard that holds a scope until the guard is dropped.
 pub(super) struct Lock {
-    held: Sender<Scope>,
-    pub(super) scope: Scope,
+    held: Sender<LockScope>,
+    pub(super) scope: LockScope,
 }
 
 impl Locks {
     /// Takes all keys at once, so that no two Etcds can wait for each other.
-    pub(super) async fn lock(&self, scope: Scope) -> Lock {
-        let take = |held: &mut Scope| {
-            let is_free = held.is_disjoint(&scope);
-            if is_free {
-                held.extend(scope.iter().cloned());
-            }
-            is_free
-        };
-
+    pub(super) async fn lock(&self, scope: LockScope) -> Lock {
         let mut changes = self.0.subscribe();
-        while !self.0.send_if_modified(take) {
-            // It fails only without a sender.
+        while !self.0.send_if_modified(|held| take_if_free(held, &scope)) {
+            // Waiting fails only without a sender.
             let _ = changes.changed().await;
         }
         Lock { held: self.0.clone(), scope }
     }
+}
+
+/// Adds a scope to the held keys unless the two overlap. Returns whether the scope was added.
+fn take_if_free(held: &mut LockScope, scope: &LockScope) -> bool {
+    let is_free = held.is_disjoint(scope);
+    if is_free {
+        held.extend(scope.iter().cloned());
+    }
+    is_free
 }
 
 impl Drop for Lock {

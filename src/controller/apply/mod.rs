@@ -1,23 +1,4 @@
-//! The controller at work: it watches, decides, and applies the decisions.
-//!
-//! | file | what is in it |
-//! |---|---|
-//! | `reconciler` | the environment of a reconciliation |
-//! | `preview` | the same on objects from files |
-//! | `watches`, `cache`, `index` | what is watched, and which Etcd it belongs to |
-//! | `watcher`, `tolerant`, `feed` | one watch, and how it fills a cache |
-//! | `lookups` | objects that are read by name, and remembered until they change |
-//! | `locks` | which clusters are losing a voter right now |
-//! | `upgrades` | which Etcds have their turn after an upgrade of etcd-warden |
-//! | `collect`, `related_etcds` | the inputs, from the watches or by a fresh read |
-//! | `requests`, `client` | writes, as requests |
-//! | `trial`, `dry_run` | the dry run of a pod, and that of an operation |
-//! | `secrets` | Secrets |
-//! | `takeover` | the inputs of a takeover |
-//! | `ops_tasks` | the status and the expiry of `EtcdOpsTasks` |
-//! | `recorder` | events, of which the API server counts repeats |
-//! | `unreadable` | reports a spec that can't be parsed in the object's own status |
-//! | `health`, `phase_metrics`, `etcd_metrics` | what the controller reports of itself, of all Etcds, and of each |
+//! Runs the controller: watches the API server, decides, and applies the decisions.
 
 mod cache;
 mod client;
@@ -72,7 +53,7 @@ const CONCURRENCY: u16 = 8;
 /// How long changes are collected before an Etcd is reconciled.
 const DEBOUNCE: Duration = Duration::from_millis(200);
 
-/// The controller. It works only while it is run.
+/// The controller, which sends no request before [`Controller::run`].
 #[derive(Clone)]
 pub struct Controller {
     client: Client,
@@ -99,19 +80,20 @@ impl Controller {
     }
 
     /// Reconciles until `stop`, and abandons what is under way then: every write checks a UID or a version, or is the same
-    /// whichever replica makes it.
+    /// from any replica.
     pub async fn run(self, stop: CancellationToken) {
         let Self { client, installation, recorder, health } = self;
         let (watches, changes) =
             watches::start(&client, &health, &installation.platform.allowances.namespaces);
+
         let store = watches.names.clone();
         let reconciler = Arc::new(Reconciler::new(client, installation, recorder, health, watches));
         let config = Config::default().debounce(DEBOUNCE).concurrency(CONCURRENCY);
-        let reconcile = |etcd: Arc<DynamicObject>, reconciler: Arc<Reconciler>| {
-            Box::pin(async move { Box::pin(reconciler.reconcile(&etcd)).await })
-        };
+
         let work = applier(
-            reconcile,
+            |etcd: Arc<DynamicObject>, reconciler: Arc<Reconciler>| {
+                Box::pin(async move { Box::pin(reconciler.reconcile(&etcd)).await })
+            },
             |etcd, error, reconciler: Arc<Reconciler>| reconciler.error_policy(&etcd, error),
             Arc::clone(&reconciler),
             store,
@@ -128,6 +110,6 @@ impl Controller {
             () = reconciler.keep_phase_metrics() => {}
             () = reconciler.keep_ops_tasks() => {}
         }
-        reconciler.health.rest();
+        reconciler.health.reset();
     }
 }

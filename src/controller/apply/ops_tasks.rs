@@ -20,19 +20,19 @@ use crate::controller::plan::VersionedRef;
 use crate::controller::status::EtcdEvent;
 use crate::etcd::operation::State;
 
-/// How often the tasks are checked. They come from a watch, so that this costs no request.
-const EVERY: Duration = Duration::from_secs(1);
-/// Time until a task is tried again whose requests fail.
-const AGAIN: Duration = Duration::from_secs(15);
+/// How often the tasks are checked. The tasks come from a watch, so a check costs no request.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// How long a task isn't tried again after a failed request.
+const RETRY_DELAY: Duration = Duration::from_secs(15);
 
 impl Reconciler {
-    /// Keeps all tasks up to date, until it is dropped.
+    /// Keeps all tasks up to date, until the future is dropped.
     pub(super) async fn keep_ops_tasks(&self) {
-        // What can't be written now, by UID.
+        // When the write for a task last failed, by the task's UID.
         let mut failed: HashMap<String, Instant> = HashMap::new();
         loop {
-            sleep(EVERY).await;
-            failed.retain(|_, since| since.elapsed() < AGAIN);
+            sleep(CHECK_INTERVAL).await;
+            failed.retain(|_, since| since.elapsed() < RETRY_DELAY);
             for (namespace, name) in self.watches.ops_tasks.names(&ALL_TASKS) {
                 // A task whose Etcd isn't known yet would be rejected.
                 if !self.watches.sees(&namespace) {
@@ -98,7 +98,7 @@ impl Reconciler {
     }
 }
 
-/// Whether the object has changed or gone meanwhile. The watch brings that.
+/// Whether the object has changed or gone meanwhile. The watch will deliver that change.
 fn is_outdated(error: &ReconcileError) -> bool {
     matches!(error, ReconcileError::Call(error) if error.is_conflict() || error.is_not_found())
 }

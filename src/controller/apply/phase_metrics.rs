@@ -11,15 +11,15 @@ use serde_json::Value;
 use strum::VariantNames as _;
 
 use super::cache::{Cache, Key};
-use super::etcd_metrics::{EtcdMetrics, Sample, newest_backup};
+use super::etcd_metrics::{EtcdMetrics, EtcdSample, newest_backup};
 use crate::controller::observe::condition::Condition;
 use crate::controller::status::{AUTOSCALING, Phase};
 
 /// Time between two counts: metrics are mostly read less often.
-const BETWEEN: Duration = Duration::from_secs(5);
+const COUNT_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The label of an Etcd without a phase.
-const NONE: &str = "none";
+const NO_PHASE: &str = "none";
 
 /// The set of the Etcds whose pods report backups.
 const HAS_STORE: &str = "has a backup store";
@@ -29,50 +29,50 @@ struct PhaseLabels {
     phase: &'static str,
 }
 
-/// A metric with a number of Etcds.
-struct Count {
+/// A metric that counts the Etcds with one problem.
+struct ProblemMetric {
     name: &'static str,
     help: &'static str,
     includes: fn(&DynamicObject) -> bool,
 }
 
-const COUNTS: [Count; 8] = [
-    Count {
+const PROBLEM_METRICS: [ProblemMetric; 8] = [
+    ProblemMetric {
         name: "etcd_warden_etcds_without_quorum",
         help: "Etcds that have lost their quorum, or none of whose members reports",
         includes: is_without_quorum,
     },
-    Count {
+    ProblemMetric {
         name: "etcd_warden_etcds_not_writable",
         help: "Etcds whose condition Writable is False: an etcd alarm is raised",
         includes: |etcd| has_condition(etcd, "Writable", "False"),
     },
-    Count {
+    ProblemMetric {
         name: "etcd_warden_etcds_incomplete",
         help: "Etcds whose condition AllMembersReady is False: a member doesn't answer",
         includes: |etcd| has_condition(etcd, "AllMembersReady", "False"),
     },
-    Count {
+    ProblemMetric {
         name: "etcd_warden_etcds_not_backed_up",
         help: "Etcds whose condition BackupReady is False: their newest moments can't be recovered",
         includes: |etcd| has_condition(etcd, "BackupReady", "False"),
     },
-    Count {
+    ProblemMetric {
         name: "etcd_warden_etcds_backup_not_verified",
         help: "Etcds whose condition BackupVerified is False: their last verification has failed, or is over eight days old",
         includes: |etcd| has_condition(etcd, "BackupVerified", "False"),
     },
-    Count {
+    ProblemMetric {
         name: "etcd_warden_etcds_autoscaling_limited",
         help: "Etcds whose condition Autoscaling is False: they need more than autoscaling can give them",
         includes: |etcd| has_condition(etcd, AUTOSCALING, "False"),
     },
-    Count {
+    ProblemMetric {
         name: "etcd_warden_etcds_upgrade_stalled",
         help: "Etcds with a member that hasn't returned from an upgrade of etcd-warden, for which all others wait",
         includes: super::upgrades::is_stalled,
     },
-    Count {
+    ProblemMetric {
         name: "etcd_warden_etcds_with_deleted_pvc",
         help: "Etcds with a PVC that is deleted under a running member: its data is lost when the pod ends",
         includes: has_deleted_claim,
@@ -81,7 +81,7 @@ const COUNTS: [Count; 8] = [
 
 /// Returns the sets that an Etcd is counted in.
 pub(super) fn keys(etcd: &DynamicObject) -> Vec<Key> {
-    let counts = COUNTS.iter().filter(|count| (count.includes)(etcd)).map(|count| count.name);
+    let counts = PROBLEM_METRICS.iter().filter(|count| (count.includes)(etcd)).map(|count| count.name);
     let has_store = etcd.data.pointer("/spec/backup/store").map(|_| HAS_STORE);
     counts.chain(has_store).chain([phase(etcd)]).map(Key::Set).collect()
 }
@@ -90,14 +90,14 @@ pub(super) fn keys(etcd: &DynamicObject) -> Vec<Key> {
 #[derive(Clone, Debug)]
 pub(super) struct PhaseMetrics {
     etcds: Family<PhaseLabels, Gauge>,
-    counts: [Gauge; COUNTS.len()],
-    each: EtcdMetrics,
+    counts: [Gauge; PROBLEM_METRICS.len()],
+    per_etcd: EtcdMetrics,
 }
 
 impl Default for PhaseMetrics {
     fn default() -> Self {
         let metrics =
-            Self { etcds: Family::default(), counts: Default::default(), each: EtcdMetrics::default() };
+            Self { etcds: Family::default(), counts: Default::default(), per_etcd: EtcdMetrics::default() };
         metrics.forget();
         metrics
     }
@@ -106,47 +106,47 @@ impl Default for PhaseMetrics {
 impl PhaseMetrics {
     pub(super) fn register(&self, registry: &mut Registry) {
         registry.register("etcd_warden_etcds", "Etcds in each phase of their status", self.etcds.clone());
-        for (Count { name, help, .. }, count) in COUNTS.iter().zip(&self.counts) {
+        for (ProblemMetric { name, help, .. }, count) in PROBLEM_METRICS.iter().zip(&self.counts) {
             registry.register(*name, *help, count.clone());
         }
-        registry.register_collector(Box::new(self.each.clone()));
+        registry.register_collector(Box::new(self.per_etcd.clone()));
     }
 
-    /// Counts until it is dropped.
+    /// Counts the Etcds until the future is dropped.
     pub(super) async fn keep(&self, etcds: &Cache, pods: &Cache) {
         loop {
             self.count(|key| etcds.count(key));
-            self.each.replace(sample(etcds, pods));
-            tokio::time::sleep(BETWEEN).await;
+            self.per_etcd.replace(sample_etcds(etcds, pods));
+            tokio::time::sleep(COUNT_INTERVAL).await;
         }
     }
 
     /// Sets all numbers to 0: another replica leads.
     pub(super) fn forget(&self) {
         self.count(|_| 0);
-        self.each.replace(Vec::new());
+        self.per_etcd.replace(Vec::new());
     }
 
     fn count(&self, size_of: impl Fn(&Key) -> usize) {
-        for name in Phase::VARIANTS.iter().copied().chain([NONE]) {
-            self.etcds.get_or_create(&PhaseLabels { phase: name }).set(gauge(size_of(&Key::Set(name))));
+        for name in Phase::VARIANTS.iter().copied().chain([NO_PHASE]) {
+            self.etcds.get_or_create(&PhaseLabels { phase: name }).set(gauge_value(size_of(&Key::Set(name))));
         }
-        for (Count { name, .. }, count) in COUNTS.iter().zip(&self.counts) {
-            count.set(gauge(size_of(&Key::Set(name))));
+        for (ProblemMetric { name, .. }, count) in PROBLEM_METRICS.iter().zip(&self.counts) {
+            count.set(gauge_value(size_of(&Key::Set(name))));
         }
     }
 }
 
-/// Describes each Etcd by the sets that it is in.
-fn sample(etcds: &Cache, pods: &Cache) -> Vec<Sample> {
-    let problems = COUNTS.map(|Count { name, .. }| {
+/// Describes each Etcd by the sets that contain the Etcd.
+fn sample_etcds(etcds: &Cache, pods: &Cache) -> Vec<EtcdSample> {
+    let problems = PROBLEM_METRICS.map(|ProblemMetric { name, .. }| {
         (name.trim_start_matches("etcd_warden_etcds_"), etcds.names(&Key::Set(name)))
     });
     let with_store = etcds.names(&Key::Set(HAS_STORE));
 
     let mut samples = Vec::new();
-    for phase in Phase::VARIANTS.iter().copied().chain([NONE]) {
-        samples.extend(etcds.names(&Key::Set(phase)).into_iter().map(|name| Sample {
+    for phase in Phase::VARIANTS.iter().copied().chain([NO_PHASE]) {
+        samples.extend(etcds.names(&Key::Set(phase)).into_iter().map(|name| EtcdSample {
             phase,
             problems: problems.iter().map(|(problem, etcds)| (*problem, etcds.contains(&name))).collect(),
             newest_backup: with_store.get(&name).map(|name| newest_backup(pods, name)),
@@ -157,13 +157,13 @@ fn sample(etcds: &Cache, pods: &Cache) -> Vec<Sample> {
     samples
 }
 
-fn gauge(number: usize) -> i64 {
+fn gauge_value(number: usize) -> i64 {
     i64::try_from(number).unwrap_or(i64::MAX)
 }
 
 fn phase(etcd: &DynamicObject) -> &'static str {
     let phase = etcd.data.pointer("/status/phase").and_then(Value::as_str);
-    Phase::VARIANTS.iter().copied().find(|name| Some(*name) == phase).unwrap_or(NONE)
+    Phase::VARIANTS.iter().copied().find(|name| Some(*name) == phase).unwrap_or(NO_PHASE)
 }
 
 fn has_deleted_claim(etcd: &DynamicObject) -> bool {
@@ -214,7 +214,7 @@ mod tests {
             pods.apply(&Extent::All, &mut Event::Apply(serde_json::from_value(pod).unwrap()));
         }
         let scrape = || {
-            metrics.each.replace(sample(&etcds, &pods));
+            metrics.per_etcd.replace(sample_etcds(&etcds, &pods));
             let mut text = String::new();
             prometheus_client::encoding::text::encode(&mut text, &registry).unwrap();
             text
@@ -248,7 +248,7 @@ mod tests {
 
         let number = |phase| metrics.etcds.get_or_create(&PhaseLabels { phase }).get();
         let numbers = || {
-            let phases = ["Running", "Joining", "Deleting", NONE].map(number);
+            let phases = ["Running", "Joining", "Deleting", NO_PHASE].map(number);
             (phases, metrics.counts[0].get(), metrics.counts[1].get(), metrics.counts[3].get())
         };
         metrics.count(|key| etcds.iter().filter(|etcd| keys(etcd).contains(key)).count());

@@ -1,4 +1,4 @@
-//! Runs reconciliations against the API server, and keeps what outlasts one.
+//! Runs reconciliations against the API server, and keeps the state that outlasts a reconciliation.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -13,8 +13,8 @@ use super::cache::{Name, name_of};
 use super::client::Namespaced;
 use super::collect::Collector;
 use super::health::Health;
-use super::locks::{Lock, Locks, Scope, scope};
-use super::lookups::POLL;
+use super::locks::{Lock, LockScope, Locks, lock_scope};
+use super::lookups::POLL_INTERVAL;
 use super::recorder::EventRecorder;
 use super::upgrades::Turns;
 use super::watches::Watches;
@@ -35,7 +35,7 @@ use crate::kubernetes::{Backoff, CallError};
 /// Longest wait after repeated failures.
 const BACKOFF_MAX: Duration = Duration::from_mins(1);
 /// How often an Etcd checks whether the other objects of its namespace are listed.
-const UNLISTED: Duration = Duration::from_secs(1);
+const UNLISTED_REQUEUE_DELAY: Duration = Duration::from_secs(1);
 
 /// Why an Etcd could not be reconciled.
 #[derive(Debug, thiserror::Error)]
@@ -93,14 +93,14 @@ impl Reconciler {
 
     /// Reconciles one Etcd.
     pub(super) async fn reconcile(&self, named: &DynamicObject) -> Result<Action, ReconcileError> {
-        self.watches.are_ready().await;
+        self.watches.wait_until_ready().await;
         let name = name_of(named);
         let (namespace, _) = &name;
         if !self.watches.sees(namespace) {
-            return Ok(Action::requeue(UNLISTED));
+            return Ok(Action::requeue(UNLISTED_REQUEUE_DELAY));
         }
 
-        let mut memory = self.remember(&name, |_, memory| memory.clone());
+        let mut memory = self.with_memory(&name, |_, memory| memory.clone());
         let mut session = Session::new(self, &name);
         let again = reconcile(&mut session, &mut memory).await;
         let lookups = &self.watches.lookups;
@@ -111,16 +111,16 @@ impl Reconciler {
 
         let again = again?;
         lookups.release_unused(&name);
-        self.remember(&name, |_, stored| *stored = memory);
+        self.with_memory(&name, |_, stored| *stored = memory);
         match again {
             Again::WithBackoff(why) => Err(ReconcileError::Writes(why)),
             Again::After(time) if !session.is_released => {
                 self.health.metrics.reconciles.inc();
-                // A failure in other words must not end the backoff.
+                // A failure with another message must not end the backoff.
                 if !time.is_zero() {
-                    self.remember(&name, |backoff, _| backoff.succeeded());
+                    self.with_memory(&name, |backoff, _| backoff.succeeded());
                 }
-                Ok(Action::requeue(if lookups.must_poll(&name) { time.min(POLL) } else { time }))
+                Ok(Action::requeue(if lookups.must_poll(&name) { time.min(POLL_INTERVAL) } else { time }))
             }
             Again::After(_) | Again::Never => {
                 self.forget(&name);
@@ -133,7 +133,7 @@ impl Reconciler {
     pub(super) fn error_policy(&self, object: &DynamicObject, error: &ReconcileError) -> Action {
         let (namespace, name) = name_of(object);
         let (wait, failures) =
-            self.remember(&name_of(object), |backoff, _| (backoff.failed(), backoff.failures()));
+            self.with_memory(&name_of(object), |backoff, _| (backoff.failed(), backoff.failures()));
 
         // Somebody else has written the object first, and the watch brings their change.
         if matches!(error, ReconcileError::Call(error) if error.is_conflict()) {
@@ -149,7 +149,7 @@ impl Reconciler {
         Action::requeue(wait)
     }
 
-    /// Counts the Etcds in each phase, until it is dropped.
+    /// Counts the Etcds in each phase, until the future is dropped.
     pub(super) async fn keep_phase_metrics(&self) {
         self.health.metrics.phases.keep(&self.watches.etcds, &self.watches.pods).await;
     }
@@ -158,14 +158,14 @@ impl Reconciler {
     fn forget(&self, name: &Name) {
         self.memory.lock().unwrap_or_else(PoisonError::into_inner).remove(name);
         self.watches.last_reports.forget(name);
-        self.watches.related.note(name, &BTreeSet::new());
+        self.watches.related.record(name, &BTreeSet::new());
     }
 
-    fn remember<T>(&self, name: &Name, with: impl FnOnce(&mut Backoff, &mut Memory) -> T) -> T {
+    fn with_memory<T>(&self, name: &Name, access: impl FnOnce(&mut Backoff, &mut Memory) -> T) -> T {
         let mut all = self.memory.lock().unwrap_or_else(PoisonError::into_inner);
         let new = || (Backoff::new(Duration::from_secs(1), BACKOFF_MAX), Memory::default());
         let (backoff, memory) = all.entry(name.clone()).or_insert_with(new);
-        with(backoff, memory)
+        access(backoff, memory)
     }
 }
 
@@ -174,8 +174,8 @@ pub(super) struct Session<'a> {
     reconciler: &'a Reconciler,
     api: Namespaced<'a>,
     name: &'a Name,
-    /// What its reads have shown of its cluster.
-    scope: Scope,
+    /// The keys of the Etcd's cluster that this session's reads have shown.
+    scope: LockScope,
     /// Whether the finalizer was removed, after which no reconciliation may follow.
     is_released: bool,
 }
@@ -184,7 +184,7 @@ impl<'a> Session<'a> {
     pub(super) fn new(reconciler: &'a Reconciler, name: &'a Name) -> Self {
         let (namespace, _) = name;
         let api = Namespaced { client: &reconciler.client, namespace };
-        Self { reconciler, api, name, scope: Scope::new(), is_released: false }
+        Self { reconciler, api, name, scope: LockScope::new(), is_released: false }
     }
 }
 
@@ -206,6 +206,7 @@ impl Environment for Session<'_> {
             Ok(etcd) => etcd,
             Err(error) => return Err(Box::pin(self.reconciler.report_unreadable(&object, error)).await),
         };
+
         let collector = Collector { api: self.api, watches, etcd: self.name, is_fresh };
         let inputs = Box::pin(collector.collect(etcd, installation)).await?;
         Ok(Some(inputs))
@@ -219,7 +220,7 @@ impl Environment for Session<'_> {
             inputs.upgrade_waits = refusal.map(|refusal| refusal.to_string());
         }
 
-        self.scope.extend(scope(&inputs));
+        self.scope.extend(lock_scope(&inputs));
         let outcome = decide(inputs);
         if matches!(Turn::from_upgrade(outcome.status.upgrade.as_ref()), None | Some(Turn::Waiting)) {
             upgrades.give_back(self.name);
@@ -269,7 +270,7 @@ impl Environment for Session<'_> {
         }
 
         self.is_released |= answer.is_ok() && *write == Write::RemoveFinalizer;
-        // An apply conflicts with another owner, which lasts.
+        // The conflict of an apply lasts, since another owner has the object.
         let is_apply = matches!(write, Write::Apply { .. } | Write::ApplyJob(..));
         answer.map_err(|error| {
             if error.is_conflict() && !is_apply {
@@ -283,7 +284,7 @@ impl Environment for Session<'_> {
     }
 }
 
-/// Returns the resource of a write that the next reconciliation should see, even before a watch has brought it.
+/// Returns the resource of a write that the next reconciliation should see, even before a watch has delivered the change.
 const fn looked_up_resource(write: &Write) -> Option<Resource> {
     match write {
         Write::PutSecret(_) => Some(Resource::Secret),
@@ -314,11 +315,6 @@ mod tests {
         Reconciler::new(client, Installation::default(), recorder, health, watches::unconnected())
     }
 
-    fn session<'a>(reconciler: &'a Reconciler, name: &'a Name) -> Session<'a> {
-        let api = Namespaced { client: &reconciler.client, namespace: &name.0 };
-        Session { reconciler, api, name, scope: Scope::new(), is_released: false }
-    }
-
     /// Returns an Etcd with one pod, which may have recorded a cluster and may join the member at a URL.
     fn inputs(name: &str, cluster: Option<&str>, joins: Option<&str>) -> Inputs {
         let source =
@@ -346,8 +342,11 @@ mod tests {
 
     /// Whether the second Etcd waits while the first one holds the lock.
     fn waits(first: Inputs, second: Inputs) -> bool {
-        let (reconciler, names) = (reconciler(), (first.etcd.key(), second.etcd.key()));
-        let (mut one, mut two) = (session(&reconciler, &names.0), session(&reconciler, &names.1));
+        let reconciler = reconciler();
+        let first_name = first.etcd.key();
+        let second_name = second.etcd.key();
+        let mut one = Session::new(&reconciler, &first_name);
+        let mut two = Session::new(&reconciler, &second_name);
         one.decide(first);
         two.decide(second);
 
@@ -391,7 +390,7 @@ mod tests {
     #[test]
     fn lock_does_not_cover_a_cluster_that_only_the_fresh_read_shows() {
         let (reconciler, name) = (reconciler(), ("shop".to_owned(), "one".to_owned()));
-        let mut session = session(&reconciler, &name);
+        let mut session = Session::new(&reconciler, &name);
         session.decide(inputs("one", None, None));
         let lock = session.lock().now_or_never().unwrap();
         assert!(session.covers(&lock));

@@ -13,21 +13,21 @@ use crate::controller::status::EtcdEvent;
 use crate::etcd::{GROUP, KIND, VERSION};
 use crate::kubernetes::{Target, causes};
 
-/// How long repeats of an event are counted. The library's recorder forgets an event after the same time.
-const COUNTED: Duration = Duration::from_mins(6);
+/// How long repeats of an event are counted. kube's recorder forgets an event after the same time.
+const REPEAT_WINDOW: Duration = Duration::from_mins(6);
 
-/// Records events, with one of the library's recorders for each text: that one counts events that differ in nothing but their
-/// text as one, and keeps the text of the first.
+/// Records events, with one of kube's recorders for each text. A single recorder counts events that differ in nothing but their
+/// text as one, and keeps the text of the first event.
 #[derive(Clone)]
 pub(super) struct EventRecorder {
     client: Client,
     reporter: Reporter,
-    recorders: Arc<Mutex<HashMap<String, Used>>>,
+    recorders: Arc<Mutex<HashMap<String, CachedRecorder>>>,
 }
 
-struct Used {
+struct CachedRecorder {
     recorder: Recorder,
-    last: Instant,
+    last_used: Instant,
 }
 
 impl EventRecorder {
@@ -46,11 +46,16 @@ impl EventRecorder {
         };
         for event in events {
             tracing::info!(namespace = %etcd.namespace, name = %etcd.name, reason = %event.reason, "{}", event.text);
-            self.publish_about(&about, event, event.member.as_ref().map(|member| pod_of(etcd, member))).await;
+            self.publish_about(
+                &about,
+                event,
+                event.member.as_ref().map(|member| pod_reference(etcd, member)),
+            )
+            .await;
         }
     }
 
-    /// Writes an event about any object, perhaps with a related one.
+    /// Writes an event about any object, perhaps with a related object.
     pub(super) async fn publish_about(
         &self,
         about: &ObjectReference,
@@ -76,16 +81,19 @@ impl EventRecorder {
     fn recorder_for(&self, text: &str) -> Recorder {
         let now = Instant::now();
         let mut recorders = self.recorders.lock().unwrap_or_else(PoisonError::into_inner);
-        recorders.retain(|_, used| now.duration_since(used.last) < COUNTED);
-        let new = || Used { recorder: Recorder::new(self.client.clone(), self.reporter.clone()), last: now };
-        let used = recorders.entry(text.to_owned()).or_insert_with(new);
-        used.last = now;
-        used.recorder.clone()
+        recorders.retain(|_, cached| now.duration_since(cached.last_used) < REPEAT_WINDOW);
+
+        let cached = recorders.entry(text.to_owned()).or_insert_with(|| CachedRecorder {
+            recorder: Recorder::new(self.client.clone(), self.reporter.clone()),
+            last_used: now,
+        });
+        cached.last_used = now;
+        cached.recorder.clone()
     }
 }
 
-/// Refers to a member's pod. The member's name may have a prefix that the pod's hasn't.
-fn pod_of(etcd: &Etcd, member: &str) -> ObjectReference {
+/// Refers to a member's pod. The member's name may have a prefix that the pod's name lacks.
+fn pod_reference(etcd: &Etcd, member: &str) -> ObjectReference {
     let ordinal = member.rsplit('-').next().unwrap_or_default();
     ObjectReference {
         api_version: Some("v1".to_owned()),

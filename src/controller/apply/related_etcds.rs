@@ -1,4 +1,4 @@
-//! Finds other Etcds with members in the same cluster, or that join the same one.
+//! Finds other Etcds with members in the same cluster, or that join the same cluster.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,14 +15,14 @@ use crate::controller::observe::{Claim, LiveObject, Pod, RelatedEtcd};
 use crate::member::{ClusterId, Config};
 
 /// The objects of another Etcd that change too often for a watch to be enough.
-pub(super) struct Current {
+pub(super) struct RelatedObjects {
     pub(super) budget: Option<DynamicObject>,
     pub(super) set: Option<DynamicObject>,
     pub(super) pods: Vec<Value>,
 }
 
 impl Watches {
-    /// Finds Etcds whose members may share a cluster with those of `etcd`: by their reports, by the record of their cluster, or by
+    /// Finds Etcds whose members may share a cluster with the members of `etcd`: by their reports, by the record of their cluster, or by
     /// the source that they join.
     pub(super) fn related_names(&self, etcd: &Etcd, own: &BTreeSet<ClusterId>) -> BTreeSet<Name> {
         let mut names = BTreeSet::new();
@@ -36,17 +36,17 @@ impl Watches {
         names
     }
 
-    pub(super) fn current(&self, etcd: &Name) -> Current {
+    pub(super) fn related_objects(&self, etcd: &Name) -> RelatedObjects {
         let (namespace, name) = etcd;
         let budget = self.object(Kind::PodDisruptionBudget, namespace, name);
         let set = self.object(Kind::StatefulSet, namespace, name);
-        Current { budget, set, pods: self.pods.find(&Key::Etcd(etcd.clone())) }
+        RelatedObjects { budget, set, pods: self.pods.find(&Key::Etcd(etcd.clone())) }
     }
 
     pub(super) fn related_etcd(
         &self,
         (namespace, name): &Name,
-        current: Current,
+        objects: RelatedObjects,
         claims: &BTreeMap<String, Claim>,
     ) -> Option<RelatedEtcd> {
         let Ok(etcd) = Etcd::read(&self.etcds.get(namespace, name)?) else {
@@ -56,22 +56,22 @@ impl Watches {
             return Some(RelatedEtcd { etcd, absences, ..RelatedEtcd::default() });
         };
 
-        let set = current.set.map(|set| LiveObject::read(Kind::StatefulSet, set));
+        let set = objects.set.map(|set| LiveObject::read(Kind::StatefulSet, set));
         let mut pods: Vec<Pod> =
-            current.pods.into_iter().filter_map(|pod| Pod::read_labelled(pod, &etcd)).collect();
+            objects.pods.into_iter().filter_map(|pod| Pod::read_labelled(pod, &etcd)).collect();
         for pod in &mut pods {
             pod.expire_report(jiff::Timestamp::now());
             pod.set_claim(claims.get(&pod.name).cloned());
         }
 
         let config =
-            self.object(Kind::ConfigMap, namespace, &Config::name(name)).and_then(|map| config_in(&map));
-        let budget = current.budget.as_ref().and_then(|budget| serde_json::to_value(budget).ok());
+            self.object(Kind::ConfigMap, namespace, &Config::name(name)).and_then(|map| read_config(&map));
+        let budget = objects.budget.as_ref().and_then(|budget| serde_json::to_value(budget).ok());
         Some(RelatedEtcd::new(&etcd, config.as_ref(), &pods, budget.as_ref(), set.as_ref()))
     }
 }
 
-fn config_in(map: &DynamicObject) -> Option<Config> {
+fn read_config(map: &DynamicObject) -> Option<Config> {
     Config::read(map.data.pointer(&format!("/data/{}", Config::KEY))?.as_str()?).ok()
 }
 
@@ -172,7 +172,7 @@ mod tests {
         let names = watches.related_names(&own, &BTreeSet::from([ClusterId(9)]));
         names
             .iter()
-            .map(|name| watches.related_etcd(name, watches.current(name), &BTreeMap::new()).unwrap())
+            .map(|name| watches.related_etcd(name, watches.related_objects(name), &BTreeMap::new()).unwrap())
             .collect()
     }
 

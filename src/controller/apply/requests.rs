@@ -7,7 +7,7 @@ use kube::core::DynamicObject;
 use serde_json::{Map, Value, json};
 use tokio::time::sleep;
 
-use super::client::{Namespaced, any_version, version};
+use super::client::{Namespaced, any_version, version_preconditions};
 use crate::controller::change::record::record_object;
 use crate::controller::diff::without_edited_copies;
 use crate::controller::etcd::Etcd;
@@ -28,22 +28,19 @@ use crate::member::{
 use crate::util::renamed::former_annotation;
 
 /// How often, and how far apart, the controller checks whether a StatefulSet has let go of its pods. If that takes longer, a
-/// later reconciliation creates the new one.
+/// later reconciliation creates the new StatefulSet.
 const ORPHAN_CHECKS: u32 = 50;
 const ORPHAN_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Returns the patch that removes annotations, also under their former names.
-fn revoked(names: &[&'static str]) -> Value {
+fn removal_patch(names: &[&'static str]) -> Value {
     let former = names.iter().filter_map(|name| former_annotation(name));
     names.iter().copied().chain(former).map(|name| (name, Value::Null)).collect()
 }
 
 impl Namespaced<'_> {
-    /// Returns the stored object after an apply.
+    /// Sends a write. Returns the stored object if the write is an apply.
     pub(super) async fn write(self, etcd: &Etcd, write: &Write) -> Result<Option<Value>, CallError> {
-        let annotate = |pod, annotations: Value| {
-            self.merge(Resource::Pod, pod, json!({"metadata": {"annotations": annotations}}))
-        };
         match write {
             Write::Apply { kind, uid, object, .. } => {
                 return self.apply_object(*kind, object, uid.as_ref()).await.map(Some);
@@ -64,7 +61,7 @@ impl Namespaced<'_> {
                 self.merge(Resource::Etcd, &etcd.into(), patch).await
             }
             Write::Delete { kind, name, uid } => {
-                // A StatefulSet stays until its pods are gone, and so does what they need.
+                // A StatefulSet stays until its pods are gone, and so do the objects that the pods need.
                 let params = if *kind == Kind::StatefulSet {
                     DeleteParams::foreground()
                 } else {
@@ -99,7 +96,7 @@ impl Namespaced<'_> {
             }
             Write::DeleteClaim { claim, pod, by_force } => {
                 self.delete(Resource::Claim, claim, DeleteParams::default()).await?;
-                // Kubernetes keeps a claim while its pod exists.
+                // Kubernetes keeps a PVC while its pod exists.
                 let Some(pod) = pod else { return Ok(None) };
                 let params =
                     DeleteParams { grace_period_seconds: by_force.then_some(0), ..DeleteParams::default() };
@@ -107,24 +104,31 @@ impl Namespaced<'_> {
             }
             Write::OrphanPods { uid, successor } => self.orphan_pods(etcd, uid, successor.as_ref()).await,
             Write::GrantBootstrap(pod, permit) => {
-                annotate(pod, json!({BOOTSTRAP_PERMIT: encode(permit)})).await
+                self.annotate_pod(pod, json!({BOOTSTRAP_PERMIT: encode(permit)})).await
             }
-            Write::RevokeBootstrap(pod) => annotate(pod, revoked(&[BOOTSTRAP_PERMIT])).await,
+            Write::RevokeBootstrap(pod) => self.annotate_pod(pod, removal_patch(&[BOOTSTRAP_PERMIT])).await,
             Write::RequestRemoval(pod, request) => {
                 let former =
                     former_annotation(REMOVAL_REQUEST).map(|name| (name, json!(request).to_string()));
-                annotate(pod, former.into_iter().chain([(REMOVAL_REQUEST, encode(request))]).collect()).await
+                self.annotate_pod(
+                    pod,
+                    former.into_iter().chain([(REMOVAL_REQUEST, encode(request))]).collect(),
+                )
+                .await
             }
             Write::RequestEviction(pod, request) => {
-                annotate(pod, json!({EVICTION_REQUEST: encode(request)})).await
+                self.annotate_pod(pod, json!({EVICTION_REQUEST: encode(request)})).await
             }
-            Write::RequestTask(pod, request) => annotate(pod, json!({TASK_REQUEST: encode(request)})).await,
+            Write::RequestTask(pod, request) => {
+                self.annotate_pod(pod, json!({TASK_REQUEST: encode(request)})).await
+            }
             Write::RevokeRequests(pod) => {
-                annotate(pod, revoked(&[REMOVAL_REQUEST, EVICTION_REQUEST, TASK_REQUEST])).await
+                self.annotate_pod(pod, removal_patch(&[REMOVAL_REQUEST, EVICTION_REQUEST, TASK_REQUEST]))
+                    .await
             }
-            Write::RevokeTask(pod) => annotate(pod, revoked(&[TASK_REQUEST])).await,
+            Write::RevokeTask(pod) => self.annotate_pod(pod, removal_patch(&[TASK_REQUEST])).await,
             Write::RequestSnapshot(pod, request) => {
-                annotate(pod, json!({SNAPSHOT_REQUEST: request.as_ref().map(encode)})).await
+                self.annotate_pod(pod, json!({SNAPSHOT_REQUEST: request.as_ref().map(encode)})).await
             }
             Write::StopSource(_, patch) | Write::HandOver(patch) | Write::Adopt(_, patch) => {
                 Namespaced { client: self.client, namespace: &patch.namespace }
@@ -136,18 +140,22 @@ impl Namespaced<'_> {
         .map(|()| None)
     }
 
-    /// Writes the status, and returns the Etcd as the API server has kept it.
+    async fn annotate_pod(self, pod: &VersionedRef, annotations: Value) -> Result<(), CallError> {
+        self.merge(Resource::Pod, pod, json!({"metadata": {"annotations": annotations}})).await
+    }
+
+    /// Writes the status, and returns the Etcd as the API server has stored it.
     pub(super) async fn write_status(
         self,
         etcd: &Etcd,
         status: &OwnedStatus,
     ) -> Result<DynamicObject, CallError> {
-        let patch = json!({"metadata": version(&etcd.into()), "status": changed(&etcd.status, status)});
+        let patch = json!({"metadata": version_preconditions(&etcd.into()), "status": changed_fields(&etcd.status, status)});
         self.patch_status(Resource::Etcd, &etcd.name, patch).await
     }
 
     /// An apply knows the entries of a list by their keys, such as a port's number and protocol. After a person has edited
-    /// a key, the rendered entry would be a second one, so the edited one is replaced first.
+    /// a key, the rendered entry would be a duplicate, so the edited entry is replaced first.
     async fn apply_object(
         self,
         kind: Kind,
@@ -163,6 +171,7 @@ impl Namespaced<'_> {
                 ["Duplicate value", "may not"].into_iter().any(|words| rejection.contains(words))
             }),
         };
+
         let Some(uid) = uid else { return applied };
         if !has_copy {
             return applied;
@@ -188,12 +197,14 @@ impl Namespaced<'_> {
             resource_version: now.metadata.resource_version.unwrap_or_default(),
             ..etcd.into()
         };
-        let finalizers = finalizers(&now.metadata.finalizers.unwrap_or_default(), with_ours);
+        let finalizers = updated_finalizers(&now.metadata.finalizers.unwrap_or_default(), with_ours);
         self.merge(Resource::Etcd, &current, json!({"metadata": {"finalizers": finalizers}})).await
     }
 
     async fn resize_pod(self, pod: &VersionedRef, containers: &[Value]) -> Result<(), CallError> {
-        let patch = Patch::Strategic(json!({"metadata": version(pod), "spec": {"containers": containers}}));
+        let patch = Patch::Strategic(
+            json!({"metadata": version_preconditions(pod), "spec": {"containers": containers}}),
+        );
         let (api, target) = self.request("patch", Resource::Pod, &pod.name);
         let target = Target { resource: "pods/resize", ..target };
         target
@@ -218,25 +229,26 @@ impl Namespaced<'_> {
 }
 
 /// Returns the fields of the status that differ, as a merge patch.
-fn changed(before: &OwnedStatus, after: &OwnedStatus) -> Map<String, Value> {
+fn changed_fields(before: &OwnedStatus, after: &OwnedStatus) -> Map<String, Value> {
     let before = json!(before);
     let Value::Object(after) = json!(after) else { return Map::new() };
     let differ = after.into_iter().filter(|(key, value)| before.get(key) != Some(value));
-    differ.map(|(key, value)| (key.clone(), replacing(before.get(&key), value))).collect()
+    differ.map(|(key, value)| (key.clone(), replacement_patch(before.get(&key), value))).collect()
 }
 
-/// Returns the patch that replaces a value. Only a field that is to go is `null` in it.
-fn replacing(before: Option<&Value>, after: Value) -> Value {
+/// Returns the patch that replaces a value. Only a field that is to go is `null` in the patch.
+fn replacement_patch(before: Option<&Value>, after: Value) -> Value {
     let Some(Value::Object(before)) = before else { return without_nulls(after) };
     let Value::Object(fields) = &after else { return without_nulls(after) };
-    let stays_absent =
-        |key: &str, value: &Value| value.is_null() && before.get(key).is_none_or(Value::is_null);
-    let written = fields.iter().filter(|(key, value)| !stays_absent(key, value));
+    let written = fields.iter().filter(|(key, value)| {
+        let stays_absent = value.is_null() && before.get(key.as_str()).is_none_or(Value::is_null);
+        !stays_absent
+    });
     written.map(|(key, value)| (key, without_nulls(value.clone()))).collect()
 }
 
-/// Returns the finalizers of an Etcd, with or without the controller's own.
-fn finalizers(present: &[String], with_ours: bool) -> Vec<String> {
+/// Returns the finalizers of an Etcd, with or without the controller's finalizer.
+fn updated_finalizers(present: &[String], with_ours: bool) -> Vec<String> {
     let others = present.iter().filter(|finalizer| *finalizer != LEAVE_FINALIZER).cloned();
     others.chain(with_ours.then(|| LEAVE_FINALIZER.to_owned())).collect()
 }
@@ -256,14 +268,15 @@ mod tests {
         };
 
         let after = OwnedStatus { replicas: Some(3), ..OwnedStatus::default() };
-        assert_eq!(Value::Object(changed(&before, &after)), json!({"otherVoters": [], "join": null}));
-        assert!(changed(&after, &after).is_empty());
+        assert_eq!(Value::Object(changed_fields(&before, &after)), json!({"otherVoters": [], "join": null}));
+        assert!(changed_fields(&after, &after).is_empty());
 
         let scaled = |autoscaling| serde_json::from_value(json!({"autoscaling": autoscaling})).unwrap();
-        let patch = changed(&scaled(json!({"cpu": "1", "quota": "1Gi"})), &scaled(json!({"quota": "1Gi"})));
+        let patch =
+            changed_fields(&scaled(json!({"cpu": "1", "quota": "1Gi"})), &scaled(json!({"quota": "1Gi"})));
         assert_eq!(patch["autoscaling"], json!({"cpu": null, "quota": "1Gi", "computeChanges": []}));
 
-        let all = changed(&after, &before);
+        let all = changed_fields(&after, &before);
         assert_eq!(all.keys().collect::<Vec<_>>(), ["join", "otherVoters"]);
     }
 }

@@ -19,7 +19,7 @@ use crate::controller::render::{MANAGED_BY, MANAGER, PART_OF, common_labels};
 use crate::controller::secret::Secret;
 use crate::kubernetes::{CallError, Target};
 
-/// Reads the Secrets that exist, each by `get`. `present` is what the pods have.
+/// Reads the Secrets that exist, each by `get`. `present` is the protection that the pods have.
 pub(super) async fn read_secrets<F>(
     etcd: &Etcd,
     present: Option<&Protection>,
@@ -34,7 +34,7 @@ where
     for found in try_join_all(names.into_iter().map(get)).await?.into_iter().flatten() {
         let target = Target::in_namespace("get", "secrets", &etcd.namespace, &found.name_any());
         // The parser's error could quote a value.
-        secrets.push(read(found.try_parse().map_err(|_| target.odd("the answer is no Secret"))?));
+        secrets.push(convert_secret(found.try_parse().map_err(|_| target.odd("the answer is no Secret"))?));
     }
 
     Ok(secrets)
@@ -46,8 +46,9 @@ impl Namespaced<'_> {
             secret.data.iter().map(|(key, value)| (key.clone(), ByteString(value.to_vec()))).collect();
         if let Some(version) = &secret.version {
             let (api, target) = self.request("patch", Resource::Secret, &secret.name);
-            let patch =
-                Patch::Strategic(json!({"metadata": {"resourceVersion": version}, "data": replaced(&data)}));
+            let patch = Patch::Strategic(
+                json!({"metadata": {"resourceVersion": version}, "data": replacement_patch(&data)}),
+            );
             target.call(api.patch_metadata(&secret.name, &PatchParams::default(), &patch)).await?;
         } else {
             let metadata = json!({"name": secret.name, "labels": common_labels(&etcd.name)});
@@ -61,14 +62,14 @@ impl Namespaced<'_> {
 }
 
 /// Returns the strategic merge patch that replaces all values.
-fn replaced(data: &BTreeMap<String, ByteString>) -> Value {
+fn replacement_patch(data: &BTreeMap<String, ByteString>) -> Value {
     data.iter()
         .map(|(key, value)| (key.as_str(), json!(value)))
         .chain([("$patch", json!("replace"))])
         .collect()
 }
 
-fn read(secret: KubernetesSecret) -> Secret {
+fn convert_secret(secret: KubernetesSecret) -> Secret {
     let mut labels = secret.metadata.labels.unwrap_or_default();
     let is_ours = labels.get(MANAGED_BY).is_some_and(|manager| manager == MANAGER);
     Secret {

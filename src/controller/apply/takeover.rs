@@ -1,4 +1,4 @@
-//! Reads the inputs of a takeover. It is rare, so nothing comes from the watches.
+//! Reads the inputs of a takeover. A takeover is rare, so nothing comes from the watches.
 
 use jiff::Timestamp;
 use kube::api::ListParams;
@@ -17,11 +17,15 @@ use crate::etcd::namespaces::Extent;
 use crate::kubernetes::{CallError, Target};
 
 /// Label of the pods of etcd-druid's controller.
-const DRUID_PODS: &str = "gardener.cloud/role=etcd-druid";
+const DRUID_POD_LABEL: &str = "gardener.cloud/role=etcd-druid";
 
 impl Namespaced<'_> {
     /// Reads what exists for an Etcd, of any manager. etcd-druid is looked for in `extents`.
-    pub(super) async fn inventory(self, inputs: &mut Inputs, extents: &[Extent]) -> Result<(), CallError> {
+    pub(super) async fn read_inventory(
+        self,
+        inputs: &mut Inputs,
+        extents: &[Extent],
+    ) -> Result<(), CallError> {
         for (kind, name) in object_names(&inputs.etcd.name) {
             if let Some(object) = self.get(Resource::Object(kind), &name).await? {
                 inputs.objects.push(LiveObject::read(kind, object));
@@ -32,7 +36,7 @@ impl Namespaced<'_> {
         inputs.inventory = Some(Inventory {
             pods: self.list(Resource::Pod, &format!("{own},{COMPONENT}={MEMBERS}")).await?,
             claims: self.list(Resource::Claim, &own).await?,
-            druid: running_druid(self.client, extents).await?,
+            druid: find_druid_pod(self.client, extents).await?,
         });
         Ok(())
     }
@@ -44,13 +48,14 @@ pub(crate) async fn preview_takeover(client: &Client, etcd: &Etcd) -> Result<Pre
     let get = |name: String| async move { api.get(Resource::Secret, &name).await };
     let secrets = Some(read_secrets(etcd, None, get).await?);
     let mut inputs = Inputs { etcd: etcd.clone(), secrets, now: Timestamp::now(), ..Inputs::default() };
-    api.inventory(&mut inputs, &[Extent::All]).await?;
+    api.read_inventory(&mut inputs, &[Extent::All]).await?;
     Ok(preview(inputs))
 }
 
-async fn running_druid(client: &Client, extents: &[Extent]) -> Result<Option<String>, CallError> {
+/// Returns namespace and name of a pod of etcd-druid's controller that hasn't terminated.
+async fn find_druid_pod(client: &Client, extents: &[Extent]) -> Result<Option<String>, CallError> {
     let params = ListParams::default()
-        .labels(DRUID_PODS)
+        .labels(DRUID_POD_LABEL)
         .fields("status.phase!=Failed,status.phase!=Succeeded")
         .match_any();
 

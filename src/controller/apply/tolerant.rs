@@ -1,4 +1,4 @@
-//! Reads the objects of a watch so that none can end it. A list fails as a whole, and with it the watch of all tenants.
+//! Reads the objects of a watch so that no object can end the watch. A list fails as a whole, which would stop the watch for all tenants.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -41,12 +41,14 @@ fn read_parts(object: &RawValue) -> Value {
     let parts: BTreeMap<String, &RawValue> = serde_json::from_str(object.get()).unwrap_or_default();
     // `managedFields` is nested as deeply as the spec.
     let parts = parts.into_iter().filter(|(name, _)| name != "managedFields");
-    let read = |(name, raw): (String, &RawValue)| match serde_json::from_str(raw.get()) {
-        _ if name == "metadata" => (name, read_parts(raw)),
-        Ok(value) => (name, value),
-        Err(error) => (name, error.to_string().into()),
-    };
-    parts.map(read).collect()
+    parts.map(|(name, raw)| (name.clone(), read_part(&name, raw))).collect()
+}
+
+fn read_part(name: &str, raw: &RawValue) -> Value {
+    if name == "metadata" {
+        return read_parts(raw);
+    }
+    serde_json::from_str(raw.get()).unwrap_or_else(|error| Value::String(error.to_string()))
 }
 
 impl<const ONLY_METADATA: bool> Resource for Tolerant<ONLY_METADATA> {

@@ -1,4 +1,4 @@
-//! Tries a pod: by a dry run at the API server, and by reading the Secrets and `ConfigMaps` that it names.
+//! Tries a pod: by a dry run at the API server, and by reading the Secrets and `ConfigMaps` that the pod names.
 
 use serde_json::Value;
 
@@ -20,13 +20,11 @@ impl Namespaced<'_> {
                 Err(error) => return Err(error.to_string()),
             };
 
-            let lacks = |key: &&str| {
-                ["data", "binaryData"].iter().all(|part| at(&found.data, part).get(key).is_none())
-            };
-            if let Some(key) = keys.into_iter().find(lacks) {
+            if let Some(key) = keys.into_iter().find(|key| !has_key(&found.data, key)) {
                 return Err(format!("{title} has no key {key}"));
             }
         }
+
         match self.create_as_dry_run(Resource::Pod, pod).await {
             Ok(admitted) => Ok(Verdict::Admitted(admitted.data)),
             Err(error) if error.is_forbidden() => {
@@ -42,4 +40,9 @@ impl Namespaced<'_> {
             }
         }
     }
+}
+
+/// Whether a Secret or a ConfigMap has a key.
+fn has_key(object: &Value, key: &str) -> bool {
+    ["data", "binaryData"].iter().any(|part| at(object, part).get(key).is_some())
 }

@@ -1,4 +1,4 @@
-//! Reports a spec that can't be parsed in the Etcd's own status: its author looks there, and not into the controller's log.
+//! Reports a spec that can't be parsed in the Etcd's own status: the spec's author looks there, and not into the controller's log.
 
 use jiff::Timestamp;
 use kube::core::DynamicObject;
@@ -14,16 +14,16 @@ use crate::etcd::raw::items_of;
 use crate::text::{escaped, shortened};
 
 /// Longest description, in characters.
-const MAX: usize = 900;
+const DESCRIPTION_LENGTH_MAX: usize = 900;
 
 impl Reconciler {
-    /// Writes the error into the Etcd's status and as an event, unless it is there already.
+    /// Writes the error into the Etcd's status and as an event, unless the status has that error already.
     pub(super) async fn report_unreadable(
         &self,
         object: &DynamicObject,
         error: Unreadable,
     ) -> ReconcileError {
-        let message = escaped(&shortened(&error.to_string(), MAX));
+        let message = escaped(&shortened(&error.to_string(), DESCRIPTION_LENGTH_MAX));
         let is_known =
             object.data.pointer("/status/lastErrors").is_some_and(|errors| has_error(errors, &message));
         if !is_known && let Err(failed) = Box::pin(self.write_unreadable(object, &message)).await {

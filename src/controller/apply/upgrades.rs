@@ -9,21 +9,21 @@ use kube::core::DynamicObject;
 use super::cache::{Cache, Key, Name};
 use crate::controller::change::upgrade::Turn;
 
-const UNDER_WAY: Key = Key::Set("upgrade under way");
-const HAS_STALLED: Key = Key::Set("upgrade stalled");
+const RUNNING_UPGRADES: Key = Key::Set("upgrade under way");
+const STALLED_UPGRADES: Key = Key::Set("upgrade stalled");
 
-fn state(etcd: &DynamicObject) -> Option<Turn> {
+fn upgrade_state(etcd: &DynamicObject) -> Option<Turn> {
     etcd.data.pointer("/status/upgrade/state")?.as_str()?.parse().ok()
 }
 
 pub(super) fn is_stalled(etcd: &DynamicObject) -> bool {
-    state(etcd) == Some(Turn::Stalled)
+    upgrade_state(etcd) == Some(Turn::Stalled)
 }
 
 pub(super) fn keys(etcd: &DynamicObject) -> Vec<Key> {
-    match state(etcd) {
-        Some(Turn::Running) => vec![UNDER_WAY],
-        Some(Turn::Stalled) => vec![HAS_STALLED],
+    match upgrade_state(etcd) {
+        Some(Turn::Running) => vec![RUNNING_UPGRADES],
+        Some(Turn::Stalled) => vec![STALLED_UPGRADES],
         _ => Vec::new(),
     }
 }
@@ -37,20 +37,20 @@ pub(super) enum TurnRefused {
     LimitReached { most: NonZeroUsize },
 }
 
-/// The Etcds that have got their turn. The watch may not show that yet.
+/// The Etcds that have got their turn. The watch may not show their new status yet.
 #[derive(Default)]
 pub(super) struct Turns(Mutex<BTreeSet<Name>>);
 
 impl Turns {
     /// Gives an Etcd its turn.
     pub(super) fn take(&self, etcds: &Cache, etcd: Name, most: NonZeroUsize) -> Result<(), TurnRefused> {
-        if let Some((namespace, name)) = etcds.names(&HAS_STALLED).pop_first() {
+        if let Some((namespace, name)) = etcds.names(&STALLED_UPGRADES).pop_first() {
             return Err(TurnRefused::Stalled { namespace, name });
         }
 
         let mut taken = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         taken.retain(|other| etcds.contains(other));
-        let under_way = etcds.names(&UNDER_WAY);
+        let under_way = etcds.names(&RUNNING_UPGRADES);
         if taken.union(&under_way).filter(|other| **other != etcd).count() >= most.get() {
             return Err(TurnRefused::LimitReached { most });
         }

@@ -15,7 +15,7 @@ use crate::kubernetes::{Backoff, CallError, PAGE_SIZE, WatchStream, watch_failed
 
 const BACKOFF_MAX: Duration = Duration::from_secs(30);
 /// A failure after this much time without one begins a new backoff.
-const STABLE: Duration = Duration::from_mins(2);
+const BACKOFF_RESET_TIME: Duration = Duration::from_mins(2);
 
 pub(super) struct Watcher {
     pub(super) resource: Resource,
@@ -26,12 +26,12 @@ pub(super) struct Watcher {
 
 impl Watcher {
     /// Watches whole objects.
-    pub(super) fn of_objects(client: &Client, resource: Resource, extent: Extent, config: Config) -> Self {
+    pub(super) fn for_objects(client: &Client, resource: Resource, extent: Extent, config: Config) -> Self {
         Self::new::<false>(client, resource, extent, config)
     }
 
     /// Watches the metadata of all objects.
-    pub(super) fn of_metadata(client: &Client, resource: Resource, extent: Extent) -> Self {
+    pub(super) fn for_metadata(client: &Client, resource: Resource, extent: Extent) -> Self {
         Self::new::<true>(client, resource, extent, Config::default())
     }
 
@@ -58,7 +58,7 @@ impl Watcher {
             Err(error) => error,
         };
 
-        if self.events.resumes_at().elapsed() > STABLE {
+        if self.events.resumes_at().elapsed() > BACKOFF_RESET_TIME {
             self.backoff.succeeded();
         }
         self.events.pause(self.backoff.failed());

@@ -17,9 +17,9 @@ use kube::runtime::watcher::{Config, Event};
 use tokio::sync::OnceCell;
 use tokio::time::sleep;
 
-use super::cache::{Cache, Key, Keys, Listing, Name, name_of};
+use super::cache::{Cache, Key, KeyFunction, Listing, Name, name_of};
 use super::client::etcds;
-use super::feed::{Change, Feed};
+use super::feed::{CacheChange, Feed};
 use super::lookups::Lookups;
 use super::watcher::Watcher;
 use super::{index, phase_metrics, upgrades};
@@ -31,7 +31,7 @@ use crate::etcd::raw::{at, items_of};
 use crate::member::{MEMBER_REPORT, Report, SeenStarts};
 
 /// How often the first lists are checked for their end.
-const LISTED: Duration = Duration::from_millis(100);
+const LISTING_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Each StatefulSet whose pods mount a directory of their node.
 pub(super) const WITH_HOST_PATH: Key = Key::Set("hostPath");
@@ -45,7 +45,7 @@ pub(super) struct Watches {
     pub(super) names: Store<DynamicObject>,
     pub(super) objects: BTreeMap<Kind, Arc<Cache>>,
     pub(super) pods: Arc<Cache>,
-    /// Claims of members' volumes, which bear the labels of their StatefulSet's selector.
+    /// The members' PVCs, which bear the labels of their StatefulSet's selector.
     pub(super) claims: Arc<Cache>,
     pub(super) last_reports: LastReports,
     pub(super) ops_tasks: Arc<Cache>,
@@ -55,49 +55,51 @@ pub(super) struct Watches {
     ready: OnceCell<()>,
 }
 
-/// The related Etcds of each Etcd, as it has seen them last. They are reconciled when its budget changes, since each waits for
+/// The related Etcds of each Etcd, as of its last reconciliation. When an Etcd's budget changes, its related Etcds are reconciled too: each waits for
 /// the others to hold evictions back.
 #[derive(Clone, Default)]
 pub(super) struct RelatedEtcds(Arc<Mutex<HashMap<EtcdRef, Vec<EtcdRef>>>>);
 
 type EtcdRef = ObjectRef<DynamicObject>;
 
-fn reference((namespace, name): &Name) -> EtcdRef {
+fn etcd_ref((namespace, name): &Name) -> EtcdRef {
     ObjectRef::new_with(name, etcds()).within(namespace)
 }
 
 impl RelatedEtcds {
-    pub(super) fn note(&self, etcd: &Name, related: &BTreeSet<Name>) {
+    pub(super) fn record(&self, etcd: &Name, related: &BTreeSet<Name>) {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if related.is_empty() {
-            all.remove(&reference(etcd));
+            all.remove(&etcd_ref(etcd));
         } else {
-            all.insert(reference(etcd), related.iter().map(reference).collect());
+            all.insert(etcd_ref(etcd), related.iter().map(etcd_ref).collect());
         }
     }
 
-    /// Adds the related Etcds to each one that is to be reconciled.
-    fn follow(&self, changes: Changes) -> Changes {
+    /// Adds the related Etcds to each Etcd that is to be reconciled.
+    fn follow(&self, changes: ReconcileRequests) -> ReconcileRequests {
         let all = Arc::clone(&self.0);
-        let with_related = move |Ok(change): Result<ReconcileRequest<DynamicObject>, Infallible>| {
-            let related = all.lock().unwrap_or_else(PoisonError::into_inner).get(&change.obj_ref).cloned();
-            let related = related.into_iter().flatten().map(ReconcileRequest::from);
-            iter(std::iter::once(change).chain(related).map(Ok))
-        };
-        changes.flat_map(with_related).boxed()
+        let requests =
+            changes.flat_map(move |Ok(change): Result<ReconcileRequest<DynamicObject>, Infallible>| {
+                let related =
+                    all.lock().unwrap_or_else(PoisonError::into_inner).get(&change.obj_ref).cloned();
+                let related = related.into_iter().flatten().map(ReconcileRequest::from);
+                iter(std::iter::once(change).chain(related).map(Ok))
+            });
+        requests.boxed()
     }
 }
 
-/// The last reports of members' pods before they were deleted, which show how far their volumes had come. An agent writes it as
+/// The last reports of members' pods before they were deleted, which show how far their volumes had come. An agent writes that report as
 /// its last act, and the pod may be gone before its Etcd is reconciled.
 #[derive(Clone, Default)]
-pub(super) struct LastReports(Arc<Mutex<ByEtcd>>);
+pub(super) struct LastReports(Arc<Mutex<StartsByEtcd>>);
 
 /// By Etcd, and then by pod.
-type ByEtcd = HashMap<Name, BTreeMap<String, SeenStarts>>;
+type StartsByEtcd = HashMap<Name, BTreeMap<String, SeenStarts>>;
 
 impl LastReports {
-    fn note(&self, pod: &DynamicObject) -> Option<()> {
+    fn record(&self, pod: &DynamicObject) -> Option<()> {
         let metadata = &pod.metadata;
         let text = crate::util::renamed::annotation(metadata.annotations.as_ref(), MEMBER_REPORT)?;
         let report = Report::read(text).ok()?;
@@ -105,7 +107,7 @@ impl LastReports {
         Some(())
     }
 
-    /// Of an Etcd's pods, by pod.
+    /// Returns the starts in the last reports of an Etcd's pods, by pod.
     pub(super) fn for_etcd(&self, etcd: &Name) -> Vec<(String, SeenStarts)> {
         self.all().get(etcd).cloned().into_iter().flatten().collect()
     }
@@ -114,47 +116,48 @@ impl LastReports {
         self.all().remove(etcd);
     }
 
-    fn all(&self) -> std::sync::MutexGuard<'_, ByEtcd> {
+    fn all(&self) -> std::sync::MutexGuard<'_, StartsByEtcd> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// Etcds that are to be reconciled.
-type Changes = BoxStream<'static, Result<ReconcileRequest<DynamicObject>, Infallible>>;
+type ReconcileRequests = BoxStream<'static, Result<ReconcileRequest<DynamicObject>, Infallible>>;
 
 impl Watches {
     /// Waits until each namespace has been listed once or is denied, so that no object counts as missing that isn't known yet.
-    pub(super) async fn are_ready(&self) {
-        let wait = || async {
-            for extent in self.namespaces.extents() {
-                while !self.is_listed(&extent) && !self.is_denied(&extent) {
-                    sleep(LISTED).await;
-                }
-            }
-        };
-        self.ready.get_or_init(wait).await;
+    pub(super) async fn wait_until_ready(&self) {
+        self.ready.get_or_init(|| self.wait_for_first_lists()).await;
     }
 
-    /// Whether the caches know a namespace. To the controller, any other is like another Kubernetes cluster.
+    async fn wait_for_first_lists(&self) {
+        for extent in self.namespaces.extents() {
+            while !self.is_listed(&extent) && !self.is_denied(&extent) {
+                sleep(LISTING_CHECK_INTERVAL).await;
+            }
+        }
+    }
+
+    /// Whether the caches know a namespace. To the controller, any other namespace is like another Kubernetes cluster.
     pub(super) fn sees(&self, namespace: &str) -> bool {
         self.is_listed(&self.namespaces.extent_of(namespace))
     }
 
-    /// Whether the `EtcdOpsTasks` of a namespace are known. Their CRD may be missing.
+    /// Whether the `EtcdOpsTasks` of a namespace are known. The CRD of the tasks may be missing.
     pub(super) fn sees_tasks(&self, namespace: &str) -> bool {
         self.ops_tasks.listing(&self.namespaces.extent_of(namespace)) == Listing::Complete
     }
 
     fn is_listed(&self, extent: &Extent) -> bool {
-        self.required().all(|cache| cache.listing(extent) == Listing::Complete)
+        self.required_caches().all(|cache| cache.listing(extent) == Listing::Complete)
             && matches!(self.ops_tasks.listing(extent), Listing::Complete | Listing::Failed)
     }
 
     fn is_denied(&self, extent: &Extent) -> bool {
-        self.required().chain([&self.ops_tasks]).any(|cache| cache.listing(extent) == Listing::Denied)
+        self.required_caches().chain([&self.ops_tasks]).any(|cache| cache.listing(extent) == Listing::Denied)
     }
 
-    fn required(&self) -> impl Iterator<Item = &Arc<Cache>> {
+    fn required_caches(&self) -> impl Iterator<Item = &Arc<Cache>> {
         self.objects.values().chain([&self.etcds, &self.pods])
     }
 
@@ -167,12 +170,16 @@ impl Watches {
     }
 }
 
-/// Nothing is watched before the changes are polled.
-pub(super) fn start(client: &Client, health: &Arc<Health>, namespaces: &Namespaces) -> (Watches, Changes) {
-    let all = Source { client, health, namespaces, config: Config::default() };
-    let ours = Source { config: Config::default().labels(&format!("{MANAGED_BY}={MANAGER}")), ..all };
+/// Creates the caches and their watches. Nothing is watched before the returned stream is polled.
+pub(super) fn start(
+    client: &Client,
+    health: &Arc<Health>,
+    namespaces: &Namespaces,
+) -> (Watches, ReconcileRequests) {
+    let all = WatchFactory { client, health, namespaces, config: Config::default() };
+    let ours = WatchFactory { config: Config::default().labels(&format!("{MANAGED_BY}={MANAGER}")), ..all };
     let (lookups, woken) = Lookups::start(client.clone(), namespaces.clone());
-    let mut streams: Vec<Changes> = vec![woken.map(|etcd| Ok(reference(&etcd).into())).boxed()];
+    let mut streams: Vec<ReconcileRequests> = vec![woken.map(|etcd| Ok(etcd_ref(&etcd).into())).boxed()];
 
     let mut names = Writer::new(etcds());
     // Each namespace has its own list, so the store only follows single changes.
@@ -180,27 +187,28 @@ pub(super) fn start(client: &Client, health: &Arc<Health>, namespaces: &Namespac
     let reader = names.as_reader();
     let (etcds, changes) = watch_etcds(&all, names, Arc::clone(&lookups));
     streams.push(changes);
+
     let mut objects = BTreeMap::new();
     let related = RelatedEtcds::default();
     for kind in Kind::ALL {
-        let keys: Keys = match kind {
+        let keys: KeyFunction = match kind {
             Kind::ConfigMap => index::recorded_cluster,
-            Kind::StatefulSet => host_path,
+            Kind::StatefulSet => host_path_keys,
             _ => |_| Vec::new(),
         };
         let (cache, changes) = ours.watch(Resource::Object(kind), keys, belongs_to, ignore);
         objects.insert(kind, cache);
         streams.push(if kind == Kind::PodDisruptionBudget { related.follow(changes) } else { changes });
     }
+
     let last_reports = LastReports::default();
     let (pods, changes) = watch_pods(&ours, last_reports.clone());
     streams.push(changes);
     let (claims, changes) = ours.watch(Resource::Claim, |_| Vec::new(), belongs_to, ignore);
     streams.push(changes);
-    let of_tasks =
-        |task: &DynamicObject| etcd_of_task(task).map(Key::Etcd).into_iter().chain([ALL_TASKS]).collect();
-    let (ops_tasks, changes) = all.watch(Resource::Task, of_tasks, etcd_of_task, ignore);
+    let (ops_tasks, changes) = all.watch(Resource::Task, task_keys, etcd_of_task, ignore);
     streams.push(changes);
+
     let watches = Watches {
         etcds,
         names: reader,
@@ -217,48 +225,57 @@ pub(super) fn start(client: &Client, health: &Arc<Health>, namespaces: &Namespac
     (watches, select_all(streams).boxed())
 }
 
-/// Watches the Etcds, keeps their `names` up to date, and drops the lookups of one that is gone.
+/// Watches the Etcds, keeps their `names` up to date, and drops the lookups of a deleted Etcd.
 fn watch_etcds(
-    source: &Source<'_>,
+    factory: &WatchFactory<'_>,
     mut names: Writer<DynamicObject>,
     lookups: Arc<Lookups>,
-) -> (Arc<Cache>, Changes) {
-    let keys = |etcd: &DynamicObject| {
-        [phase_metrics::keys(etcd), index::sources(etcd), upgrades::keys(etcd)].concat()
-    };
-    let note = move |change, etcd: &DynamicObject| {
-        let (namespace, name) = name_of(etcd);
-        let bare = DynamicObject::new(&name, &etcds()).within(&namespace);
-        if change == Change::Stored {
-            names.apply_watcher_event(&Event::Apply(bare));
-        } else {
-            names.apply_watcher_event(&Event::Delete(bare));
-            lookups.forget(&(namespace, name));
-        }
-    };
-    source.watch(Resource::Etcd, keys, |etcd| Some(name_of(etcd)), note)
+) -> (Arc<Cache>, ReconcileRequests) {
+    factory.watch(
+        Resource::Etcd,
+        etcd_keys,
+        |etcd| Some(name_of(etcd)),
+        move |change, etcd| {
+            let (namespace, name) = name_of(etcd);
+            let bare = DynamicObject::new(&name, &etcds()).within(&namespace);
+            if change == CacheChange::Stored {
+                names.apply_watcher_event(&Event::Apply(bare));
+            } else {
+                names.apply_watcher_event(&Event::Delete(bare));
+                lookups.forget(&(namespace, name));
+            }
+        },
+    )
 }
 
-/// Watches the pods, and keeps the last report of one that is deleted.
-fn watch_pods(source: &Source<'_>, last_reports: LastReports) -> (Arc<Cache>, Changes) {
-    let keys = |pod: &DynamicObject| {
-        belongs_to(pod).map(Key::Etcd).into_iter().chain(index::reported_clusters(pod)).collect()
-    };
-    let note = move |change, pod: &DynamicObject| {
-        if change == Change::Deleted {
+/// Watches the pods, and keeps the last report of a deleted pod.
+fn watch_pods(factory: &WatchFactory<'_>, last_reports: LastReports) -> (Arc<Cache>, ReconcileRequests) {
+    factory.watch(Resource::Pod, pod_keys, belongs_to, move |change, pod| {
+        if change == CacheChange::Deleted {
             // A pod that never reported has nothing to remember.
-            let _ = last_reports.note(pod);
+            let _ = last_reports.record(pod);
         }
-    };
-    source.watch(Resource::Pod, keys, belongs_to, note)
+    })
 }
 
-fn host_path(set: &DynamicObject) -> Vec<Key> {
+fn etcd_keys(etcd: &DynamicObject) -> Vec<Key> {
+    [phase_metrics::keys(etcd), index::sources(etcd), upgrades::keys(etcd)].concat()
+}
+
+fn pod_keys(pod: &DynamicObject) -> Vec<Key> {
+    belongs_to(pod).map(Key::Etcd).into_iter().chain(index::reported_clusters(pod)).collect()
+}
+
+fn task_keys(task: &DynamicObject) -> Vec<Key> {
+    etcd_of_task(task).map(Key::Etcd).into_iter().chain([ALL_TASKS]).collect()
+}
+
+fn host_path_keys(set: &DynamicObject) -> Vec<Key> {
     let volumes = items_of(at(&set.data, "spec.template.spec.volumes"));
     volumes.iter().filter_map(|volume| volume.get("hostPath").map(|_| WITH_HOST_PATH)).collect()
 }
 
-/// Finds the Etcd that a task is about. It may wait for the result.
+/// Finds the Etcd that a task is about. That Etcd may wait for the task's result.
 fn etcd_of_task(task: &DynamicObject) -> Option<Name> {
     Some((task.metadata.namespace.clone()?, task.data.pointer("/spec/etcdName")?.as_str()?.to_owned()))
 }
@@ -268,35 +285,35 @@ pub(super) fn belongs_to(object: &DynamicObject) -> Option<Name> {
     Some((object.metadata.namespace.clone()?, object.metadata.labels.as_ref()?.get(PART_OF)?.clone()))
 }
 
-const fn ignore(_: Change, _: &DynamicObject) {}
+const fn ignore(_: CacheChange, _: &DynamicObject) {}
 
-/// Which objects are watched.
-struct Source<'a> {
+/// Starts watches that select the same objects, in all of the controller's namespaces.
+struct WatchFactory<'a> {
     client: &'a Client,
     health: &'a Arc<Health>,
     namespaces: &'a Namespaces,
     config: Config,
 }
 
-impl Source<'_> {
-    /// Fills a cache. `then` gets each change after the cache has it.
+impl WatchFactory<'_> {
+    /// Fills a cache. `on_change` gets each change once the cache is updated.
     fn watch(
         &self,
         resource: Resource,
-        keys: Keys,
+        keys: KeyFunction,
         etcd_of: fn(&DynamicObject) -> Option<Name>,
-        mut then: impl FnMut(Change, &DynamicObject) + Send + 'static,
-    ) -> (Arc<Cache>, Changes) {
+        mut on_change: impl FnMut(CacheChange, &DynamicObject) + Send + 'static,
+    ) -> (Arc<Cache>, ReconcileRequests) {
         let cache = Arc::new(Cache::new(keys));
         let feeds = self.namespaces.extents().into_iter().map(|extent| Feed {
-            watcher: Watcher::of_objects(self.client, resource, extent, self.config.clone()),
+            watcher: Watcher::for_objects(self.client, resource, extent, self.config.clone()),
             cache: Arc::clone(&cache),
             health: Arc::clone(self.health),
         });
 
         let touched = select_all(feeds.map(Feed::into_changes)).filter_map(move |(change, object)| {
-            then(change, &object);
-            ready(etcd_of(&object).map(|etcd| Ok(reference(&etcd).into())))
+            on_change(change, &object);
+            ready(etcd_of(&object).map(|etcd| Ok(etcd_ref(&etcd).into())))
         });
         (cache, touched.boxed())
     }

@@ -1,8 +1,8 @@
-//! Renders the container that backs the cluster up. Each member has one, since the backup reads the member's log. One of
-//! them uploads, and another takes its place when it fails.
+//! Renders the container that backs the cluster up. Each member has such a container, since the backup reads the member's WAL.
+//! One container uploads, and another takes over when the uploader fails.
 //!
-//! It is a container of its own, so that it can't take memory from etcd. A missing Secret doesn't keep the pod from
-//! starting, and a supervisor in it outlives whatever fails: a pod with a container that has ended would be out of service.
+//! The backup has a container of its own, so that it can't take memory from etcd. A missing Secret doesn't keep the pod from
+//! starting, and a supervisor in the container outlives whatever fails: a pod with an exited container would be out of service.
 
 use k8s_openapi::api::core::v1::{
     Container, DownwardAPIVolumeFile, DownwardAPIVolumeSource, HostPathVolumeSource, ObjectFieldSelector,
@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use crate::controller::etcd::Etcd;
 use crate::controller::render::container::{
-    DATA, base_container, environment, read_only_mount, writable_mount,
+    DATA_DIRECTORY, base_container, environment, read_only_mount, writable_mount,
 };
 use crate::controller::render::inputs::etcd_container;
 use crate::controller::render::names::{template, volume_name};
@@ -27,21 +27,21 @@ use crate::member::{RestoreRequest, SNAPSHOT_REQUEST, TlsFiles};
 use crate::util::moment::{Moment, Target};
 
 /// Where the credentials are mounted.
-pub(super) const CREDENTIALS: &str = "/var/etcd/backup-credentials";
-/// Where a directory of the node is mounted, if that is the store.
-const DIRECTORY: &str = "/var/etcd/backups";
+pub(super) const CREDENTIALS_DIRECTORY: &str = "/var/etcd/backup-credentials";
+/// Where the node's directory of a `Local` store is mounted.
+const LOCAL_STORE_DIRECTORY: &str = "/var/etcd/backups";
 /// The directory of the node that has the buckets of the provider `Local`, the same as etcd-druid's.
 pub(super) const NODE_DIRECTORY: &str = "/etc/gardener/local-backupbuckets";
 const CREDENTIALS_VOLUME: &str = "backup-credentials";
-const DIRECTORY_VOLUME: &str = "backups";
+const LOCAL_STORE_VOLUME: &str = "backups";
 /// Where requests for snapshots are mounted.
-const REQUESTS: &str = "/var/etcd/backup-requests";
-/// The file with the request.
-const REQUEST: &str = "snapshot";
+const REQUESTS_DIRECTORY: &str = "/var/etcd/backup-requests";
+/// Name of the file with the request for a snapshot.
+const REQUEST_FILE: &str = "snapshot";
 const REQUESTS_VOLUME: &str = "backup-requests";
 
 /// Returns the scheme of the URL of a store, or `None` if this program can't use its type.
-const fn scheme(store: StoreType) -> Option<&'static str> {
+const fn url_scheme(store: StoreType) -> Option<&'static str> {
     match store {
         StoreType::S3 => Some("s3"),
         StoreType::Azure => Some("azure"),
@@ -63,7 +63,7 @@ pub(in crate::controller) enum Destination<'a> {
 }
 
 impl<'a> Destination<'a> {
-    /// Returns where an Etcd is backed up. As with etcd-druid, a store without a provider is none.
+    /// Returns where an Etcd is backed up. As with etcd-druid, a store without a provider counts as absent.
     pub(in crate::controller) fn from_etcd(etcd: &'a Etcd) -> Self {
         let Some(store) = &etcd.spec.backup.store else { return Self::None };
         let provider = store.provider.as_deref().unwrap_or_default();
@@ -71,7 +71,7 @@ impl<'a> Destination<'a> {
             return Self::None;
         }
 
-        match StoreType::of(provider).and_then(scheme) {
+        match StoreType::of(provider).and_then(url_scheme) {
             Some(scheme) => Self::Store(store, scheme),
             None => Self::Unsupported(provider),
         }
@@ -83,7 +83,7 @@ pub(in crate::controller) fn has_local_store(etcd: &Etcd) -> bool {
     matches!(Destination::from_etcd(etcd), Destination::Store(_, "file"))
 }
 
-/// Returns where the pods back up to: nowhere, if they must not mount the store.
+/// Returns where the pods back up to: nowhere, if the administrator forbids the store.
 fn destination(render: Render<'_>) -> Destination<'_> {
     if render.target.refused_store.is_some() {
         Destination::None
@@ -93,12 +93,16 @@ fn destination(render: Render<'_>) -> Destination<'_> {
 }
 
 /// Returns the URL of a store with this prefix, as the container sees it.
-fn location(store: &OwnedStore, scheme: &str, prefix: &str) -> String {
+fn store_url(store: &OwnedStore, scheme: &str, prefix: &str) -> String {
     let container = store.container.as_deref().unwrap_or_default();
-    if scheme == "file" { DIRECTORY.to_owned() } else { format!("{scheme}://{container}/{prefix}") }
+    if scheme == "file" {
+        LOCAL_STORE_DIRECTORY.to_owned()
+    } else {
+        format!("{scheme}://{container}/{prefix}")
+    }
 }
 
-/// Returns the prefix of the backup that a new cluster begins with.
+/// Returns the prefix of the backup from which a new cluster is restored.
 fn restored_prefix<'a>(etcd: &'a Etcd, store: &'a OwnedStore) -> &'a str {
     etcd.annotations.get(RESTORE_PREFIX).unwrap_or(&store.prefix)
 }
@@ -106,9 +110,9 @@ fn restored_prefix<'a>(etcd: &'a Etcd, store: &'a OwnedStore) -> &'a str {
 /// The store that an Etcd is backed up to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BackupStore {
-    /// Its URL, as `etcd-warden backup` takes it.
+    /// The store's URL, in the form that `etcd-warden backup` takes.
     pub url: String,
-    /// URL of its server, if it isn't the provider's own.
+    /// URL of the store's server, unless that is the provider's own server.
     pub endpoint_url: Option<String>,
     /// Name of the Secret with the credentials.
     pub secret: Option<String>,
@@ -138,13 +142,13 @@ fn store_with_prefix(
         return Err(NoSupportedStore { etcd: etcd.name.clone() });
     };
     Ok(BackupStore {
-        url: location(store, scheme, prefix(etcd, store)),
+        url: store_url(store, scheme, prefix(etcd, store)),
         endpoint_url: store.endpoint_override.clone(),
         secret: store.secret_ref.as_ref().map(|secret| secret.name.clone()),
     })
 }
 
-/// Returns the backup that a new cluster is to begin with, if its Etcd says so. The error says why there is none.
+/// Returns the request to restore a new cluster, if the Etcd has the annotation for that. The error says why no restore is possible.
 pub(in crate::controller) fn restore_request(etcd: &Etcd) -> Result<Option<RestoreRequest>, String> {
     let Some(moment) = etcd.annotations.get(RESTORE) else { return Ok(None) };
     if let Err(error) = moment.parse::<Moment>() {
@@ -156,9 +160,9 @@ pub(in crate::controller) fn restore_request(etcd: &Etcd) -> Result<Option<Resto
 }
 
 impl BackupStore {
-    /// Returns the request to a member for a moment in it.
+    /// Returns the request to a member to restore a point in time from this store.
     pub(in crate::controller) fn request(self, moment: &str) -> RestoreRequest {
-        let credentials = self.secret.map(|_| CREDENTIALS.to_owned());
+        let credentials = self.secret.map(|_| CREDENTIALS_DIRECTORY.to_owned());
         RestoreRequest {
             store: self.url,
             endpoint_url: self.endpoint_url,
@@ -172,7 +176,7 @@ impl BackupStore {
     }
 }
 
-/// Returns what the container of etcd mounts in order to begin with a backup.
+/// Returns what the container of etcd mounts in order to restore a backup.
 pub(super) fn restore_mounts(render: Render<'_>) -> Vec<VolumeMount> {
     match destination(render) {
         Destination::Store(store, scheme) if render.target.restores => {
@@ -182,7 +186,7 @@ pub(super) fn restore_mounts(render: Render<'_>) -> Vec<VolumeMount> {
     }
 }
 
-/// Returns the backup's further variables or mounts if the container of etcd needs them, to begin with a backup.
+/// Returns the variables or mounts of `spec.backup` while the container of etcd may restore a backup, and otherwise nothing.
 pub(super) fn needed_for_restore<'a>(render: Render<'_>, further: &'a [Value]) -> &'a [Value] {
     if render.target.restores && matches!(destination(render), Destination::Store(..)) {
         further
@@ -191,7 +195,7 @@ pub(super) fn needed_for_restore<'a>(render: Render<'_>, further: &'a [Value]) -
     }
 }
 
-/// Returns the container, if the Etcd is backed up.
+/// Returns the backup container, if the Etcd is backed up.
 pub(super) fn container(render: Render<'_>) -> Option<ContainerDraft> {
     let Destination::Store(store, scheme) = destination(render) else { return None };
     let backup = &render.etcd.spec.backup;
@@ -202,8 +206,8 @@ pub(super) fn container(render: Render<'_>) -> Option<ContainerDraft> {
     };
 
     let mut own_mounts = vec![
-        read_only_mount(template(render.etcd), DATA),
-        read_only_mount(volume_name(render, REQUESTS_VOLUME), REQUESTS),
+        read_only_mount(template(render.etcd), DATA_DIRECTORY),
+        read_only_mount(volume_name(render, REQUESTS_VOLUME), REQUESTS_DIRECTORY),
     ];
     own_mounts.extend(MountedSecret::for_clients(render).iter().map(|secret| secret.mount(render)));
     let mut volume_mounts = join_entries(own_mounts, platform::user_mounts(render, &backup.volume_mounts));
@@ -217,45 +221,33 @@ fn arguments(render: Render<'_>, store: &OwnedStore, scheme: &str) -> Vec<String
     let backup = &render.etcd.spec.backup;
     let endpoints = &render.config.endpoints;
     let endpoint = format!("{}://127.0.0.1:{}", endpoints.client_scheme.name(), endpoints.client_port);
-    let mut arguments: Vec<String> = ["backup", "run"].map(str::to_owned).to_vec();
-    let mut flag = |name: &str, value: &str| arguments.extend([format!("--{name}={value}")]);
-    flag("data-dir", &format!("{DATA}/new.etcd"));
-    flag("endpoint", &endpoint);
-
-    if render.target.protection.authentication.is_some() {
-        flag("token-key", &format!("{TOKEN_DIRECTORY}/{TOKEN_KEY}"));
-    }
-
-    if let Some(names) = render.target.protection.clients.secrets() {
-        let TlsFiles { ca, server, client } = TlsFiles::CLIENT;
-        let own = if names.client.is_some() { client } else { server };
-        let name = &render.etcd.name;
-        let namespace = &render.etcd.namespace;
-        flag("server-name", &format!("$(POD_NAME).{name}-peer.{namespace}.svc"));
-        flag("cacert", &format!("{ca}/ca.crt"));
-        flag("cert", &format!("{own}/tls.crt"));
-        flag("key", &format!("{own}/tls.key"));
-    }
+    let mut arguments = vec![
+        "backup".to_owned(),
+        "run".to_owned(),
+        format!("--data-dir={DATA_DIRECTORY}/new.etcd"),
+        format!("--endpoint={endpoint}"),
+    ];
+    arguments.extend(client_flags(render));
 
     if store.secret_ref.is_some() {
-        flag("credentials", CREDENTIALS);
+        arguments.push(format!("--credentials={CREDENTIALS_DIRECTORY}"));
     }
     if let Some(url) = &store.endpoint_override {
-        flag("endpoint-url", url);
+        arguments.push(format!("--endpoint-url={url}"));
     }
     if let Some(period) = &backup.delta_snapshot_period {
-        flag("period", period);
+        arguments.push(format!("--period={period}"));
     }
     if let Some(schedule) = &backup.full_snapshot_schedule {
-        flag("full-schedule", schedule);
+        arguments.push(format!("--full-schedule={schedule}"));
     }
 
     match desired.snapshot_limit() {
-        Some(limit) => flag("keep", &limit.to_string()),
-        None => flag("keep", "exponential"),
+        Some(limit) => arguments.push(format!("--keep={limit}")),
+        None => arguments.push("--keep=exponential".to_owned()),
     }
+    arguments.push(format!("--keep-log={}", desired.wal_retention(Operator::Warden)));
 
-    flag("keep-log", desired.wal_retention(Operator::Warden));
     if render.target.protection.clients.certificates == Some(Certificates::Automatic) {
         arguments.push("--insecure-skip-tls-verify".to_owned());
     }
@@ -265,16 +257,40 @@ fn arguments(render: Render<'_>, store: &OwnedStore, scheme: &str) -> Vec<String
 
     arguments.extend([
         "--report".to_owned(),
-        format!("--requests={REQUESTS}/{REQUEST}"),
-        location(store, scheme, &store.prefix),
+        format!("--requests={REQUESTS_DIRECTORY}/{REQUEST_FILE}"),
+        store_url(store, scheme, &store.prefix),
     ]);
     arguments
+}
+
+/// Returns the flags with which the backup container authenticates to etcd, and verifies etcd's certificate.
+fn client_flags(render: Render<'_>) -> Vec<String> {
+    let protection = &render.target.protection;
+    let mut flags = Vec::new();
+    if protection.authentication.is_some() {
+        flags.push(format!("--token-key={TOKEN_DIRECTORY}/{TOKEN_KEY}"));
+    }
+
+    if let Some(names) = protection.clients.secrets() {
+        let TlsFiles { ca, server, client } = TlsFiles::CLIENT;
+        let own = if names.client.is_some() { client } else { server };
+        let Etcd { name, namespace, .. } = render.etcd;
+        flags.extend([
+            format!("--server-name=$(POD_NAME).{name}-peer.{namespace}.svc"),
+            format!("--cacert={ca}/ca.crt"),
+            format!("--cert={own}/tls.crt"),
+            format!("--key={own}/tls.key"),
+        ]);
+    }
+    flags
 }
 
 /// Whether the container of etcd in a StatefulSet can read a backup.
 pub(in crate::controller) fn can_restore(stateful_set: &Value) -> bool {
     let mounts = items_of(&etcd_container(at(stateful_set, "spec.template"))["volumeMounts"]);
-    mounts.iter().any(|mount| mount["mountPath"] == CREDENTIALS || mount["mountPath"] == DIRECTORY)
+    mounts.iter().any(|mount| {
+        mount["mountPath"] == CREDENTIALS_DIRECTORY || mount["mountPath"] == LOCAL_STORE_DIRECTORY
+    })
 }
 
 /// Returns the mounts for a store with this prefix.
@@ -289,14 +305,14 @@ fn store_mounts(render: Render<'_>, store: &OwnedStore, scheme: &str, prefix: &s
         let sub_path = prefix.trim_matches('/');
         mounts.push(VolumeMount {
             sub_path: (!sub_path.is_empty()).then(|| sub_path.to_owned()),
-            ..writable_mount(volume_name(render, DIRECTORY_VOLUME), DIRECTORY)
+            ..writable_mount(volume_name(render, LOCAL_STORE_VOLUME), LOCAL_STORE_DIRECTORY)
         });
     }
     mounts
 }
 
 pub(super) fn credentials_mount(render: Render<'_>) -> VolumeMount {
-    read_only_mount(volume_name(render, CREDENTIALS_VOLUME), CREDENTIALS)
+    read_only_mount(volume_name(render, CREDENTIALS_VOLUME), CREDENTIALS_DIRECTORY)
 }
 
 /// Returns the volumes that a pod needs for backups.
@@ -306,7 +322,7 @@ pub(super) fn volumes(render: Render<'_>) -> Vec<Volume> {
     let mut volumes = vec![requests_volume(render)];
     volumes.extend(credentials_volume(render));
     if scheme == "file" {
-        volumes.push(directory_volume(render, store));
+        volumes.push(local_store_volume(render, store));
     }
     volumes
 }
@@ -315,7 +331,7 @@ pub(super) fn volumes(render: Render<'_>) -> Vec<Volume> {
 fn requests_volume(render: Render<'_>) -> Volume {
     let field_path = format!("metadata.annotations['{SNAPSHOT_REQUEST}']");
     let file = DownwardAPIVolumeFile {
-        path: REQUEST.to_owned(),
+        path: REQUEST_FILE.to_owned(),
         field_ref: Some(ObjectFieldSelector { field_path, api_version: None }),
         ..DownwardAPIVolumeFile::default()
     };
@@ -335,8 +351,8 @@ pub(super) fn credentials_volume(render: Render<'_>) -> Option<Volume> {
     Some(Volume { name: volume_name(render, CREDENTIALS_VOLUME), secret: Some(source), ..Volume::default() })
 }
 
-fn directory_volume(render: Render<'_>, store: &OwnedStore) -> Volume {
+fn local_store_volume(render: Render<'_>, store: &OwnedStore) -> Volume {
     let path = format!("{NODE_DIRECTORY}/{}", store.container.as_deref().unwrap_or_default());
     let source = HostPathVolumeSource { path, type_: Some("DirectoryOrCreate".to_owned()) };
-    Volume { name: volume_name(render, DIRECTORY_VOLUME), host_path: Some(source), ..Volume::default() }
+    Volume { name: volume_name(render, LOCAL_STORE_VOLUME), host_path: Some(source), ..Volume::default() }
 }

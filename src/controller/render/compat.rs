@@ -1,4 +1,4 @@
-//! The released way to render, as an adapter. The controller doesn't use it.
+//! The released way to render, as an adapter. The controller doesn't use this module.
 #![deprecated = "rendering isn't part of the library's future API"]
 #![allow(deprecated, reason = "adapters use each other")]
 
@@ -23,20 +23,20 @@ pub struct RenderInputs {
     pub frozen: Option<Frozen>,
     /// Size of the volumes in the existing volume claim template, which can't be changed.
     pub storage: Option<String>,
-    /// The current image, if the members have to keep it for now although another one is wanted.
+    /// The current image, if the members can't change to the spec's image yet.
     pub image: Option<String>,
     /// Client endpoints of the source cluster in the existing pods, once the join is complete. Changes of the spec
-    /// have no effect on them any more.
+    /// have no effect on these endpoints any more.
     pub source_endpoints: Option<Vec<String>>,
     /// Members of other Etcds that join the same cluster, with their peer URLs.
     pub related_members: BTreeMap<String, Vec<String>>,
     /// The highest number of starts that each member has reported.
     pub starts: Starts,
-    /// Whether the pods can read the backup that a new cluster begins with.
+    /// Whether the pods can read the backup from which a new cluster is restored.
     pub restores: bool,
     /// Number of members that remain, if others have to leave.
     pub remaining: Option<u32>,
-    /// The last id of each member that has left since fewer were wanted, by pod.
+    /// The last id of each member that has left in a scale-in, by pod.
     pub departed: BTreeMap<String, MemberId>,
 }
 
@@ -60,7 +60,6 @@ pub fn render(
         starts: inputs.starts,
         restores: inputs.restores,
         departed: inputs.departed,
-
         ..Target::from_etcd(etcd)
     };
 

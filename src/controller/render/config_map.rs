@@ -19,7 +19,7 @@ use crate::member::{
     CLAIM_TEMPLATE_KEY, Config, DRAIN_KEY, Endpoints, EtcdSettings, Owner, Scheme, Source, Starts,
 };
 
-/// Key of an entry that only people read: the intended cluster, with this Etcd's members before those of the source.
+/// Key of an entry that only people read: the intended cluster, with this Etcd's members before the source's members.
 const INITIAL_CLUSTER: &str = "initial-cluster";
 
 pub(super) fn build(render: Render<'_>) -> Part {
@@ -56,7 +56,7 @@ fn initial_cluster(config: &Config) -> String {
     own.into_iter().chain(sources).collect::<Vec<_>>().join(",")
 }
 
-/// Returns the configuration of the pods in the template. A port has `https` if it has certificates.
+/// Returns the configuration of the pods in the template. A port with certificates has the scheme `https`.
 pub(in crate::controller) fn config(etcd: &Etcd, target: &Target) -> Result<Config, RenderError> {
     let spec = &etcd.spec;
     Ok(Config {
@@ -68,9 +68,9 @@ pub(in crate::controller) fn config(etcd: &Etcd, target: &Target) -> Result<Conf
         },
         replicas: target.pods,
         endpoints: endpoints(etcd.desired(), target),
-        etcd: settings(etcd.desired(), target)?,
+        etcd: etcd_settings(etcd.desired(), target)?,
         source: match spec.source() {
-            Some(of_spec) if !target.is_joined => Some(source(of_spec, &target.related_members)),
+            Some(listed) if !target.is_joined => Some(source_cluster(listed, &target.related_members)),
             _ => None,
         },
         ending: etcd.is_terminating,
@@ -90,7 +90,7 @@ fn endpoints(desired: Desired<'_>, target: &Target) -> Endpoints {
         client_scheme: scheme(&protection.clients),
         client_port: desired.client_port(),
         readiness_port: desired.readiness_port(),
-        additional_peer_urls: additional(&etcd.additional_advertise_peer_urls),
+        additional_peer_urls: additional_peer_urls(&etcd.additional_advertise_peer_urls),
         skip_client_san_verification: protection
             .peers
             .secrets()
@@ -116,14 +116,14 @@ fn endpoints(desired: Desired<'_>, target: &Target) -> Endpoints {
 }
 
 /// Maps members to their additional URLs. The first entry of a member counts, as in etcd-druid.
-fn additional(entries: &[OwnedAdvertisedUrls]) -> BTreeMap<String, Vec<String>> {
+fn additional_peer_urls(entries: &[OwnedAdvertisedUrls]) -> BTreeMap<String, Vec<String>> {
     entries.iter().rev().map(|entry| (entry.member_name.clone(), entry.urls.clone())).collect()
 }
 
-fn settings(desired: Desired<'_>, target: &Target) -> Result<EtcdSettings, RenderError> {
+fn etcd_settings(desired: Desired<'_>, target: &Target) -> Result<EtcdSettings, RenderError> {
     let etcd = &desired.spec.etcd;
     Ok(EtcdSettings {
-        quota_bytes: bytes("spec.etcd.quota", &target.quota)?,
+        quota_bytes: parse_bytes("spec.etcd.quota", &target.quota)?,
         snapshot_count: etcd.snapshot_count,
         metrics: etcd.metrics.clone(),
         enable_grpc_gateway: etcd.enable_grpc_gateway,
@@ -133,15 +133,15 @@ fn settings(desired: Desired<'_>, target: &Target) -> Result<EtcdSettings, Rende
     })
 }
 
-fn bytes(field: &'static str, value: &IntOrText<'_>) -> Result<u64, RenderError> {
+fn parse_bytes(field: &'static str, value: &IntOrText<'_>) -> Result<u64, RenderError> {
     let text = value.as_text();
     let bytes = Quantity::read(&text).and_then(Quantity::rounded_up);
     bytes.ok_or_else(|| RenderError::Size { field, value: text.into_owned() })
 }
 
-/// Returns the source cluster with all its members: those that the spec lists, and those of other Etcds that are
-/// joining it at the same time. The author of the spec can't have known the latter.
-fn source(source: &OwnedBootstrap, related_members: &BTreeMap<String, Vec<String>>) -> Source {
+/// Returns the source cluster with the members that the spec lists, and with the members of other Etcds that are
+/// joining the same cluster. The author of the spec can't have known the latter.
+fn source_cluster(source: &OwnedBootstrap, related_members: &BTreeMap<String, Vec<String>>) -> Source {
     let listed = source.members.iter().map(|member| (member.name.clone(), member.peer_urls.clone()));
     Source {
         members: related_members.clone().into_iter().chain(listed).collect(),

@@ -10,7 +10,7 @@ use super::user_fields::{ListEntry, join_entries};
 use crate::etcd::desired::variables;
 
 /// Directory of a member's data.
-pub(super) const DATA: &str = "/var/etcd/data";
+pub(super) const DATA_DIRECTORY: &str = "/var/etcd/data";
 
 /// Returns a container with the fields that all containers have in common.
 pub(super) fn base_container(render: Render<'_>, name: &str, image: &str) -> Container {

@@ -1,4 +1,4 @@
-//! Renders the `PodDisruptionBudget`. It never allows so many evictions that the cluster, including its source members,
+//! Renders the `PodDisruptionBudget`. The budget never allows so many evictions that the cluster, including its source members,
 //! loses quorum.
 
 use serde_json::{Value, json};
@@ -8,16 +8,16 @@ use crate::etcd::raw::at;
 use crate::member::quorum;
 
 /// Annotation of a budget that allows no eviction for now, with the reason.
-const HELD: &str = "etcd-warden.dev/evictions-held";
+const HELD_ANNOTATION: &str = "etcd-warden.dev/evictions-held";
 
 /// Whether a budget holds all evictions back, since the controller takes a voter away.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::controller) enum Hold {
-    /// It allows what the cluster survives.
+    /// The budget allows as many evictions as the cluster survives.
     None,
-    /// The voter is one of another Etcd in the same cluster.
+    /// The voter is a member of another Etcd in the same cluster.
     ForNeighbour,
-    /// It is one of this Etcd.
+    /// The voter is a member of this Etcd.
     Own,
 }
 
@@ -25,16 +25,18 @@ impl Hold {
     const REASONS: [(Self, &str); 2] =
         [(Self::Own, "own-member"), (Self::ForNeighbour, "member-of-another-etcd")];
 
-    /// Reads it from a budget.
+    /// Reads the hold from a budget's annotation.
     pub(in crate::controller) fn from_budget(budget: &Value) -> Self {
-        let reason = budget.pointer("/metadata/annotations").and_then(|all| all.get(HELD)?.as_str());
+        let reason =
+            budget.pointer("/metadata/annotations").and_then(|all| all.get(HELD_ANNOTATION)?.as_str());
         Self::REASONS.iter().find(|(_, text)| Some(*text) == reason).map_or(Self::None, |(hold, _)| *hold)
     }
 
-    /// Writes it into a rendered budget for so many pods.
+    /// Writes the hold into a rendered budget for `replicas` pods.
     pub(in crate::controller) fn apply(self, budget: &mut Rendered, replicas: u32) {
         let Some((_, reason)) = Self::REASONS.iter().find(|(hold, _)| *hold == self) else { return };
-        let change = json!({"metadata": {"annotations": {HELD: reason}}, "spec": {"minAvailable": replicas}});
+
+        let change = json!({"metadata": {"annotations": {HELD_ANNOTATION: reason}}, "spec": {"minAvailable": replicas}});
         if at(&budget.object, "spec.minAvailable") == 0 {
             json_patch::merge(
                 &mut budget.object,
@@ -47,9 +49,9 @@ impl Hold {
 }
 
 pub(super) fn build(render: Render<'_>) -> Part {
-    let least = least(render.target.pods, render.target.others);
+    let least = min_available(render.target.pods, render.target.others);
     // Members without a vote can be evicted at any time, since the quorum doesn't need them. Under `IfHealthyBudget`, a budget of 0
-    // would allow the eviction of a ready pod, and forbid that of one which isn't ready.
+    // would allow the eviction of a ready pod, and forbid the eviction of an unready pod.
     let unhealthy = if render.target.has_voter && least > 0 { "IfHealthyBudget" } else { "AlwaysAllow" };
     let content = json!({"spec": {
         "minAvailable": least,
@@ -60,29 +62,29 @@ pub(super) fn build(render: Render<'_>) -> Part {
 }
 
 /// Returns how many of this Etcd's members must stay available. The cluster's other members have a budget of their
-/// own, which is computed as if they were alone, so the evictions that it allows are subtracted. A voter that doesn't
+/// own, which is computed as if they were alone, so the evictions that their budget allows are subtracted. A voter that doesn't
 /// answer counts as evicted. One member may always be evicted if the cluster survives the loss of one more: otherwise
-/// its node could never be drained.
-fn least(own: u32, others: Others) -> usize {
+/// that member's node could never be drained.
+fn min_available(own: u32, others: Others) -> usize {
     let own = usize::try_from(own).unwrap_or(usize::MAX);
     let all = own.saturating_add(others.all);
     if all < 2 || own == 0 {
         return 0;
     }
 
-    let spare = survived(all).saturating_sub(others.dead);
-    let of_others = survived(others.all).saturating_sub(others.dead);
-    own.saturating_sub(spare.saturating_sub(of_others).max(spare.min(1)))
+    let spare = fault_tolerance(all).saturating_sub(others.dead);
+    let spare_of_others = fault_tolerance(others.all).saturating_sub(others.dead);
+    own.saturating_sub(spare.saturating_sub(spare_of_others).max(spare.min(1)))
 }
 
 /// Returns how many members a cluster can lose without losing quorum.
-fn survived(members: usize) -> usize {
+fn fault_tolerance(members: usize) -> usize {
     members.saturating_sub(quorum(members))
 }
 
 #[cfg(test)]
 mod tests {
-    use crate::controller::render::disruption_budget::{Others, least, survived};
+    use crate::controller::render::disruption_budget::{Others, fault_tolerance, min_available};
 
     #[test]
     fn both_budgets_together_keep_the_quorum_of_all() {
@@ -99,7 +101,7 @@ mod tests {
             (1, 1, 1),
         ] {
             assert_eq!(
-                least(own, Others { all: sources, dead: 0 }),
+                min_available(own, Others { all: sources, dead: 0 }),
                 expected,
                 "{own} own, {sources} sources"
             );
@@ -111,10 +113,10 @@ mod tests {
         for (own, all, dead, expected) in
             [(3, 1, 1, 3), (3, 3, 1, 2), (3, 3, 2, 3), (5, 1, 1, 4), (3, 0, 0, 2)]
         {
-            let least = least(own, Others { all, dead });
+            let least = min_available(own, Others { all, dead });
             assert_eq!(least, expected, "{own} own, {dead} of {all} others dead");
             let gone = own as usize - least + dead;
-            assert!(gone <= survived(own as usize + all), "{own} own, {dead} of {all} others dead");
+            assert!(gone <= fault_tolerance(own as usize + all), "{own} own, {dead} of {all} others dead");
         }
     }
 }

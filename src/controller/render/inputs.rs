@@ -5,7 +5,7 @@ use serde_json::Value;
 use crate::etcd::desired::{CONTAINER, COPY_AGENT};
 use crate::etcd::raw::{at, items_of};
 
-/// Annotations of the StatefulSet with the images as they were rendered. A webhook may rewrite those in the template.
+/// Annotations of the StatefulSet with the images as they were rendered. A webhook may rewrite the images in the template.
 pub(in crate::controller) const AGENT_IMAGE: &str = "etcd-warden.dev/agent-image";
 pub(in crate::controller) const ETCD_IMAGE: &str = "etcd-warden.dev/etcd-image";
 
@@ -21,7 +21,7 @@ pub(in crate::controller) fn storage(stateful_set: &Value) -> Option<String> {
         .map(str::to_owned)
 }
 
-/// Returns the class of the volumes in a StatefulSet, unless it is the default one.
+/// Returns the class of the volumes in a StatefulSet, or `None` for the default class.
 pub(in crate::controller) fn storage_class(stateful_set: &Value) -> Option<&str> {
     stateful_set.pointer("/spec/volumeClaimTemplates/0/spec/storageClassName")?.as_str()
 }
@@ -49,7 +49,7 @@ pub(super) fn etcd_container(pod: &Value) -> &Value {
     named(at(pod, "spec.containers"), CONTAINER)
 }
 
-/// Returns the entry of a list that has a name, or `null`.
+/// Returns the entry of a list that has this name, or `null`.
 pub(super) fn named<'v>(list: &'v Value, name: &str) -> &'v Value {
     items_of(list).iter().find(|entry| entry["name"] == name).unwrap_or(&Value::Null)
 }
@@ -66,7 +66,7 @@ pub(in crate::controller) fn source_endpoints(stateful_set: &Value) -> Option<Ve
     Some(endpoints.split(',').skip(1).map(str::to_owned).collect())
 }
 
-/// Returns the revision of a StatefulSet's present template, once its controller has seen it.
+/// Returns the revision of a StatefulSet's present template, once Kubernetes' StatefulSet controller has seen that template.
 pub(in crate::controller) fn current_revision(set: &Value) -> Option<&str> {
     let generation = set.pointer("/metadata/generation")?;
     let observed = set.pointer("/status/observedGeneration")?;

@@ -8,25 +8,29 @@ use crate::etcd::allowances::LocalStores;
 use crate::etcd::raw::{at, items_of};
 use crate::etcd::{RESTORE, RESTORE_PREFIX};
 
-/// A directory below [`NODE_DIRECTORY`], as its components.
+/// A directory below [`NODE_DIRECTORY`], as path components.
 type Directory = Vec<String>;
 
-fn directory(container: &str, prefix: &str) -> Directory {
+fn store_directory(container: &str, prefix: &str) -> Directory {
     let components = container.split('/').chain(prefix.split('/'));
     components.filter(|name| !["", "."].contains(name)).map(str::to_owned).collect()
 }
 
-/// Returns the directories that a StatefulSet's pods mount, given its spec.
-fn mounted(spec: &Value) -> Vec<Directory> {
+/// Returns the directories that the pods of a StatefulSet mount. `spec` is the StatefulSet's spec.
+fn mounted_directories(spec: &Value) -> Vec<Directory> {
     let pod = at(spec, "template.spec");
-    let mounts =
-        || items_of(&pod["containers"]).iter().flat_map(|container| items_of(&container["volumeMounts"]));
+    let containers = items_of(&pod["containers"]);
+    let mounts: Vec<&Value> =
+        containers.iter().flat_map(|container| items_of(&container["volumeMounts"])).collect();
+
     let mut found = Vec::new();
     for volume in items_of(&pod["volumes"]) {
         let path = at(volume, "hostPath.path").as_str();
         let Some(container) = path.and_then(|path| path.strip_prefix(NODE_DIRECTORY)) else { continue };
-        let own = mounts().filter(|mount| mount["name"] == volume["name"]);
-        found.extend(own.map(|mount| directory(container, mount["subPath"].as_str().unwrap_or_default())));
+        let own = mounts.iter().filter(|mount| mount["name"] == volume["name"]);
+        found.extend(
+            own.map(|mount| store_directory(container, mount["subPath"].as_str().unwrap_or_default())),
+        );
     }
 
     found
@@ -48,26 +52,28 @@ impl LocalStores {
         let mut foreign = Vec::new();
         for (namespace, name, spec) in sets {
             if namespace != etcd.namespace {
-                foreign.extend(mounted(spec));
+                foreign.extend(mounted_directories(spec));
             } else if name == etcd.name {
-                own.extend(mounted(spec));
+                own.extend(mounted_directories(spec));
             }
         }
 
         let container = store.container.as_deref().unwrap_or_default();
-        let mut wanted = vec![directory(container, &store.prefix)];
+        let mut wanted = vec![store_directory(container, &store.prefix)];
         if etcd.annotations.contains_key(RESTORE)
             && let Some(prefix) = etcd.annotations.get(RESTORE_PREFIX)
         {
-            wanted.push(directory(container, prefix));
+            wanted.push(store_directory(container, prefix));
         }
 
-        // What it mounts already stays usable.
+        // A directory that the Etcd mounts already stays usable.
         wanted.retain(|directory| !own.contains(directory));
-        wanted.iter().find_map(|directory| self.check(directory, container, &etcd.namespace, &foreign))
+        wanted
+            .iter()
+            .find_map(|directory| self.check_directory(directory, container, &etcd.namespace, &foreign))
     }
 
-    fn check(
+    fn check_directory(
         self,
         wanted: &Directory,
         container: &str,

@@ -1,5 +1,5 @@
 //! Renders the headless Service with one address for each ready member, and with the DNS SRV records by which etcd's clients find
-//! them.
+//! the members.
 
 use k8s_openapi::api::core::v1::{Service, ServiceSpec};
 use serde_json::json;
@@ -24,7 +24,7 @@ pub(super) fn build(render: Render<'_>) -> Part {
     Part::new(Kind::Service, name, "etcd-members-service", json!(service)).owned()
 }
 
-/// Returns the Service's name. Members don't need it.
+/// Returns the Service's name. Members don't need this Service.
 pub(in crate::controller) fn members_service(etcd: &str) -> String {
     format!("{etcd}-members")
 }

@@ -2,7 +2,7 @@
 //!
 //! Names, labels and ports are the same as etcd-druid's. The objects that members need to leave a cluster
 //! (`StatefulSet`, `ServiceAccount`, Role, `RoleBinding`, ConfigMap, peer Service) have no owner reference:
-//! foreground deletion would delete them before the members have left a combined cluster.
+//! foreground deletion would delete these objects before the members have left a combined cluster.
 
 mod backup;
 mod client_service;
@@ -74,7 +74,7 @@ pub(crate) use volumes::PROGRAM_DIRECTORY;
 
 /// Value of the label [`MANAGED_BY`] on every object that this program manages.
 pub const MANAGER: &str = Operator::Warden.name();
-/// Its value on etcd-druid's objects.
+/// Value of the label [`MANAGED_BY`] on etcd-druid's objects.
 pub(crate) const DRUID: &str = Operator::Druid.name();
 /// Annotation with the UID of the Etcd that an object belongs to. An Etcd that is deleted and created again has
 /// another UID.
@@ -85,7 +85,7 @@ pub const BELONGS_TO: &str = "etcd-warden.dev/etcd-uid";
 pub struct Settings {
     /// Image of etcd for each Etcd that names none.
     pub etcd_image: Option<String>,
-    /// Image that contains the agent: the one of this program.
+    /// Image that contains the agent. This program runs from the same image.
     pub agent_image: String,
 }
 
@@ -112,9 +112,9 @@ pub(crate) struct Installation {
 /// An object in its desired state.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Rendered {
-    /// Its kind.
+    /// The object's kind.
     pub kind: Kind,
-    /// Its name.
+    /// The object's name.
     pub name: String,
     /// The whole object.
     pub object: Value,
@@ -150,15 +150,15 @@ struct Part {
     kind: Kind,
     name: String,
     component: &'static str,
-    /// Whether the object has an owner reference, so that Kubernetes deletes it together with the Etcd.
+    /// Whether the object has an owner reference, by which Kubernetes deletes the object together with the Etcd.
     owned: bool,
     labels: BTreeMap<String, String>,
     annotations: BTreeMap<String, String>,
     content: Value,
 }
 
-/// Renders each object of an Etcd but the StatefulSet. The controller applies them in this order, and the StatefulSet last.
-const PARTS: [fn(Render<'_>) -> Part; 8] = [
+/// Renders each object of an Etcd but the StatefulSet. The controller applies the objects in this order, and the StatefulSet last.
+const PART_BUILDERS: [fn(Render<'_>) -> Part; 8] = [
     service_account::build,
     role::build,
     role_binding::build,
@@ -176,7 +176,7 @@ pub(super) fn render_for(
     target: &Target,
 ) -> Result<Vec<Rendered>, RenderError> {
     let render = Render { etcd, installation, target, config: &config(etcd, target)? };
-    let parts = PARTS.iter().map(|build| build(render)).chain([stateful_set::build(render)?]);
+    let parts = PART_BUILDERS.iter().map(|build| build(render)).chain([stateful_set::build(render)?]);
     let mut all: Vec<Rendered> = parts.map(|part| part.into_rendered(etcd)).collect();
 
     // One of the user's own accounts may have the Etcd's name.
@@ -212,7 +212,7 @@ fn ownership_labels(etcd: &str) -> BTreeMap<String, String> {
     string_map([(MANAGED_BY, MANAGER), (PART_OF, etcd)])
 }
 
-/// Returns the same labels as a label selector.
+/// Returns [`common_labels`] as a label selector.
 pub fn selector(etcd: &str) -> String {
     format!("{MANAGED_BY}={MANAGER},{PART_OF}={etcd}")
 }
@@ -254,7 +254,7 @@ fn service_port(name: &str, port: u16) -> ServicePort {
     }
 }
 
-/// Adds a field to an object, if there is a value for it.
+/// Adds a field to an object, unless the value is `None`.
 pub(super) fn with(mut object: Value, name: &str, field: Option<Value>) -> Value {
     if let (Some(fields), Some(field)) = (object.as_object_mut(), field) {
         fields.insert(name.to_owned(), field);
@@ -276,7 +276,7 @@ impl Part {
 
     fn into_rendered(self, etcd: &Etcd) -> Rendered {
         let mut labels = own_labels(&self.name, &etcd.name, self.component);
-        // As in etcd-druid, the user's labels of the client Service override the others. They don't override the
+        // As in etcd-druid, the user's labels of the client Service override the other labels, except for the
         // labels by which the controller finds its objects.
         labels.extend(self.labels);
         labels.extend(ownership_labels(&etcd.name));

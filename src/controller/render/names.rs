@@ -1,4 +1,4 @@
-//! The names of a pod's volumes and claims.
+//! The names of a pod's volumes and PVCs.
 
 use crate::controller::etcd::Etcd;
 use crate::controller::render::Render;
@@ -8,12 +8,12 @@ pub fn template(etcd: &Etcd) -> &str {
     etcd.spec.volume_claim_template.as_deref().unwrap_or(&etcd.name)
 }
 
-/// Returns the name of a pod's persistent volume claim.
+/// Returns the name of a pod's PVC.
 pub fn claim_name(etcd: &Etcd, pod: &str) -> String {
     format!("{}-{pod}", template(etcd))
 }
 
-/// Returns the name of one of our own volumes. It differs from the name of the claim template, which the user can
+/// Returns the name of one of the controller's own volumes. The result never equals the name of the claim template, which the user can
 /// choose freely.
 pub(super) fn volume_name(render: Render<'_>, name: &str) -> String {
     if template(render.etcd) == name { format!("{name}-volume") } else { name.to_owned() }

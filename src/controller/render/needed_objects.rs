@@ -8,9 +8,9 @@ use crate::etcd::desired::Port;
 use crate::etcd::{DELETION_PROTECTION, GARDENER_CONFIRMATION};
 
 /// Lists the PVCs and Secrets that the Etcd needs, and that may lack its labels.
-const NEEDS: &str = "etcd-warden.dev/needs";
+const NEEDS_ANNOTATION: &str = "etcd-warden.dev/needs";
 /// Is set while stopping a pod would destroy a volume.
-const USES_DELETED_PVC: &str = "etcd-warden.dev/uses-deleted-pvc";
+const USES_DELETED_PVC_ANNOTATION: &str = "etcd-warden.dev/uses-deleted-pvc";
 
 /// The PVCs that an Etcd can't do without.
 #[derive(Clone, Debug, Default)]
@@ -27,10 +27,11 @@ pub(super) fn annotations(render: Render<'_>) -> BTreeMap<&'static str, String> 
     let mut needed: Vec<String> = pods.map(|pod| format!("pvc/{}", claim_name(etcd, &pod))).collect();
     needed.extend(needed_secrets(render).iter().map(|name| format!("secret/{name}")));
 
-    let mut annotations = BTreeMap::from([(NEEDS, needed.join(","))]);
+    let mut annotations = BTreeMap::from([(NEEDS_ANNOTATION, needed.join(","))]);
     if claims.has_deleted {
-        annotations.insert(USES_DELETED_PVC, true.to_string());
+        annotations.insert(USES_DELETED_PVC_ANNOTATION, true.to_string());
     }
+
     // The annotation is always written, so that a value which a person has set doesn't stay.
     let is_confirmed = etcd.annotations.get(GARDENER_CONFIRMATION).is_some_and(|value| value == "true");
     let protection = match etcd.annotations.get(DELETION_PROTECTION) {

@@ -1,4 +1,4 @@
-//! Renders the headless Service that gives each member a DNS name, even before it is ready.
+//! Renders the headless Service that gives each member a DNS name, even before the member is ready.
 
 use k8s_openapi::api::core::v1::{Service, ServiceSpec};
 use serde_json::json;
@@ -17,7 +17,7 @@ pub(super) fn build(render: Render<'_>) -> Part {
     };
     let service = Service { spec: Some(spec), ..Service::default() };
 
-    // These annotations serve a Prometheus without its operator. On the pods, they would restart the members.
+    // These annotations serve a Prometheus without its operator. On the pods, the annotations would restart the members.
     let metrics_port = METRICS_PORT.to_string();
     let mut annotations =
         string_map([("prometheus.io/scrape", "true"), ("prometheus.io/port", &metrics_port)]);

@@ -1,5 +1,5 @@
 //! What a platform asks of pods: a `ServiceAccount`, pull Secrets, nodes, further variables and volumes. The administrator limits
-//! them, and what is beyond the limits is left out.
+//! these fields, and what is beyond the limits is left out.
 
 use std::collections::BTreeMap;
 
@@ -19,24 +19,24 @@ use crate::text::sha256;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Platform {
     pub(crate) allowances: Allowances,
-    /// All pods get these, for the agent's image.
+    /// The pull Secrets that all pods get, for the agent's image.
     pub(crate) pull_secrets: Vec<String>,
     /// Whether the platform gives each pod its user and groups.
     pub(crate) assigns_users: bool,
     /// Request and limit of the init container, by resource.
     pub(crate) init_resources: BTreeMap<String, String>,
-    /// How long a member keeps serving after it has left the Service, if that isn't the agent's default.
+    /// How long a member keeps serving after leaving the Service. `None` for the agent's default.
     pub(crate) drain_seconds: Option<u64>,
     /// How long clients need to find a member that has returned.
     pub(crate) reconnect_time: std::time::Duration,
 }
 
-fn name(entry: &Value) -> &str {
+fn entry_name(entry: &Value) -> &str {
     at(entry, "name").as_str().unwrap_or_default()
 }
 
 impl Platform {
-    /// Returns the `ServiceAccount` that the spec names, if that is allowed.
+    /// Returns the `ServiceAccount` that the spec names, if the administrator allows that account.
     pub(in crate::controller) fn own_account<'a>(&self, etcd: &'a Etcd) -> Option<&'a str> {
         if self.refuse_account(etcd).is_some() {
             return None;
@@ -60,7 +60,7 @@ pub(super) fn account(render: Render<'_>) -> &str {
     render.installation.platform.own_account(render.etcd).unwrap_or(&render.etcd.name)
 }
 
-/// Returns the spec of a pod that only says on which nodes the pod runs, and how they pull its images.
+/// Returns the spec of a pod that only says on which nodes the pod runs, and with which Secrets its images are pulled.
 pub(super) fn placement(render: Render<'_>) -> PodSpec {
     let constraints = &render.etcd.spec.scheduling_constraints;
     let installation = render.installation;
@@ -87,28 +87,27 @@ fn allowed_volumes(render: Render<'_>) -> impl Iterator<Item = Value> {
     render.etcd.desired().volumes().filter(|volume| allowances.refuse_volume(volume).is_none())
 }
 
-/// Returns the further volumes of a pod.
+/// Returns the user's volumes that the administrator allows.
 pub(super) fn user_volumes(render: Render<'_>) -> impl Iterator<Item = Value> {
-    allowed_volumes(render).map(move |volume| renamed(render, volume))
+    allowed_volumes(render).map(move |volume| with_unique_name(render, volume))
 }
 
-/// Returns the further mounts of a container.
+/// Returns the user's mounts whose volume the pod has.
 pub(super) fn user_mounts<'a>(render: Render<'_>, wanted: impl IntoIterator<Item = &'a Value>) -> Vec<Value> {
     let volumes: Vec<Value> = allowed_volumes(render).collect();
-    let has_volume = |mount: &&Value| volumes.iter().any(|volume| name(volume) == name(mount));
-    desired::mounts(wanted.into_iter().filter(has_volume))
-        .into_iter()
-        .map(|mount| renamed(render, mount))
-        .collect()
+    let volume_names: Vec<&str> = volumes.iter().map(entry_name).collect();
+    let usable = wanted.into_iter().filter(|mount| volume_names.contains(&entry_name(mount)));
+
+    desired::mounts(usable).into_iter().map(|mount| with_unique_name(render, mount)).collect()
 }
 
-/// Gives a volume, or its mount, a name that none of the controller's own has.
-fn renamed(render: Render<'_>, entry: Value) -> Value {
-    /// Longer ones wouldn't be labels with the prefix and a suffix.
-    const LONGEST: usize = 50;
+/// Gives a volume, or its mount, a name that none of the controller's own volumes has.
+fn with_unique_name(render: Render<'_>, entry: Value) -> Value {
+    /// A longer name wouldn't be a DNS label with the prefix and a suffix.
+    const NAME_LENGTH_MAX: usize = 50;
 
-    let mut own = name(&entry).to_owned();
-    if own.len() > LONGEST {
+    let mut own = entry_name(&entry).to_owned();
+    if own.len() > NAME_LENGTH_MAX {
         own = format!("{:.16}", sha256(own.as_bytes()));
     }
     with(entry, "name", Some(volume_name(render, &format!("extra-{own}")).into()))

@@ -1,4 +1,4 @@
-//! Renders a member's pod: it runs etcd's image, with the agent as the first process.
+//! Renders a member's pod, which runs etcd's image, with the agent as the first process.
 
 use std::collections::BTreeMap;
 
@@ -250,7 +250,7 @@ fn probe_request(path: &str) -> HTTPGetAction {
     }
 }
 
-/// Lists the client endpoints: first the client Service of this Etcd, then those of the cluster that it joins.
+/// Lists the client endpoints: first the client Service of this Etcd, then the endpoints of the source cluster.
 fn service_endpoints(render: Render<'_>) -> String {
     let etcd = render.etcd;
     let endpoints = &render.config.endpoints;

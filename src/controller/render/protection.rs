@@ -1,4 +1,4 @@
-//! How the pods use TLS and authentication: what the spec wants, and what they have on their way there.
+//! How the pods use TLS and authentication: what the spec wants, and which stage of a change the pods have reached.
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -13,24 +13,24 @@ use crate::member::{Config, PasswordRef, Scheme, TlsFiles, format};
 /// Annotation of the pods with a hash of their protection.
 pub(in crate::controller) const SECURITY_HASH: &str = "checksum/security";
 
-/// What the pod template has. It is stored in the members' ConfigMap.
+/// The TLS and authentication settings of the pod template. The members' ConfigMap stores this value.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Protection {
     pub(in crate::controller) peers: Side,
     pub(in crate::controller) clients: Side,
     pub(in crate::controller) authentication: Option<Credentials>,
-    /// Whether `authSecretRef` stays without effect: it was set before it had one, and clients may have no user.
+    /// Whether `authSecretRef` stays without effect: the field was set while releases still ignored it, and clients may have no user.
     #[serde(rename = "dormantAuthSecret", skip_serializing_if = "std::ops::Not::not")]
     pub(in crate::controller) is_dormant: bool,
 }
 
-/// One of the two ports.
+/// The TLS settings of the peer port or of the client port.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(in crate::controller) struct Side {
     pub(in crate::controller) level: Level,
-    /// The level that pods may still have. It is never more than one step away.
+    /// The level that pods may still have. The two levels are never more than one step apart.
     pub(in crate::controller) before: Level,
     /// `None` at the level `Plain`.
     pub(in crate::controller) certificates: Option<Certificates>,
@@ -48,7 +48,7 @@ pub(in crate::controller) struct Overlap {
     pub(in crate::controller) origin: String,
     /// A hash of the new CA.
     pub(in crate::controller) target: String,
-    /// Since when all members trust it, in seconds since 1970.
+    /// Since when all members trust the new CA, in seconds since 1970.
     pub(in crate::controller) since: Option<i64>,
 }
 
@@ -58,7 +58,7 @@ pub(in crate::controller) struct Overlap {
 pub(in crate::controller) enum Level {
     #[default]
     Plain,
-    /// It has certificates and uses them with others, but still listens without TLS.
+    /// The member has certificates and uses TLS to connect to others, but still listens without TLS.
     Both,
     Tls,
 }
@@ -72,7 +72,7 @@ pub(in crate::controller) struct Credentials {
     pub(in crate::controller) revision: String,
 }
 
-/// Returns where the password of root is, if a client in a member's pod needs it. The certificate that the controller issues for
+/// Returns where the password of root is, if a client in a member's pod needs that password. The certificate that the controller issues for
 /// agents is root's, and works without a quorum.
 pub(crate) fn root_password(etcd: &Etcd) -> Option<PasswordRef> {
     let has_certificate = etcd.desired().issuer(Port::Clients).is_some()
@@ -87,12 +87,12 @@ pub(in crate::controller) fn wanted_root_password(etcd: &Etcd) -> Option<Passwor
 }
 
 /// Returns Secret and key of the CA, the certificate and the private key with which the members' own clients connect.
-/// During a change, those of a pod differ from those of the spec.
+/// During a change, a pod's Secrets differ from the spec's.
 pub(crate) fn client_secrets(etcd: &Etcd, pod: &Value) -> Option<[PasswordRef; 3]> {
     let wanted = Protection::wanted(etcd);
     // etcd-druid's pods mount the whole Secret of the CA, and read the key that the spec names.
     let ca_key = wanted.clients.secrets().map_or(CA_KEY, |names| &names.ca_key);
-    let mounted = Side::of_pods(Scheme::Https, TlsFiles::CLIENT, pod, ca_key);
+    let mounted = Side::from_pod(Scheme::Https, TlsFiles::CLIENT, pod, ca_key);
     let names = mounted.secrets().or_else(|| wanted.clients.secrets())?;
     let own = names.client.as_ref().unwrap_or(&names.server);
 
@@ -103,7 +103,7 @@ pub(crate) fn client_secrets(etcd: &Etcd, pod: &Value) -> Option<[PasswordRef; 3
     ])
 }
 
-/// Returns where the former and the new CA of the client port are while they overlap.
+/// Returns where the former and the new CA of the client port are while the port trusts both CAs.
 pub(in crate::controller) fn overlapping_cas(etcd: &Etcd) -> PasswordRef {
     PasswordRef::new(OwnSecret::ClientBundle.name(&etcd.name), CA_KEY)
 }
@@ -114,7 +114,8 @@ pub(in crate::controller) fn binding_host(etcd: &Etcd) -> String {
 }
 
 impl Side {
-    fn at(level: Level, certificates: Option<Certificates>) -> Self {
+    /// Returns a port whose pods all have the same level.
+    fn settled(level: Level, certificates: Option<Certificates>) -> Self {
         let level = if certificates.is_some() { level } else { Level::Plain };
         Self { level, before: level, certificates, ..Self::default() }
     }
@@ -126,13 +127,13 @@ impl Side {
         }
     }
 
-    /// Returns the scheme that pods at the level `Both` don't contradict: they ignore it, and all others need it.
+    /// Returns the scheme for the ConfigMap that all pods share. Pods at the level `Both` ignore the scheme, and all other pods need the scheme.
     pub(in crate::controller) fn shared_scheme(&self) -> Scheme {
         Scheme::with_tls(self.level.max(self.before) == Level::Tls)
     }
 
-    /// Reads the Secrets of a port from a pod. The CA is in `ca_key`, unless its volume selects a key.
-    fn of_pods(scheme: Scheme, files: TlsFiles, pod: &Value, ca_key: &str) -> Self {
+    /// Reads the Secrets of a port from a pod. The CA is in `ca_key`, unless the CA's volume selects a key.
+    fn from_pod(scheme: Scheme, files: TlsFiles, pod: &Value, ca_key: &str) -> Self {
         if scheme != Scheme::Https {
             return Self::default();
         }
@@ -142,15 +143,18 @@ impl Side {
 }
 
 fn mounted_secrets(files: TlsFiles, pod: &Value, ca_key: &str) -> Option<SecretNames> {
-    let name = |path| Some(secret_volume(pod, path)?.get("secretName")?.as_str()?.to_owned());
     let selected_key = secret_volume(pod, files.ca)?.pointer("/items/0/key").and_then(Value::as_str);
     Some(SecretNames {
-        ca: name(files.ca)?,
+        ca: secret_name(pod, files.ca)?,
         ca_key: selected_key.unwrap_or(ca_key).to_owned(),
-        server: name(files.server)?,
-        client: if files.client == files.server { None } else { name(files.client) },
+        server: secret_name(pod, files.server)?,
+        client: if files.client == files.server { None } else { secret_name(pod, files.client) },
         skips_san_verification: false,
     })
+}
+
+fn secret_name(pod: &Value, path: &str) -> Option<String> {
+    Some(secret_volume(pod, path)?.get("secretName")?.as_str()?.to_owned())
 }
 
 /// Finds a Secret by its mount path, since the name of its volume can differ.
@@ -169,23 +173,23 @@ pub(super) struct UnreadableProtection {
 }
 
 impl Protection {
-    /// Key of it in the ConfigMap.
+    /// Key of the protection in the ConfigMap.
     pub(super) const KEY: &'static str = "security.json";
 
     /// Returns what the spec asks for.
     pub(in crate::controller) fn wanted(etcd: &Etcd) -> Self {
         let desired = etcd.desired();
-        let of_clients = if desired.spec.security.plain_clients { Level::Both } else { Level::Tls };
+        let client_level = if desired.spec.security.plain_clients { Level::Both } else { Level::Tls };
         Self {
-            peers: Side::at(Level::Tls, desired.certificates(Port::Peers)),
-            clients: Side::at(of_clients, desired.certificates(Port::Clients)),
+            peers: Side::settled(Level::Tls, desired.certificates(Port::Peers)),
+            clients: Side::settled(client_level, desired.certificates(Port::Clients)),
             authentication: wanted_root_password(etcd)
                 .map(|root| Credentials { root, revision: String::new() }),
             is_dormant: false,
         }
     }
 
-    /// Reads what the existing objects have.
+    /// Reads the protection from the existing objects.
     pub(super) fn read(
         config_map: &Value,
         config: &Config,
@@ -197,12 +201,12 @@ impl Protection {
 
         // Early releases stored no protection.
         let pod = stateful_set.map_or(&Value::Null, |set| at(set, "spec.template"));
-        let mut peers = Side::of_pods(config.endpoints.peer_scheme, TlsFiles::PEER, pod, CA_KEY);
+        let mut peers = Side::from_pod(config.endpoints.peer_scheme, TlsFiles::PEER, pod, CA_KEY);
         if let Some(Certificates::Secrets(names)) = &mut peers.certificates {
             names.skips_san_verification = config.endpoints.skip_client_san_verification;
         }
 
-        let clients = Side::of_pods(config.endpoints.client_scheme, TlsFiles::CLIENT, pod, CA_KEY);
+        let clients = Side::from_pod(config.endpoints.client_scheme, TlsFiles::CLIENT, pod, CA_KEY);
         Ok(Self { peers, clients, ..Self::default() })
     }
 

@@ -18,10 +18,10 @@ use crate::controller::render::{Kind, Part, Render, RenderError, hash, ownership
 use crate::etcd::desired::{MEMBERS, keep_sizes};
 use crate::member::{Config, Endpoints};
 
-/// Annotation of the pods with a hash of etcd's configuration. If it changes, the pods are restarted.
+/// Annotation of the pods with a hash of etcd's configuration. A new hash restarts the pods.
 pub(in crate::controller) const CONFIG_HASH: &str = "checksum/etcd-configmap";
 
-/// Annotation of the pods with a hash of everything in them that can't be changed while they run.
+/// Annotation of the pods with a hash of all fields that can't be changed in a running pod.
 pub(in crate::controller) const POD_HASH: &str = "checksum/pod";
 
 /// The field that says whether Kubernetes deletes the PVCs of the pods that a StatefulSet no longer has.
@@ -71,7 +71,7 @@ fn pod_metadata(render: Render<'_>, pod_spec: &Value) -> ObjectMeta {
     let pod_hash = hash(&json!([labels, annotations, without_resizable_sizes(pod_spec)]));
     annotations.insert(POD_HASH.to_owned(), pod_hash);
 
-    // A restored pod would bring old reports and requests along, so admission rejects it.
+    // A restored pod would bring old reports and requests along, so admission rejects such a pod.
     labels.entry("velero.io/exclude-from-backup".to_owned()).or_insert_with(|| "true".to_owned());
     ObjectMeta { labels: Some(labels), annotations: Some(annotations), ..ObjectMeta::default() }
 }
@@ -90,7 +90,6 @@ fn without_resizable_sizes(pod_spec: &Value) -> Value {
 /// Hashes the settings of a running etcd. Excludes the number of members, the source cluster, and the URLs with which
 /// new members are registered.
 fn config_hash(config: &Config) -> String {
-    let registered = BTreeMap::new();
-    let endpoints = Endpoints { additional_peer_urls: registered, ..config.endpoints.clone() };
+    let endpoints = Endpoints { additional_peer_urls: BTreeMap::new(), ..config.endpoints.clone() };
     hash(&json!([endpoints, config.etcd]))
 }

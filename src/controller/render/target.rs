@@ -1,4 +1,4 @@
-//! What the objects of an Etcd are to be for now. It differs from the spec while a change goes in stages, and after autoscaling.
+//! The target from which the objects of an Etcd are rendered. The target differs from the spec while a change goes in stages, and after autoscaling.
 
 use std::collections::BTreeMap;
 
@@ -12,24 +12,24 @@ use crate::etcd::IntOrText;
 use crate::member::users::Users;
 use crate::member::{Config, MemberId, Starts};
 
-/// What is rendered, next to the fields of the spec that take effect at once. Each mechanism shapes its part.
+/// What is rendered, next to the fields of the spec that take effect at once. Each mechanism adjusts its own fields.
 #[derive(Clone, Debug)]
 #[allow(clippy::struct_excessive_bools, reason = "independent choices")]
 pub(crate) struct Target {
     /// How many members the cluster is to have.
     pub(crate) members: u32,
-    /// How many pods there must be. Members that have to leave keep theirs until they have left.
+    /// How many pods there must be. Members that have to leave keep their pods until they have left.
     pub(crate) pods: u32,
     pub(crate) quota: IntOrText<'static>,
     pub(crate) storage_capacity: IntOrText<'static>,
-    /// Those of etcd's container.
+    /// The resources of etcd's container.
     pub(crate) resources: Option<ResourceRequirements>,
-    /// The present image, while it stays although the spec names another.
+    /// The present image, if the members can't change to the spec's image yet.
     pub(crate) image: Option<String>,
     pub(crate) protection: Protection,
     /// The wanted users, once their passwords are known and an agent can read the list.
     pub(crate) users: Option<Users>,
-    /// The heartbeat interval and the election timeout, on the way to those of the spec.
+    /// The heartbeat interval and the election timeout, on the way to the values of the spec.
     pub(crate) times: Option<[u64; 2]>,
     /// Whether the pods can read the backup from which a new cluster is restored.
     pub(crate) restores: bool,
@@ -44,20 +44,20 @@ pub(crate) struct Target {
     pub(crate) storage_class: Option<String>,
     /// The settings that members are registered with. `None` while there are no members.
     pub(crate) frozen: Option<Frozen>,
-    /// The UID by which members and their volumes know the Etcd. After an adoption, it stays that of the earlier one.
+    /// The UID by which members and their volumes know the Etcd. After an adoption, this stays the earlier Etcd's UID.
     pub(crate) members_uid: Option<String>,
     pub(crate) others: Others,
     /// Whether one of this Etcd's members has a vote.
     pub(crate) has_voter: bool,
     /// Whether the join is complete. The source cluster is no longer rendered then.
     pub(crate) is_joined: bool,
-    /// The source's client endpoints once the join is complete. The spec has no effect on them any more.
+    /// The source's client endpoints once the join is complete. The spec has no effect on these endpoints any more.
     pub(crate) source_endpoints: Option<Vec<String>>,
     /// Members of other Etcds that join the same cluster, with their peer URLs.
     pub(crate) related_members: BTreeMap<String, Vec<String>>,
     /// The highest number of starts that each member has reported.
     pub(crate) starts: Starts,
-    /// The last id of each member that has left since fewer were wanted, by pod.
+    /// The last id of each member that has left in a scale-in, by pod.
     pub(crate) departed: BTreeMap<String, MemberId>,
     pub(crate) needed_claims: NeededClaims,
 }

@@ -188,8 +188,8 @@ fn objects_needed_to_leave_have_no_owner() {
     assert!(find(&objects, Kind::StatefulSet, "main")["metadata"].get("ownerReferences").is_none());
 }
 
-/// The controller acts on these by what it asks members to do, by a job, or by its status.
-const OF_TASKS: [&str; 7] = [
+/// The controller acts on these fields by what it asks members to do, by a job, or by its status.
+const UNRENDERED_FIELDS: [&str; 7] = [
     "spec.backup.verificationSchedule",
     "spec.etcd.defragmentationSchedule",
     "spec.etcd.etcdDefragTimeout",
@@ -218,15 +218,16 @@ fn no_field_is_silently_ignored() {
         sample::places(spec, "spec").into_iter().filter(|place| !place.path.starts_with("spec.security"))
     {
         let mut changed = spec.clone();
-        let at = changed.pointer_mut(&place.pointer).unwrap();
-        *at = other(at, &place.path);
-        let acts = rendered(changed) != before || OF_TASKS.iter().any(|field| place.path.starts_with(field));
+        let field = changed.pointer_mut(&place.pointer).unwrap();
+        *field = different_value(field, &place.path);
+        let acts = rendered(changed) != before
+            || UNRENDERED_FIELDS.iter().any(|field| place.path.starts_with(field));
         let named = crate::controller::status::is_named(&place.path);
         assert!(acts != named, "{}: acted on: {acts}, named as not supported: {named}", place.path);
     }
 }
 
-fn other(value: &Value, path: &str) -> Value {
+fn different_value(value: &Value, path: &str) -> Value {
     match value {
         Value::String(text) if text == "2Gi" => "3Gi".into(),
         Value::String(_) => "other".into(),

@@ -8,11 +8,11 @@ use crate::etcd::OwnedHealthCheck;
 use crate::etcd::settings::{self, ELECTION, HEARTBEAT, Settings};
 use crate::etcd::users::TOKEN_SECONDS;
 
-const SETTING: &str = "--setting=";
+const SETTING_FLAG: &str = "--setting=";
 
-/// Returns the settings that a pod, or a template, gives to its agent.
+/// Returns the settings that a pod, or a template, passes to the agent.
 pub(in crate::controller) fn settings_of_pod(pod: &Value) -> Settings {
-    let flags = command(pod).filter_map(|word| word.strip_prefix(SETTING)?.split_once('='));
+    let flags = command(pod).filter_map(|word| word.strip_prefix(SETTING_FLAG)?.split_once('='));
     flags.map(|(name, value)| (name.to_owned(), value.into())).collect()
 }
 
@@ -27,7 +27,7 @@ pub(super) fn flags(render: Render<'_>) -> Vec<String> {
     let mut flags = Vec::new();
     for (name, value) in &all {
         if let Some(text) = settings::text(value) {
-            flags.push(format!("{SETTING}{name}={text}"));
+            flags.push(format!("{SETTING_FLAG}{name}={text}"));
         }
     }
 

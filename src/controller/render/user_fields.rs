@@ -26,7 +26,7 @@ pub(super) fn join_entries<T>(
     own.into_iter().map(ListEntry::Own).chain(user.into_iter().map(ListEntry::User)).collect()
 }
 
-/// A container before it is serialized. The other fields replace their namesakes in `typed`.
+/// A container before serialization. `typed` has all fields but the three that follow.
 pub(super) struct ContainerDraft {
     pub(super) typed: Container,
     pub(super) env: Vec<ListEntry<EnvVar>>,
@@ -44,7 +44,7 @@ impl ContainerDraft {
     }
 }
 
-/// A pod's spec before it is serialized. The other fields replace their namesakes in `typed`.
+/// A pod's spec before serialization. `typed` has all fields but the containers and the volumes.
 pub(super) struct PodDraft {
     pub(super) typed: PodSpec,
     pub(super) containers: Vec<ContainerDraft>,

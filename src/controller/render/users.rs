@@ -9,7 +9,7 @@ use crate::member::security::PASSWORD;
 use crate::member::users::{DeclaredUser, Users};
 use crate::text::quoted;
 
-/// Names the Secret of a binding at the source, if that looks like an Etcd in the same namespace. It has the password that the
+/// Names the Secret of a binding at the source, if the source looks like an Etcd in the same namespace. That Secret has the password that the
 /// cluster knows.
 pub(in crate::controller) fn binding_of_source(etcd: &Etcd, binding: Binding<'_>) -> Option<String> {
     etcd.spec.source()?.client_endpoints.iter().find_map(|url| {

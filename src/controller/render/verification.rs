@@ -1,10 +1,11 @@
-//! Renders the `CronJob` that verifies the backups. Its pods run apart from the members, and take nothing from them.
+//! Renders the `CronJob` that verifies the backups. The job's pods run apart from the members, and take none of their resources.
 
 use k8s_openapi::api::core::v1::{Container, PodSpec};
 use serde_json::{Value, json};
 
 use super::backup::{
-    CREDENTIALS, NoSupportedStore, credentials_mount, credentials_volume, find_store, has_local_store,
+    CREDENTIALS_DIRECTORY, NoSupportedStore, credentials_mount, credentials_volume, find_store,
+    has_local_store,
 };
 use super::config_map::config;
 use super::container::{base_container, writable_mount};
@@ -19,12 +20,12 @@ use crate::etcd::desired::{COMPONENT, NAME, variables};
 use crate::text::sha256;
 
 /// Longest name of a `CronJob`.
-const NAME_MAX: usize = 52;
-/// A run that takes longer has failed. Otherwise one whose pod never starts would keep all later ones from running.
-const SECONDS_MAX: u32 = 6 * 3600;
-/// The labels of the spec that its pods get: for a workload identity on AKS, and to stay out of a service mesh, whose sidecar would
+const NAME_LENGTH_MAX: usize = 52;
+/// A run that takes longer has failed. Without a deadline, a run whose pod never starts would block all later runs.
+const DEADLINE_SECONDS: u32 = 6 * 3600;
+/// The labels of the spec that the job's pods get: for a workload identity on AKS, and to stay out of a service mesh, whose sidecar would
 /// keep the job running.
-const PASSED_ON: [&str; 4] = [
+const INHERITED_LABELS: [&str; 4] = [
     "azure.workload.identity/use",
     "sidecar.istio.io/inject",
     "istio.io/dataplane-mode",
@@ -49,10 +50,14 @@ enum VerificationError {
 /// Returns the name of an Etcd's `CronJob`.
 pub(crate) fn verification_name(etcd: &str) -> String {
     let name = format!("{etcd}-verify");
-    if name.len() <= NAME_MAX { name } else { format!("{etcd:.36}-{:.8}-verify", sha256(etcd.as_bytes())) }
+    if name.len() <= NAME_LENGTH_MAX {
+        name
+    } else {
+        format!("{etcd:.36}-{:.8}-verify", sha256(etcd.as_bytes()))
+    }
 }
 
-/// Returns the `CronJob`, if the Etcd asks for one. The error says why there can be none.
+/// Returns the `CronJob`, or `None` if the Etcd has no verification schedule. The error says why no job can run.
 pub(in crate::controller) fn verification(
     installation: &Installation,
     etcd: &Etcd,
@@ -72,14 +77,16 @@ fn cron_job(
     let schedule =
         Schedule::read(schedule).filter(Schedule::is_ever_due).ok_or(VerificationError::NeverDue)?;
 
-    // Whatever selects the members must not select its pods.
+    // Whatever selects the members must not select the job's pods.
     let mut labels = json!({NAME: verification_name(&etcd.name), COMPONENT: "backup-verification"});
-    for name in PASSED_ON {
+    for name in INHERITED_LABELS {
         labels = with(labels, name, etcd.spec.labels.get(name).map(|value| json!(value)));
     }
 
     let annotations = (!etcd.spec.annotations.is_empty()).then(|| json!(etcd.spec.annotations));
     let metadata = with(json!({"labels": labels}), "annotations", annotations);
+    let template = json!({"metadata": metadata, "spec": pod_spec(render)?.into_json()});
+
     Ok(json!({
         "apiVersion": "batch/v1", "kind": "CronJob",
         "metadata": {
@@ -91,8 +98,8 @@ fn cron_job(
             "successfulJobsHistoryLimit": 1, "failedJobsHistoryLimit": 1,
             "jobTemplate": {
                 "metadata": {"labels": labels},
-                // An object can expire while it is read.
-                "spec": {"backoffLimit": 1, "activeDeadlineSeconds": SECONDS_MAX, "template": {"metadata": metadata, "spec": pod_spec(render)?.into_json()}},
+                // An object in the store can expire while the job reads it.
+                "spec": {"backoffLimit": 1, "activeDeadlineSeconds": DEADLINE_SECONDS, "template": template},
             },
         },
     }))
@@ -130,7 +137,7 @@ fn verify_container(render: Render<'_>) -> Result<ContainerDraft, VerificationEr
     ];
     let mut own_mounts = vec![program_mount(render), writable_mount(SCRATCH_VOLUME, SCRATCH_DIRECTORY)];
     if store.secret.is_some() {
-        command.push(format!("--credentials={CREDENTIALS}"));
+        command.push(format!("--credentials={CREDENTIALS_DIRECTORY}"));
         own_mounts.push(credentials_mount(render));
     }
     command.extend(store.endpoint_url.map(|url| format!("--endpoint-url={url}")));

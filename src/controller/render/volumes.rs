@@ -7,7 +7,7 @@ use k8s_openapi::api::core::v1::{
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
-use crate::controller::render::container::{DATA, read_only_mount, writable_mount};
+use crate::controller::render::container::{DATA_DIRECTORY, read_only_mount, writable_mount};
 use crate::controller::render::names::{template, volume_name};
 use crate::controller::render::tls::{MountedSecret, checked_copies};
 use crate::controller::render::user_fields::{ListEntry, join_entries};
@@ -31,7 +31,7 @@ pub(super) fn pod_volumes(render: Render<'_>) -> Vec<ListEntry<Volume>> {
 /// Returns the mounts of the container that runs etcd.
 pub(super) fn etcd_mounts(render: Render<'_>) -> Vec<ListEntry<VolumeMount>> {
     let mut own = vec![
-        writable_mount(template(render.etcd), DATA),
+        writable_mount(template(render.etcd), DATA_DIRECTORY),
         read_only_mount(volume_name(render, PROGRAM_VOLUME), PROGRAM_DIRECTORY),
     ];
     own.extend(MountedSecret::all(render).iter().map(|secret| secret.mount(render)));

@@ -1,4 +1,4 @@
-//! The remembered answers of the API server, and which Etcds need each.
+//! The remembered answers of the API server, and which Etcds need each answer.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -29,7 +29,7 @@ impl Question {
 }
 
 pub(super) struct Answer {
-    /// The object's resource version. `None` if it doesn't exist, and for a list.
+    /// The object's resource version. `None` if the object doesn't exist, and for a list.
     version: Option<String>,
     pub(super) json: Zeroizing<Box<str>>,
 }
@@ -40,12 +40,12 @@ impl Answer {
     }
 }
 
-/// Identifies a request. Its answer is stored only if nothing has happened to the question since.
+/// Identifies a request, whose answer is stored only if nothing has happened to the question since.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Ticket(u64);
 
 #[derive(Default)]
-struct Entry {
+struct AnswerSlot {
     answer: Option<Arc<Answer>>,
     ticket: Option<Ticket>,
     readers: Vec<Name>,
@@ -53,29 +53,29 @@ struct Entry {
     is_confirmed: bool,
 }
 
-impl Entry {
+impl AnswerSlot {
     fn expire(&mut self) {
         self.answer = None;
         self.ticket = None;
     }
 
-    fn compare(&mut self, version: Option<&str>) {
+    fn drop_if_outdated(&mut self, version: Option<&str>) {
         self.ticket = None;
         self.answer.take_if(|answer| answer.version.as_deref() != version);
     }
 
-    /// Notes the object's version. Returns all readers: even if the answer is current, one of them may have read an earlier one.
+    /// Notes the object's version. Returns all readers: even if the answer is current, a reader may have read an earlier answer.
     fn observe(&mut self, version: Option<&str>) -> Vec<Name> {
         self.is_confirmed = true;
-        self.compare(version);
+        self.drop_if_outdated(version);
         self.readers.clone()
     }
 }
 
 #[derive(Default)]
 pub(super) struct Answers {
-    entries: HashMap<Question, Entry>,
-    /// The questions of each Etcd, and whether it has asked them since the last release.
+    entries: HashMap<Question, AnswerSlot>,
+    /// The questions of each Etcd, and whether the Etcd has asked each question since the last release.
     asked: HashMap<Name, HashMap<Question, bool>>,
     last_ticket: Ticket,
 }
@@ -103,7 +103,7 @@ impl Answers {
         }
     }
 
-    /// Notes the version of an object, which is `None` if it is gone. Returns the Etcds that read it.
+    /// Notes the version of an object, which is `None` for a deleted object. Returns the Etcds that read the object.
     pub(super) fn observe(&mut self, resource: Resource, name: Name, version: Option<&str>) -> Vec<Name> {
         let (namespace, _) = &name;
         if let Some(list) = self.entries.get_mut(&Question::list(resource, namespace.clone())) {
@@ -114,9 +114,9 @@ impl Answers {
     }
 
     /// Drops an answer unless it has the version that a fresh read has found.
-    pub(super) fn compare(&mut self, question: &Question, version: Option<&str>) {
+    pub(super) fn drop_if_outdated(&mut self, question: &Question, version: Option<&str>) {
         if let Some(entry) = self.entries.get_mut(question) {
-            entry.compare(version);
+            entry.drop_if_outdated(version);
         }
     }
 
@@ -126,7 +126,7 @@ impl Answers {
         }
     }
 
-    /// Takes what the list didn't have for gone. Returns the Etcds that read it.
+    /// Counts the objects that the list lacked as deleted. Returns the Etcds that read those objects.
     pub(super) fn end_list(&mut self, resource: Resource, extent: &Extent) -> BTreeSet<Name> {
         let mut readers = BTreeSet::new();
         for (question, entry) in self.entries_in(resource, extent) {
@@ -184,7 +184,7 @@ impl Answers {
         &mut self,
         resource: Resource,
         extent: &Extent,
-    ) -> impl Iterator<Item = (&Question, &mut Entry)> {
+    ) -> impl Iterator<Item = (&Question, &mut AnswerSlot)> {
         self.entries.iter_mut().filter(move |(question, _)| {
             question.resource == resource && extent.contains(&question.namespace)
         })

@@ -1,7 +1,7 @@
-//! Objects that the controller reads by name, since no label finds them: Secrets, for example. It remembers each answer for as long as
-//! an Etcd needs it, and watches only the metadata of such a resource, to learn when an answer is outdated.
+//! Objects that the controller reads by name, since no label finds them: Secrets, for example. The controller remembers each answer for as long as
+//! an Etcd needs that answer, and watches only the metadata of such a resource, to learn when an answer is outdated.
 //!
-//! A watch begins with the first lookup of its resource. If it doesn't work, every lookup is a request.
+//! A watch begins with the first lookup of its resource. While the watch doesn't work, every lookup is a request.
 
 mod answers;
 
@@ -29,22 +29,22 @@ use crate::kubernetes::{CallError, Target};
 use answers::{Answer, Answers, Question};
 
 /// How often Secrets are read while their watch doesn't work.
-pub(super) const POLL: Duration = Duration::from_secs(45);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_secs(45);
 /// How long an Etcd isn't woken for a change. People replace a Secret by deleting it first, and change several in a row.
-const SETTLE: Duration = Duration::from_secs(3);
+const WAKE_DELAY: Duration = Duration::from_secs(3);
 /// A missing permission or CRD lasts, so the watch is tried less often by this factor.
-const LASTING: u32 = 10;
+const LASTING_FAILURE_BACKOFF_FACTOR: u32 = 10;
 
 pub(super) struct Lookups {
     client: Client,
     namespaces: Namespaces,
-    state: Mutex<State>,
+    state: Mutex<LookupState>,
     new_watches: UnboundedSender<(Resource, Extent)>,
     wakes: UnboundedSender<(Instant, Name)>,
 }
 
 #[derive(Default)]
-struct State {
+struct LookupState {
     answers: Answers,
     watches: HashMap<(Resource, Extent), Trust>,
 }
@@ -53,16 +53,17 @@ struct State {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Trust {
     Watched,
-    /// Without a watch, they expire.
+    /// Without a watch, the answers expire at this time.
     Until(Instant),
 }
 
 impl Lookups {
-    /// Returns the Etcds whose objects have changed, too. The watches run while that stream is polled.
+    /// Creates the lookups, and a stream of the Etcds whose objects have changed. The watches run while that stream is polled.
     pub(super) fn start(client: Client, namespaces: Namespaces) -> (Arc<Self>, BoxStream<'static, Name>) {
         let (new_watches, wanted) = channel();
         let (wakes, woken) = channel();
         let lookups = Arc::new(Self { client, namespaces, state: Mutex::default(), new_watches, wakes });
+
         let shared = Arc::clone(&lookups);
         let watches = wanted.map(move |(resource, extent)| Arc::clone(&shared).watch(resource, extent));
         let watches = watches.buffer_unordered(usize::MAX).filter_map(|()| ready(None));
@@ -83,24 +84,24 @@ impl Lookups {
         self.ask(etcd, Question::object(resource, name)).await
     }
 
-    /// Looks up all objects in an Etcd's namespace. Their changes don't wake it, since other workloads cause them.
+    /// Looks up all objects in an Etcd's namespace. Changes of these objects come from other workloads, and don't wake the Etcd.
     pub(super) async fn list(&self, etcd: &Name, resource: Resource) -> Result<Vec<Value>, CallError> {
         let (namespace, _) = etcd;
         self.ask(etcd, Question::list(resource, namespace.clone())).await
     }
 
     /// Notes what a fresh read has found, so that no later lookup returns something older.
-    pub(super) fn note(&self, resource: Resource, name: Name, found: Option<&DynamicObject>) {
+    pub(super) fn record_fresh_read(&self, resource: Resource, name: Name, found: Option<&DynamicObject>) {
         let version = found.and_then(|found| found.metadata.resource_version.as_deref());
-        self.state().answers.compare(&Question::object(resource, name), version);
+        self.state().answers.drop_if_outdated(&Question::object(resource, name), version);
     }
 
-    /// Drops an Etcd's answers about a resource, since it writes there.
+    /// Drops an Etcd's answers about a resource to which the Etcd writes.
     pub(super) fn expire(&self, etcd: &Name, resource: Resource) {
         self.state().answers.expire(etcd, resource);
     }
 
-    /// Drops the answers that an Etcd hasn't used since the last call, unless other Etcds need them.
+    /// Drops the answers that an Etcd hasn't used since the last call, unless other Etcds need those answers.
     pub(super) fn release_unused(&self, etcd: &Name) {
         self.state().answers.release_unused(etcd);
     }
@@ -143,7 +144,7 @@ impl Lookups {
         Ok(Answer::new(object.metadata.resource_version.clone(), &json!(object)))
     }
 
-    /// Starts the watch for a question, if it has none yet.
+    /// Whether a remembered answer to a question can be used. Starts the watch for the question, unless one exists.
     fn is_trusted(&self, question: &Question) -> bool {
         let watch = (question.resource, self.namespaces.extent_of(&question.namespace));
         let trust = *self.state().watches.entry(watch).or_insert_with_key(|watch| {
@@ -158,14 +159,14 @@ impl Lookups {
         }
     }
 
-    /// Follows a watch until it is dropped.
+    /// Follows a watch until the future is dropped.
     async fn watch(self: Arc<Self>, resource: Resource, extent: Extent) {
-        let mut watcher = Watcher::of_metadata(&self.client, resource, extent.clone());
+        let mut watcher = Watcher::for_metadata(&self.client, resource, extent.clone());
         let mut has_warned = false;
         loop {
             let error = match watcher.next().await {
                 Ok(event) => {
-                    self.apply(resource, &extent, event);
+                    self.apply_event(resource, &extent, event);
                     continue;
                 }
                 Err(error) => error,
@@ -173,7 +174,7 @@ impl Lookups {
 
             watcher.relist();
             if error.is_final() {
-                watcher.extend_backoff(LASTING);
+                watcher.extend_backoff(LASTING_FAILURE_BACKOFF_FACTOR);
             }
 
             if error.is_final() && !has_warned {
@@ -184,11 +185,11 @@ impl Lookups {
             }
 
             // An API server that restarts is spared the requests of all Etcds at once.
-            self.interrupt(resource, &extent, if error.is_final() { Duration::ZERO } else { POLL });
+            self.interrupt(resource, &extent, if error.is_final() { Duration::ZERO } else { POLL_INTERVAL });
         }
     }
 
-    fn apply(&self, resource: Resource, extent: &Extent, event: Event<DynamicObject>) {
+    fn apply_event(&self, resource: Resource, extent: &Extent, event: Event<DynamicObject>) {
         let mut state = self.state();
         match event {
             Event::Init => state.answers.begin_list(resource, extent),
@@ -216,11 +217,11 @@ impl Lookups {
     fn wake(&self, etcds: impl IntoIterator<Item = Name>) {
         for etcd in etcds {
             // This fails only while the controller stops.
-            let _ = self.wakes.send((Instant::now() + SETTLE, etcd));
+            let _ = self.wakes.send((Instant::now() + WAKE_DELAY, etcd));
         }
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, LookupState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -1,4 +1,4 @@
-//! Runs the controller's reconciliation on objects from files, and records what it writes.
+//! Runs the controller's reconciliation on objects from files, and records the writes.
 
 mod store;
 
@@ -26,12 +26,12 @@ use crate::controller::reconcile::{Environment, Memory, WriteError, reconcile};
 use crate::controller::render::{Installation, MANAGER};
 use crate::controller::status::EtcdEvent;
 use crate::etcd::OwnedStatus;
-use store::{SentWrite, Store};
+use store::{MemoryApiServer, SentWrite};
 
 /// A new Etcd with TLS needs half as many.
 const RECONCILIATIONS_MAX: usize = 16;
 
-/// What the controller does until it has to wait for Kubernetes or for a member.
+/// What the controller does before having to wait for Kubernetes or for a member.
 #[derive(Debug, Serialize)]
 pub(crate) struct Preview {
     /// The Etcd with its next status.
@@ -46,10 +46,10 @@ pub(crate) struct Preview {
 
 #[derive(Debug, thiserror::Error)]
 #[error(transparent)]
-pub(crate) struct PreviewError(Cause);
+pub(crate) struct PreviewError(PreviewFailure);
 
 #[derive(Debug, thiserror::Error)]
-enum Cause {
+enum PreviewFailure {
     #[error(transparent)]
     Reconcile(ReconcileError),
     #[error("the controller still writes after {RECONCILIATIONS_MAX} reconciliations: please report this")]
@@ -63,9 +63,9 @@ pub(crate) async fn preview(
     installation: Installation,
     now: Timestamp,
 ) -> Result<Preview, PreviewError> {
-    // Keys and passwords come only from the system's generator. A second run shows what depends on them.
+    // Keys and passwords come only from the system's generator. A second run shows which values depend on that randomness.
     let mut first = reconcile_until_rest(objects.clone(), etcd, installation.clone(), now).await?;
-    if first.writes.iter().any(SentWrite::is_of_secret) {
+    if first.writes.iter().any(SentWrite::writes_secret) {
         let second = reconcile_until_rest(objects, etcd, installation, now).await?;
         mask_differences(&mut first.etcd, &second.etcd);
         for (object, other) in first.objects.iter_mut().zip(&second.objects) {
@@ -86,25 +86,27 @@ fn mask_differences(value: &mut Value, other: &Value) {
             fields.iter_mut().for_each(|(name, field)| mask_differences(field, &other[name]));
         }
         Value::Array(items) => {
-            items.iter_mut().enumerate().for_each(|(at, item)| mask_differences(item, &other[at]));
+            items.iter_mut().enumerate().for_each(|(index, item)| mask_differences(item, &other[index]));
         }
-        Value::String(text) => {
-            let is_separator = |character: char| !character.is_alphanumeric();
-            let mut others = other.as_str().unwrap_or_default().split_inclusive(is_separator);
-            let mut masked = String::new();
-            for word in text.split_inclusive(is_separator) {
-                if others.next() == Some(word) {
-                    masked += word;
-                } else {
-                    masked += "(random)";
-                    masked += word.trim_start_matches(char::is_alphanumeric);
-                }
-            }
-
-            *text = masked;
-        }
+        Value::String(text) => *text = mask_words(text, other.as_str().unwrap_or_default()),
         Value::Null | Value::Bool(_) | Value::Number(_) => {}
     }
+}
+
+fn mask_words(text: &str, other: &str) -> String {
+    let is_separator = |character: char| !character.is_alphanumeric();
+    let mut other_words = other.split_inclusive(is_separator);
+
+    let mut masked = String::new();
+    for word in text.split_inclusive(is_separator) {
+        if other_words.next() == Some(word) {
+            masked += word;
+        } else {
+            masked += "(random)";
+            masked += word.trim_start_matches(char::is_alphanumeric);
+        }
+    }
+    masked
 }
 
 async fn reconcile_until_rest(
@@ -113,7 +115,7 @@ async fn reconcile_until_rest(
     installation: Installation,
     now: Timestamp,
 ) -> Result<Preview, PreviewError> {
-    let store = Store::new(objects);
+    let store = MemoryApiServer::new(objects);
     let reconciler = start_reconciler(&store, installation).await;
     let mut memory = Memory::default();
 
@@ -122,7 +124,7 @@ async fn reconcile_until_rest(
         let memory_before = memory.clone();
         let mut session = OfflineSession { session: Session::new(&reconciler, etcd), now };
         let done = Box::pin(reconcile(&mut session, &mut memory)).await;
-        done.map_err(|error| PreviewError(Cause::Reconcile(error)))?;
+        done.map_err(|error| PreviewError(PreviewFailure::Reconcile(error)))?;
 
         let state = store.lock();
         if state.awaits_kubernetes || (state.writes.len() == writes_before && memory == memory_before) {
@@ -134,18 +136,19 @@ async fn reconcile_until_rest(
             });
         }
     }
-    Err(PreviewError(Cause::Restless))
+    Err(PreviewError(PreviewFailure::Restless))
 }
 
 /// Returns a reconciler whose watches have listed the store once.
-async fn start_reconciler(store: &Store, installation: Installation) -> Reconciler {
+async fn start_reconciler(store: &MemoryApiServer, installation: Installation) -> Reconciler {
     let client = store.client();
     let health = Arc::new(Health::new(Metrics::default()));
     let (watches, changes) = watches::start(&client, &health, &installation.platform.allowances.namespaces);
     tokio::select! {
-        () = watches.are_ready() => {}
+        () = watches.wait_until_ready() => {}
         () = changes.for_each(|_| ready(())) => {}
     }
+
     let recorder = EventRecorder::new(client.clone(), Reporter::from(MANAGER));
     Reconciler::new(client, installation, recorder, health, watches)
 }

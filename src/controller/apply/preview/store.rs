@@ -1,4 +1,4 @@
-//! Answers the controller's requests from objects in memory. It opens no socket, and runs no pod.
+//! Answers the controller's requests from objects in memory. No socket is opened, and no pod runs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::pending;
@@ -35,12 +35,12 @@ pub(super) struct SentWrite {
 }
 
 impl SentWrite {
-    pub(super) fn is_of_secret(&self) -> bool {
+    pub(super) fn writes_secret(&self) -> bool {
         self.resource == SECRETS
     }
 }
 
-/// Names an object. That of a list has no name, and perhaps no namespace.
+/// Names an object. The address of a list has no name, and perhaps no namespace.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Address {
     resource: String,
@@ -51,17 +51,17 @@ struct Address {
 
 impl Address {
     fn from_object(object: &Value) -> Self {
-        let (group, version) = text(object, "apiVersion").split_once('/').unwrap_or_default();
-        let kind = GroupVersionKind::gvk(group, version, text(object, "kind"));
+        let (group, version) = text_at(object, "apiVersion").split_once('/').unwrap_or_default();
+        let kind = GroupVersionKind::gvk(group, version, text_at(object, "kind"));
         Self {
             resource: ApiResource::from_gvk(&kind).plural,
             group: kind.group,
-            namespace: text(object, "metadata.namespace").to_owned(),
-            name: text(object, "metadata.name").to_owned(),
+            namespace: text_at(object, "metadata.namespace").to_owned(),
+            name: text_at(object, "metadata.name").to_owned(),
         }
     }
 
-    /// Also returns the subresource.
+    /// Parses the path of a request into an address and a subresource.
     fn from_path(path: &str) -> Option<(Self, Option<&str>)> {
         let segments: Vec<&str> = path.split('/').skip(1).collect();
         let (group, rest) = match segments.as_slice() {
@@ -90,15 +90,15 @@ impl Address {
     }
 }
 
-fn text<'v>(object: &'v Value, path: &str) -> &'v str {
+fn text_at<'v>(object: &'v Value, path: &str) -> &'v str {
     at(object, path).as_str().unwrap_or_default()
 }
 
 #[derive(Clone)]
-pub(super) struct Store(Arc<Mutex<State>>);
+pub(super) struct MemoryApiServer(Arc<Mutex<ServerState>>);
 
 #[derive(Default)]
-pub(super) struct State {
+pub(super) struct ServerState {
     objects: BTreeMap<Address, Value>,
     /// The objects that were created or applied, as they were sent.
     written: BTreeMap<Address, Value>,
@@ -108,13 +108,13 @@ pub(super) struct State {
     pub(super) awaits_kubernetes: bool,
 }
 
-impl Store {
+impl MemoryApiServer {
     pub(super) fn new(objects: Vec<Value>) -> Self {
         let objects = objects.into_iter().map(|object| (Address::from_object(&object), as_created(&object)));
-        Self(Arc::new(Mutex::new(State { objects: objects.collect(), ..State::default() })))
+        Self(Arc::new(Mutex::new(ServerState { objects: objects.collect(), ..ServerState::default() })))
     }
 
-    pub(super) fn lock(&self) -> MutexGuard<'_, State> {
+    pub(super) fn lock(&self) -> MutexGuard<'_, ServerState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -141,7 +141,7 @@ impl Store {
     }
 }
 
-impl State {
+impl ServerState {
     fn answer(
         &mut self,
         method: &Method,
@@ -155,7 +155,7 @@ impl State {
             "GET" => self.get(address),
             "POST" if query.contains_key("dryRun") => Some(body),
             "POST" => {
-                let name = text(&body, "metadata.name").to_owned();
+                let name = text_at(&body, "metadata.name").to_owned();
                 Some(self.put("create", Address { name, ..address }, body))
             }
             "PATCH" if query.contains_key("fieldManager") => Some(self.put("apply", address, body)),
@@ -213,6 +213,7 @@ impl State {
             }
             json_patch::merge(&mut stored, &json!({"metadata": metadata, "status": at(before, "status")}));
         }
+
         self.objects.insert(address.clone(), stored.clone());
         self.written.insert(address, object);
         stored
@@ -231,6 +232,7 @@ impl State {
         let is_released = !at(&object, "metadata.deletionTimestamp").is_null()
             && items_of(at(&object, "metadata.finalizers")).is_empty();
         self.awaits_kubernetes |= is_released || patch.get("spec").is_some();
+
         let mut shown = address.clone();
         if let Some(subresource) = subresource {
             shown.resource = format!("{}/{subresource}", address.resource);
@@ -267,7 +269,7 @@ impl State {
     }
 }
 
-/// Adds the metadata that an API server assigns, unless the object has it.
+/// Adds the metadata that an API server assigns, where the object lacks that metadata.
 fn as_created(object: &Value) -> Value {
     let mut created = json!({"metadata": {"uid": NO_UID, "resourceVersion": "1", "generation": 1}});
     json_patch::merge(&mut created, object);
