@@ -13,10 +13,10 @@ pub(super) fn annotate(
     wanted: Option<String>,
 ) -> Option<PatchOperation> {
     let annotations = &mut etcd.metadata.get_mut()?.annotations;
-    let all = PointerBuf::from_tokens(["metadata", "annotations"]);
-    let own = all.with_trailing_token(name);
-    let had_others = annotations.is_set();
+    let map_path = PointerBuf::from_tokens(["metadata", "annotations"]);
+    let key_path = map_path.with_trailing_token(name);
 
+    let had_others = annotations.is_set();
     if annotations.is_absent() && wanted.is_some() {
         *annotations = Field::Set(StringMap::default());
     }
@@ -24,14 +24,14 @@ pub(super) fn annotate(
     let entries = &mut annotations.get_mut()?.0;
     let former = entries.iter().position(|(key, _)| key == name).map(|at| entries.remove(at));
     let Some(text) = wanted else {
-        return former.map(|_| PatchOperation::Remove(RemoveOperation { path: own }));
+        return former.map(|_| PatchOperation::Remove(RemoveOperation { path: key_path }));
     };
 
     entries.push((name.into(), Field::Set(Text(text.clone().into()))));
     let add = if had_others {
-        AddOperation { path: own, value: json!(text) }
+        AddOperation { path: key_path, value: json!(text) }
     } else {
-        AddOperation { path: all, value: json!({name: text}) }
+        AddOperation { path: map_path, value: json!({name: text}) }
     };
     Some(PatchOperation::Add(add))
 }

@@ -16,7 +16,7 @@ use std::time::Duration;
 /// warnings of 4,000 characters of four bytes and two names, a response stays below 64 KiB.
 const VIOLATIONS_MAX: usize = 40 * 1024;
 /// Maximum length of all warnings together, in characters. Beyond 4,096, the API server truncates each warning to 256
-/// characters, and drops those that still don't fit.
+/// characters, and drops the warnings that still don't fit.
 const WARNINGS_MAX: usize = 4000;
 /// Maximum length of a name in the response. Kubernetes' own names have at most 253 characters.
 const NAME_MAX: usize = 253;
@@ -29,7 +29,7 @@ pub(super) const INVALID: u16 = 422;
 #[derive(Debug)]
 pub(crate) struct Rejection {
     pub(super) code: u16,
-    /// The reason as Kubernetes calls it, such as `Timeout`.
+    /// The `reason` of Kubernetes' `Status`, such as `Timeout`.
     reason: &'static str,
     pub(crate) why: Mistake,
     /// Seconds after which the client should retry, if a retry can help.
@@ -50,8 +50,7 @@ impl Rejection {
         Self { code: 504, reason: "Timeout", why: Mistake::new(problem, "try again"), retry_after: None }
     }
 
-    /// Rejects a Scale until its Etcd is known. The API server passes the number of seconds on as `Retry-After`, and
-    /// its clients retry by themselves.
+    /// Rejects a Scale until its Etcd is known. The API server passes the number of seconds on as `Retry-After`, and Kubernetes' clients retry by themselves.
     pub(super) fn not_yet(why: String) -> Self {
         let why = Mistake::new(phrase!("the Scale can't be validated yet: {}", plain(why)), "try again");
         Self { code: 503, reason: "ServiceUnavailable", why, retry_after: Some(1) }
@@ -72,20 +71,20 @@ impl<'f> PrintedViolation<'f> {
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Review<'a> {
+struct ResponseReview<'a> {
     api_version: &'static str,
     kind: &'static str,
     response: Answer<'a>,
 }
 
-/// The decision on a request. It borrows its texts from the violations and the warnings.
+/// The decision on a request. The texts are borrowed from the violations and the warnings.
 #[derive(Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Answer<'a> {
     uid: &'a str,
     allowed: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
-    status: Option<Status<'a>>,
+    status: Option<ResponseStatus<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     patch_type: Option<&'static str>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -101,32 +100,32 @@ struct AuditAnnotations {
     rules: String,
 }
 
-/// The status of a rejection. It has the form of the API server's own validation errors.
+/// The status of a rejection, in the form of the API server's own validation errors.
 #[derive(Serialize)]
-struct Status<'a> {
+struct ResponseStatus<'a> {
     #[serde(rename = "status")]
     outcome: &'static str,
     message: String,
     reason: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
-    details: Option<Details<'a>>,
+    details: Option<StatusDetails<'a>>,
     code: u16,
 }
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Details<'a> {
+struct StatusDetails<'a> {
     name: String,
     group: &'static str,
     kind: &'static str,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    causes: Vec<Cause<'a>>,
+    causes: Vec<StatusCause<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     retry_after_seconds: Option<u16>,
 }
 
 #[derive(Serialize)]
-struct Cause<'a> {
+struct StatusCause<'a> {
     reason: &'static str,
     message: Cow<'a, str>,
     #[serde(skip_serializing_if = "str::is_empty")]
@@ -146,12 +145,17 @@ impl<'a> Answer<'a> {
         answer
     }
 
-    /// Rejects the object with this name for those of the violations that reject.
+    /// Rejects the object with this name for the violations with the level `reject`.
     pub(super) fn invalid(name: &str, found: &Findings, violations: &'a [PrintedViolation<'_>]) -> Self {
-        let details = Details::new(name, causes(violations, found.left_out), None);
-        let message = summary(&details);
-        let status =
-            Status { outcome: "Failure", message, reason: "Invalid", details: Some(details), code: INVALID };
+        let details = StatusDetails::new(name, fit_causes(violations, found.left_out), None);
+        let message = summarize_causes(&details);
+        let status = ResponseStatus {
+            outcome: "Failure",
+            message,
+            reason: "Invalid",
+            details: Some(details),
+            code: INVALID,
+        };
         let rules = rejecting_rules(found).join(",");
         Self { status: Some(status), audit_annotations: Some(AuditAnnotations { rules }), ..Self::default() }
     }
@@ -159,9 +163,9 @@ impl<'a> Answer<'a> {
     /// Rejects a request that can't be validated.
     pub(super) fn rejected(name: &str, rejection: &Rejection) -> Self {
         let Rejection { code, reason, why, retry_after } = rejection;
-        let details = retry_after.map(|seconds| Details::new(name, Vec::new(), Some(seconds)));
+        let details = retry_after.map(|seconds| StatusDetails::new(name, Vec::new(), Some(seconds)));
         let message = escaped(&why.to_string());
-        let status = Status { outcome: "Failure", message, reason, details, code: *code };
+        let status = ResponseStatus { outcome: "Failure", message, reason, details, code: *code };
         Self { status: Some(status), ..Self::default() }
     }
 
@@ -175,13 +179,16 @@ impl<'a> Answer<'a> {
         let response = Self { uid, warnings: fit_warnings(warnings, hint), ..self };
         let mut body = Vec::with_capacity(USUAL_BYTES);
         // Strings and numbers always serialize.
-        let _ = serde_json::to_writer(&mut body, &Review { api_version: API_VERSION, kind: KIND, response });
+        let _ = serde_json::to_writer(
+            &mut body,
+            &ResponseReview { api_version: API_VERSION, kind: KIND, response },
+        );
         body
     }
 }
 
-impl<'a> Details<'a> {
-    fn new(name: &str, causes: Vec<Cause<'a>>, retry_after_seconds: Option<u16>) -> Self {
+impl<'a> StatusDetails<'a> {
+    fn new(name: &str, causes: Vec<StatusCause<'a>>, retry_after_seconds: Option<u16>) -> Self {
         let name = shortened(&escaped(name), NAME_MAX);
         Self { name, group: GROUP, kind: etcd::KIND, causes, retry_after_seconds }
     }
@@ -201,7 +208,7 @@ pub(super) fn distinct(ids: impl Iterator<Item = &'static str>) -> Vec<&'static 
 }
 
 /// Returns the violations that fit, and a cause that counts the others.
-fn causes<'a>(violations: &'a [PrintedViolation<'_>], more: usize) -> Vec<Cause<'a>> {
+fn fit_causes<'a>(violations: &'a [PrintedViolation<'_>], more: usize) -> Vec<StatusCause<'a>> {
     let rejecting = violations.iter().filter(|violation| violation.finding.level == Level::Reject);
     let mut causes = Vec::new();
     let mut room = VIOLATIONS_MAX;
@@ -209,13 +216,13 @@ fn causes<'a>(violations: &'a [PrintedViolation<'_>], more: usize) -> Vec<Cause<
         let size = 2 * (json_length(field) + json_length(message)) + ENTRY_OVERHEAD;
         let Some(left) = room.checked_sub(size) else { break };
         room = left;
-        causes.push(Cause { reason: cause.name(), message: message.into(), field });
+        causes.push(StatusCause { reason: cause.name(), message: message.into(), field });
     }
 
     let left_out = rejecting.count() - causes.len() + more;
     if left_out > 0 {
         let message = format!("{left_out} more violations found no room in this answer; fix these first");
-        causes.push(Cause { reason: "FieldValueInvalid", message: message.into(), field: "" });
+        causes.push(StatusCause { reason: "FieldValueInvalid", message: message.into(), field: "" });
     }
     causes
 }
@@ -230,12 +237,8 @@ fn json_length(text: &str) -> usize {
 }
 
 /// Returns the message that lists all causes.
-fn summary(Details { name, group, kind, causes, .. }: &Details<'_>) -> String {
-    let line = |Cause { field, message, .. }: &Cause<'_>| match *field {
-        "" => message.to_string(),
-        field => [field, message].join(": "),
-    };
-    let lines = causes.iter().map(line).collect::<Vec<_>>().join(", ");
+fn summarize_causes(StatusDetails { name, group, kind, causes, .. }: &StatusDetails<'_>) -> String {
+    let lines = causes.iter().map(describe_cause).collect::<Vec<_>>().join(", ");
 
     if causes.len() == 1 {
         format!("{kind}.{group} \"{name}\" is invalid: {lines}")
@@ -244,15 +247,22 @@ fn summary(Details { name, group, kind, causes, .. }: &Details<'_>) -> String {
     }
 }
 
+fn describe_cause(StatusCause { field, message, .. }: &StatusCause<'_>) -> String {
+    match *field {
+        "" => message.to_string(),
+        field => [field, message].join(": "),
+    }
+}
+
 /// Returns the warnings that fit, one that counts the omitted warnings, and the hint.
 fn fit_warnings(warnings: &[Warning], hint: Option<String>) -> Vec<Cow<'_, str>> {
     // Room for "1000000 more warnings found no room [more-warnings]", with a reserve.
-    const LAST: usize = 80;
+    const OMISSION_NOTICE_LENGTH: usize = 80;
 
     let hint_length = hint.as_ref().map_or(0, |hint| hint.chars().count());
     let max = WARNINGS_MAX.saturating_sub(hint_length);
     let total: usize = warnings.iter().map(|warning| warning.text.chars().count()).sum();
-    let mut room = if total <= max { max } else { max.saturating_sub(LAST) };
+    let mut room = if total <= max { max } else { max.saturating_sub(OMISSION_NOTICE_LENGTH) };
 
     let mut texts = Vec::new();
     for warning in warnings {

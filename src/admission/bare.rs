@@ -1,4 +1,4 @@
-//! Finds the keys without a value in a review. Few have one, so a search in the text decides whether to parse it again.
+//! Finds the keys without a value in a review. Few reviews have such a key, so a text search decides whether to parse the body again.
 
 use memchr::memmem::find_iter;
 
@@ -12,6 +12,7 @@ pub(super) fn bare_keys(body: &str) -> Vec<Finding> {
     if !find_iter(body.as_bytes(), "null").map(before).any(ends_with_switch) {
         return Vec::new();
     }
+
     let review = parse_value(body);
     rules::bare_keys(at(&review, "request.object"), Some(at(&review, "request.oldObject")))
 }

@@ -1,4 +1,4 @@
-//! The request of an AdmissionReview, once it is known to be about an Etcd.
+//! The operation and the objects of an AdmissionReview that is about an Etcd.
 
 use super::review::{Boxed, GroupVersionKind, Request};
 use super::target::{Target, explain_unknown_target};
@@ -33,27 +33,20 @@ pub(super) struct Change<'a> {
 }
 
 impl<'a> Case<'a> {
-    /// Returns the request, or an error if it is incomplete, or about something else.
+    /// Returns the request, or an error if the request is incomplete or isn't about an Etcd.
     pub(super) fn from_request(request: Request<'a>, target: Target) -> Result<Self, Mistake> {
-        let object = |value, kind, field| -> Result<_, Mistake> {
-            check_request_kind(&request.kind, kind)?;
-            let object = require_object(value, kind, field, target.operation)?;
-            check_object_kind(&object, kind, field)?;
-            Ok(object)
-        };
-
-        let change = |new, old, kind| -> Result<_, Mistake> {
-            Ok(Change { new: object(new, kind, "object")?, old: object(old, kind, "oldObject")? })
-        };
+        let reader = ObjectReader { request_kind: &request.kind, operation: target.operation };
         match (target.operation, target.resource) {
-            ("CREATE", "etcds") => object(request.object, ETCD, "object").map(Self::Create),
-            ("DELETE", "etcds") => object(request.old_object, ETCD, "oldObject").map(Self::Delete),
-            ("UPDATE", "etcds") => change(request.object, request.old_object, ETCD).map(Self::Update),
+            ("CREATE", "etcds") => reader.read(request.object, ETCD, "object").map(Self::Create),
+            ("DELETE", "etcds") => reader.read(request.old_object, ETCD, "oldObject").map(Self::Delete),
+            ("UPDATE", "etcds") => {
+                reader.read_both(request.object, request.old_object, ETCD).map(Self::Update)
+            }
             ("UPDATE", "etcds/status") => {
-                change(request.object, request.old_object, ETCD).map(Self::UpdateStatus)
+                reader.read_both(request.object, request.old_object, ETCD).map(Self::UpdateStatus)
             }
             ("UPDATE", "etcds/scale") => {
-                let Change { old, new } = change(request.object, request.old_object, SCALE)?;
+                let Change { old, new } = reader.read_both(request.object, request.old_object, SCALE)?;
                 Ok(Self::UpdateScale(Change {
                     old: scale_to_etcd(*old).into(),
                     new: scale_to_etcd(*new).into(),
@@ -64,19 +57,48 @@ impl<'a> Case<'a> {
     }
 }
 
+/// Checks that a request has the objects that its operation needs, and that their kinds are the expected ones.
+struct ObjectReader<'r, 'a> {
+    request_kind: &'r Field<GroupVersionKind<'a>>,
+    operation: &'static str,
+}
+
+impl<'a> ObjectReader<'_, 'a> {
+    fn read(&self, value: Field<Boxed<'a>>, kind: ExpectedKind, field: &str) -> Result<Boxed<'a>, Mistake> {
+        check_request_kind(self.request_kind, kind)?;
+        let object = require_object(value, kind, field, self.operation)?;
+        check_object_kind(&object, kind, field)?;
+        Ok(object)
+    }
+
+    fn read_both(
+        &self,
+        new: Field<Boxed<'a>>,
+        old: Field<Boxed<'a>>,
+        kind: ExpectedKind,
+    ) -> Result<Change<'a>, Mistake> {
+        let new = self.read(new, kind, "object")?;
+        let old = self.read(old, kind, "oldObject")?;
+        Ok(Change { old, new })
+    }
+}
+
 /// Group, version and kind of an object.
 #[derive(Clone, Copy)]
-struct Kind {
+struct ExpectedKind {
     group: &'static str,
     version: &'static str,
     name: &'static str,
 }
 
-const ETCD: Kind = Kind { group: GROUP, version: VERSION, name: etcd::KIND };
-const SCALE: Kind = Kind { group: "autoscaling", version: "v1", name: "Scale" };
+const ETCD: ExpectedKind = ExpectedKind { group: GROUP, version: VERSION, name: etcd::KIND };
+const SCALE: ExpectedKind = ExpectedKind { group: "autoscaling", version: "v1", name: "Scale" };
 
-fn check_request_kind(requested: &Field<GroupVersionKind<'_>>, expected: Kind) -> Result<(), Mistake> {
-    let Kind { group, version, name: kind } = expected;
+fn check_request_kind(
+    requested: &Field<GroupVersionKind<'_>>,
+    expected: ExpectedKind,
+) -> Result<(), Mistake> {
+    let ExpectedKind { group, version, name: kind } = expected;
     if let Some(requested) = requested.get()
         && (differs(&requested.group, group)
             || differs(&requested.version, version)
@@ -100,7 +122,7 @@ fn check_request_kind(requested: &Field<GroupVersionKind<'_>>, expected: Kind) -
 
 fn require_object<'a>(
     value: Field<Boxed<'a>>,
-    expected: Kind,
+    expected: ExpectedKind,
     field: &str,
     operation: &str,
 ) -> Result<Boxed<'a>, Mistake> {
@@ -120,8 +142,8 @@ fn require_object<'a>(
     }
 }
 
-fn check_object_kind(object: &Etcd<'_>, expected: Kind, field: &str) -> Result<(), Mistake> {
-    let Kind { group, version, name: kind } = expected;
+fn check_object_kind(object: &Etcd<'_>, expected: ExpectedKind, field: &str) -> Result<(), Mistake> {
+    let ExpectedKind { group, version, name: kind } = expected;
     let api_version = object.api_version.text().and_then(|text| text.split_once('/'));
     let has_other_version = !object.api_version.is_absent() && api_version != Some((group, version));
     if has_other_version || differs(&object.kind, kind) {
@@ -141,12 +163,12 @@ fn check_object_kind(object: &Etcd<'_>, expected: Kind, field: &str) -> Result<(
     Ok(())
 }
 
-/// Whether a field has another value. An absent one has the expected value.
+/// Whether a field differs from the expected value. An absent field doesn't.
 fn differs(field: &Field<Text<'_>>, expected: &str) -> bool {
     !field.is_absent() && field.text() != Some(expected)
 }
 
-/// Returns such a field for a message.
+/// Returns a field's value for a message, or the expected value if the field is absent.
 fn shown_or(field: &Field<Text<'_>>, expected: &str) -> String {
     match field {
         Field::Absent => quoted(expected),

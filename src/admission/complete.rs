@@ -7,9 +7,9 @@ use crate::etcd::{Field, GROUP, KIND, Metadata, RESOURCE, Text, VERSION};
 pub(super) fn complete(request: &mut Request<'_>) {
     complete_resource(request);
     if !generates_name(request) {
-        share(request, |request| &mut request.name, |metadata| &mut metadata.name);
+        fill_shared_field(request, |request| &mut request.name, |metadata| &mut metadata.name);
     }
-    share(request, |request| &mut request.namespace, |metadata| &mut metadata.namespace);
+    fill_shared_field(request, |request| &mut request.namespace, |metadata| &mut metadata.namespace);
 }
 
 fn complete_resource(request: &mut Request<'_>) {
@@ -45,7 +45,7 @@ fn complete_resource(request: &mut Request<'_>) {
     }
 }
 
-/// Returns an object, which is empty if it was absent. Returns `None` for a value of another type.
+/// Returns the object in a field, and inserts an empty object if the field is absent. Returns `None` for a value of another type.
 fn get_or_insert<T: Default>(field: &mut Field<T>) -> Option<&mut T> {
     if field.is_absent() {
         *field = Field::Set(T::default());
@@ -65,22 +65,25 @@ fn generates_name(request: &Request<'_>) -> bool {
     metadata.is_some_and(|metadata| metadata.name.is_absent() && metadata.generate_name.is_set())
 }
 
-/// Selects the name or the namespace.
-type Select<'a, T> = for<'t> fn(&'t mut T) -> &'t mut Field<Text<'a>>;
+fn non_empty<'a>(field: &Field<Text<'a>>) -> Option<Text<'a>> {
+    field.get().filter(|text| !text.is_empty()).cloned()
+}
 
-/// Copies a value that the request and both its objects have in common to those that lack it.
-fn share<'a>(
+/// Selects the name or the namespace.
+type FieldSelector<'a, T> = for<'t> fn(&'t mut T) -> &'t mut Field<Text<'a>>;
+
+/// Copies the name or the namespace, which a request shares with both objects, to wherever that field is absent.
+fn fill_shared_field<'a>(
     request: &mut Request<'a>,
-    of_request: Select<'a, Request<'a>>,
-    of_object: Select<'a, Metadata<'a>>,
+    of_request: FieldSelector<'a, Request<'a>>,
+    of_object: FieldSelector<'a, Metadata<'a>>,
 ) {
-    let given = |field: &Field<Text<'a>>| field.get().filter(|text| !text.is_empty()).cloned();
-    let mut known = given(of_request(request));
+    let mut known = non_empty(of_request(request));
     for object in request.objects_mut() {
         if known.is_none()
             && let Some(metadata) = object.metadata.get_mut()
         {
-            known = given(of_object(metadata));
+            known = non_empty(of_object(metadata));
         }
     }
 

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::review::{API_VERSION, KIND};
 use crate::etcd::{self, GROUP, VERSION};
 
-/// A request about an Etcd. An object that its operation lacks is `null`.
+/// A request about an Etcd. An object that the operation doesn't have is `null`.
 pub(crate) struct EtcdRequest<'r> {
     pub(crate) uid: &'r str,
     pub(crate) operation: &'r str,

@@ -1,4 +1,4 @@
-//! Keeps the number of members in an annotation while etcd-druid hibernates a cluster, since it empties `status.members`.
+//! Keeps the number of members in an annotation while etcd-druid hibernates a cluster, since etcd-druid empties `status.members`.
 
 use json_patch::PatchOperation;
 
@@ -17,7 +17,7 @@ pub(super) fn note_size(new: &mut Etcd<'_>, old: &Etcd<'_>) -> Option<PatchOpera
     annotate(new, HIBERNATED_REPLICAS, Some(size.to_string()))
 }
 
-/// Returns the size for the annotation of a hibernated Etcd, or `None` if the annotation stays as it is.
+/// Returns the size for the annotation of a hibernated Etcd, or `None` if the annotation doesn't change.
 fn size_to_note(new: &Etcd<'_>, old: &Etcd<'_>) -> Option<i64> {
     let new = View::new(new, "");
     let old = View::new(old, "");

@@ -1,23 +1,10 @@
 //! Answers the AdmissionReview requests of the API server.
 //!
 //! The functions here are pure. `reply` takes bytes and the `ReviewSettings`, has `validate` find the `Findings`, and
-//! prints them as the response and the audit record. The server handles sockets, clocks and files. [`review()`] does the
+//! prints the findings as the response and the audit record. The server handles sockets, clocks and files. [`review()`] does the
 //! same for users of the library.
 //!
-//! The API server checks the CRD's schema and CEL rules between `/mutate` and `/validate`. What they reject never reaches
-//! `/validate`, so `/mutate` runs the catalogue too, and records what it finds.
-//!
-//! | file | what is in it |
-//! |---|---|
-//! | `reply`, `settings` | the steps of a webhook call, and the administrator's settings for it |
-//! | `review`, `shape`, `complete` | parse a body within its limits, and add what a handwritten review omits |
-//! | `about`, `target`, `case` | the user, the operation and the objects of a request |
-//! | `mutate`, `stored_urls`, `hibernation`, `protection`, `annotate` | the patch of `/mutate` |
-//! | `validate`, `stored`, `bare`, `typed` | run the rules, also for a Scale, and warn of mistakes in the review itself |
-//! | `answer`, `hint` | the response |
-//! | `record`, `manifest`, `reinvocation` | the audit record, and which call writes it |
-//! | `scan`, `replay`, `replay_diff`, `compose` | validate stored Etcds and audit records |
-//! | `outcome` | the adapter for users of the library |
+//! The API server checks the CRD's schema and CEL rules between `/mutate` and `/validate`. A request that the CRD rejects never reaches `/validate`, so `/mutate` runs the catalogue too, and records the violations.
 
 mod about;
 mod annotate;

@@ -1,9 +1,8 @@
-//! Mutation: replaces the spelling of each URL with the stored one or, for a new URL, with the canonical one. It also
-//! notes the size of a cluster that etcd-druid hibernates, and keeps the deletion protection.
+//! Mutation: replaces the spelling of each URL with the stored one or, for a new URL, with the canonical one. Mutation also notes the size of a cluster that etcd-druid hibernates, and keeps the deletion protection.
 
 use super::hibernation::note_size;
 use super::protection::keep_protection;
-use super::stored_urls::{Port, StoredList, StoredLists, StoredUrls, Texts};
+use super::stored_urls::{PortRule, StoredList, StoredLists, StoredUrls, Texts};
 use crate::etcd::{Address, Bootstrap, Etcd, EtcdConfig, Field, Text, canonical};
 use crate::rules::{CANONICAL_URL, Finding, Warning, warning};
 use crate::text::phrase::{phrase, quote};
@@ -17,13 +16,13 @@ use std::collections::{HashMap, HashSet};
 #[derive(Debug, Default)]
 #[non_exhaustive]
 pub struct Mutation {
-    /// The operations. They must be applied in this order.
+    /// The JSON Patch operations, in the order in which to apply them.
     pub patch: Vec<PatchOperation>,
     /// One warning for each URL whose spelling changes, and one if the deletion protection is kept.
     pub warnings: Vec<Warning>,
 }
 
-/// The same with its warnings as data.
+/// A [`Mutation`] whose warnings are findings instead of text.
 #[derive(Debug, Default)]
 pub(crate) struct Rewrite {
     pub(crate) patch: Vec<PatchOperation>,
@@ -33,14 +32,14 @@ pub(crate) struct Rewrite {
 }
 
 /// Maximum number of URLs in an object that is mutated. The limit keeps a response from being longer than its review.
-/// It is four times what validation allows, so an object with more is rejected anyway.
+/// The limit is four times what validation allows, so an object with more is rejected anyway.
 const URLS_MAX: usize = 500;
 /// Maximum length of a URL in a warning, in characters. A warning has room for two.
 const SPELLING_MAX: usize = 95;
 
 /// A list of URLs in the manifest.
 #[derive(Clone, Copy)]
-struct List<'t> {
+struct UrlList<'t> {
     /// The path below `spec.etcd`.
     tokens: &'t [Token<'t>],
     /// Whether the list is a set, from which an update removes duplicates.
@@ -53,7 +52,7 @@ pub fn mutate(new: &mut Etcd<'_>, old: Option<&Etcd<'_>>) -> Mutation {
     Mutation { patch, warnings: warnings.iter().map(|finding| Warning::from_finding(finding, "")).collect() }
 }
 
-/// Does what [`mutate`] describes.
+/// Mutates an object like [`mutate`], and returns the warnings as findings.
 pub(crate) fn rewrite(new: &mut Etcd<'_>, old: Option<&Etcd<'_>>) -> Rewrite {
     let mut mutation = Rewrite { is_update: old.is_some(), ..Rewrite::default() };
     if let Some(old) = old {
@@ -107,15 +106,15 @@ impl Rewrite {
         for (index, member) in bootstrap.members.get_mut().into_iter().flatten().enumerate() {
             let Some(member) = member.get_mut() else { continue };
             let tokens = [BLOCK.into(), "members".into(), index.into(), "peerUrls".into()];
-            let list = List { tokens: &tokens, is_set: true };
+            let list = UrlList { tokens: &tokens, is_set: true };
             let stored = stored_members.of_member(index, member.name.text());
             self.mutate_list(list, &mut member.peer_urls, &stored);
         }
 
         let endpoints = stored.and_then(|stored| stored.client_endpoints.get());
-        let stored = StoredUrls::new(endpoints, endpoints, Port::Optional);
+        let stored = StoredUrls::new(endpoints, endpoints, PortRule::Optional);
         let tokens = [BLOCK.into(), "clientEndpoints".into()];
-        let list = List { tokens: &tokens, is_set: true };
+        let list = UrlList { tokens: &tokens, is_set: true };
         self.mutate_list(list, &mut bootstrap.client_endpoints, &stored);
     }
 
@@ -130,13 +129,13 @@ impl Rewrite {
         for (index, entry) in new.additional_advertise_peer_urls.get_mut().into_iter().flatten().enumerate() {
             let Some(entry) = entry.get_mut() else { continue };
             let tokens = ["additionalAdvertisePeerURLs".into(), index.into(), "urls".into()];
-            let list = List { tokens: &tokens, is_set: false };
+            let list = UrlList { tokens: &tokens, is_set: false };
             let stored = stored.of_member(index, entry.member_name.text());
             self.mutate_list(list, &mut entry.urls, &stored);
         }
     }
 
-    fn mutate_list(&mut self, list: List<'_>, urls: &mut Field<Texts<'_>>, stored: &StoredUrls<'_>) {
+    fn mutate_list(&mut self, list: UrlList<'_>, urls: &mut Field<Texts<'_>>, stored: &StoredUrls<'_>) {
         let Some(urls) = urls.get_mut() else { return };
         if stored.equals(urls) {
             return;
@@ -172,12 +171,12 @@ impl Rewrite {
     fn warn(&mut self, from: &str, written: &str, place: &Pointer) {
         let shown = |text: &str| quote(&shortened(text, SPELLING_MAX));
         let sentence = phrase!("{} is stored as {}", shown(from), shown(written));
-        self.warnings.push(warning(field(place), sentence).without_fix().with_id(CANONICAL_URL));
+        self.warnings.push(warning(to_field_path(place), sentence).without_fix().with_id(CANONICAL_URL));
     }
 }
 
 /// Converts the JSON pointer of a list entry to a field path.
-fn field(place: &Pointer) -> String {
+fn to_field_path(place: &Pointer) -> String {
     let tokens = place.tokens().map(|token| token.decoded().into_owned());
     tokens.fold(String::new(), |path, token| match token.parse::<usize>() {
         Ok(index) => format!("{path}[{index}]"),
@@ -186,7 +185,7 @@ fn field(place: &Pointer) -> String {
     })
 }
 
-impl List<'_> {
+impl UrlList<'_> {
     fn path(&self, index: usize) -> PointerBuf {
         let block = ["spec".into(), "etcd".into()];
         let tokens = block.into_iter().chain(self.tokens.iter().cloned()).chain([Token::from(index)]);
@@ -194,7 +193,7 @@ impl List<'_> {
     }
 }
 
-/// Returns the new spelling of a URL, or `None` if it doesn't change.
+/// Returns the new spelling of a URL, or `None` if the spelling doesn't change.
 fn rewrite_url(text: &str, stored: &StoredUrls<'_>, by_address: &HashMap<&Address, &str>) -> Option<String> {
     if stored.texts.contains(text) {
         return None;

@@ -50,7 +50,7 @@ pub struct Outcome {
     pub facts: Facts,
     /// The audit record without time and duration. Present only if `audited` includes the decision.
     pub record: Option<Box<Record>>,
-    /// All warnings, including those that the response has no room for.
+    /// All warnings, including the warnings that the response has no room for.
     pub warnings: Vec<Warning>,
 }
 
@@ -72,8 +72,7 @@ pub fn review(stage: Stage, body: &[u8], policy: &Policy<'_>) -> Result<Outcome,
     reply(stage, body, &policy.review_settings(), policy.stored).map(Outcome::from_reply)
 }
 
-/// Answers a review that wasn't validated in time: `/validate` rejects it with code 504 and reason Timeout, `/mutate`
-/// allows it without a patch.
+/// Answers a review that wasn't validated in time: `/validate` rejects the request with code 504 and reason Timeout, `/mutate` allows the request without a patch.
 pub fn timed_out(
     stage: Stage,
     body: &[u8],

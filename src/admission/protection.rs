@@ -30,7 +30,7 @@ pub(super) fn keep_protection(new: &mut Etcd<'_>, old: &Etcd<'_>) -> Option<(Pat
     Some((operation, warning("metadata.annotations", sentence).without_fix().with_id("deletion-protected")))
 }
 
-/// Returns the annotations, without kubectl's copy of the manifest, which changes along with each of them.
+/// Returns the annotations, without kubectl's copy of the manifest, which changes along with any other annotation.
 fn annotations<'e>(etcd: &'e Etcd<'_>) -> BTreeMap<&'e str, Option<&'e str>> {
     let all = etcd.metadata.get().and_then(|metadata| metadata.annotations.get());
     let entries = all.into_iter().flat_map(|all| &all.0);

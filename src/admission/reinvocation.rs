@@ -1,10 +1,10 @@
-//! Lets `/mutate` record a mistake only after the other mutating webhooks have had their turn, since they may repair it.
+//! Lets `/mutate` record a mistake only after the other mutating webhooks have had their turn, since a later webhook may repair the mistake.
 //!
 //! The API server calls a webhook once more, after all others, if a later one has changed the object. So `/mutate` is
-//! registered twice, and for a request with a mistake its second entry makes such a change. Each call may reach another
+//! registered twice, and for a request with a mistake the second entry makes such a change. Each call may reach another
 //! replica, so the object itself carries the progress, in `metadata.selfLink`: Kubernetes neither reads nor stores that field.
 //!
-//! | call | mark that it gets | mark that it leaves |
+//! | call | mark before | mark after |
 //! |---|---|---|
 //! | `/mutate`, first entry | none | `found` |
 //! | `/mutate`, second entry | `found` | `deferred` |
@@ -18,20 +18,20 @@ use serde::Deserialize;
 use crate::audit::{Decision, Stage};
 
 const MARK_PATH: [&str; 2] = ["metadata", "selfLink"];
-const FOUND: &str = "etcd-warden.dev/found";
-const DEFERRED: &str = "etcd-warden.dev/deferred";
-const COUNTED: &str = "etcd-warden.dev/counted";
+const FOUND_MARK: &str = "etcd-warden.dev/found";
+const DEFERRED_MARK: &str = "etcd-warden.dev/deferred";
+const COUNTED_MARK: &str = "etcd-warden.dev/counted";
 
 /// What one call does about the violations of its request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum AuditAction {
-    /// Leaves them to a later call.
+    /// Leaves the violations to a later call.
     Defer,
-    /// Records them, although another webhook may still repair the object.
+    /// Records the violations, although another webhook may still repair the object.
     RecordProvisionally,
-    /// Records them, and counts them in the metrics.
+    /// Records the violations, and counts them in the metrics.
     RecordAndCount,
-    /// Records them. An earlier call has counted them.
+    /// Records the violations, which an earlier call has counted.
     Record,
 }
 
@@ -57,14 +57,18 @@ impl AuditStep {
             return keep_mark(AuditAction::Record);
         }
         match (stage, decision, read_mark(body).as_deref()) {
-            (Stage::Validate, _, Some(COUNTED)) => keep_mark(AuditAction::Record),
+            (Stage::Validate, _, Some(COUNTED_MARK)) => keep_mark(AuditAction::Record),
             (Stage::Validate, ..) => keep_mark(AuditAction::RecordAndCount),
-            (Stage::Mutate, Decision::Found, Some(FOUND)) => write_mark(DEFERRED, AuditAction::Defer),
-            (Stage::Mutate, Decision::Found, Some(DEFERRED)) => {
-                write_mark(COUNTED, AuditAction::RecordAndCount)
+            (Stage::Mutate, Decision::Found, Some(FOUND_MARK)) => {
+                write_mark(DEFERRED_MARK, AuditAction::Defer)
             }
-            (Stage::Mutate, Decision::Found, _) => write_mark(FOUND, AuditAction::Defer),
-            (Stage::Mutate, _, Some(FOUND | DEFERRED | COUNTED)) => remove_mark(AuditAction::Record),
+            (Stage::Mutate, Decision::Found, Some(DEFERRED_MARK)) => {
+                write_mark(COUNTED_MARK, AuditAction::RecordAndCount)
+            }
+            (Stage::Mutate, Decision::Found, _) => write_mark(FOUND_MARK, AuditAction::Defer),
+            (Stage::Mutate, _, Some(FOUND_MARK | DEFERRED_MARK | COUNTED_MARK)) => {
+                remove_mark(AuditAction::Record)
+            }
             (Stage::Mutate, ..) => keep_mark(AuditAction::Record),
         }
     }

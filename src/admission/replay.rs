@@ -32,13 +32,13 @@ pub enum Replayed {
 pub enum Missing {
     /// The record has no manifest.
     Manifest,
-    /// The record of an update lacks the stored object, because an earlier release didn't record it.
+    /// The record of an update lacks the stored object, because an earlier release didn't record stored objects.
     Stored,
-    /// The record is about a Scale, and lacks the Etcd that it belongs to.
+    /// The record is about a Scale, and lacks the Scale's Etcd.
     ScaledEtcd,
-    /// The review was rejected because of another Etcd, which its record doesn't contain.
+    /// The review was rejected because of another Etcd, which the record doesn't contain.
     OtherEtcd,
-    /// The review was rejected without a rule: it timed out, came before its Etcd was known, or was sent because of a
+    /// The review was rejected without a rule: the review timed out, came before the Etcd was known, or was sent because of a
     /// wrong webhook configuration.
     Rule,
 }
@@ -98,7 +98,7 @@ pub fn replay(entry: &Entry, evidence: Evidence, settings: &Settings) -> Replaye
     decide_again(entry, evidence, &settings).unwrap_or(Replayed::NotValidated(Missing::Manifest))
 }
 
-/// The decision on a record may depend on a value that was removed from it.
+/// The decision on a record may depend on a value that was removed from the record.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ValueRemoved;
 
@@ -119,24 +119,24 @@ pub(crate) fn decide_again(
     };
 
     let levels = settings.levels.in_namespace(&entry.object.namespace);
-    let then: Places<'_> = entry.violations.iter().map(|found| (&*found.rule, &*found.field)).collect();
-    let now: Places<'_> = found.violations().map(|found| (found.id, &*found.field)).collect();
+    let then: ViolatedFields<'_> =
+        entry.violations.iter().map(|found| (&*found.rule, &*found.field)).collect();
+    let now: ViolatedFields<'_> = found.violations().map(|found| (found.id, &*found.field)).collect();
     let objects = LazyCell::new(|| {
         ["request.object", "request.oldObject"].map(|object| Tree::from_value(at(&body, object)))
     });
-    let is_undecided = |place: &(&str, &str)| {
-        let (rule, field) = *place;
-        // A record has no copy of the manifest, which is where kubectl keeps a key without a value.
-        if rule == BARE_KEY {
-            return levels.of_warning(rule) == Level::Reject && then.contains(place);
+
+    for violated @ &(rule, field) in then.symmetric_difference(&now) {
+        let is_undecided = if rule == BARE_KEY {
+            // A record lacks the last-applied annotation, which is where kubectl keeps a key without a value.
+            levels.of_warning(rule) == Level::Reject && then.contains(violated)
+        } else {
+            let may_reject = levels.changed(rule).is_none_or(|level| level == Level::Reject);
+            may_reject && objects.iter().any(|object| is_removed_within(object, field))
+        };
+        if is_undecided {
+            return Err(ValueRemoved);
         }
-
-        let may_reject = levels.changed(rule).is_none_or(|level| level == Level::Reject);
-        may_reject && objects.iter().any(|object| is_removed_within(object, field))
-    };
-
-    if then.symmetric_difference(&now).any(is_undecided) {
-        return Err(ValueRemoved);
     }
 
     let rules = rejecting_rules(&found);
@@ -147,7 +147,7 @@ pub(crate) fn decide_again(
 }
 
 /// The rule and the field of each violation.
-type Places<'v> = HashSet<(&'v str, &'v str)>;
+type ViolatedFields<'v> = HashSet<(&'v str, &'v str)>;
 
 /// Recreates the AdmissionReview of a record.
 fn recreate_review(entry: &Entry, evidence: Evidence) -> Result<Value, Missing> {

@@ -11,11 +11,11 @@ use crate::audit::query::{Entry, Recorded};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) enum Change {
-    /// It was rejected, and would be accepted now.
+    /// The request was rejected, and would be accepted now.
     NowAccepted,
-    /// It was accepted, and would be rejected now.
+    /// The request was accepted, and would be rejected now.
     NowRejected,
-    /// It would still be rejected, but by other rules.
+    /// The request would still be rejected, but by other rules.
     OtherRules,
 }
 
@@ -33,7 +33,7 @@ pub(crate) struct Counts {
     pub(crate) missing: BTreeMap<Missing, u64>,
 }
 
-/// Key in `notValidated` of the records whose decision may depend on a value that was removed from them.
+/// Key in `notValidated` of the records whose decision may depend on a value that was removed from the record.
 pub(crate) const VALUE_REMOVED: &str = "valueRemoved";
 
 /// A record whose verdict changed.
@@ -49,14 +49,14 @@ pub(crate) struct Difference<'e> {
     pub(crate) name: &'e str,
     pub(crate) user: &'e str,
     pub(crate) change: Change,
-    /// Rules that it broke then, and doesn't break now.
+    /// Rules that only the recorded verdict names.
     pub(crate) gone: Vec<String>,
-    /// Rules that it breaks now, and didn't break then.
+    /// Rules that only the present verdict names.
     pub(crate) new: Vec<String>,
 }
 
 impl Counts {
-    /// Counts a record. Returns the difference if its verdict changed.
+    /// Counts a record. Returns the difference if the verdict changed.
     pub(crate) fn add<'r>(
         &mut self,
         recorded: &'r Recorded,
@@ -98,9 +98,6 @@ impl Counts {
 
 impl<'e> Difference<'e> {
     fn new(entry: &'e Entry, change: Change, then: &[String], now: &[String]) -> Self {
-        let without = |some: &[String], others: &[String]| {
-            some.iter().filter(|rule| !others.contains(rule)).cloned().collect()
-        };
         Self {
             entry,
             time: &entry.time.text,
@@ -114,4 +111,9 @@ impl<'e> Difference<'e> {
             new: without(now, then),
         }
     }
+}
+
+/// Returns the rules that aren't among `excluded`.
+fn without(rules: &[String], excluded: &[String]) -> Vec<String> {
+    rules.iter().filter(|rule| !excluded.contains(rule)).cloned().collect()
 }

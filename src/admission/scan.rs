@@ -1,4 +1,4 @@
-//! Checks a stored Etcd, which no request is about: finds what would be said if it were created as it is.
+//! Checks a stored Etcd, which no request is about: returns the findings that creating the same Etcd would cause.
 
 use std::borrow::Borrow;
 use std::hash::Hash;
@@ -13,12 +13,12 @@ use crate::etcd::Operator;
 use crate::etcd::{BackupPlace, BackupPlaces, Etcd};
 use crate::rules::{self, BACKUP_STORE_SHARED, DRUID_PREFIX, Finding, Level, View};
 
-/// The other Etcds whose backups are in the way of one, as `namespace/name`.
+/// The other Etcds whose backups collide with those of the scanned Etcd, as `namespace/name`.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Neighbours {
-    /// One with its backups at the same place.
+    /// An Etcd with backups at the same place.
     pub(crate) same: Option<String>,
-    /// One whose prefix overlaps, if etcd-druid runs them.
+    /// An Etcd whose backup prefix overlaps, if the operator is etcd-druid.
     pub(crate) near: Option<String>,
 }
 
@@ -39,7 +39,7 @@ impl Scanned {
 }
 
 impl ReviewSettings {
-    /// Finds the neighbours of the Etcd with this name, whose backups are at a place.
+    /// Finds the neighbours of the Etcd with this name, whose backups are at `place`.
     pub(crate) fn neighbours<P: Borrow<BackupPlace> + Clone + Eq + Hash>(
         &self,
         place: &BackupPlace,
@@ -50,7 +50,7 @@ impl ReviewSettings {
         Neighbours { same: all.names_at(place).find(|other| *other != name).cloned(), near }
     }
 
-    /// Returns the findings in an Etcd. Returns `None` if it can't be read, or has more than `values_max` values.
+    /// Returns the findings in an Etcd. Returns `None` if the Etcd can't be parsed, or has more than `values_max` values.
     pub(crate) fn scan(
         &self,
         json: &str,
@@ -71,8 +71,7 @@ impl ReviewSettings {
         Some(found.all.into_iter().map(Scanned::from_finding).collect())
     }
 
-    /// Lists the findings that [`Self::scan`] would add because of these neighbours. It runs no rule, since a scrape
-    /// asks this for every Etcd while it locks the cache.
+    /// Lists the findings that [`Self::scan`] would add because of these neighbours. Runs no rule, since a metrics scrape calls this for every Etcd while the cache is locked.
     pub(crate) fn scan_neighbours(
         &self,
         namespace: &str,

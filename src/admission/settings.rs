@@ -16,7 +16,7 @@ pub enum Enforcement {
 /// Which reviews get an audit record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Audited {
-    /// None.
+    /// No review.
     Nothing,
     /// Rejections, reviews that [`Enforcement::Deny`] would reject, and violations that `/mutate` found.
     Rejections,
@@ -24,18 +24,18 @@ pub enum Audited {
     All,
 }
 
-/// All settings for reviews. The server, `lint`, `scan` and `audit replay` each fill in those that they have flags for.
+/// All settings for reviews. The server, `lint`, `scan` and `audit replay` each fill in the settings that they have flags for.
 #[derive(Clone, Debug)]
 pub(crate) struct ReviewSettings {
     /// What the rules read.
     pub(crate) rules: Settings,
     /// The level of each rule.
     pub(crate) levels: Levels,
-    /// What the controller allows, so that `not-allowed` doesn't report it.
+    /// What the controller allows, so that `not-allowed` doesn't report those settings.
     pub(crate) allowances: Allowances,
     pub(crate) enforcement: Enforcement,
     pub(crate) audited: Audited,
-    /// Whether `/mutate` is registered twice, so that it can wait for the other mutating webhooks.
+    /// Whether `/mutate` is registered twice, so that the audit record can wait for the other mutating webhooks.
     pub(crate) audits_after_mutation: bool,
     /// Address of the documentation for people whose request is rejected, without a slash at the end.
     pub(crate) docs_url: Option<String>,

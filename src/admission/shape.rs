@@ -1,4 +1,4 @@
-//! Measures a JSON text without parsing it.
+//! Measures the depth and the size of unparsed JSON.
 
 use memchr::memchr2;
 
@@ -42,7 +42,7 @@ fn end_of_string(json: &[u8], from: usize) -> usize {
         if json.get(at) == Some(&b'"') {
             return at + 1;
         }
-        at += 2; // skips the backslash and the character after it
+        at += 2; // skips the backslash and the escaped character
     }
 
     json.len()

@@ -1,4 +1,4 @@
-//! Looks up the Etcd that a Scale belongs to, and validates the update of the Scale with it.
+//! Looks up the Etcd that a Scale belongs to, and validates the Scale as an update of that Etcd.
 
 use std::fmt::Debug;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ pub trait Stored: Debug + Send + Sync {
     /// name. Returns `None` if this process knows of none.
     fn with_backups_at(&self, place: &BackupPlace, except: (&str, &str)) -> Option<String>;
 
-    /// Does the same for a place that [overlaps](BackupPlace::overlaps) this one.
+    /// Like [`Self::with_backups_at`], but for backups at a place that [overlaps](BackupPlace::overlaps) the given place.
     fn with_backups_near(&self, _place: &BackupPlace, _except: (&str, &str)) -> Option<String> {
         None
     }
@@ -28,11 +28,11 @@ pub trait Stored: Debug + Send + Sync {
 /// The Etcd to look up.
 #[derive(Clone, Copy, Debug)]
 pub struct Asked<'a> {
-    /// Its namespace.
+    /// The Etcd's namespace.
     pub namespace: &'a str,
-    /// Its name.
+    /// The Etcd's name.
     pub name: &'a str,
-    /// Its UID. An Etcd with the same name and another UID is a different one.
+    /// The Etcd's UID. An Etcd with the same name and another UID is a different one.
     pub uid: Option<&'a str>,
     /// The resource version that the review is about.
     pub resource_version: Option<&'a str>,
@@ -60,7 +60,7 @@ pub(super) fn validate_scale(
         let new = View::new(&change.new, namespace);
         return Ok(validate(&Request::UpdateScale { old: &old, new: &new }));
     };
-    let Some(etcd) = read(stored) else {
+    let Some(etcd) = parse_stored(stored) else {
         let why = "the stored Etcd can't be read: scale it by changing spec.replicas of the Etcd itself";
         return Err(Rejection::not_yet(why.to_owned()));
     };
@@ -108,7 +108,7 @@ pub(super) fn look_up(
     }
 }
 
-fn read(json: &str) -> Option<Etcd<'_>> {
+fn parse_stored(json: &str) -> Option<Etcd<'_>> {
     if shape(json.as_bytes()).depth > DEPTH_MAX {
         return None;
     }

@@ -8,7 +8,7 @@ pub(super) type Texts<'a> = Vec<Field<Text<'a>>>;
 
 /// Whether the URLs of a list need a port. If so, stored URLs without one aren't compared by address.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Port {
+pub(super) enum PortRule {
     Required,
     Optional,
 }
@@ -22,14 +22,14 @@ pub(super) struct StoredList<'s, 'a> {
 
 /// The stored lists of one kind, such as the peer URLs of all source members.
 pub(super) struct StoredLists<'s, 'a> {
-    /// The lists in their stored order.
+    /// The lists in the order of the stored manifest.
     lists: Vec<StoredList<'s, 'a>>,
     /// The lists by member name. If several members have the same name, the first one counts.
     by_name: HashMap<&'s str, &'s Texts<'a>>,
 }
 
 impl<'s, 'a> StoredLists<'s, 'a> {
-    /// Creates the collection from all entries, including those of the wrong type, so that the indices match the
+    /// Creates the collection from all entries, including entries of the wrong type, so that the indices match the
     /// manifest.
     pub(super) fn new(lists: impl Iterator<Item = StoredList<'s, 'a>>) -> Self {
         let lists: Vec<_> = lists.collect();
@@ -45,32 +45,32 @@ impl<'s, 'a> StoredLists<'s, 'a> {
         Self { lists, by_name }
     }
 
-    /// Returns the stored URLs to compare the list at an index with: those of the member with the same name.
+    /// Returns the stored URLs of the member with this name, for comparison with the new list at `index`.
     pub(super) fn of_member(&self, index: usize, name: Option<&str>) -> StoredUrls<'_> {
         let urls = name.and_then(|name| self.by_name.get(name)).copied();
         let in_place = match self.lists.get(index) {
             Some(list) if list.member == name => list.urls,
             _ => None,
         };
-        StoredUrls::new(urls, in_place, Port::Required)
+        StoredUrls::new(urls, in_place, PortRule::Required)
     }
 }
 
 /// The stored URLs that one list is compared with.
 pub(super) struct StoredUrls<'s> {
-    /// The stored list at the same index, if its member has the same name or also has none.
+    /// The stored list at the same index, if that list's member has the same name or also has none.
     in_place: Option<&'s Texts<'s>>,
     pub(super) texts: HashSet<&'s str>,
     addresses: Vec<(Address, &'s str)>,
 }
 
 impl<'s> StoredUrls<'s> {
-    pub(super) fn new(urls: Option<&'s Texts<'s>>, in_place: Option<&'s Texts<'s>>, port: Port) -> Self {
+    pub(super) fn new(urls: Option<&'s Texts<'s>>, in_place: Option<&'s Texts<'s>>, port: PortRule) -> Self {
         let texts: Vec<&str> = urls.into_iter().flatten().filter_map(Field::text).collect();
         let mut addresses = Vec::new();
         for text in &texts {
             let Ok(address) = Address::read(text) else { continue };
-            if port == Port::Optional || address.port.is_some() {
+            if port == PortRule::Optional || address.port.is_some() {
                 addresses.push((address, *text));
             }
         }
@@ -78,7 +78,7 @@ impl<'s> StoredUrls<'s> {
         Self { in_place, texts: texts.into_iter().collect(), addresses }
     }
 
-    /// Whether a list equals the stored one. Then none of its URLs is new.
+    /// Whether a list equals the stored list, so that no URL is new.
     pub(super) fn equals(&self, urls: &Texts<'_>) -> bool {
         self.in_place.is_some_and(|stored| stored == urls)
     }

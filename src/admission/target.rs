@@ -1,8 +1,8 @@
-//! The operation and the resource of a request, and what to say if the server doesn't validate them.
+//! The operation and the resource of a request, and the explanation for a request that the server doesn't validate.
 
 use super::review::{Request, shown};
-use crate::etcd::{self, Field, GROUP, Text, VERSION};
-use crate::text::phrase::{Mistake, plain};
+use crate::etcd::{self, Field, GROUP, VERSION};
+use crate::text::phrase::{Mistake, Phrase, plain};
 use crate::text::quoted;
 
 /// Operation and resource of a request, each from a closed set of values.
@@ -49,18 +49,11 @@ fn resource(request: &Request<'_>) -> &'static str {
     }
 }
 
-/// Explains a request with another operation or resource. The webhook configuration is only to blame for one that an API
+/// Explains a request with another operation or resource. The webhook configuration is only to blame for a request that an API
 /// server may have sent.
 pub(super) fn explain_unknown_target(request: &Request<'_>, target: Target) -> Mistake {
-    let write_resource = || {
-        let resource = etcd::RESOURCE;
-        plain(format!(
-            r#"for an Etcd, write "resource": {{"group": "{GROUP}", "version": "{VERSION}", "resource": "{resource}"}}, and the same group and version in request.kind and in each apiVersion"#
-        ))
-    };
-
     if let Some(problem) = describe_missing_resource(request) {
-        return Mistake::new(plain(problem), write_resource());
+        return Mistake::new(plain(problem), suggest_resource());
     }
     if target.operation == "other" && request.operation.text() != Some("CONNECT") {
         return explain_operation(request);
@@ -71,10 +64,17 @@ pub(super) fn explain_unknown_target(request: &Request<'_>, target: Target) -> M
         "other" if is_about_etcds(request) => {
             "write \"subResource\": \"status\" or \"scale\", or remove it".into()
         }
-        "other" => write_resource(),
+        "other" => suggest_resource(),
         _ => "write \"operation\": \"UPDATE\"".into(),
     };
     Mistake::new(plain(describe_target(request, target)), fix)
+}
+
+fn suggest_resource() -> Phrase {
+    let resource = etcd::RESOURCE;
+    plain(format!(
+        r#"for an Etcd, write "resource": {{"group": "{GROUP}", "version": "{VERSION}", "resource": "{resource}"}}, and the same group and version in request.kind and in each apiVersion"#
+    ))
 }
 
 fn describe_missing_resource(request: &Request<'_>) -> Option<String> {
@@ -108,11 +108,9 @@ fn explain_operation(request: &Request<'_>) -> Mistake {
 
 fn describe_target(request: &Request<'_>, target: Target) -> String {
     let resource = request.resource.get();
-    let part =
-        |field: Option<&Field<Text<'_>>>| field.and_then(|text| text.text()).unwrap_or_default().to_owned();
-    let name = part(resource.map(|resource| &resource.resource));
-    let group = part(resource.map(|resource| &resource.group));
-    let version = part(resource.map(|resource| &resource.version));
+    let name = resource.and_then(|resource| resource.resource.text()).unwrap_or_default();
+    let group = resource.and_then(|resource| resource.group.text()).unwrap_or_default();
+    let version = resource.and_then(|resource| resource.version.text()).unwrap_or_default();
     let subresource = request.subresource.text().unwrap_or_default();
     let operation = request.operation.text().unwrap_or_default();
     let requested = match subresource {

@@ -61,7 +61,7 @@ pub(super) fn validate(
         found.enforce();
     }
 
-    // They come first, since they may explain the others, and the last warnings may find no room.
+    // Warnings about the review itself come first: they may explain the other findings, and the last warnings may find no room.
     found.all.splice(..0, typed::check(&case, about));
     Ok(found)
 }
@@ -80,24 +80,14 @@ fn run_rules(
     settings: &ReviewSettings,
     stored: Option<&dyn Stored>,
 ) -> Result<Findings, Rejection> {
-    let user = about.user.name.as_str();
-    let levels = settings.levels.in_namespace(&about.namespace);
     let view = |etcd| View::new(etcd, &about.namespace);
-    let check_request = |request: &rules::Request<'_>| {
-        let warnings = Vec::from_iter(check_namespace(request, settings));
-        rules::find(request, &settings.rules, user, levels, warnings)
-    };
-
-    let check_write = |new, old: Option<&View<'_>>| {
-        let mut new = view(new);
-        let overlap = stored.and_then(|stored| find_other_backups(&mut new, old, stored, settings));
-        let more_warnings = overlap.into_iter().chain(bare_keys(about.body)).collect();
-        validate_write(&new, old, user, settings, more_warnings)
-    };
+    let check_request = |request: &rules::Request<'_>| check_request(request, about, settings);
 
     Ok(match case {
-        Case::Create(new) => check_write(new, None),
-        Case::Update(Change { old, new }) => check_write(new, Some(&view(old))),
+        Case::Create(new) => check_write(view(new), None, about, settings, stored),
+        Case::Update(Change { old, new }) => {
+            check_write(view(new), Some(&view(old)), about, settings, stored)
+        }
         Case::UpdateStatus(Change { old, new }) => {
             check_request(&rules::Request::UpdateStatus { old: &view(old), new: &view(new) })
         }
@@ -108,7 +98,27 @@ fn run_rules(
     })
 }
 
-/// Validates an Etcd that `user` creates, or that replaces `old`. `more_warnings` are those that need more than the two.
+/// Runs the rules on a deletion, or on an update of a subresource.
+fn check_request(request: &rules::Request<'_>, about: &About<'_>, settings: &ReviewSettings) -> Findings {
+    let levels = settings.levels.in_namespace(&about.namespace);
+    let warnings = Vec::from_iter(check_namespace(request, settings));
+    rules::find(request, &settings.rules, &about.user.name, levels, warnings)
+}
+
+/// Runs the rules on a created or updated Etcd, and adds the warnings that need the other Etcds or the review's body.
+fn check_write(
+    mut new: View<'_>,
+    old: Option<&View<'_>>,
+    about: &About<'_>,
+    settings: &ReviewSettings,
+    stored: Option<&dyn Stored>,
+) -> Findings {
+    let overlap = stored.and_then(|stored| find_other_backups(&mut new, old, stored, settings));
+    let more_warnings = overlap.into_iter().chain(bare_keys(about.body)).collect();
+    validate_write(&new, old, &about.user.name, settings, more_warnings)
+}
+
+/// Validates an Etcd that `user` creates, or that replaces `old`. `more_warnings` are the warnings that need more than the two objects.
 pub(crate) fn validate_write(
     new: &View<'_>,
     old: Option<&View<'_>>,
@@ -142,8 +152,7 @@ fn check_namespace(request: &rules::Request<'_>, settings: &ReviewSettings) -> O
     }
 }
 
-/// Looks for another Etcd whose backups are where the new ones of this Etcd would be, and notes it in the view. Returns a
-/// warning if etcd-druid would confuse them with those of one nearby.
+/// Looks for another Etcd with backups at the place that `new` asks for, and notes that Etcd in the view. Returns a warning if etcd-druid would confuse the backups with those under an overlapping prefix.
 fn find_other_backups(
     new: &mut View<'_>,
     old: Option<&View<'_>>,

@@ -7,19 +7,19 @@ use prometheus_client::encoding::{EncodeLabelSet, EncodeLabelValue};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 
-/// Why a record counts as failed. For some reasons it may still be written later: the log is late, not broken.
+/// Why a record counts as failed. For some reasons the record may still be written later: the log is late, not broken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelValue)]
 #[allow(non_camel_case_types, reason = "the names are the metric's label values")]
 pub enum Failure {
     /// The queue has no space: the writer hangs, or the disk has been full for a long time. The record is lost.
     queue_full,
-    /// Too many reviews already wait for the writer. The record is queued, but its review doesn't wait for it.
+    /// Too many reviews already wait for the writer. The record is queued, but the review doesn't wait for the write.
     waiters_full,
-    /// The record was not written in time. It is still queued.
+    /// The record was not written in time, and is still queued.
     timeout,
     /// The write failed. The writer keeps the record and tries again.
     io,
-    /// The record is longer than the longest line that is accepted. It is lost.
+    /// The record is longer than the longest line that is accepted, and is lost.
     too_large,
     /// The writer has stopped. The record is lost.
     closed,
@@ -42,18 +42,17 @@ pub struct FailureLabel {
     reason: Failure,
 }
 
-/// The counters of an audit log. Its writer, its sink and the metrics endpoint share them.
+/// The counters of an audit log. The writer, the sink and the metrics endpoint share one set.
 #[derive(Clone, Debug, Default)]
 pub struct Counters {
     /// Records that are in the log.
     pub written: Counter,
-    /// Records that were not in the log when their answer left.
+    /// Records that were not in the log when the response was sent.
     pub failed: Family<FailureLabel, Counter>,
-    /// Times that the file was set aside for a new one.
+    /// Rotations of the file.
     pub rotations: Counter,
     /// Number of the last record that is late; `written_through` is the number of the last written one. Records are
-    /// numbered from 1 in the order in which they are queued. With a flag instead of numbers, a late report could set
-    /// it after the write that should clear it, and it would stay set.
+    /// numbered from 1 in the order of the queue. With a flag instead of numbers, a late report could set the flag after the write that should clear the flag, which would then stay set.
     behind: Arc<AtomicU64>,
     written_through: Arc<AtomicU64>,
 }
@@ -83,13 +82,13 @@ impl Counters {
         self.failed.get_or_create(&FailureLabel { reason }).inc();
     }
 
-    /// Marks the record `number` as late: it should be in the log by now.
-    pub(crate) fn is_behind(&self, number: u64) {
+    /// Marks the record `number` as late: the record should be in the log by now.
+    pub(crate) fn mark_late(&self, number: u64) {
         self.behind.fetch_max(number, Ordering::SeqCst);
     }
 
     /// Counts `records` more written records, the last of which is `number`.
-    pub(crate) fn wrote(&self, records: u64, number: u64) {
+    pub(crate) fn count_written(&self, records: u64, number: u64) {
         self.written.inc_by(records);
         self.written_through.fetch_max(number, Ordering::SeqCst);
     }

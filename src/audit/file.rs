@@ -11,7 +11,7 @@ use super::Medium;
 use super::lock::{Lock, lock_path};
 
 /// The owner may write. The group, for example that of a log collector, may read.
-const MODE: u32 = 0o640;
+const FILE_MODE: u32 = 0o640;
 
 /// Number of bytes that are read at once to find the last newline.
 const TAIL_BYTES: u64 = 64 * 1024;
@@ -21,14 +21,14 @@ const TAIL_BYTES: u64 = 64 * 1024;
 pub enum Target {
     /// Standard output, for a container's log collector.
     Stdout,
-    /// A file. Its rotated files are next to it.
+    /// A file, with the rotated files in the same directory.
     File(PathBuf, Rotation),
 }
 
 /// When the file is rotated, and how many rotated files are kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Rotation {
-    /// Maximum size in bytes. The file is rotated before a batch that would exceed it.
+    /// Maximum size in bytes. The file is rotated before a batch that would exceed this size.
     pub max_bytes: u64,
     /// Number of rotated files to keep, from `<file>.1` (the newest) to `<file>.<n>`. With 0, a full file is deleted.
     pub max_files: u32,
@@ -37,7 +37,7 @@ pub struct Rotation {
 /// Why an audit log can't be opened.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
-    /// The file can't be opened or read, or its torn last line can't be removed.
+    /// The file can't be opened or read, or a torn last line can't be removed.
     #[error("can't open the audit log {path}: {cause}: make it writable, or give another with --audit-log", path = .path.display())]
     Unusable {
         /// The audit log.
@@ -50,23 +50,23 @@ pub enum OpenError {
     InUse {
         /// The audit log.
         path: PathBuf,
-        /// Its lock file.
+        /// The log's lock file.
         lock: PathBuf,
     },
 }
 
 impl Target {
-    /// Opens the target. Creates and locks a file, and removes its last line if that is torn.
+    /// Opens the target. Creates and locks a file, and removes a torn last line.
     pub fn open(&self) -> Result<Box<dyn Medium>, OpenError> {
         match self {
-            Self::Stdout => stdout(),
+            Self::Stdout => open_stdout(),
             Self::File(path, rotation) => open(path, *rotation),
         }
     }
 }
 
 // `io::Stdout` has a buffer of its own. A single write(2) keeps the lines of a batch together.
-fn stdout() -> Result<Box<dyn Medium>, OpenError> {
+fn open_stdout() -> Result<Box<dyn Medium>, OpenError> {
     let unusable = |cause| OpenError::Unusable { path: "-".into(), cause };
     let stdout = io::stdout().as_fd().try_clone_to_owned().map_err(unusable)?;
     Ok(Box::new(Stream(File::from(stdout))))
@@ -74,7 +74,7 @@ fn stdout() -> Result<Box<dyn Medium>, OpenError> {
 
 fn open(path: &Path, rotation: Rotation) -> Result<Box<dyn Medium>, OpenError> {
     let unusable = |cause| OpenError::Unusable { path: path.to_owned(), cause };
-    // A terminal, a pipe or /dev/null has no size, so it is neither repaired nor rotated.
+    // A terminal, a pipe or /dev/null has no size, and is neither repaired nor rotated.
     if fs::metadata(path).is_ok_and(|found| !found.is_file()) {
         let stream = OpenOptions::new().append(true).open(path).map_err(unusable)?;
         return Ok(Box::new(Stream(stream)));
@@ -94,10 +94,10 @@ fn lock(path: &Path) -> Result<Lock, OpenError> {
 }
 
 fn append_to(path: &Path) -> io::Result<File> {
-    OpenOptions::new().read(true).append(true).create(true).mode(MODE).open(path)
+    OpenOptions::new().read(true).append(true).create(true).mode(FILE_MODE).open(path)
 }
 
-/// Removes a last line without a newline. Its server stopped while it wrote the line, so no client got that answer.
+/// Removes a last line without a newline. The server stopped in the middle of that line, so no client got that answer.
 fn remove_torn_line(path: &Path, file: &File) -> io::Result<()> {
     let length = file.metadata()?.len();
     let whole = after_last_newline(file, length)?;

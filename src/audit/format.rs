@@ -31,13 +31,13 @@ impl Format {
         self.print(&record.clone().into_full())
     }
 
-    /// Does what [`Self::line`] describes.
+    /// Returns a record with its fixes and levels, with a line break at the end.
     pub(crate) fn print(self, record: &FullRecord) -> serde_json::Result<Vec<u8>> {
         let manifest_bytes = record.manifest.as_ref().map_or(0, |manifest| manifest.json().len());
         let mut line = Vec::with_capacity(USUAL_BYTES + manifest_bytes);
         match self {
             Self::Json => serde_json::to_writer(&mut line, record)?,
-            Self::Text { coloured } => line = text(record, coloured).into_bytes(),
+            Self::Text { coloured } => line = to_text(record, coloured).into_bytes(),
         }
 
         line.push(b'\n');
@@ -45,8 +45,8 @@ impl Format {
     }
 }
 
-fn text(record: &FullRecord, coloured: bool) -> String {
-    let style = if coloured { style(record.decision) } else { Style::new() };
+fn to_text(record: &FullRecord, coloured: bool) -> String {
+    let style = if coloured { decision_style(record.decision) } else { Style::new() };
     // The time of day, out of a complete time.
     let time = record.time.get(11..19).unwrap_or(&record.time);
     let resource =
@@ -61,9 +61,10 @@ fn text(record: &FullRecord, coloured: bool) -> String {
     );
 
     // The violation of a rule with the level `warn` is among the warnings.
-    let rejects =
-        |finding: &&FullFinding| record.levels.get(finding.rule).is_none_or(|level| level != "warn");
-    for FullFinding { field, message, .. } in record.violations.iter().filter(rejects) {
+    for FullFinding { rule, field, message, .. } in &record.violations {
+        if record.levels.get(*rule).is_some_and(|level| level == "warn") {
+            continue;
+        }
         let _ = write!(text, "\n  {}: {}", escaped(field), escaped(message));
     }
     for other in record.message.iter().chain(&record.warnings) {
@@ -73,7 +74,7 @@ fn text(record: &FullRecord, coloured: bool) -> String {
     text
 }
 
-fn style(decision: Decision) -> Style {
+fn decision_style(decision: Decision) -> Style {
     match decision {
         Decision::Rejected | Decision::Found => AnsiColor::Red.on_default().bold(),
         Decision::Warned => AnsiColor::Yellow.on_default().bold(),

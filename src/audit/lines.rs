@@ -5,10 +5,10 @@ use std::io;
 /// What lines are appended to: a file, standard output, or a failing disk in tests.
 pub trait Medium: Send {
     /// Prepares for a batch of `bytes`: rotates the medium, or re-opens a file that was moved
-    /// away. Returns whether it rotated.
+    /// away. Returns whether the medium was rotated.
     fn prepare(&mut self, bytes: usize) -> io::Result<bool>;
 
-    /// Appends the beginning of `bytes` with one system call. Returns how many bytes it appended.
+    /// Appends the beginning of `bytes` with one system call. Returns the number of appended bytes.
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize>;
 
     /// Removes the last `bytes` again. Returns `false` if the medium can't do that, for example a pipe.
@@ -42,14 +42,14 @@ pub(super) struct Appended {
 
 /// A medium that contains only whole lines.
 #[derive(Debug)]
-pub(super) struct Lines<M> {
+pub(super) struct LineAppender<M> {
     medium: M,
-    torn: Torn,
+    torn: TornTail,
 }
 
 /// What a failed write left at the end of the medium.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Torn {
+enum TornTail {
     Nothing,
     /// Bytes of an unfinished line that must be removed.
     Bytes(usize),
@@ -57,25 +57,25 @@ enum Torn {
     Line,
 }
 
-impl<M: Medium> Lines<M> {
+impl<M: Medium> LineAppender<M> {
     pub(super) fn new(medium: M) -> Self {
-        Self { medium, torn: Torn::Nothing }
+        Self { medium, torn: TornTail::Nothing }
     }
 
-    /// Appends `lines`, with a single write if the medium accepts them all at once.
+    /// Appends `lines`, with a single write if the medium accepts the whole batch.
     pub(super) fn append(&mut self, lines: &[&[u8]]) -> Appended {
         let batch = lines.concat();
-        let rotated = match self.fix().and_then(|()| self.medium.prepare(batch.len())) {
+        let rotated = match self.repair_torn_line().and_then(|()| self.medium.prepare(batch.len())) {
             Ok(rotated) => rotated,
             Err(error) => return Appended { whole: 0, rotated: false, result: Err(error) },
         };
-        let (written, result) = self.write_all(&batch);
 
+        let (written, result) = self.write_all(&batch);
         let (whole, rest) = whole_lines(lines, written);
         if rest > 0 {
-            self.torn = Torn::Bytes(rest);
-            // If the repair fails now, it is tried again before the next batch.
-            let _ = self.fix();
+            self.torn = TornTail::Bytes(rest);
+            // A repair that fails now is tried again before the next batch.
+            let _ = self.repair_torn_line();
         }
         Appended { whole, rotated, result }
     }
@@ -94,14 +94,15 @@ impl<M: Medium> Lines<M> {
         (written, Ok(()))
     }
 
-    fn fix(&mut self) -> io::Result<()> {
+    fn repair_torn_line(&mut self) -> io::Result<()> {
         match self.torn {
-            Torn::Nothing => {}
-            Torn::Bytes(bytes) if self.medium.take_back(bytes)? => self.torn = Torn::Nothing,
-            Torn::Bytes(_) => self.torn = Torn::Line,
-            Torn::Line => {
-                self.write_all(b"\n").1?;
-                self.torn = Torn::Nothing;
+            TornTail::Nothing => {}
+            TornTail::Bytes(bytes) if self.medium.take_back(bytes)? => self.torn = TornTail::Nothing,
+            TornTail::Bytes(_) => self.torn = TornTail::Line,
+            TornTail::Line => {
+                let (_, result) = self.write_all(b"\n");
+                result?;
+                self.torn = TornTail::Nothing;
             }
         }
         Ok(())
@@ -156,8 +157,8 @@ mod tests {
         }
     }
 
-    fn small(room: usize, at_once: usize, pipe: bool) -> Lines<Small> {
-        Lines::new(Small { held: Vec::new(), room, at_once, pipe })
+    fn small(room: usize, at_once: usize, pipe: bool) -> LineAppender<Small> {
+        LineAppender::new(Small { held: Vec::new(), room, at_once, pipe })
     }
 
     #[test]

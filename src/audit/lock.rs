@@ -5,7 +5,7 @@ use std::os::fd::OwnedFd;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-/// Ends when it is dropped, or with its process.
+/// An exclusive lock on an audit log. Dropping the value releases the lock, and so does the exit of the process.
 #[derive(Debug)]
 pub(super) struct Lock(Vec<OwnedFd>);
 
@@ -23,7 +23,7 @@ impl Lock {
         Ok(lock)
     }
 
-    /// Fails only for another server. A link may lead into a directory that this one can't write to.
+    /// Keeps an additional lock. Fails only if another server holds that lock, since a link may lead into a directory that this server can't write to.
     fn add_if_possible(&mut self, attempt: Result<OwnedFd, TryLockError>) -> Result<(), TryLockError> {
         match attempt {
             Ok(held) => self.0.push(held),
@@ -34,7 +34,7 @@ impl Lock {
     }
 }
 
-/// Returns the path of a log's lock file. That is a separate file, because rotation renames the log itself.
+/// Returns the path of a log's lock file. The lock is a separate file, because rotation renames the log itself.
 pub(super) fn lock_path(log: &Path) -> PathBuf {
     log.with_added_extension("lock")
 }
@@ -46,7 +46,7 @@ fn lock_file(log: &Path) -> Result<OwnedFd, TryLockError> {
     Ok(file.into())
 }
 
-/// Binds an abstract socket that is named after the log. Unlike the lock file, that survives `rm audit.log*`.
+/// Binds an abstract socket that is named after the log. Unlike the lock file, the socket survives `rm audit.log*`.
 #[cfg(target_os = "linux")]
 fn reserve_name(log: &Path) -> Result<OwnedFd, TryLockError> {
     use std::os::linux::net::SocketAddrExt;

@@ -1,22 +1,9 @@
-//! The audit log of admission reviews: their records, and the file that stores them.
+//! The audit log of admission reviews: their records, and the log file.
 //!
-//! | file | what is in it |
-//! |---|---|
-//! | `record` | one review as a JSON line |
-//! | `released` | the same for users of the library |
-//! | `before` | what an update replaced |
-//! | `seen` | which objects `/mutate` has already logged |
-//! | `queue` | lines that wait for the writer; bounded in bytes |
-//! | `sink` | the server's handle: queues lines, and waits until they are written |
-//! | `writer` | the thread that writes batches, and retries what it could not write |
-//! | `lines` | appends whole lines to a medium, and repairs what a failed write left behind |
-//! | `counters` | counts written and failed records, for metrics and readiness |
-//! | `format` | how a record is written: JSON or text |
-//! | `file` | the medium: standard output, or a file with rotation, a lock and re-opening |
-//! | [`query`] | reads the log |
-//! | [`report`] | renders a log as an HTML page |
+//! [`query`] reads a log, and [`report`] renders a log as an HTML page.
 
 mod before;
+mod compat;
 mod counters;
 mod file;
 mod format;

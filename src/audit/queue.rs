@@ -1,4 +1,4 @@
-//! Lines that wait for the writer. Their size is bounded, so that a hung disk can't make memory grow.
+//! Lines that wait for the writer. The queue's size is bounded, so that a hung disk can't make memory grow.
 
 use std::collections::VecDeque;
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
@@ -9,27 +9,27 @@ use tokio::sync::oneshot;
 use super::Failure;
 
 /// The result for the review that waits for a record: written, or why not.
-pub(super) type Written = Result<(), Failure>;
+pub(super) type WriteResult = Result<(), Failure>;
 
-/// One line with its newline, and the review that waits for it.
+/// One line with its newline, and the review that waits for the write.
 #[derive(Debug)]
-pub(super) struct Entry {
-    /// Position among all lines ever queued, from 1. [`Queue::push`] assigns it.
+pub(super) struct QueuedLine {
+    /// Position among all lines ever queued, from 1. [`Queue::push`] assigns the number.
     pub(super) number: u64,
     pub(super) line: Vec<u8>,
-    pub(super) waiting: Option<oneshot::Sender<Written>>,
+    pub(super) waiting: Option<oneshot::Sender<WriteResult>>,
 }
 
 #[derive(Debug)]
 pub(super) struct Queue {
-    state: Mutex<State>,
+    state: Mutex<QueueState>,
     arrived: Condvar,
     limit_bytes: usize,
 }
 
 #[derive(Debug, Default)]
-struct State {
-    entries: VecDeque<Entry>,
+struct QueueState {
+    entries: VecDeque<QueuedLine>,
     /// Bytes of `entries`, and of lines that the writer has taken but not finished.
     bytes: usize,
     /// Number of lines ever queued.
@@ -37,15 +37,19 @@ struct State {
     closed: bool,
 }
 
-/// Why a line was rejected, and the number of the last line that was accepted.
+/// Why a line was rejected.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Rejected(pub(super) Failure, pub(super) u64);
+pub(super) struct PushError {
+    pub(super) failure: Failure,
+    /// Number of the last line that was accepted.
+    pub(super) last_accepted: u64,
+}
 
 /// The result of [`Queue::take`].
 #[derive(Debug)]
 pub(super) enum Taken {
     /// At least one line, in order.
-    Some(Vec<Entry>),
+    Some(Vec<QueuedLine>),
     /// No line arrived within the wait time.
     Nothing,
     /// The queue is closed and empty.
@@ -57,26 +61,26 @@ impl Queue {
         Self { state: Mutex::default(), arrived: Condvar::new(), limit_bytes }
     }
 
-    /// Adds a line and returns its number. Rejects it if the queue is closed or would exceed its limit.
+    /// Adds a line and returns its number. Rejects the line if the queue is closed or would exceed its limit.
     pub(super) fn push(
         &self,
         line: Vec<u8>,
-        waiting: Option<oneshot::Sender<Written>>,
-    ) -> Result<u64, Rejected> {
+        waiting: Option<oneshot::Sender<WriteResult>>,
+    ) -> Result<u64, PushError> {
         let mut state = self.state();
         if state.closed {
-            return Err(Rejected(Failure::closed, state.pushed));
+            return Err(PushError { failure: Failure::closed, last_accepted: state.pushed });
         }
         if state.bytes + line.len() > self.limit_bytes {
-            return Err(Rejected(Failure::queue_full, state.pushed));
+            return Err(PushError { failure: Failure::queue_full, last_accepted: state.pushed });
         }
 
         state.pushed += 1;
         state.bytes += line.len();
         let number = state.pushed;
-        state.entries.push_back(Entry { number, line, waiting });
+        state.entries.push_back(QueuedLine { number, line, waiting });
 
-        // The writer only waits for the first one, and each notification is a system call.
+        // The writer only waits for the first line, and each notification is a system call.
         if state.entries.len() == 1 {
             drop(state);
             self.arrived.notify_one();
@@ -84,11 +88,12 @@ impl Queue {
         Ok(number)
     }
 
-    /// Takes lines of up to `batch_bytes` in total, but at least one. Waits for the first one up to `wait`, or without
-    /// a limit if that is `None`. The bytes count towards the queue's limit until [`Queue::done`].
+    /// Takes lines of up to `batch_bytes` in total, but at least one. Waits for the first line up to `wait`, or without a limit if `wait` is `None`. The bytes count towards the queue's limit until [`Queue::done`].
     pub(super) fn take(&self, batch_bytes: usize, wait: Option<Duration>) -> Taken {
         let mut state = self.wait(wait);
-        let (mut batch, mut bytes) = (Vec::new(), 0);
+
+        let mut batch = Vec::new();
+        let mut bytes = 0;
         while let Some(next) = state.entries.front() {
             if !batch.is_empty() && bytes + next.line.len() > batch_bytes {
                 break;
@@ -110,26 +115,27 @@ impl Queue {
         state.bytes = state.bytes.saturating_sub(bytes);
     }
 
-    /// Closes the queue. It accepts no more lines, and the writer stops once it has taken the rest.
+    /// Closes the queue for new lines. The writer stops after taking the remaining lines.
     pub(super) fn close(&self) {
         self.state().closed = true;
         self.arrived.notify_all();
     }
 
-    fn wait(&self, wait: Option<Duration>) -> MutexGuard<'_, State> {
-        let is_idle = |state: &mut State| state.entries.is_empty() && !state.closed;
+    fn wait(&self, wait: Option<Duration>) -> MutexGuard<'_, QueueState> {
+        let is_idle = |state: &mut QueueState| state.entries.is_empty() && !state.closed;
         let state = self.state();
         match wait {
             None => self.arrived.wait_while(state, is_idle).unwrap_or_else(PoisonError::into_inner),
             Some(wait) => {
                 let waited = self.arrived.wait_timeout_while(state, wait, is_idle);
-                waited.unwrap_or_else(PoisonError::into_inner).0
+                let (state, _) = waited.unwrap_or_else(PoisonError::into_inner);
+                state
             }
         }
     }
 
-    // A poisoned lock is safe to use: no code that can panic runs while it is held.
-    fn state(&self) -> MutexGuard<'_, State> {
+    // A poisoned lock is safe to use: no code that can panic runs while the lock is held.
+    fn state(&self) -> MutexGuard<'_, QueueState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -139,7 +145,7 @@ mod tests {
     use super::*;
 
     fn push(queue: &Queue, bytes: usize) -> Result<u64, Failure> {
-        queue.push(vec![b'x'; bytes], None).map_err(|Rejected(failure, _)| failure)
+        queue.push(vec![b'x'; bytes], None).map_err(|error| error.failure)
     }
 
     fn taken(queue: &Queue, batch_bytes: usize) -> usize {

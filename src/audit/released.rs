@@ -1,4 +1,4 @@
-//! The record that users of the library get and construct: an adapter of the one in the log, without fixes and levels.
+//! The record that users of the library get and construct: an adapter of the log's record, without fixes and levels.
 
 use serde::Serialize;
 
@@ -11,7 +11,7 @@ use super::record::{
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Record {
-    /// When the answer was ready: RFC 3339, UTC, with milliseconds. The server fills it in.
+    /// When the answer was ready: RFC 3339, UTC, with milliseconds. Set by the server.
     pub time: String,
     /// The webhook that the API server called.
     pub stage: Stage,
@@ -39,7 +39,7 @@ pub struct Record {
     /// The answer's own text if no rule was violated, for example because the review is for another resource.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
-    /// The violations, at most a thousand, including those that the answer had no space for.
+    /// The violations, at most a thousand, including any that the answer had no space for.
     pub violations: Vec<Finding>,
     /// Number of violations that the record omits.
     #[serde(skip_serializing_if = "is_zero")]
@@ -50,7 +50,7 @@ pub struct Record {
     /// The validated manifest, without managed fields and the last-applied annotation.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub manifest: Option<Manifest>,
-    /// Length of the manifest in bytes of JSON, if it was too long for the record. `object.hash` identifies it.
+    /// Length of the manifest in bytes of JSON, if the manifest was too long for the record. `object.hash` identifies the manifest.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub manifest_bytes: Option<usize>,
     /// For an update: the places where the stored object differs from the manifest. Managed fields and the last-applied
@@ -58,7 +58,7 @@ pub struct Record {
     /// the two was too long for a record.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub before: Option<Vec<Before>>,
-    /// Time from receiving the request's head to the decision. The server fills it in.
+    /// Time from receiving the request's head to the decision. Set by the server.
     pub duration_micros: u64,
 }
 
@@ -75,19 +75,21 @@ pub struct Finding {
     pub message: String,
 }
 
+impl Finding {
+    fn from_full(FullFinding { rule, field, cause, message, .. }: FullFinding) -> Self {
+        Self { rule, field, cause, message }
+    }
+
+    fn into_full(self) -> FullFinding {
+        let Self { rule, field, cause, message } = self;
+        FullFinding { rule, field, cause, message, problem: None, fix: None, at_key: false }
+    }
+}
+
 impl Record {
     pub(crate) fn into_full(self) -> FullRecord {
-        let full = |Finding { rule, field, cause, message }| FullFinding {
-            rule,
-            field,
-            cause,
-            message,
-            problem: None,
-            fix: None,
-            at_key: false,
-        };
         FullRecord {
-            violations: self.violations.into_iter().map(full).collect(),
+            violations: self.violations.into_iter().map(Finding::into_full).collect(),
             levels: RecordedLevels::new(),
             provisional: false,
             time: self.time,
@@ -114,10 +116,8 @@ impl Record {
 
 impl FullRecord {
     pub(crate) fn into_released(self) -> Record {
-        let released =
-            |FullFinding { rule, field, cause, message, .. }| Finding { rule, field, cause, message };
         Record {
-            violations: self.violations.into_iter().map(released).collect(),
+            violations: self.violations.into_iter().map(Finding::from_full).collect(),
             time: self.time,
             stage: self.stage,
             decision: self.decision,

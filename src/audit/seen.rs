@@ -14,8 +14,7 @@ const REMEMBERED_AT_MOST: usize = 1024;
 /// Length of the longest name that Kubernetes allows.
 const NAME_MAX: usize = 253;
 
-/// Remembers objects, so that repeated `/mutate` calls for one manifest (retries, reinvocation, a tool that applies it
-/// every minute) leave one record in the log.
+/// Remembers objects, so that repeated `/mutate` calls for one manifest (retries, reinvocation, a tool that applies the manifest every minute) leave one record in the log.
 #[derive(Debug, Default)]
 pub struct Seen {
     since: HashMap<Key, Instant>,
@@ -23,7 +22,7 @@ pub struct Seen {
 }
 
 /// Identifies the object of a record. A dry run and a real request have different keys, so that the dry run doesn't
-/// suppress the record of the real request. So do the requests of different users.
+/// suppress the record of the real request. The requests of different users have different keys, too.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Key {
     namespace: String,
@@ -36,7 +35,7 @@ pub struct Key {
 }
 
 impl Seen {
-    /// Whether the object was not seen within the hour before `now`. Marks it as seen.
+    /// Whether the object was not seen within the hour before `now`. Marks the object as seen.
     pub fn is_new(&mut self, key: &Key, now: Instant) -> bool {
         self.forget_older(now);
         if self.since.contains_key(key) {
@@ -46,7 +45,7 @@ impl Seen {
         true
     }
 
-    /// Forgets an object whose record was lost, so that its next record is logged.
+    /// Forgets an object whose record was lost, so that the object's next record is logged.
     pub fn forget(&mut self, key: &Key) {
         self.since.remove(key);
         self.order.retain(|(_, remembered)| remembered != key);
@@ -75,7 +74,7 @@ impl Seen {
 
 impl Key {
     /// Returns the key of a record. Truncates names longer than Kubernetes allows; the
-    /// hash distinguishes their objects.
+    /// hash still distinguishes such objects.
     pub fn of(record: &Record) -> Self {
         Self::new(&record.object, &record.user, record.dry_run)
     }

@@ -1,4 +1,4 @@
-//! The server's handle to the audit log: queues lines, and waits until they are written.
+//! The server's handle to the audit log: queues lines, and waits for the writer.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,11 +8,11 @@ use tokio::sync::{Semaphore, oneshot};
 use tokio::time::timeout;
 
 use super::lines::Medium;
-use super::queue::{Queue, Rejected, Written};
+use super::queue::{PushError, Queue, WriteResult};
 use super::writer::Writer;
 use super::{Counters, Failure};
 
-/// Length of the longest line that is accepted. A review has at most 7 MiB, and its manifest is part of the line.
+/// Length of the longest line that is accepted. A review has at most 7 MiB, and the review's manifest is part of the line.
 pub(super) const RECORD_BYTES: usize = 8 * 1024 * 1024;
 
 /// Limits for what waits for the disk.
@@ -25,7 +25,7 @@ pub struct Bounds {
     pub waiters: usize,
 }
 
-/// An audit log and the thread that writes it.
+/// An audit log and its writer thread.
 #[derive(Debug)]
 pub struct Sink {
     queue: Arc<Queue>,
@@ -36,14 +36,17 @@ pub struct Sink {
 impl Sink {
     /// Starts the writer thread. The returned receiver resolves when that thread has ended.
     pub fn start(medium: impl Medium + 'static, bounds: Bounds) -> io::Result<(Self, oneshot::Receiver<()>)> {
-        let (queue, counters) = (Arc::new(Queue::new(bounds.queue_bytes)), Counters::new());
+        let queue = Arc::new(Queue::new(bounds.queue_bytes));
+        let counters = Counters::new();
         let writer = Writer::new(medium, Arc::clone(&queue), counters.clone());
+
         let (ended, end) = oneshot::channel();
         thread::Builder::new().name("audit".into()).spawn(move || {
             // Dropped when the thread ends, even by a panic.
             let _ended: oneshot::Sender<()> = ended;
             writer.run();
         })?;
+
         Ok((Self { queue, waiters: Semaphore::new(bounds.waiters), counters }, end))
     }
 
@@ -52,7 +55,7 @@ impl Sink {
         &self.counters
     }
 
-    /// Queues `line` (from [`Format::line`](super::Format::line)) and waits up to `wait` until it is written. A returned error is already
+    /// Queues `line` (from [`Format::line`](super::Format::line)) and waits up to `wait` until the line is written. A returned error is already
     /// counted; the server sends its answer in any case.
     pub async fn write(&self, line: Vec<u8>, wait: Duration) -> Result<(), Failure> {
         let written = self.enqueue_and_wait(line, wait).await;
@@ -62,13 +65,13 @@ impl Sink {
         written
     }
 
-    async fn enqueue_and_wait(&self, line: Vec<u8>, wait: Duration) -> Written {
+    async fn enqueue_and_wait(&self, line: Vec<u8>, wait: Duration) -> WriteResult {
         if line.len() > RECORD_BYTES {
             return Err(Failure::too_large);
         }
         let Ok(_permit) = self.waiters.try_acquire() else {
             let number = self.enqueue(line, None)?;
-            self.counters.is_behind(number);
+            self.counters.mark_late(number);
             return Err(Failure::waiters_full);
         };
 
@@ -76,7 +79,7 @@ impl Sink {
         let number = self.enqueue(line, Some(sender))?;
         match timeout(wait, receiver).await {
             Err(_) => {
-                self.counters.is_behind(number);
+                self.counters.mark_late(number);
                 Err(Failure::timeout)
             }
             Ok(Err(_)) => Err(Failure::closed),
@@ -84,9 +87,9 @@ impl Sink {
         }
     }
 
-    fn enqueue(&self, line: Vec<u8>, sender: Option<oneshot::Sender<Written>>) -> Result<u64, Failure> {
-        self.queue.push(line, sender).map_err(|Rejected(failure, last)| {
-            self.counters.is_behind(last);
+    fn enqueue(&self, line: Vec<u8>, sender: Option<oneshot::Sender<WriteResult>>) -> Result<u64, Failure> {
+        self.queue.push(line, sender).map_err(|PushError { failure, last_accepted }| {
+            self.counters.mark_late(last_accepted);
             failure
         })
     }

@@ -1,60 +1,59 @@
-//! The thread that writes the audit log. If the disk hangs, it blocks only this thread.
+//! The thread that writes the audit log. A disk that hangs blocks only this thread.
 
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::lines::{Appended, Lines, Medium};
-use super::queue::{Entry, Queue, Taken, Written};
+use super::lines::{Appended, LineAppender, Medium};
+use super::queue::{Queue, QueuedLine, Taken, WriteResult};
 use super::{Counters, Failure};
 
-/// Maximum size of a write(2). One takes a few milliseconds, and hundreds of records share its cost.
+/// Maximum size of a write(2). Such a write takes a few milliseconds, and hundreds of records share the cost.
 const BATCH_BYTES: usize = 1024 * 1024;
 
-/// How long the writer sleeps after a write. Records that arrive meanwhile share the next write and its switches between threads.
-const PAUSE: Duration = Duration::from_micros(500);
+/// How long the writer sleeps after a write. Records that arrive meanwhile share the next write and the context switches.
+const PAUSE_AFTER_WRITE: Duration = Duration::from_micros(500);
 
 /// How often a failed write is retried while no new record arrives.
 const RETRY_EVERY: Duration = Duration::from_secs(1);
 
 /// Writes the queued lines until the queue is closed and empty.
 pub(super) struct Writer<M> {
-    lines: Lines<M>,
+    lines: LineAppender<M>,
     queue: Arc<Queue>,
     counters: Counters,
-    /// Lines that aren't written yet, for example after a failed write. They are written before any newer one, and
-    /// their bytes still count in the queue.
-    kept: Vec<Entry>,
+    /// Lines that aren't written yet, for example after a failed write. These lines are written before any newer line, and still count towards the queue's limit.
+    unwritten: Vec<QueuedLine>,
     /// Whether the last write failed. Only the first failure and the recovery are logged.
     failing: bool,
 }
 
 impl<M: Medium> Writer<M> {
     pub(super) fn new(medium: M, queue: Arc<Queue>, counters: Counters) -> Self {
-        Self { lines: Lines::new(medium), queue, counters, kept: Vec::new(), failing: false }
+        Self { lines: LineAppender::new(medium), queue, counters, unwritten: Vec::new(), failing: false }
     }
 
     /// Runs until the queue is closed and empty. Lines that still can't be written then are lost.
     pub(super) fn run(mut self) {
         loop {
-            let wait = (!self.kept.is_empty()).then_some(RETRY_EVERY);
+            let wait = (!self.unwritten.is_empty()).then_some(RETRY_EVERY);
             match self.queue.take(BATCH_BYTES, wait) {
-                Taken::Some(batch) => self.kept.extend(batch),
+                Taken::Some(batch) => self.unwritten.extend(batch),
                 Taken::Nothing => {}
                 Taken::Closed => break,
             }
 
             self.write();
-            std::thread::sleep(PAUSE);
+            std::thread::sleep(PAUSE_AFTER_WRITE);
         }
-        if !self.kept.is_empty() {
+        if !self.unwritten.is_empty() {
             self.write();
         }
     }
 
     fn write(&mut self) {
-        while !self.kept.is_empty() {
-            let lines = first_lines(&self.kept, BATCH_BYTES);
+        while !self.unwritten.is_empty() {
+            let lines = first_lines(&self.unwritten, BATCH_BYTES);
             let Appended { whole, rotated, result } = self.lines.append(&lines);
             self.counters.rotations.inc_by(u64::from(rotated));
             self.acknowledge(whole);
@@ -67,10 +66,10 @@ impl<M: Medium> Writer<M> {
     }
 
     fn acknowledge(&mut self, whole: usize) {
-        let written: Vec<Entry> = self.kept.drain(..whole).collect();
+        let written: Vec<QueuedLine> = self.unwritten.drain(..whole).collect();
         self.queue.done(written.iter().map(|entry| entry.line.len()).sum());
         if let Some(last) = written.last() {
-            self.counters.wrote(written.len() as u64, last.number);
+            self.counters.count_written(written.len() as u64, last.number);
         }
         for entry in written {
             notify(entry.waiting, Ok(()));
@@ -78,8 +77,8 @@ impl<M: Medium> Writer<M> {
     }
 
     fn fail_waiting_reviews(&mut self) {
-        for entry in &mut self.kept {
-            self.counters.is_behind(entry.number);
+        for entry in &mut self.unwritten {
+            self.counters.mark_late(entry.number);
             notify(entry.waiting.take(), Err(Failure::io));
         }
     }
@@ -96,18 +95,22 @@ impl<M: Medium> Writer<M> {
     }
 }
 
-fn first_lines(entries: &[Entry], limit: usize) -> Vec<&[u8]> {
+fn first_lines(entries: &[QueuedLine], limit: usize) -> Vec<&[u8]> {
+    let mut lines = Vec::new();
     let mut bytes = 0;
-    let fits = |entry: &&Entry| {
-        let first = bytes == 0;
+    for entry in entries {
+        let is_first = bytes == 0;
         bytes += entry.line.len();
-        first || bytes <= limit
-    };
-    entries.iter().take_while(fits).map(|entry| entry.line.as_slice()).collect()
+        if !is_first && bytes > limit {
+            break;
+        }
+        lines.push(entry.line.as_slice());
+    }
+    lines
 }
 
 // The review may have stopped waiting by now.
-fn notify(waiting: Option<tokio::sync::oneshot::Sender<Written>>, written: Written) {
+fn notify(waiting: Option<tokio::sync::oneshot::Sender<WriteResult>>, written: WriteResult) {
     if let Some(waiting) = waiting {
         let _ = waiting.send(written);
     }

@@ -1,8 +1,6 @@
-//! Reads from a database of etcd's how far it goes, and its keys. The file may be a snapshot, or in use by etcd.
+//! Reads the consistent index, the revision and the keys of an etcd database. The file may be a snapshot, or in use by etcd.
 //!
-//! It is a file of bbolt's: a tree of pages, with two pages at the beginning that point to its root. bbolt never
-//! changes a page that the newest of the two leads to, so that the tree can be read while etcd writes. Only a read that
-//! takes longer than etcd's next writes may find other pages than it looked for.
+//! The database is a bbolt file: a tree of pages, after two meta pages that each point to a root. bbolt never changes a page that the newer meta page leads to, so the tree can be read while etcd writes. Only a read that outlasts etcd's next writes may find pages that were reused.
 
 use std::fs::File;
 use std::io;
@@ -12,17 +10,17 @@ use std::path::{Path, PathBuf};
 use rustix::fs::{FlockOperation, flock};
 
 use super::leaf::{self, Fields, Revision};
-use super::page::{self, BRANCH, Buffer, DEPTH, Entry, LEAF, PAGE_MAX, Root, Tree, bytes};
+use super::page::{self, BRANCH, BucketRoot, DEPTH_MAX, Entry, LEAF, MetaPage, PAGE_MAX, PageBuffer, bytes};
 
 /// How much is read before the length of a page is known, in bytes.
-const EXPECTED_MAX: u64 = 16 * 1024;
+const READ_AHEAD_MAX: u64 = 16 * 1024;
 
-/// How far a database goes.
+/// The consistent index and the revision of a database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Position {
-    /// Index of the last entry of the log that it contains.
+    /// Index of the last WAL entry that the database contains.
     pub index: u64,
-    /// Revision of its last change.
+    /// Revision of the database's last change.
     pub revision: i64,
 }
 
@@ -31,11 +29,11 @@ pub struct Position {
 #[error("{path} is no database of etcd's, or a damaged one: {fault}", path = .path.display())]
 pub struct DatabaseError {
     path: PathBuf,
-    fault: Fault,
+    fault: DatabaseFault,
 }
 
 impl DatabaseError {
-    /// Names another file, of which the database is a copy.
+    /// Makes the error name the original file, of which the database is a copy.
     pub(crate) fn of_original(self, path: &Path) -> Self {
         Self { path: path.to_owned(), ..self }
     }
@@ -46,7 +44,7 @@ impl DatabaseError {
 }
 
 #[derive(Debug, thiserror::Error)]
-enum Fault {
+enum DatabaseFault {
     #[error("{0}")]
     Unreadable(#[from] io::Error),
     #[error("{0}")]
@@ -57,28 +55,32 @@ enum Fault {
     Hole(i64),
 }
 
-/// Returns how far the database in a file goes.
+/// Returns the consistent index and the revision of the database in a file.
 pub fn position(path: &Path) -> Result<Position, DatabaseError> {
     read(path, Database::position)
 }
 
 /// Whether the older meta page leads to later writes than the newer one. The disk has then lost a write, or etcd's last commit was interrupted.
 pub(super) fn is_behind_older_root(path: &Path) -> bool {
-    let compare = |newer: &Database| {
-        let Some(&root) = Root::read(&newer.file).get(1) else { return Ok(false) };
-        let older = Database { file: newer.file.try_clone()?, length: newer.length, root };
-        let position = newer.position()?;
-
-        // `etcdutl snapshot restore` sets the index back to the number of members.
-        let is_restored = members(path).is_ok_and(|members| position.index <= members.len() as u64);
-        let last = older.bucket(b"key").and_then(|keys| keys.last()).ok().flatten();
-        Ok(last.and_then(|key| Revision::parse(&key)).is_some_and(|last| last.main > position.revision)
-            || (older.index()? > position.index && !is_restored))
-    };
-    read(path, compare).unwrap_or(false)
+    read(path, |newer| has_later_writes_in_older_root(newer, path)).unwrap_or(false)
 }
 
-/// Whether etcd gives this name to a database in `member/snap`: its own, a received one, or the copy of a defragmentation.
+fn has_later_writes_in_older_root(newer: &Database, path: &Path) -> Result<bool, DatabaseFault> {
+    let Some(&root) = MetaPage::read(&newer.file).get(1) else { return Ok(false) };
+    let older = Database { file: newer.file.try_clone()?, length: newer.length, root };
+    let position = newer.position()?;
+
+    // `etcdutl snapshot restore` sets the index back to the number of members.
+    let is_restored = members(path).is_ok_and(|members| position.index <= members.len() as u64);
+    let last_key = older.bucket(b"key").and_then(|keys| keys.last()).ok().flatten();
+    let last_revision = last_key.and_then(|key| Revision::parse(&key));
+    if last_revision.is_some_and(|last| last.main > position.revision) {
+        return Ok(true);
+    }
+    Ok(older.index()? > position.index && !is_restored)
+}
+
+/// Whether etcd gives this name to a database in `member/snap`: the member's database, a received snapshot, or the copy of a defragmentation.
 pub(super) fn is_named_by_etcd(name: &str) -> bool {
     name == "db" || name.ends_with(".snap.db") || name.starts_with("db.tmp")
 }
@@ -119,7 +121,9 @@ pub(crate) fn members(path: &Path) -> Result<Vec<Vec<u8>>, DatabaseError> {
 
 /// Returns the revision of the users and roles in a database.
 pub(crate) fn auth_revision(path: &Path) -> Option<u64> {
-    let value = read(path, |database| database.bucket(b"auth")?.get(b"authRevision")).ok()??;
+    let Ok(Some(value)) = read(path, |database| database.bucket(b"auth")?.get(b"authRevision")) else {
+        return None;
+    };
     bytes(&value, 0).map(u64::from_be_bytes)
 }
 
@@ -136,8 +140,8 @@ pub(crate) struct Change<'a> {
     pub(crate) is_deletion: bool,
     /// An encoded `mvccpb.KeyValue`.
     pub(crate) pair: &'a [u8],
-    /// Where the value is, unless it has been checked.
-    pub(super) place: Option<Place<'a>>,
+    /// Where the value is. `None` if a salvage has already checked the value.
+    pub(super) place: Option<EntryInPage<'a>>,
 }
 
 impl<'a> Change<'a> {
@@ -146,15 +150,16 @@ impl<'a> Change<'a> {
         fields.ok_or_else(|| io::Error::other(format!("the key of revision {} is unreadable", self.revision)))
     }
 
-    /// Whether its value looks damaged. It may have been written so.
+    /// Whether the value looks damaged. A client may have written such a value, though.
     pub(super) fn seems_overwritten(self) -> bool {
-        self.place.is_some_and(|Place { entry, page, page_size }| entry.seems_overwritten(page, page_size))
+        self.place
+            .is_some_and(|EntryInPage { entry, page, page_size }| entry.seems_overwritten(page, page_size))
     }
 }
 
-/// An entry, and its page.
+/// An entry with the page that contains the entry.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Place<'a> {
+pub(super) struct EntryInPage<'a> {
     entry: &'a Entry<'a>,
     page: &'a [u8],
     page_size: usize,
@@ -177,7 +182,7 @@ pub(crate) fn visit_changes(
     visit_checked(path, after, false, visit)
 }
 
-/// Does the same. If `is_strict`, it also fails at all that a salvage would call damaged, apart from suspect values.
+/// Visits the changes like [`visit_changes`]. With `is_strict`, also fails at everything that a salvage would call damaged, apart from suspect values.
 pub(super) fn visit_checked(
     path: &Path,
     after: i64,
@@ -186,7 +191,7 @@ pub(super) fn visit_checked(
 ) -> Result<Option<Revisions>, DatabaseError> {
     read(path, |database| {
         let visited = database.compacted().and_then(|compacted| {
-            Walk { database, after, is_strict, compacted, oldest: None, visit }.run()?;
+            ChangeWalker { database, after, is_strict, compacted, oldest: None, visit }.run()?;
             Ok(Revisions { compacted, last: database.last_change()?.unwrap_or(1).max(compacted) })
         });
         let is_consistent = Database::open(File::open(path)?)?.root.transaction == database.root.transaction;
@@ -194,14 +199,17 @@ pub(super) fn visit_checked(
     })
 }
 
-fn read<T>(path: &Path, read: impl FnOnce(&Database) -> Result<T, Fault>) -> Result<T, DatabaseError> {
-    let found = File::open(path).map_err(Fault::from).and_then(|file| read(&Database::open(file)?));
+fn read<T>(
+    path: &Path,
+    read: impl FnOnce(&Database) -> Result<T, DatabaseFault>,
+) -> Result<T, DatabaseError> {
+    let found = File::open(path).map_err(DatabaseFault::from).and_then(|file| read(&Database::open(file)?));
     found.map_err(|fault| DatabaseError { path: path.to_owned(), fault })
 }
 
-/// Whether no etcd uses a data directory. etcd closes its log before the database.
+/// Whether no etcd uses a data directory. etcd closes the WAL before the database.
 pub fn is_closed(data: &Path) -> bool {
-    // etcd doesn't share its lock. A file that can't be opened says nothing, and is no reason to wait.
+    // etcd holds an exclusive lock. A file that can't be opened says nothing, and is no reason to wait.
     let file = File::open(data.join("member/snap/db"));
     file.map_or(true, |file| flock(&file, FlockOperation::NonBlockingLockShared).is_ok())
 }
@@ -210,69 +218,70 @@ struct Database {
     file: File,
     /// Length of the file, in bytes.
     length: u64,
-    root: Root,
+    root: MetaPage,
 }
 
-/// A tree of a database.
+/// A bbolt bucket: one tree of a database.
 struct Bucket<'a> {
     database: &'a Database,
-    tree: Tree,
+    tree: BucketRoot,
 }
 
 impl Database {
-    fn open(file: File) -> Result<Self, Fault> {
+    fn open(file: File) -> Result<Self, DatabaseFault> {
         // Of the two meta pages, one may be half written.
-        let root = *Root::read(&file).first().ok_or(Fault::Damaged("both meta pages are damaged"))?;
+        let root =
+            *MetaPage::read(&file).first().ok_or(DatabaseFault::Damaged("both meta pages are damaged"))?;
         Ok(Self { length: file.metadata()?.len(), file, root })
     }
 
-    fn position(&self) -> Result<Position, Fault> {
-        // The first key of an empty store gets revision 2. A compaction can remove the last change, if that was a deletion.
+    fn position(&self) -> Result<Position, DatabaseFault> {
+        // The first key of an empty store gets revision 2. A compaction can remove the last change, if that change was a deletion.
         Ok(Position {
             index: self.index()?,
             revision: self.last_change()?.unwrap_or(1).max(self.compacted()?),
         })
     }
 
-    fn index(&self) -> Result<u64, Fault> {
+    fn index(&self) -> Result<u64, DatabaseFault> {
         let index = self.bucket(b"meta")?.get(b"consistent_index")?;
         // etcd 3.4 begins without an index.
         Ok(index.and_then(|value| bytes(&value, 0)).map(u64::from_be_bytes).unwrap_or_default())
     }
 
-    fn compacted(&self) -> Result<i64, Fault> {
+    fn compacted(&self) -> Result<i64, DatabaseFault> {
         let revision = self.bucket(b"meta")?.get(b"scheduledCompactRev")?;
         Ok(revision.and_then(|value| bytes(&value, 0)).map(i64::from_be_bytes).unwrap_or_default())
     }
 
-    fn last_change(&self) -> Result<Option<i64>, Fault> {
+    fn last_change(&self) -> Result<Option<i64>, DatabaseFault> {
         Ok(self.bucket(b"key")?.last()?.and_then(|key| bytes(&key, 0)).map(i64::from_be_bytes))
     }
 
-    fn page(&self, number: u64) -> Result<Vec<u8>, Fault> {
-        let mut page = Buffer::default();
+    fn page(&self, number: u64) -> Result<Vec<u8>, DatabaseFault> {
+        let mut page = PageBuffer::default();
         self.read_page(number, &mut page).map(|()| page.to_vec())
     }
 
     /// Reads a page into a buffer that may have been used before.
-    fn read_page(&self, number: u64, page: &mut Buffer) -> Result<(), Fault> {
+    fn read_page(&self, number: u64, page: &mut PageBuffer) -> Result<(), DatabaseFault> {
         let size = self.root.page_size;
         let at = number.checked_mul(size as u64).filter(|at| *at < self.length);
-        let at = at.ok_or(Fault::Page(number, "is beyond its end"))?;
+        let at = at.ok_or(DatabaseFault::Page(number, "is beyond its end"))?;
 
         // Neighbours mostly have the same length, so one read is enough.
-        let expected = (page.len() as u64).min(self.length - at).min(EXPECTED_MAX);
+        let expected = (page.len() as u64).min(self.length - at).min(READ_AHEAD_MAX);
         let read = usize::try_from(expected).unwrap_or_default().max(size);
         page.resize(read);
         self.file.read_exact_at(page, at)?;
 
         if page::number(page) != Some(number) || !matches!(page::flags(page), BRANCH | LEAF) {
-            return Err(Fault::Page(number, "is overwritten"));
+            return Err(DatabaseFault::Page(number, "is overwritten"));
         }
 
         let length = page::length(page, size);
         if length > PAGE_MAX.min(self.length - at) {
-            return Err(Fault::Page(number, "has an impossible length"));
+            return Err(DatabaseFault::Page(number, "has an impossible length"));
         }
 
         page.resize(usize::try_from(length).unwrap_or_default());
@@ -280,16 +289,16 @@ impl Database {
         Ok(())
     }
 
-    fn bucket(&self, name: &[u8]) -> Result<Bucket<'_>, Fault> {
-        let value = Bucket { database: self, tree: Tree::Page(self.root.page) }.get(name)?;
-        let value = value.ok_or(Fault::Damaged("a bucket is missing"))?;
-        let tree = Tree::parse(&value).ok_or(Fault::Damaged("a bucket is cut off"))?;
+    fn bucket(&self, name: &[u8]) -> Result<Bucket<'_>, DatabaseFault> {
+        let value = Bucket { database: self, tree: BucketRoot::Page(self.root.page) }.get(name)?;
+        let value = value.ok_or(DatabaseFault::Damaged("a bucket is missing"))?;
+        let tree = BucketRoot::parse(&value).ok_or(DatabaseFault::Damaged("a bucket is cut off"))?;
         Ok(Bucket { database: self, tree })
     }
 }
 
 /// A visit of the changes, the newest first.
-struct Walk<'a, V> {
+struct ChangeWalker<'a, V> {
     database: &'a Database,
     after: i64,
     is_strict: bool,
@@ -299,32 +308,38 @@ struct Walk<'a, V> {
     visit: V,
 }
 
-impl<V: FnMut(Change<'_>) -> io::Result<()>> Walk<'_, V> {
-    fn run(mut self) -> Result<(), Fault> {
-        let has_seen_all = self.enter(&self.database.bucket(b"key")?.first_page()?, None, DEPTH)?;
+impl<V: FnMut(Change<'_>) -> io::Result<()>> ChangeWalker<'_, V> {
+    fn run(mut self) -> Result<(), DatabaseFault> {
+        let has_seen_all = self.enter(&self.database.bucket(b"key")?.first_page()?, None, DEPTH_MAX)?;
         if has_seen_all { self.check_follows(Revision::MIN) } else { Ok(()) }
     }
 
-    /// Visits the leaves below a page, whose parent says that it begins with `first`. Returns whether older changes are wanted.
-    fn enter(&mut self, page: &[u8], first: Option<&[u8]>, depth: usize) -> Result<bool, Fault> {
-        let below = depth.checked_sub(1).ok_or(Fault::Damaged("its pages lead in a circle"))?;
+    /// Visits the leaves below a page, whose first key must be `first`, according to the parent. Returns whether older changes are wanted.
+    fn enter(&mut self, page: &[u8], first: Option<&[u8]>, depth: usize) -> Result<bool, DatabaseFault> {
+        let below = depth.checked_sub(1).ok_or(DatabaseFault::Damaged("its pages lead in a circle"))?;
         let entries = entries(page)?;
 
-        // bbolt removes such a page. Through many paths to one, the visit would never end.
-        if entries.is_empty() && depth < DEPTH {
-            return Err(Fault::Damaged("a page is empty"));
+        // bbolt removes empty pages. If many paths led to an empty page, the visit would never end.
+        if entries.is_empty() && depth < DEPTH_MAX {
+            return Err(DatabaseFault::Damaged("a page is empty"));
         }
         if self.is_strict && !is_well_formed(page, &entries, first) {
-            return Err(Fault::Page(page::number(page).unwrap_or_default(), "is damaged or outdated"));
+            return Err(DatabaseFault::Page(
+                page::number(page).unwrap_or_default(),
+                "is damaged or outdated",
+            ));
         }
 
-        let mut buffer = Buffer::default();
+        let mut buffer = PageBuffer::default();
         for (seen, entry) in entries.iter().rev().enumerate() {
             let goes_on = if let Some(child) = entry.child {
                 self.database.read_page(child, &mut buffer)?;
                 self.enter(&buffer, Some(entry.key), below)?
             } else {
-                self.take(Place { entry, page, page_size: self.database.root.page_size }, seen == 0)?
+                self.visit_entry(
+                    EntryInPage { entry, page, page_size: self.database.root.page_size },
+                    seen == 0,
+                )?
             };
             if !goes_on {
                 return Ok(false);
@@ -334,13 +349,19 @@ impl<V: FnMut(Change<'_>) -> io::Result<()>> Walk<'_, V> {
         Ok(true)
     }
 
-    fn take(&mut self, place @ Place { entry, .. }: Place<'_>, ends_leaf: bool) -> Result<bool, Fault> {
-        let Some(revision) = Revision::parse(entry.key).filter(|it| *it >= Revision::MIN && !entry.is_bucket)
+    /// Visits one change. Returns whether older changes are wanted.
+    fn visit_entry(
+        &mut self,
+        place @ EntryInPage { entry, .. }: EntryInPage<'_>,
+        ends_leaf: bool,
+    ) -> Result<bool, DatabaseFault> {
+        let revision = Revision::parse(entry.key);
+        let Some(revision) = revision.filter(|revision| *revision >= Revision::MIN && !entry.is_bucket)
         else {
-            return Err(Fault::Damaged("a revision is impossible"));
+            return Err(DatabaseFault::Damaged("a revision is impossible"));
         };
         if self.oldest.is_some_and(|oldest| oldest <= revision) {
-            return Err(Fault::Damaged("its revisions are out of order"));
+            return Err(DatabaseFault::Damaged("its revisions are out of order"));
         }
 
         if ends_leaf {
@@ -363,10 +384,10 @@ impl<V: FnMut(Change<'_>) -> io::Result<()>> Walk<'_, V> {
     }
 
     /// Fails if changes are missing between `due` and the leaf that was visited last.
-    fn check_follows(&self, due: Revision) -> Result<(), Fault> {
+    fn check_follows(&self, due: Revision) -> Result<(), DatabaseFault> {
         match self.oldest.and_then(|oldest| leaf::find_hole(due, oldest, self.compacted)) {
             Some(hole) if self.is_strict && !self.database.root.is_salvaged() => {
-                Err(Fault::Hole(hole.end.main))
+                Err(DatabaseFault::Hole(hole.end.main))
             }
             _ => Ok(()),
         }
@@ -384,8 +405,8 @@ fn is_well_formed(page: &[u8], entries: &[Entry<'_>], first: Option<&[u8]>) -> b
 
 impl Bucket<'_> {
     /// Returns the value of a key.
-    fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Fault> {
-        // In a branch, the last page that doesn't begin after the key can contain it.
+    fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, DatabaseFault> {
+        // In a branch, only the last child that doesn't begin after the key can contain the key.
         let page = self.leaf(|entries| {
             let after = entries.iter().position(|entry| entry.key > key);
             after.unwrap_or(entries.len()).saturating_sub(1)
@@ -394,42 +415,43 @@ impl Bucket<'_> {
     }
 
     /// Returns the last key.
-    fn last(&self) -> Result<Option<Vec<u8>>, Fault> {
+    fn last(&self) -> Result<Option<Vec<u8>>, DatabaseFault> {
         let page = self.leaf(|entries| entries.len().saturating_sub(1))?;
         Ok(entries(&page)?.last().map(|entry| entry.key.to_vec()))
     }
 
-    fn first_page(&self) -> Result<Vec<u8>, Fault> {
+    fn first_page(&self) -> Result<Vec<u8>, DatabaseFault> {
         match &self.tree {
-            Tree::Page(number) => self.database.page(*number),
-            Tree::Inline(page) => Ok(page.clone()),
+            BucketRoot::Page(number) => self.database.page(*number),
+            BucketRoot::Inline(page) => Ok(page.clone()),
         }
     }
 
     /// Goes down the tree, to the child with the number that `choose` returns.
-    fn leaf(&self, choose: impl Fn(&[Entry<'_>]) -> usize) -> Result<Vec<u8>, Fault> {
+    fn leaf(&self, choose: impl Fn(&[Entry<'_>]) -> usize) -> Result<Vec<u8>, DatabaseFault> {
         let mut page = self.first_page()?;
-        for _ in 0..DEPTH {
+        for _ in 0..DEPTH_MAX {
             if page::flags(&page) != BRANCH {
                 return Ok(page);
             }
             let children = entries(&page)?;
             let child = children.get(choose(&children)).and_then(|entry| entry.child);
-            page = self.database.page(child.ok_or(Fault::Damaged("a branch is empty"))?)?;
+            page = self.database.page(child.ok_or(DatabaseFault::Damaged("a branch is empty"))?)?;
         }
 
-        Err(Fault::Damaged("its pages lead in a circle"))
+        Err(DatabaseFault::Damaged("its pages lead in a circle"))
     }
 }
 
-fn entries(page: &[u8]) -> Result<Vec<Entry<'_>>, Fault> {
-    page::entries(page).ok_or_else(|| Fault::Page(page::number(page).unwrap_or_default(), "is cut off"))
+fn entries(page: &[u8]) -> Result<Vec<Entry<'_>>, DatabaseFault> {
+    page::entries(page)
+        .ok_or_else(|| DatabaseFault::Page(page::number(page).unwrap_or_default(), "is cut off"))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::data_dir::page::HEADER;
+    use crate::data_dir::page::HEADER_BYTES;
 
     const SIZE: usize = 4096;
 
@@ -443,7 +465,7 @@ mod tests {
         let mut data = Vec::new();
         for (position, (key, value)) in entries.iter().enumerate() {
             let offset =
-                u32::try_from((entries.len() - position) * HEADER + data.len()).unwrap().to_le_bytes();
+                u32::try_from((entries.len() - position) * HEADER_BYTES + data.len()).unwrap().to_le_bytes();
             let length = u32::try_from(key.len()).unwrap().to_le_bytes();
             if flags == BRANCH {
                 page.extend([offset, length].concat());
@@ -461,7 +483,7 @@ mod tests {
     }
 
     fn meta(number: u64, root: u64, transaction: u64) -> Vec<u8> {
-        Root { pages: 9, page_size: SIZE, page: root, transaction }.encode(number)
+        MetaPage { pages: 9, page_size: SIZE, page: root, transaction }.encode(number)
     }
 
     fn bucket(root: u64, inline: &[u8]) -> Vec<u8> {
@@ -506,7 +528,7 @@ mod tests {
         // The other page is being written.
         let mut torn = database();
         torn[1] = meta(1, 8, 10);
-        torn[1][HEADER + 20] ^= 1;
+        torn[1][HEADER_BYTES + 20] ^= 1;
 
         assert_eq!(position(written(&torn).path()).unwrap(), expected);
         let mut first = database();

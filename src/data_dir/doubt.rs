@@ -1,4 +1,4 @@
-//! The reasons to doubt that a database has all that its member had.
+//! The reasons to doubt that a database has all of the member's writes.
 
 use std::path::PathBuf;
 
@@ -6,7 +6,7 @@ use super::salvage::Loss;
 use crate::member::MemberId;
 use crate::text::counted;
 
-/// What contradicts a database, or can't be read and so may contradict it.
+/// Evidence that contradicts a database, or unreadable evidence that may do so.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Doubt {
     #[error("a meta page of {} is damaged, so its last writes can be missing: --salvage searches for them", .0.display())]
@@ -26,11 +26,11 @@ pub(crate) enum Doubt {
     #[error("{0}, so the last writes can be missing")]
     Unreadable(String),
     #[error("{0}, so the last writes can be missing")]
-    BrokenWal(Break),
+    BrokenWal(WalBreak),
     #[error("{0}. The database already has the entries that were there")]
-    EarlierBreak(Break),
+    EarlierBreak(WalBreak),
     #[error("{0}. The database's last entries were there, so a lost page write wouldn't show")]
-    RecentBreak(Break),
+    RecentBreak(WalBreak),
     #[error("the WAL lacks entry {next}, although the member had reached entry {highest}")]
     MissingEntries { next: u64, highest: u64 },
     #[error(
@@ -54,11 +54,11 @@ pub(crate) enum Doubt {
     #[error("a replay of the WAL ends at revision {replayed}, but a database has revision {found}")]
     OtherRevision { replayed: i64, found: i64 },
     #[error("etcd has raised the alarm CORRUPT for {}", .0.describe())]
-    Corrupt(Corrupt),
+    Corrupt(CorruptMember),
 }
 
 impl Doubt {
-    /// Adds what it puts in doubt to the loss of a database that ends at a revision.
+    /// Adds the revisions or values in doubt to the loss of a database whose last revision is `revision`.
     pub(crate) fn add_to(&self, loss: &mut Loss, revision: i64) {
         match self {
             Self::EarlierBreak(_) => {}
@@ -70,19 +70,19 @@ impl Doubt {
 
     /// Whether any value may be wrong.
     pub(crate) const fn is_about_values(&self) -> bool {
-        matches!(self, Self::Corrupt(Corrupt { is_own: None | Some(true), .. }))
+        matches!(self, Self::Corrupt(CorruptMember { is_own: None | Some(true), .. }))
     }
 
-    /// Whether it concerns this member, and not only another one.
+    /// Whether the doubt concerns this member, and not only another member.
     pub(crate) const fn concerns_result(&self) -> bool {
-        !matches!(self, Self::Corrupt(Corrupt { is_own: Some(false), .. }))
+        !matches!(self, Self::Corrupt(CorruptMember { is_own: Some(false), .. }))
     }
 }
 
-/// What a database is compared with the WAL by.
+/// The part of a database that differs from what the WAL has written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Content {
-    /// From this revision on.
+    /// The keys, from the revision `since` on.
     Keys {
         since: i64,
     },
@@ -100,17 +100,17 @@ impl Content {
     }
 }
 
-/// A place at which a WAL can't be read on.
+/// A damaged place that interrupts a WAL.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the WAL file {} {fault}", .file.display())]
-pub(crate) struct Break {
+pub(crate) struct WalBreak {
     pub(super) file: PathBuf,
-    pub(super) fault: Fault,
+    pub(super) fault: WalFault,
 }
 
 /// What is wrong with a WAL file. The numbers are offsets in bytes.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum Fault {
+pub(super) enum WalFault {
     #[error("can't be read: {0}")]
     Unreadable(String),
     #[error("is empty")]
@@ -127,15 +127,15 @@ pub(super) enum Fault {
 
 /// The member that an alarm CORRUPT names.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Corrupt {
-    /// It is 0 if etcd can't tell which member differs.
+pub(crate) struct CorruptMember {
+    /// The id is 0 if etcd can't tell which member differs.
     pub(super) id: MemberId,
     pub(super) name: Option<String>,
-    /// Whether the database is that member's, if that is known.
+    /// Whether the database belongs to that member; `None` if unknown.
     pub(super) is_own: Option<bool>,
 }
 
-impl Corrupt {
+impl CorruptMember {
     fn describe(&self) -> String {
         const ADVICE: &str = "Any value in its database may be wrong: use another member's data, or a backup";
 

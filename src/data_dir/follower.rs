@@ -1,8 +1,6 @@
-//! Reads the entries of a log while etcd writes them.
+//! Reads the entries of a WAL while etcd appends to the WAL.
 //!
-//! An entry can still be replaced by another one with the same index until the cluster has committed it. The log says
-//! which entries are committed, but says so of the last ones only together with the next. For those, the follower relies
-//! on what the member has applied.
+//! Until an entry is committed, another entry with the same index can replace it. The WAL records the commit index, but only together with the next entry. So for the newest entries, the follower relies on the member's applied index.
 
 use std::collections::VecDeque;
 use std::io::{BufReader, Seek as _, SeekFrom};
@@ -13,16 +11,16 @@ use prost::Message as _;
 use super::wal::{self, CHECKSUM, ENTRY, ENTRY_MAX, SNAPSHOT, STATE, WalError};
 use crate::pb::walpb::{Entry, HardState, Snapshot};
 
-/// How much of a log is read at once, in bytes. This limits the memory if there is much to catch up with.
-const AT_ONCE: u64 = 16 * 1024 * 1024;
+/// How much of a WAL is read at once, in bytes. The bound limits the memory if there is much to catch up with.
+const READ_BYTES_MAX: u64 = 16 * 1024 * 1024;
 
-/// Why the entries of a log can't be read one after the other.
+/// Why the entries of a WAL can't be read without a gap.
 #[derive(Debug, thiserror::Error)]
 pub enum FollowError {
-    /// The log can't be read.
+    /// The WAL can't be read.
     #[error(transparent)]
     Wal(#[from] WalError),
-    /// Entries are missing: etcd has deleted them, or has received a snapshot instead.
+    /// Entries are missing: etcd has purged their files, or has received a snapshot instead.
     #[error("the log has no entry {next}, it goes on with {found}")]
     Gap {
         /// Index of the first missing entry.
@@ -30,30 +28,30 @@ pub enum FollowError {
         /// Index of the entry that was found instead.
         found: u64,
     },
-    /// An entry was replaced after it had been returned.
+    /// An entry that the follower had already returned was replaced.
     #[error("entry {0} of the log was replaced after it was read")]
     Replaced(u64),
 }
 
-/// Reads the entries of a log in their order, and later those that etcd has appended since.
+/// Reads the entries of a WAL by index, and in later calls the entries that etcd has appended since.
 #[derive(Debug)]
 pub struct Follower {
-    /// The directory with the log's files.
+    /// The directory with the WAL files.
     directory: PathBuf,
     /// Index of the entry that is returned next.
     next: u64,
-    place: Option<Place>,
-    /// Index of the last entry that the log itself calls committed.
+    cursor: Option<WalCursor>,
+    /// Index of the last entry that the WAL itself records as committed.
     committed: u64,
     /// Entries that were read and not returned yet, without a gap.
     waiting: VecDeque<Entry>,
-    /// Index and term of entries that were returned before the log called them committed.
+    /// Index and term of entries that were returned before the WAL recorded their commit.
     unconfirmed: VecDeque<(u64, u64)>,
 }
 
 /// A position in a WAL, which distinguishes that WAL from one that has replaced it.
 #[derive(Clone, Debug)]
-pub(crate) struct Bookmark(Place);
+pub(crate) struct Bookmark(WalCursor);
 
 impl Bookmark {
     /// Returns the position after the last record in a directory of WAL files.
@@ -76,21 +74,21 @@ impl Bookmark {
 
 /// Where the next record begins.
 #[derive(Clone, Debug)]
-struct Place {
+struct WalCursor {
     file: PathBuf,
     offset: u64,
-    /// Checksum of all records before it, or `None` at the beginning of a file, which repeats it.
+    /// Checksum of all earlier records. `None` at the beginning of a file, whose first record repeats that checksum.
     checksum: Option<u32>,
-    /// Where the record before it begins.
+    /// Where the previous record begins.
     previous: u64,
 }
 
-impl Place {
-    fn begin_of(file: PathBuf) -> Self {
+impl WalCursor {
+    fn at_start_of(file: PathBuf) -> Self {
         Self { file, offset: 0, checksum: None, previous: 0 }
     }
 
-    /// Whether the file still has the record before it. That record's checksum covers the whole log.
+    /// Whether the file still has the previous record. That record's checksum covers the whole WAL.
     fn is_unchanged(&self) -> Result<bool, WalError> {
         let Some(checksum) = self.checksum else { return Ok(true) };
         let mut file = wal::open(&self.file)?;
@@ -101,17 +99,17 @@ impl Place {
 }
 
 impl Follower {
-    /// Creates a follower of the log in a data directory that begins with entry `next`.
+    /// Creates a follower of the WAL in a data directory. The first entry to return has the index `next`.
     pub fn new(data: &Path, next: u64) -> Self {
         Self::in_directory(&wal::directory(data), next)
     }
 
-    /// Does the same with the directory of the log's files.
+    /// Creates a follower like [`Self::new`], for a directory of WAL files.
     pub(crate) fn in_directory(directory: &Path, next: u64) -> Self {
         Self {
             directory: directory.to_owned(),
             next,
-            place: None,
+            cursor: None,
             committed: 0,
             waiting: VecDeque::new(),
             unconfirmed: VecDeque::new(),
@@ -123,14 +121,15 @@ impl Follower {
         self.next
     }
 
-    /// Returns how far it has read.
+    /// Returns how far the follower has read.
     pub(crate) fn bookmark(&self) -> Option<Bookmark> {
-        self.place.clone().map(Bookmark)
+        self.cursor.clone().map(Bookmark)
     }
 
-    /// Returns the entries that follow, up to the one that the member had applied a moment ago, and about `size` bytes.
+    /// Returns the next entries, about `size` bytes at most. An entry must be committed in the WAL, or have at most the index `applied`, which the member reported a moment ago.
     pub fn entries(&mut self, applied: u64, size: usize) -> Result<Vec<Entry>, FollowError> {
-        let (mut entries, mut length) = (Vec::new(), 0);
+        let mut entries = Vec::new();
+        let mut length = 0;
         loop {
             let is_at_end = self.read()?;
             let last = if is_at_end { applied.max(self.committed) } else { self.committed };
@@ -151,27 +150,27 @@ impl Follower {
         }
     }
 
-    /// Reads the next records. Returns whether these were the last ones.
+    /// Reads the next records. Returns whether the end of the WAL is reached.
     fn read(&mut self) -> Result<bool, FollowError> {
         let files = wal::files_in(&self.directory)?.unwrap_or_default();
-        let mut place = match self.place.take() {
-            Some(place) if place.is_unchanged()? => place,
-            // Another data directory has taken its place.
+        let mut cursor = match self.cursor.take() {
+            Some(cursor) if cursor.is_unchanged()? => cursor,
+            // Another data directory has replaced the one that was read.
             Some(_) => return Err(FollowError::Replaced(self.next.saturating_sub(1))),
-            None => Place::begin_of(self.file_of_next(&files)?),
+            None => WalCursor::at_start_of(self.file_of_next(&files)?),
         };
 
-        let mut left = AT_ONCE;
+        let mut left = READ_BYTES_MAX;
         loop {
-            let before = place.offset;
-            self.read_file(&mut place, left)?;
-            left = left.saturating_sub(place.offset - before);
+            let before = cursor.offset;
+            self.read_file(&mut cursor, left)?;
+            left = left.saturating_sub(cursor.offset - before);
 
-            // etcd creates a file after the last record of the one before it. `files` is older than what was read.
-            match files.iter().find(|file| **file > place.file) {
-                Some(following) if left > 0 => place = Place::begin_of(following.clone()),
+            // etcd creates a file only after the last record of the previous file, and `files` was listed before the read.
+            match files.iter().find(|file| **file > cursor.file) {
+                Some(following) if left > 0 => cursor = WalCursor::at_start_of(following.clone()),
                 _ => {
-                    self.place = Some(place);
+                    self.cursor = Some(cursor);
                     return Ok(left > 0);
                 }
             }
@@ -189,15 +188,15 @@ impl Follower {
     }
 
     /// Reads complete records from a file, up to about `most` bytes.
-    fn read_file(&mut self, place: &mut Place, most: u64) -> Result<(), FollowError> {
-        let unreadable = |cause| WalError::Unreadable { path: place.file.clone(), cause };
-        let mut reader = BufReader::new(wal::open(&place.file)?);
-        reader.seek(SeekFrom::Start(place.offset)).map_err(unreadable)?;
-        let end = place.offset.saturating_add(most);
+    fn read_file(&mut self, cursor: &mut WalCursor, most: u64) -> Result<(), FollowError> {
+        let unreadable = |cause| WalError::Unreadable { path: cursor.file.clone(), cause };
+        let mut reader = BufReader::new(wal::open(&cursor.file)?);
+        reader.seek(SeekFrom::Start(cursor.offset)).map_err(unreadable)?;
+        let end = cursor.offset.saturating_add(most);
 
         // A record that is being written is read again the next time.
         while let Ok(record) = wal::record(&mut reader, ENTRY_MAX) {
-            let checksum = match (record.r#type, place.checksum) {
+            let checksum = match (record.r#type, cursor.checksum) {
                 (CHECKSUM, _) => record.crc,
                 (_, Some(before)) => wal::checksum(before, &record.data),
                 (_, None) => break,
@@ -207,10 +206,11 @@ impl Follower {
                 break;
             }
 
-            (place.checksum, place.previous) = (Some(checksum), place.offset);
-            place.offset = reader.stream_position().map_err(unreadable)?;
+            cursor.checksum = Some(checksum);
+            cursor.previous = cursor.offset;
+            cursor.offset = reader.stream_position().map_err(unreadable)?;
             match record.r#type {
-                ENTRY => self.take(Entry::decode(record.data.as_slice()).unwrap_or_default())?,
+                ENTRY => self.add_entry(Entry::decode(record.data.as_slice()).unwrap_or_default())?,
                 STATE => {
                     let state = HardState::decode(record.data.as_slice()).unwrap_or_default();
                     self.committed = self.committed.max(state.commit);
@@ -222,7 +222,7 @@ impl Follower {
                 _ => {}
             }
 
-            if place.offset >= end {
+            if cursor.offset >= end {
                 break;
             }
         }
@@ -230,7 +230,7 @@ impl Follower {
         Ok(())
     }
 
-    /// Fails if the member has received a snapshot. Entries before it in the log may never have been committed.
+    /// Fails if the member has received a snapshot. The WAL's entries before that snapshot may never have been committed.
     fn check_snapshot(&self, Snapshot { index, term }: Snapshot) -> Result<(), FollowError> {
         let is_own = self.waiting.iter().any(|entry| (entry.index, entry.term) == (index, term));
         if index < self.next || is_own {
@@ -239,8 +239,8 @@ impl Follower {
         Err(FollowError::Gap { next: self.next, found: index + 1 })
     }
 
-    /// Adds an entry, which replaces all that were read with its index or a higher one.
-    fn take(&mut self, entry: Entry) -> Result<(), FollowError> {
+    /// Adds an entry, which replaces all waiting entries with the same or a higher index.
+    fn add_entry(&mut self, entry: Entry) -> Result<(), FollowError> {
         if entry.index < self.next {
             self.waiting.clear();
             let returned = self.unconfirmed.iter().find(|(index, _)| *index == entry.index);

@@ -1,18 +1,19 @@
-//! Tells what a file is by its beginning, and unpacks a compressed snapshot.
+//! Detects a file's format from the first bytes, and unpacks a compressed snapshot.
 
 use std::fs::File;
 use std::io::{self, BufReader, Read, Seek as _};
 use std::path::Path;
 
 use flate2::bufread::{DeflateDecoder, MultiGzDecoder, ZlibDecoder};
+use prost::encoding::decode_varint;
 use zip::ZipArchive;
 
-use super::page::{self, SEARCHED, bytes};
+use super::page::{self, SEARCHED_BYTES, bytes};
 
-pub(super) const BUFFER: usize = 1 << 20;
+pub(super) const BUFFER_BYTES: usize = 1 << 20;
 
-/// Other files that are taken for snapshots: the offset of their mark, the mark, and what to do.
-const FOREIGN: &[(usize, &[u8], &str)] = &[
+/// Formats that people mistake for snapshots: the offset of the magic bytes, the magic bytes, and the advice.
+const FOREIGN_FORMATS: &[(usize, &[u8], &str)] = &[
     (257, b"ustar", "is a tar archive: unpack it, and give the snapshot or the data directory in it"),
     (0, b"\x28\xb5\x2f\xfd", "is compressed with zstd: run unzstd first"),
     (0, b"\xfd7zXZ", "is compressed with xz: run unxz first"),
@@ -27,21 +28,21 @@ const FOREIGN: &[(usize, &[u8], &str)] = &[
 ];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Format {
+pub(super) enum SnapshotFormat {
     Plain,
     Gzip,
     Zlib,
     Zip,
-    /// After so many bytes of text, such as a message of kubectl.
+    /// A snapshot after this many bytes of text, such as a message of kubectl.
     BehindText(u32),
 }
 
-/// What a file is instead.
+/// What a file is, if not a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Other {
-    /// With what to do.
+pub(super) enum NonSnapshot {
+    /// Another format, with advice for the user.
     Foreign(&'static str),
-    /// A file of a data directory that has no keys, with what it is.
+    /// A file of a data directory that has no keys, with a description.
     OfMember(&'static str),
     Empty,
     Zeros,
@@ -50,38 +51,38 @@ pub(super) enum Other {
 
 pub(super) fn read_start(reader: impl Read) -> io::Result<Vec<u8>> {
     let mut start = Vec::new();
-    match reader.take(SEARCHED).read_to_end(&mut start) {
+    match reader.take(SEARCHED_BYTES).read_to_end(&mut start) {
         Err(error) if start.is_empty() => Err(error),
-        // Whatever fails later is found again by the reader.
+        // An error after the first bytes occurs again when the whole file is read.
         _ => Ok(start),
     }
 }
 
-pub(super) fn recognize(start: &[u8]) -> Result<Format, Other> {
+pub(super) fn recognize(start: &[u8]) -> Result<SnapshotFormat, NonSnapshot> {
     let is_marked = |at: usize, mark: &[u8]| start.get(at..).is_some_and(|rest| rest.starts_with(mark));
     match start {
-        [] => Err(Other::Empty),
-        _ if page::has_magic(start) => Ok(Format::Plain),
-        _ if let Some(length) = measure_text(start) => Ok(Format::BehindText(length)),
-        [0x1f, 0x8b, ..] => Ok(Format::Gzip),
-        [0x78, 0x01 | 0x5e | 0x9c | 0xda, ..] => Ok(Format::Zlib),
-        [b'P', b'K', ..] => Ok(Format::Zip),
-        _ if let Some((.., why)) = FOREIGN.iter().find(|(at, mark, _)| is_marked(*at, mark)) => {
-            Err(Other::Foreign(why))
+        [] => Err(NonSnapshot::Empty),
+        _ if page::has_magic(start) => Ok(SnapshotFormat::Plain),
+        _ if let Some(length) = measure_text(start) => Ok(SnapshotFormat::BehindText(length)),
+        [0x1f, 0x8b, ..] => Ok(SnapshotFormat::Gzip),
+        [0x78, 0x01 | 0x5e | 0x9c | 0xda, ..] => Ok(SnapshotFormat::Zlib),
+        [b'P', b'K', ..] => Ok(SnapshotFormat::Zip),
+        _ if let Some((.., why)) = FOREIGN_FORMATS.iter().find(|(at, mark, _)| is_marked(*at, mark)) => {
+            Err(NonSnapshot::Foreign(why))
         }
         // The length of a record, and the type of the first one.
         [1..=255, 0, 0, 0, 0, 0, 0, _, 0x08, 0x04, 0x10, ..] => {
-            Err(Other::OfMember("is a file of a member's WAL, which has requests and no keys"))
+            Err(NonSnapshot::OfMember("is a file of a member's WAL, which has requests and no keys"))
         }
-        _ if page::guess_size(start).is_some() => Ok(Format::Plain),
+        _ if page::guess_size(start).is_some() => Ok(SnapshotFormat::Plain),
         _ if is_raft_snapshot(start) => {
-            Err(Other::OfMember("is a member's .snap file, which has the list of members and no keys"))
+            Err(NonSnapshot::OfMember("is a member's .snap file, which has the list of members and no keys"))
         }
-        _ if start.is_ascii() && !start.contains(&0) => Err(Other::Foreign(
+        _ if start.is_ascii() && !start.contains(&0) => Err(NonSnapshot::Foreign(
             "contains text, and no snapshot: look at it, since it may be the error of a download",
         )),
-        _ if start.get(..512).is_some_and(page::is_zero) => Err(Other::Zeros),
-        _ => Err(Other::Unknown),
+        _ if start.get(..512).is_some_and(page::is_zero) => Err(NonSnapshot::Zeros),
+        _ => Err(NonSnapshot::Unknown),
     }
 }
 
@@ -90,57 +91,73 @@ fn measure_text(start: &[u8]) -> Option<u32> {
     let text = start.utf8_chunks().next()?.valid().split('\0').next()?;
     let length = text.rfind('\n')? + 1;
     let rest = start.get(length..)?;
-    (page::has_magic(rest) || rest.starts_with(b"\x1f\x8b\x08")).then(|| u32::try_from(length).ok())?
+    if !page::has_magic(rest) && !rest.starts_with(b"\x1f\x8b\x08") {
+        return None;
+    }
+    u32::try_from(length).ok()
 }
 
-/// Such a file is a protobuf message with two fields: a checksum, and the data.
+/// Whether a file is a `.snap` file: a protobuf message with two fields, a checksum and the data.
 fn is_raft_snapshot(start: &[u8]) -> bool {
     let mut rest = start;
-    let mut field = |tag: u64| {
-        let mut number = || prost::encoding::decode_varint(&mut rest).ok();
-        (number()? == tag).then(number)?
-    };
-    let length = field(0x08).and_then(|_| field(0x12));
-    length.is_some_and(|length| length == rest.len() as u64 || start.len() as u64 == SEARCHED)
+    if read_varint_field(&mut rest, 0x08).is_none() {
+        return false;
+    }
+
+    let Some(length) = read_varint_field(&mut rest, 0x12) else { return false };
+    length == rest.len() as u64 || start.len() as u64 == SEARCHED_BYTES
 }
 
-/// Whether a file has a database, also within its compression.
+/// Reads a protobuf tag, and the varint that follows. Returns `None` for another tag.
+fn read_varint_field(rest: &mut &[u8], tag: u64) -> Option<u64> {
+    if decode_varint(rest).ok()? != tag {
+        return None;
+    }
+    decode_varint(rest).ok()
+}
+
+/// Whether a file contains a database, compressed or not.
 pub(super) fn has_database(path: &Path) -> bool {
-    let look = || {
-        let mut file = File::open(path).ok()?;
-        let format = recognize(&read_start(&file).ok()?).ok()?;
-        file.rewind().ok()?;
-        let mut inner = Vec::new();
-        decompress(file, format, |plain| read_start(plain).map(|start| inner = start)).ok()?;
-        (recognize(&inner) == Ok(Format::Plain)).then_some(())
-    };
-    look().is_some()
+    read_unpacked_start(path).is_some_and(|start| recognize(&start) == Ok(SnapshotFormat::Plain))
 }
 
-/// Unpacks a file. After an error, `plain` has what came before it.
-pub(super) fn unpack(mut file: File, format: Format, mut plain: &File) -> io::Result<()> {
+/// Returns the first bytes of a file's unpacked content, or `None` if the file is unreadable or no snapshot.
+fn read_unpacked_start(path: &Path) -> Option<Vec<u8>> {
+    let mut file = File::open(path).ok()?;
+    let format = recognize(&read_start(&file).ok()?).ok()?;
+    file.rewind().ok()?;
+
+    let mut unpacked = Vec::new();
+    decompress(file, format, |plain| read_start(plain).map(|start| unpacked = start)).ok()?;
+    Some(unpacked)
+}
+
+/// Unpacks a file. After an error, `plain` has the bytes that were unpacked so far.
+pub(super) fn unpack(mut file: File, format: SnapshotFormat, mut plain: &File) -> io::Result<()> {
     file.rewind()?;
     decompress(file, format, |from| {
-        io::copy(&mut BufReader::with_capacity(BUFFER, from), &mut plain).map(drop)
+        io::copy(&mut BufReader::with_capacity(BUFFER_BYTES, from), &mut plain).map(drop)
     })
 }
 
 fn decompress(
     file: File,
-    format: Format,
+    format: SnapshotFormat,
     read: impl FnOnce(&mut dyn Read) -> io::Result<()>,
 ) -> io::Result<()> {
-    let mut packed = BufReader::with_capacity(BUFFER, file);
+    let mut packed = BufReader::with_capacity(BUFFER_BYTES, file);
     match format {
-        Format::Plain => read(&mut packed),
-        Format::BehindText(length) => packed.seek_relative(length.into()).and_then(|()| read(&mut packed)),
-        Format::Gzip => read(&mut MultiGzDecoder::new(packed)),
-        Format::Zlib => read(&mut ZlibDecoder::new(packed)),
-        Format::Zip => {
+        SnapshotFormat::Plain => read(&mut packed),
+        SnapshotFormat::BehindText(length) => {
+            packed.seek_relative(length.into()).and_then(|()| read(&mut packed))
+        }
+        SnapshotFormat::Gzip => read(&mut MultiGzDecoder::new(packed)),
+        SnapshotFormat::Zlib => read(&mut ZlibDecoder::new(packed)),
+        SnapshotFormat::Zip => {
             let mut archive = match ZipArchive::new(&mut packed) {
                 Ok(archive) => archive,
                 Err(error) => {
-                    // An archive has its directory at the end.
+                    // A ZIP archive has the directory at the end, so an archive that is cut off is read from the first file's header.
                     packed.rewind()?;
                     skip_zip_header(&mut packed).and_then(|()| read(&mut DeflateDecoder::new(packed)))?;
                     return Err(io::Error::new(io::ErrorKind::UnexpectedEof, error));
@@ -149,8 +166,11 @@ fn decompress(
 
             let mut found = Vec::new();
             for index in 0..archive.len() {
-                let is_database = recognize(&read_start(archive.by_index(index)?)?) == Ok(Format::Plain);
-                found.extend(is_database.then_some(index));
+                let is_database =
+                    recognize(&read_start(archive.by_index(index)?)?) == Ok(SnapshotFormat::Plain);
+                if is_database {
+                    found.push(index);
+                }
             }
 
             let [index] = found[..] else {
@@ -162,7 +182,7 @@ fn decompress(
     }
 }
 
-/// Goes to the data of the first file in an archive, which follow its name and its extra fields.
+/// Goes to the data of the first file in an archive, which follows the file's name and extra fields.
 fn skip_zip_header(packed: &mut BufReader<File>) -> io::Result<()> {
     let mut header = [0; 30];
     packed.read_exact(&mut header)?;

@@ -1,12 +1,12 @@
-//! Checks the entries of a leaf of etcd's bucket `key`. Each has a revision as its key, and an `mvccpb.KeyValue` as its value.
+//! Checks the entries of a leaf of etcd's bucket `key`. An entry's key is a revision, and the value is an `mvccpb.KeyValue`.
 
 use std::ops::Range;
 
 use prost::encoding::{WireType, decode_key, decode_varint};
 
-use super::page::{self, Entry, HEADER, bytes};
+use super::page::{self, Entry, HEADER_BYTES, bytes};
 
-/// Identifies a change. A transaction has one `sub` for each key that it changes.
+/// Identifies a change. A transaction has one `sub` for each changed key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Revision {
     pub(super) main: i64,
@@ -23,9 +23,13 @@ impl Revision {
     }
 
     pub(super) fn parse(key: &[u8]) -> Option<Self> {
-        let number = |at| bytes(key, at).map(i64::from_be_bytes).filter(|it| (0..1 << 62).contains(it));
-        let is_revision = key.get(8) == Some(&b'_') && matches!(key.get(17..), Some(b"" | b"t"));
-        Some(Self { main: number(0).filter(|main| is_revision && *main > 0)?, sub: number(9)? })
+        if key.get(8) != Some(&b'_') || !matches!(key.get(17..), Some(b"" | b"t")) {
+            return None;
+        }
+
+        let main = read_revision_part(key, 0)?;
+        let sub = read_revision_part(key, 9)?;
+        (main > 0).then_some(Self { main, sub })
     }
 
     pub(super) const fn next(self) -> Self {
@@ -33,7 +37,12 @@ impl Revision {
     }
 }
 
-/// Returns the changes that are missing between two leaves. The earlier one ends before `due`, and the later one begins with `found`.
+/// Reads the main or the sub revision at an offset of a key. Returns `None` for an implausible number.
+fn read_revision_part(key: &[u8], offset: usize) -> Option<i64> {
+    bytes(key, offset).map(i64::from_be_bytes).filter(|number| (0..1 << 62).contains(number))
+}
+
+/// Returns the changes that are missing between two leaves. The earlier leaf ends before `due`, and the later leaf begins with `found`.
 pub(super) fn find_hole(due: Revision, found: Revision, compacted: i64) -> Option<Range<Revision>> {
     let due = due.max(Revision::begin(compacted.saturating_add(1)));
     let is_next_transaction = due.sub > 0 && found.sub == 0 && found.main - 1 == due.main;
@@ -61,9 +70,10 @@ pub(crate) struct Fields<'a> {
 }
 
 impl<'a> Fields<'a> {
-    /// Accepts only what etcd writes: known fields, each once and in their order.
+    /// Accepts only what etcd writes: known fields, each once and in ascending order.
     pub(super) fn decode(mut rest: &'a [u8]) -> Option<Self> {
-        let (mut fields, mut previous) = (Self::default(), 0);
+        let mut fields = Self::default();
+        let mut previous = 0;
         while !rest.is_empty() {
             let (field, kind) = decode_key(&mut rest).ok().filter(|(field, _)| *field > previous)?;
             let number = decode_varint(&mut rest).ok()?;
@@ -85,7 +95,7 @@ impl<'a> Fields<'a> {
         Some(fields)
     }
 
-    /// Whether etcd can have written them at a revision.
+    /// Whether etcd can have written these fields at a revision.
     pub(super) fn fit(&self, revision: i64, is_deletion: bool) -> bool {
         let is_write = self.written == revision.unsigned_abs() && (1..=self.written).contains(&self.created);
         !self.key.is_empty() && if is_deletion { self.version == 0 } else { is_write }
@@ -94,19 +104,19 @@ impl<'a> Fields<'a> {
 
 /// Returns the revision of an entry that etcd can have written.
 fn parse(entry: &Entry<'_>) -> Option<Revision> {
-    let (revision, fields) = (Revision::parse(entry.key)?, Fields::decode(entry.value)?);
+    let revision = Revision::parse(entry.key)?;
+    let fields = Fields::decode(entry.value)?;
     let is_plausible = is_bump(entry) || fields.fit(revision.main, is_deletion(entry));
     (is_plausible && !entry.is_bucket).then_some(revision)
 }
 
-/// Returns the revision of each entry, or `None` for a damaged one. The page may be cut off.
+/// Returns the revision of each entry, or `None` for a damaged entry. The page may be cut off.
 pub(super) fn check(page: &[u8], is_dropped: impl Fn(&Entry<'_>) -> bool) -> Vec<Option<Revision>> {
-    let count = page::count(page).min(page.len() / HEADER);
-    let (mut found, mut newest) = (Vec::with_capacity(count), None);
-    let mut end = Some(HEADER + page::count(page) * HEADER);
+    let count = page::count(page).min(page.len() / HEADER_BYTES);
+    let mut found = Vec::with_capacity(count);
+    let mut newest = None;
+    let mut end = Some(HEADER_BYTES + page::count(page) * HEADER_BYTES);
 
-    // Damage that shows where an entry begins may have begun in the value before.
-    let distrust_last = |found: &mut Vec<Option<Revision>>| _ = found.last_mut().map(Option::take);
     for number in 0..count {
         let entry = page::entry(page, number);
         let start = std::mem::replace(&mut end, entry.as_ref().map(|entry| entry.place.end));
@@ -115,10 +125,8 @@ pub(super) fn check(page: &[u8], is_dropped: impl Fn(&Entry<'_>) -> bool) -> Vec
             continue;
         };
 
-        let follows = |revision: &Revision| {
-            newest < Some(*revision) && start.is_none_or(|start| start == entry.place.start)
-        };
-        let revision = parse(&entry).filter(follows);
+        let follows_previous = start.is_none_or(|start| start == entry.place.start);
+        let revision = parse(&entry).filter(|revision| follows_previous && newest < Some(*revision));
         if revision.is_none() {
             distrust_last(&mut found);
         }
@@ -132,4 +140,11 @@ pub(super) fn check(page: &[u8], is_dropped: impl Fn(&Entry<'_>) -> bool) -> Vec
         distrust_last(&mut found);
     }
     found
+}
+
+/// Marks the last entry as damaged: damage that shows after an entry may have begun in that entry's value.
+fn distrust_last(revisions: &mut [Option<Revision>]) {
+    if let Some(last) = revisions.last_mut() {
+        *last = None;
+    }
 }

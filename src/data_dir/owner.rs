@@ -1,7 +1,6 @@
-//! Tells which pod has written a volume, by the record that its agent keeps next to etcd's data directory.
+//! Tells which pod has written a volume, by the record that the pod's agent keeps next to etcd's data directory.
 //!
-//! A volume may be a copy, so a file on it counts only if it names the pod that reads it. The backup, for example, takes a
-//! cluster for a former one only if its own pod has written that data.
+//! A volume may be a copy, so a record counts only if the record names the reading pod. The backup container, for example, treats data as a former cluster's only if the same pod has written that data.
 
 use std::fs;
 use std::path::Path;
@@ -14,19 +13,19 @@ use crate::member::format::decode;
 /// Name of the agent's record, in a volume and in the directory of each former cluster.
 pub(crate) const RECORD: &str = "etcd-warden.json";
 
-/// The part of a record that names its pod.
+/// The part of a record that names the pod.
 #[derive(Deserialize)]
-struct Record {
+struct AgentRecord {
     pod: String,
-    config: Config,
+    config: RecordedConfig,
 }
 
 #[derive(Deserialize)]
-struct Config {
+struct RecordedConfig {
     owner: Owner,
 }
 
-/// A member's pod. Its successors have the same namespace and name.
+/// A member's pod. A recreated pod has the same namespace and name.
 #[derive(Clone, Debug)]
 pub(crate) struct PodName {
     pub(crate) namespace: String,
@@ -34,10 +33,10 @@ pub(crate) struct PodName {
 }
 
 impl PodName {
-    /// Whether the record in `directory` shows that this pod has written it. Without a readable record, nothing shows that.
+    /// Whether the record in `directory` shows that this pod has written the directory. Returns `false` without a readable record.
     pub(crate) fn has_written(&self, directory: &Path) -> bool {
         let text = fs::read_to_string(directory.join(RECORD)).unwrap_or_default();
-        let Ok(record) = decode::<Record>(&text) else { return false };
+        let Ok(record) = decode::<AgentRecord>(&text) else { return false };
         record.pod == self.name && record.config.owner.namespace == self.namespace
     }
 }

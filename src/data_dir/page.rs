@@ -1,4 +1,4 @@
-//! The pages of a file of bbolt's. Only the two meta pages have a checksum.
+//! The pages of a bbolt file. Only the two meta pages have a checksum.
 
 use std::fs::File;
 use std::ops::{Deref, DerefMut, Range};
@@ -6,35 +6,35 @@ use std::os::unix::fs::FileExt as _;
 
 /// Marks a meta page, which points to the root.
 const MAGIC: u32 = 0xed0c_daed;
-/// Length of a page's header, and of an entry in its table.
-pub(super) const HEADER: usize = 16;
-/// Length of the part of a meta page that its checksum covers.
-const META: usize = 56;
+/// Length of a page's header, and of an entry in the page's table.
+pub(super) const HEADER_BYTES: usize = 16;
+/// Length of the part of a meta page that the checksum covers.
+const META_BYTES: usize = 56;
 /// Flag of a page whose entries point to other pages.
 pub(super) const BRANCH: u16 = 1;
 /// Flag of a page whose entries have values.
 pub(super) const LEAF: u16 = 2;
 const META_PAGE: u16 = 4;
 const FREE_LIST: u16 = 16;
-/// Maximum depth of a tree. One of this depth would hold more than any disk.
-pub(super) const DEPTH: usize = 32;
-/// Maximum length of a page, in bytes. etcd accepts values of 1.5 MiB, unless it is configured otherwise.
+/// Maximum depth of a tree. A tree of this depth would hold more than any disk.
+pub(super) const DEPTH_MAX: usize = 32;
+/// Maximum length of a page, in bytes. etcd accepts values of 1.5 MiB, by default.
 pub(super) const PAGE_MAX: u64 = 1 << 30;
 /// The page sizes of the machines that run etcd, the usual one first.
 pub(super) const PAGE_SIZES: [usize; 5] = [4096, 8192, 16384, 32768, 65536];
-/// How much of a file is searched for a page, in bytes, if it doesn't begin with one.
-pub(super) const SEARCHED: u64 = 1 << 20;
+/// How much of a file is searched for a page, in bytes, if the file doesn't begin with a meta page.
+pub(super) const SEARCHED_BYTES: u64 = 1 << 20;
 /// What a disk writes at once, in bytes.
-const SECTOR: usize = 512;
+const SECTOR_BYTES: usize = 512;
 
-/// Memory for a page. It is aligned, since some processors copy to other addresses at a third of the speed.
+/// Aligned memory for a page. Some processors copy to unaligned addresses at a third of the speed.
 #[derive(Default)]
-pub(super) struct Buffer {
+pub(super) struct PageBuffer {
     bytes: Vec<u8>,
     used: Range<usize>,
 }
 
-impl Buffer {
+impl PageBuffer {
     /// Keeps the content. Added bytes have any value.
     pub(super) fn resize(&mut self, length: usize) {
         const ALIGNMENT: usize = 64;
@@ -45,14 +45,15 @@ impl Buffer {
             bytes.resize(start, 0);
             bytes.extend_from_slice(self);
             bytes.resize(start + length, 0);
-            (self.bytes, self.used.start) = (bytes, start);
+            self.bytes = bytes;
+            self.used.start = start;
         }
 
         self.used.end = self.used.start + length;
     }
 }
 
-impl Deref for Buffer {
+impl Deref for PageBuffer {
     type Target = [u8];
 
     fn deref(&self) -> &[u8] {
@@ -60,35 +61,42 @@ impl Deref for Buffer {
     }
 }
 
-impl DerefMut for Buffer {
+impl DerefMut for PageBuffer {
     fn deref_mut(&mut self) -> &mut [u8] {
         self.bytes.get_mut(self.used.clone()).unwrap_or_default()
     }
 }
 
-/// What a meta page says.
+/// The fields of a meta page.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Root {
-    /// Number of pages, with the free ones.
+pub(super) struct MetaPage {
+    /// Number of pages, including free pages.
     pub(super) pages: u64,
     pub(super) page_size: usize,
+    /// Number of the root page.
     pub(super) page: u64,
     pub(super) transaction: u64,
 }
 
-impl Root {
-    /// Returns what the intact meta pages say, the newer one first.
+impl MetaPage {
+    /// Returns the intact meta pages, the newer one first.
     pub(super) fn read(file: &File) -> Vec<Self> {
-        let at = |offset: usize| {
-            let mut page = [0; HEADER + META + 8];
-            file.read_exact_at(&mut page, offset as u64).ok()?;
-            Self::decode(&page).filter(|root| offset == 0 || offset == root.page_size)
+        let first = Self::read_at(file, 0);
+        let second = match first {
+            Some(first) => Self::read_at(file, first.page_size),
+            None => PAGE_SIZES.into_iter().find_map(|offset| Self::read_at(file, offset)),
         };
-        let first = at(0);
-        let second = first.map_or_else(|| PAGE_SIZES.into_iter().find_map(at), |first| at(first.page_size));
+
         let mut roots: Vec<Self> = first.into_iter().chain(second).collect();
         roots.sort_by_key(|root| std::cmp::Reverse(root.transaction));
         roots
+    }
+
+    /// Reads the meta page at an offset, which must be 0 or the page size that the page states.
+    fn read_at(file: &File, offset: usize) -> Option<Self> {
+        let mut page = [0; HEADER_BYTES + META_BYTES + 8];
+        file.read_exact_at(&mut page, offset as u64).ok()?;
+        Self::decode(&page).filter(|root| offset == 0 || offset == root.page_size)
     }
 
     /// Whether a salvage has written the database, which may then lack revisions. etcd's first transaction has the number 2.
@@ -97,9 +105,9 @@ impl Root {
     }
 
     pub(super) fn decode(page: &[u8]) -> Option<Self> {
-        let meta = page.get(HEADER..)?;
-        let is_whole = u64_at(meta, META)? == fnv(meta.get(..META)?) && has_magic(page);
-        let page_size = length_at(meta, 8).filter(|size| (SECTOR..=1 << 24).contains(size))?;
+        let meta = page.get(HEADER_BYTES..)?;
+        let is_whole = u64_at(meta, META_BYTES)? == fnv(meta.get(..META_BYTES)?) && has_magic(page);
+        let page_size = length_at(meta, 8).filter(|size| (SECTOR_BYTES..=1 << 24).contains(size))?;
         is_whole.then_some(Self {
             pages: u64_at(meta, 40)?,
             page_size,
@@ -108,7 +116,7 @@ impl Root {
         })
     }
 
-    /// Returns the beginning of a meta page. Like etcd, it stores no list of free pages.
+    /// Returns the beginning of a meta page. As in etcd's own databases, no freelist is stored.
     pub(super) fn encode(self, number: u64) -> Vec<u8> {
         const VERSION: u32 = 2;
         let size = u32::try_from(self.page_size).unwrap_or_default();
@@ -121,8 +129,9 @@ impl Root {
 
 /// Returns the FNV-1a hash, which bbolt uses as a checksum.
 fn fnv(bytes: &[u8]) -> u64 {
-    let fold = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3);
-    bytes.iter().fold(0xcbf2_9ce4_8422_2325, fold)
+    bytes.iter().fold(0xcbf2_9ce4_8422_2325, |hash: u64, byte| {
+        (hash ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3)
+    })
 }
 
 pub(super) fn header(number: u64, flags: u16, count: u16, overflow: u32) -> Vec<u8> {
@@ -131,10 +140,10 @@ pub(super) fn header(number: u64, flags: u16, count: u16, overflow: u32) -> Vec<
 
 /// Whether these are the first bytes of a meta page.
 pub(super) fn has_magic(page: &[u8]) -> bool {
-    bytes(page, HEADER) == Some(MAGIC.to_le_bytes())
+    bytes(page, HEADER_BYTES) == Some(MAGIC.to_le_bytes())
 }
 
-/// Returns the number that a page states as its own.
+/// Returns the number in a page's header.
 pub(super) fn number(page: &[u8]) -> Option<u64> {
     u64_at(page, 0)
 }
@@ -147,14 +156,14 @@ pub(super) fn count(page: &[u8]) -> usize {
     bytes(page, 10).map_or(0, u16::from_le_bytes).into()
 }
 
-/// Returns the length of a page in bytes. One that is too small for its content continues in the next ones.
+/// Returns the length of a page in bytes, including the overflow pages that follow.
 pub(super) fn length(page: &[u8], page_size: usize) -> u64 {
     (u64::from(bytes(page, 12).map_or(0, u32::from_le_bytes)) + 1) * page_size as u64
 }
 
 /// Whether these are the first bytes of a page, and not the middle of a value.
 pub(super) fn is_start(page: &[u8]) -> bool {
-    let follows_table = |place| length_at(page, HEADER + place) == Some(count(page) * HEADER);
+    let follows_table = |place| length_at(page, HEADER_BYTES + place) == Some(count(page) * HEADER_BYTES);
     number(page).is_some_and(|number| number < 1 << 32)
         && match flags(page) {
             BRANCH => count(page) > 0 && follows_table(0),
@@ -165,14 +174,14 @@ pub(super) fn is_start(page: &[u8]) -> bool {
         }
 }
 
-/// Returns the page size of a file, if its beginning has a page that is in its place.
+/// Returns the page size of a file, if `start` has a page whose number matches the page's position.
 pub(super) fn guess_size(start: &[u8]) -> Option<usize> {
     PAGE_SIZES.into_iter().find(|size| {
         (0..).zip(start.chunks(*size)).any(|(at, page)| at > 0 && number(page) == Some(at) && is_start(page))
     })
 }
 
-/// An entry of a page. In a branch it has a child, and in a leaf a value.
+/// An entry of a page. A branch's entry has a child, and a leaf's entry has a value.
 #[derive(Debug)]
 pub(super) struct Entry<'a> {
     pub(super) key: &'a [u8],
@@ -183,9 +192,9 @@ pub(super) struct Entry<'a> {
     pub(super) place: Range<usize>,
 }
 
-/// Returns an entry by its number, unless it lies outside of the page.
+/// Returns the entry with a number, or `None` if the entry lies outside of the page.
 pub(super) fn entry(page: &[u8], number: usize) -> Option<Entry<'_>> {
-    let at = HEADER + number * HEADER;
+    let at = HEADER_BYTES + number * HEADER_BYTES;
     let word = |place| length_at(page, at + place);
     let (offset, key, value, child) = if flags(page) == BRANCH {
         (word(0)?, word(4)?, 0, Some(u64_at(page, at + 8)?))
@@ -207,31 +216,35 @@ pub(super) fn entries(page: &[u8]) -> Option<Vec<Entry<'_>>> {
     Some(entries)
 }
 
-/// Whether the entries of a leaf follow its table and each other without a gap, and only zeros follow them.
+/// Whether the entries of a leaf follow the table and each other without a gap, and the rest of the page is zeros.
 pub(super) fn is_packed(page: &[u8], entries: &[Entry<'_>]) -> bool {
-    let table_end = HEADER + entries.len() * HEADER;
-    let end = entries.iter().try_fold(table_end, |end, it| (it.place.start == end).then_some(it.place.end));
+    let table_end = HEADER_BYTES + entries.len() * HEADER_BYTES;
+    let end = entries
+        .iter()
+        .try_fold(table_end, |end, entry| (entry.place.start == end).then_some(entry.place.end));
     end.and_then(|end| page.get(end..)).is_some_and(is_zero)
 }
 
 impl Entry<'_> {
-    /// Whether its value looks as if a disk had lost a part of it: another page begins in it, or zeros begin with a sector.
+    /// Whether a disk seems to have lost a part of the value: another page begins within the value, or zeros begin exactly at a sector.
     pub(super) fn seems_overwritten(&self, page: &[u8], page_size: usize) -> bool {
-        /// So many zeros before a sector are taken for the value's own.
-        const BEFORE: usize = 8;
+        /// If this many zeros precede a sector of zeros, all the zeros count as part of the value.
+        const OWN_ZEROS_BEFORE_SECTOR: usize = 8;
 
-        /// So few zeros at the end of a value are taken for its own, unless they are alone in a page.
-        const FEW: usize = 16;
+        /// Fewer zeros than this at the end of a value count as part of the value, unless the zeros are alone in a page.
+        const OWN_ZEROS_AT_END: usize = 16;
 
         /// How Kubernetes ends each object in protobuf.
-        const ENVELOPE: &[u8] = b"\x1a\0\x22\0";
+        const ENVELOPE_END: &[u8] = b"\x1a\0\x22\0";
 
-        let (start, end) = (self.place.end - self.value.len(), self.place.end);
+        let end = self.place.end;
+        let start = end - self.value.len();
         let has_zeros = |from: usize, to: usize| page.get(from..to.min(page.len())).is_some_and(is_zero);
-        (start.next_multiple_of(SECTOR).max(SECTOR)..end).step_by(SECTOR).any(|at| {
-            if has_zeros(at, at + SECTOR) {
-                let is_own = end - at < FEW && (at % page_size != 0 || self.value.ends_with(ENVELOPE));
-                return !is_own && !has_zeros(at - BEFORE, at);
+        (start.next_multiple_of(SECTOR_BYTES).max(SECTOR_BYTES)..end).step_by(SECTOR_BYTES).any(|at| {
+            if has_zeros(at, at + SECTOR_BYTES) {
+                let is_own = end - at < OWN_ZEROS_AT_END
+                    && (at % page_size != 0 || self.value.ends_with(ENVELOPE_END));
+                return !is_own && !has_zeros(at - OWN_ZEROS_BEFORE_SECTOR, at);
             }
             at % page_size == 0 && page.get(at..).is_some_and(is_start)
         })
@@ -244,17 +257,17 @@ pub(super) fn is_zero(bytes: &[u8]) -> bool {
 }
 
 /// Where the tree of a bucket begins.
-pub(super) enum Tree {
+pub(super) enum BucketRoot {
     Page(u64),
-    /// A small bucket's only page is within its parent.
+    /// A small bucket's only page is within the parent's entry.
     Inline(Vec<u8>),
 }
 
-impl Tree {
+impl BucketRoot {
     /// Reads the value of a bucket's entry.
     pub(super) fn parse(value: &[u8]) -> Option<Self> {
         Some(match u64_at(value, 0)? {
-            0 => Self::Inline(value.get(HEADER..)?.to_vec()),
+            0 => Self::Inline(value.get(HEADER_BYTES..)?.to_vec()),
             page => Self::Page(page),
         })
     }

@@ -1,4 +1,4 @@
-//! Finds the databases in a directory that a person has.
+//! Finds the databases in a directory that the user names.
 
 use std::path::{Path, PathBuf};
 
@@ -8,23 +8,26 @@ use super::database::is_named_by_etcd;
 use super::format::has_database;
 use super::wal;
 
-/// Where a data directory may have its database. The last two are the volumes of an Etcd and of k3s.
-const PLACES: [&str; 5] =
+/// Where a data directory may have the database. The last two paths are in the volumes of an Etcd and of k3s.
+const DATABASE_PATHS: [&str; 5] =
     ["member/snap/db", "snap/db", "db", "new.etcd/member/snap/db", "etcd/member/snap/db"];
-/// How deep a directory is searched. That reaches `var/lib/etcd/member/snap/db` on a mounted disk.
-const DEPTH: usize = 6;
-/// Number of files that a search looks at, so that it ends soon in a home directory.
+/// How deep a directory is searched. This depth reaches `var/lib/etcd/member/snap/db` on a mounted disk.
+const SEARCH_DEPTH: usize = 6;
+/// Number of files that a search looks at, so that the search ends soon even in a home directory.
 const FILES_MAX: usize = 2000;
 
 /// Returns the file at a path, or the database of the data directory there.
 pub(crate) fn locate(path: &Path) -> Option<PathBuf> {
-    [path.to_owned()].into_iter().chain(PLACES.map(|place| path.join(place))).find(|path| path.is_file())
+    [path.to_owned()]
+        .into_iter()
+        .chain(DATABASE_PATHS.map(|place| path.join(place)))
+        .find(|path| path.is_file())
 }
 
-/// Returns where the data directory at a path should have its database, also if that is lost. The path may be that of `snap` or `wal`.
+/// Returns where the data directory at a path should have the database, even if the file is lost. The path may also name the directory `snap` or `wal`.
 pub(crate) fn locate_lost(path: &Path) -> Option<PathBuf> {
     let beside_wal = path.ends_with("wal").then(|| path.with_file_name("snap").join("db"));
-    let mut places = PLACES
+    let mut places = DATABASE_PATHS
         .map(|place| path.join(place))
         .into_iter()
         .chain(beside_wal)
@@ -32,7 +35,7 @@ pub(crate) fn locate_lost(path: &Path) -> Option<PathBuf> {
     places.find(|file| snap_directory_of(file).is_some_and(|snap| snap.is_dir() || has_wal_beside(&snap)))
 }
 
-/// Returns a member's directory `snap`, if a file is one of etcd's databases in it.
+/// Returns a member's directory `snap`, if a file is one of etcd's databases in that directory.
 pub(super) fn snap_directory_of(file: &Path) -> Option<PathBuf> {
     if !is_named_by_etcd(file.file_name()?.to_str()?) {
         return None;
@@ -41,7 +44,9 @@ pub(super) fn snap_directory_of(file: &Path) -> Option<PathBuf> {
     let files = [Some(file.to_owned()), file.canonicalize().ok()];
     let mut parents = files.iter().flatten().filter_map(|file| file.parent());
     parents
-        .find(|it| it.ends_with("member/snap") || (it.ends_with("snap") && has_wal_beside(it)))
+        .find(|parent| {
+            parent.ends_with("member/snap") || (parent.ends_with("snap") && has_wal_beside(parent))
+        })
         .map(Path::to_owned)
 }
 
@@ -51,24 +56,29 @@ fn has_wal_beside(snap: &Path) -> bool {
 
 /// Returns the directory with WAL files at a path, which may also be a data directory.
 pub(crate) fn locate_wal(path: &Path) -> PathBuf {
-    let has_files =
-        |place: &PathBuf| wal::files_in(place).is_ok_and(|files| files.is_some_and(|it| !it.is_empty()));
     [path.to_owned(), wal::directory(path), path.join("wal")]
         .into_iter()
-        .find(has_files)
+        .find(|directory| has_wal_files(directory))
         .unwrap_or_else(|| path.to_owned())
 }
 
-/// Returns the snapshots and the members' databases in any other directory. It returns none if that contains a directory
-/// with one of the names `of_store`. The directory of a member's WAL stands for that member's database.
+fn has_wal_files(directory: &Path) -> bool {
+    matches!(wal::files_in(directory), Ok(Some(files)) if !files.is_empty())
+}
+
+/// Returns the snapshots and the members' databases in any other directory. Returns nothing if the directory contains a backup store, which shows by a subdirectory with a name in `of_store`. The directory of a member's WAL stands for that member's database.
 pub(crate) fn search(directory: &Path, of_store: &[&str]) -> Vec<PathBuf> {
-    let member = directory.parent().filter(|_| directory.ends_with("member/wal"));
-    if let Some(database) = member.map(|member| member.join("snap/db")).filter(|it| it.is_file()) {
-        return vec![database];
+    if directory.ends_with("member/wal")
+        && let Some(member) = directory.parent()
+    {
+        let database = member.join("snap/db");
+        if database.is_file() {
+            return vec![database];
+        }
     }
 
     let is_store = |path: &Path| of_store.iter().any(|name| path.join(name).is_dir());
-    let walk = WalkDir::new(directory).max_depth(DEPTH).sort_by_file_name().into_iter();
+    let walk = WalkDir::new(directory).max_depth(SEARCH_DEPTH).sort_by_file_name().into_iter();
     let visible = walk
         .filter_entry(|entry| entry.depth() == 0 || !entry.file_name().as_encoded_bytes().starts_with(b"."));
 
@@ -77,19 +87,22 @@ pub(crate) fn search(directory: &Path, of_store: &[&str]) -> Vec<PathBuf> {
         if entry.file_type().is_dir() && is_store(entry.path()) {
             return Vec::new();
         }
-        files.extend(entry.path().is_file().then(|| entry.into_path()));
+        if entry.path().is_file() {
+            files.push(entry.into_path());
+        }
     }
 
-    // A member's other databases are witnesses of its own one.
-    let is_witness = |file: &Path| {
-        snap_directory_of(file).is_some() && file.with_file_name("db").is_file() && !file.ends_with("db")
-    };
-    files.retain(|file| file.ends_with(PLACES[0]) || (has_database(file) && !is_witness(file)));
+    files.retain(|file| file.ends_with(DATABASE_PATHS[0]) || (has_database(file) && !is_witness(file)));
     files
 }
 
-/// Returns the data directory that a file of `member/snap` or `member/wal` is in, if that has a database.
+/// Whether a file is an additional database in `member/snap`, which only serves to check the member's `db`.
+fn is_witness(file: &Path) -> bool {
+    snap_directory_of(file).is_some() && file.with_file_name("db").is_file() && !file.ends_with("db")
+}
+
+/// Returns the data directory that a file of `member/snap` or `member/wal` is in, if that directory has a database.
 pub(super) fn data_directory_of(file: &Path) -> Option<PathBuf> {
     let file = std::path::absolute(file).ok()?;
-    file.ancestors().nth(3).filter(|data| data.join(PLACES[0]).is_file()).map(Path::to_owned)
+    file.ancestors().nth(3).filter(|data| data.join(DATABASE_PATHS[0]).is_file()).map(Path::to_owned)
 }

@@ -1,7 +1,6 @@
-//! Reads etcd's write-ahead log as etcd's own decoder does. Its first records show which member it belongs to.
+//! Reads etcd's write-ahead log (WAL) as etcd's own decoder does. The first records name the member.
 //!
-//! A log file begins with a checksum record and the metadata: member id and cluster id. Each file repeats them, so that
-//! the oldest one that still exists is enough.
+//! A WAL file begins with a checksum record and the metadata: member id and cluster id. Each file repeats the metadata, so the oldest file that still exists is enough.
 
 use std::fs::{self, File};
 use std::io::{self, BufReader, Read};
@@ -14,26 +13,26 @@ use crate::member::{ClusterId, LastEntry, MemberId};
 
 use crate::pb::walpb::{Entry, HardState, Metadata, Record, Snapshot};
 
-/// Directory of the log in etcd's data directory.
+/// Directory of the WAL in etcd's data directory.
 const DIRECTORY: &str = "member/wal";
 
-/// Maximum length of the first two records, in bytes. They only hold a checksum and two ids.
-const RECORD_MAX: u64 = 1024;
+/// Maximum length of the first two records, in bytes. Those records only hold a checksum and two ids.
+const HEADER_RECORD_MAX: u64 = 1024;
 
-/// Maximum length of a record, in bytes. etcd accepts requests of 1.5 MiB, unless it is configured otherwise.
+/// Maximum length of a record, in bytes. etcd accepts requests of 1.5 MiB, by default.
 pub const ENTRY_MAX: u64 = 1 << 30;
 
 pub(super) const METADATA: i64 = 1;
 /// Type of a record with an entry.
 pub const ENTRY: i64 = 2;
-/// Type of a record with what the member has promised.
+/// Type of a record with Raft's hard state: term, vote and commit index.
 pub const STATE: i64 = 3;
-/// Type of the first record of a file: the checksum of the file before it.
+/// Type of the first record of a file: the checksum of the previous file.
 pub const CHECKSUM: i64 = 4;
 /// Type of a record with the position of a snapshot.
 pub const SNAPSHOT: i64 = 5;
 
-/// How far a log goes.
+/// The last index and the commit index of a WAL.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct End {
     /// Index of the last entry. Entries after the committed one may be overwritten, so that this number can decrease.
@@ -42,7 +41,7 @@ pub struct End {
     pub committed: u64,
 }
 
-/// Why a log can't be read.
+/// Why a WAL can't be read.
 #[derive(Debug, thiserror::Error)]
 pub enum WalError {
     /// A file or directory can't be read.
@@ -53,10 +52,10 @@ pub enum WalError {
         /// The system's error.
         cause: io::Error,
     },
-    /// The directory has no log file.
+    /// The directory has no WAL file.
     #[error("{} has no log file", .0.display())]
     NoFile(PathBuf),
-    /// A file doesn't begin as a log does.
+    /// A file doesn't begin as a WAL file does.
     #[error("{path} is no log of etcd's: {fault}", path = .path.display())]
     Damaged {
         /// The file.
@@ -66,32 +65,29 @@ pub enum WalError {
     },
 }
 
-/// Returns the member and the cluster that the log in a data directory belongs to, or `None` if there is no log.
+/// Returns the member and the cluster that the WAL in a data directory belongs to, or `None` if there is no WAL.
 pub fn read(data: &Path) -> Result<Option<(MemberId, ClusterId)>, WalError> {
     read_in(&directory(data))
 }
 
-/// Returns where etcd has its log, unless it runs with `--wal-dir`.
+/// Returns etcd's default WAL directory, which `--wal-dir` overrides.
 pub(crate) fn directory(data: &Path) -> PathBuf {
     data.join(DIRECTORY)
 }
 
-/// Returns the member and the cluster of the log files in a directory, or `None` if there is no such directory.
+/// Returns the member and the cluster of the WAL files in a directory, or `None` if there is no such directory.
 pub(crate) fn read_in(directory: &Path) -> Result<Option<(MemberId, ClusterId)>, WalError> {
     let Some(files) = files_in(directory)? else { return Ok(None) };
     let Some(file) = files.into_iter().next() else { return Err(WalError::NoFile(directory.to_owned())) };
-    match metadata(open(&file)?) {
-        Ok(ids) => Ok(Some(ids)),
-        Err(fault) => Err(WalError::Damaged { path: file, fault }),
-    }
+    read_ids(open(&file)?).map(Some).map_err(|fault| WalError::Damaged { path: file, fault })
 }
 
-/// Returns how far the log in a data directory goes, by its newest file, or `None` if there is no log.
+/// Returns the end of the WAL in a data directory, from the newest file, or `None` if there is no WAL.
 pub fn end(data: &Path) -> Result<Option<End>, WalError> {
     let Some(file) = files(data)?.unwrap_or_default().pop() else { return Ok(None) };
     let opened = open(&file)?;
 
-    // The agent reports this end, so that the log must not be shorter after a power failure.
+    // The agent reports this end, so the WAL must not be shorter after a power failure.
     opened.sync_data().map_err(|cause| WalError::Unreadable { path: file.clone(), cause })?;
     let mut end = End { last: first_index(&file).saturating_sub(1), committed: 0 };
     let mut reader = BufReader::new(opened);
@@ -103,7 +99,7 @@ pub fn end(data: &Path) -> Result<Option<End>, WalError> {
             // An entry replaces the one with the same index, and all entries after that.
             ENTRY => end.last = Entry::decode(data).map_or(end.last, |entry| entry.index),
             STATE => end.committed = HardState::decode(data).map_or(end.committed, |state| state.commit),
-            // A received snapshot replaces entries that never were in this log.
+            // A received snapshot replaces entries that never were in this WAL.
             SNAPSHOT => {
                 end.last = Snapshot::decode(data).map_or(end.last, |snapshot| end.last.max(snapshot.index));
             }
@@ -114,17 +110,18 @@ pub fn end(data: &Path) -> Result<Option<End>, WalError> {
     Ok(Some(end))
 }
 
-/// Returns the last entry of the log in a data directory, or `None` if it has none.
+/// Returns the last entry of the WAL in a data directory, or `None` if there is no entry.
 pub(crate) fn last_entry(data: &Path) -> Result<Option<LastEntry>, WalError> {
     for file in files(data)?.unwrap_or_default().iter().rev() {
-        let (mut reader, mut last) = (BufReader::new(open(file)?), None);
+        let mut reader = BufReader::new(open(file)?);
+        let mut last = None;
         while let Ok(record) = record(&mut reader, ENTRY_MAX) {
             let data = record.data.as_slice();
             match record.r#type {
                 ENTRY if let Ok(Entry { term, index, .. }) = Entry::decode(data) => {
                     last = Some(LastEntry { term, index });
                 }
-                // A snapshot of its own entries is older than the first one of this file, or than one that was read.
+                // A snapshot that the member took itself is older than this file's first entry, or than an entry that was read.
                 SNAPSHOT
                     if let Ok(Snapshot { term, index }) = Snapshot::decode(data)
                         && index >= first_index(file) =>
@@ -142,23 +139,23 @@ pub(crate) fn last_entry(data: &Path) -> Result<Option<LastEntry>, WalError> {
     Ok(None)
 }
 
-/// Returns the index of the first entry that a log file can hold, which its name contains.
+/// Returns the index of the first entry that a WAL file can hold, from the file's name.
 pub fn first_index(file: &Path) -> u64 {
     let index = file.file_stem().and_then(|stem| stem.to_str()?.split_once('-')).map(|(_, index)| index);
     index.and_then(|index| u64::from_str_radix(index, 16).ok()).unwrap_or_default()
 }
 
-/// Opens a log file.
+/// Opens a WAL file.
 pub fn open(file: &Path) -> Result<File, WalError> {
     File::open(file).map_err(|cause| WalError::Unreadable { path: file.to_owned(), cause })
 }
 
-/// Returns the log's files, the oldest first, or `None` if there is no log.
+/// Returns the WAL files of a data directory, the oldest first, or `None` if there is no WAL.
 pub fn files(data: &Path) -> Result<Option<Vec<PathBuf>>, WalError> {
     files_in(&directory(data))
 }
 
-/// Returns the log files in a directory, the oldest first, or `None` if there is no such directory.
+/// Returns the WAL files in a directory, the oldest first, or `None` if there is no such directory.
 pub(crate) fn files_in(directory: &Path) -> Result<Option<Vec<PathBuf>>, WalError> {
     let unreadable = |cause| WalError::Unreadable { path: directory.to_owned(), cause };
     let entries = match fs::read_dir(directory) {
@@ -170,7 +167,7 @@ pub(crate) fn files_in(directory: &Path) -> Result<Option<Vec<PathBuf>>, WalErro
     let mut files = Vec::new();
     for entry in entries {
         let path = entry.map_err(unreadable)?.path();
-        if is_log(&path) {
+        if is_wal_file(&path) {
             files.push(path);
         }
     }
@@ -180,20 +177,20 @@ pub(crate) fn files_in(directory: &Path) -> Result<Option<Vec<PathBuf>>, WalErro
 }
 
 /// Whether a file is named `<sequence>-<index>.wal`, with 16 hexadecimal digits each.
-fn is_log(path: &Path) -> bool {
+fn is_wal_file(path: &Path) -> bool {
     let hexadecimal = |text: &str| text.len() == 16 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
     let stem = path.file_stem().and_then(|stem| stem.to_str()).and_then(|stem| stem.split_once('-'));
     path.extension().is_some_and(|extension| extension == "wal")
         && stem.is_some_and(|(sequence, index)| hexadecimal(sequence) && hexadecimal(index))
 }
 
-fn metadata(mut file: impl Read) -> Result<(MemberId, ClusterId), &'static str> {
-    let first = record(&mut file, RECORD_MAX)?;
+fn read_ids(mut file: impl Read) -> Result<(MemberId, ClusterId), &'static str> {
+    let first = record(&mut file, HEADER_RECORD_MAX)?;
     if first.r#type != CHECKSUM {
         return Err("it doesn't begin with a checksum");
     }
 
-    let second = record(&mut file, RECORD_MAX)?;
+    let second = record(&mut file, HEADER_RECORD_MAX)?;
     if second.r#type != METADATA {
         return Err("its second record is not the metadata");
     }
@@ -209,13 +206,13 @@ fn metadata(mut file: impl Read) -> Result<(MemberId, ClusterId), &'static str> 
     Ok((MemberId(node_id), ClusterId(cluster_id)))
 }
 
-/// Reads one record. Its frame has the length in the lower 56 bits. The uppermost bit says whether the record is
+/// Reads one record. The record's frame has the length in the lower 56 bits. The uppermost bit says whether the record is
 /// padded, and the three bits above the length by how many bytes. After the last record, a file has zeros.
 pub fn record(file: &mut impl Read, longest: u64) -> Result<Record, &'static str> {
-    const SHORT: &str = "it is cut off";
+    const CUT_OFF: &str = "it is cut off";
 
     let mut frame = [0; 8];
-    file.read_exact(&mut frame).map_err(|_| SHORT)?;
+    file.read_exact(&mut frame).map_err(|_| CUT_OFF)?;
     let frame = u64::from_le_bytes(frame);
     let length = frame & ((1 << 56) - 1);
     let padding = if frame >> 63 == 1 { (frame >> 56) & 0b111 } else { 0 };
@@ -226,13 +223,17 @@ pub fn record(file: &mut impl Read, longest: u64) -> Result<Record, &'static str
 
     // The length may be damaged.
     let mut bytes = Vec::with_capacity(usize::try_from((length + padding).min(1 << 20)).unwrap_or_default());
-    file.take(length + padding).read_to_end(&mut bytes).map_err(|_| SHORT)?;
+    file.take(length + padding).read_to_end(&mut bytes).map_err(|_| CUT_OFF)?;
     let whole = usize::try_from(length + padding).is_ok_and(|expected| bytes.len() == expected);
-    let content = usize::try_from(length).ok().and_then(|length| bytes.get(..length)).filter(|_| whole);
-    Record::decode(content.ok_or(SHORT)?).map_err(|_| "a record is damaged")
+    if !whole {
+        return Err(CUT_OFF);
+    }
+
+    let content = usize::try_from(length).ok().and_then(|length| bytes.get(..length));
+    Record::decode(content.ok_or(CUT_OFF)?).map_err(|_| "a record is damaged")
 }
 
-/// Returns a record with its frame, as a log file contains it.
+/// Returns a record with frame and padding, as in a WAL file.
 pub fn framed(record: &Record) -> Vec<u8> {
     let mut content = record.encode_to_vec();
     let length = content.len() as u64;
@@ -349,15 +350,15 @@ mod tests {
         for at in 0..length {
             let mut bytes = whole.clone();
             bytes[at] ^= 0x11;
-            if let Ok(ids) = metadata(bytes.as_slice()) {
+            if let Ok(ids) = read_ids(bytes.as_slice()) {
                 // The changed byte was padding.
                 assert_eq!(ids, (MemberId(IDS.node_id), ClusterId(7)), "byte {at}");
             }
         }
 
         for cut in 0..length - 8 {
-            assert!(metadata(&whole[..cut]).is_err(), "cut at {cut}");
+            assert!(read_ids(&whole[..cut]).is_err(), "cut at {cut}");
         }
-        assert!(metadata([0_u8; 64].as_slice()).is_err());
+        assert!(read_ids([0_u8; 64].as_slice()).is_err());
     }
 }

@@ -15,7 +15,7 @@ const CLOSE: HeaderValue = HeaderValue::from_static("close");
 
 const WRAP_MANIFEST: &str = "wrap it with `etcd-warden review FILE | curl -d @- …`";
 
-/// Why a request gets no review. Each variant has its own status or message.
+/// Why a request gets no review. Each variant has a distinct status or message.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Rejection {
     #[error(transparent)]
@@ -27,7 +27,7 @@ pub(super) enum Rejection {
     )]
     ByteOrderMark,
     #[error("the body ended early: {0}")]
-    BrokenBody(String),
+    BrokenBody(axum::Error),
     #[error("no such path: post an AdmissionReview to /validate or /mutate")]
     NoSuchPath,
     #[error("only POST is answered here: post an AdmissionReview as JSON")]

@@ -13,7 +13,7 @@ use crate::audit::{Bounds, Counters, Decision, Failure, Format, Key, OpenError, 
 
 use super::Config;
 use super::config::Audit;
-use super::decide::Call;
+use super::decide::WebhookCall;
 use super::limits::{AUDIT_QUEUE_BYTES, AUDIT_WAIT};
 
 /// Why the audit log can't be opened.
@@ -27,7 +27,7 @@ pub enum AuditLogError {
     Thread(#[from] io::Error),
 }
 
-/// The audit log of a server, and the objects that it has recorded recently.
+/// The audit log of a server, and the objects that were recorded recently.
 #[derive(Debug)]
 pub(super) struct AuditLog {
     sink: Sink,
@@ -36,7 +36,7 @@ pub(super) struct AuditLog {
 }
 
 /// A record, serialized for the log.
-pub(super) struct Line {
+pub(super) struct AuditLine {
     text: Vec<u8>,
     /// Identifies the record's object if the log has only one record per object.
     dedup_key: Option<Key>,
@@ -58,11 +58,12 @@ impl AuditLog {
         self.sink.counters()
     }
 
-    /// Returns the record of a reply as a line. Returns `None` if there is no record, or if the log already has it.
-    pub(super) async fn line(&self, call: &Call, reply: &mut Reply) -> Option<Line> {
+    /// Returns the record of a reply as a line. Returns `None` if there is no record, or if the log already has that object.
+    pub(super) async fn line(&self, call: &WebhookCall, reply: &mut Reply) -> Option<AuditLine> {
         let mut record = reply.record.take()?;
         record.time = format!("{:.3}", jiff::Timestamp::now());
         record.duration_micros = u64::try_from(call.started.elapsed().as_micros()).unwrap_or(u64::MAX);
+
         let mut dedup_key = None;
         if record.decision == Decision::Found {
             let key = Key::new(&record.object, &record.user, record.dry_run);
@@ -78,11 +79,11 @@ impl AuditLog {
             tracing::error!(uid = %reply.facts.uid, "audit record can't be written as JSON");
             return None;
         };
-        Some(Line { text, dedup_key })
+        Some(AuditLine { text, dedup_key })
     }
 
-    /// Writes the line of a review, and waits for it briefly. If writing fails, the response is sent unchanged.
-    pub(super) async fn write(&self, line: Line, deadline: tokio::time::Instant, uid: &str) {
+    /// Writes the line of a review, and waits briefly for the write. If writing fails, the response is sent unchanged.
+    pub(super) async fn write(&self, line: AuditLine, deadline: tokio::time::Instant, uid: &str) {
         let left = deadline.saturating_duration_since(tokio::time::Instant::now());
         if let Err(reason) = self.sink.write(line.text, AUDIT_WAIT.min(left)).await {
             tracing::warn!(%uid, ?reason, "audit record not written before its answer");
@@ -99,7 +100,7 @@ impl AuditLog {
         self.seen.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Accepts no more records. The writer thread ends once it has written the rest.
+    /// Accepts no more records. The writer thread ends after writing the queued records.
     pub(super) fn close(&self) {
         self.sink.close();
     }

@@ -19,11 +19,11 @@ use super::handler::Webhooks;
 use super::limits::{BACKLOG, PROBE_CONNECTIONS, SHORT_AT_ONCE};
 use super::listener::{Closing, Listener};
 use super::metrics::Metrics;
-use super::readiness::{Audit, Readiness};
+use super::readiness::{AuditCondition, Readiness};
 use super::reload::Reloader;
+use super::semaphore::FairSemaphore;
 use super::shutdown::Shutdown;
 use super::tls::TlsError;
-use super::turns::Turns;
 use crate::rules::Levels;
 
 /// Why a server can't start. Every message names the cause and the fix.
@@ -37,7 +37,7 @@ pub enum StartError {
     Listen {
         /// The address.
         address: SocketAddr,
-        /// The flag that sets it.
+        /// The flag that sets the address.
         flag: &'static str,
         /// The operating system's error.
         cause: io::Error,
@@ -59,7 +59,7 @@ fn remedy(cause: &io::Error) -> &'static str {
     }
 }
 
-/// The addresses on which a server listens. If port 0 was configured, they contain the port that the system chose.
+/// The addresses on which a server listens. If port 0 was configured, the address has the port that the system chose.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Addresses {
     /// The webhook port, over HTTPS.
@@ -68,7 +68,7 @@ pub struct Addresses {
     pub probes: SocketAddr,
 }
 
-/// A server that already listens, and answers requests once it runs.
+/// A server that already listens, and answers requests once [`Server::run`] is called.
 pub struct Server {
     pub(super) config: Config,
     pub(super) addresses: Addresses,
@@ -76,7 +76,7 @@ pub struct Server {
     pub(super) probes: Listener,
     /// The connections of both ports.
     pub(super) connections: Vec<Arc<Connections>>,
-    pub(super) handshakes: Arc<Turns>,
+    pub(super) handshakes: Arc<FairSemaphore>,
     pub(super) closing: Closing,
     pub(super) shutdown: Shutdown,
     pub(super) reloader: Reloader,
@@ -95,7 +95,7 @@ impl Server {
         Self::bind_with(config, reviewer, &Levels::default())
     }
 
-    /// Does the same with the program's own rules.
+    /// Binds like [`Self::bind`], and validates with the built-in rules instead of `config.validate`.
     pub(crate) fn bind_with_rules(config: Config, rules: Arc<Rules>) -> Result<Self, StartError> {
         let levels = rules.settings.levels.clone();
         Self::bind_with(config, Reviewer::Rules(rules), &levels)
@@ -104,6 +104,7 @@ impl Server {
     fn bind_with(config: Config, reviewer: Reviewer, levels: &Levels) -> Result<Self, StartError> {
         let (https, https_address) = listen(config.listen, "--listen")?;
         let (probes, probes_address) = listen(config.probes_listen, "--probes-listen")?;
+
         let mut audit_log = None;
         let mut audit_writer_exit = None;
         if let Some(audit) = &config.audit {
@@ -115,9 +116,11 @@ impl Server {
         let metrics =
             Arc::new(Metrics::new(audit_log.as_deref().map(AuditLog::counters), &config.attached.metrics));
         metrics.show_levels(levels);
+
         let shutdown = Shutdown::default();
-        let readiness = Arc::new(readiness(&config, &shutdown, audit_log.as_deref()));
+        let readiness = Arc::new(create_readiness(&config, &shutdown, audit_log.as_deref()));
         let reloader = Reloader::new(config.tls.clone(), Arc::clone(&readiness), Arc::clone(&metrics))?;
+
         let closing = Closing::default();
         let https_limit = descriptors::connections_within(config.limits.max_connections);
         let https_connections = Arc::new(Connections::new(https_limit, metrics.displaced.clone()));
@@ -129,13 +132,13 @@ impl Server {
             https: Listener::new(https, https_connections, gauge, closing.clone()),
             probes: Listener::new(probes, probe_connections, Gauge::default(), Closing::default()),
             connections,
-            handshakes: Turns::new(half_of_the_workers()),
+            handshakes: FairSemaphore::new(half_of_the_workers()),
             addresses: Addresses { https: https_address, probes: probes_address },
             webhooks: Arc::new(Webhooks {
                 reviewer,
                 audit_log: audit_log.clone(),
-                short: Turns::new(half_of_the_workers()),
-                long: Turns::new(config.limits.max_concurrent),
+                short: FairSemaphore::new(half_of_the_workers()),
+                long: FairSemaphore::new(config.limits.max_concurrent),
                 metrics: Arc::clone(&metrics),
             }),
             config,
@@ -151,7 +154,7 @@ impl Server {
     }
 
     /// Adds a task that the server runs and supervises. The task must end soon after the signal of [`Self::shutdown`].
-    /// If it ends earlier, the server drains and returns an error.
+    /// If the task ends earlier, the server drains and returns an error.
     pub fn attach(&mut self, name: &'static str, task: Work) {
         self.attached.push((name, task));
     }
@@ -171,22 +174,25 @@ pub(super) fn listen(
     address: SocketAddr,
     flag: &'static str,
 ) -> Result<(TcpListener, SocketAddr), StartError> {
-    let listening = || {
-        let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
-        // A restarted server need not wait until the system forgets the connections of the previous process.
-        socket.set_reuseaddr(true)?;
-        socket.bind(address)?;
-
-        let socket = socket.listen(BACKLOG)?;
-        let bound = socket.local_addr()?;
-        Ok((socket, bound))
-    };
-    listening().map_err(|cause| StartError::Listen { address, flag, cause })
+    bind_socket(address).map_err(|cause| StartError::Listen { address, flag, cause })
 }
 
-fn readiness(config: &Config, shutdown: &Shutdown, audit_log: Option<&AuditLog>) -> Readiness {
+/// Returns a listening socket, and the address with the port that the system chose.
+fn bind_socket(address: SocketAddr) -> io::Result<(TcpListener, SocketAddr)> {
+    let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
+    // A restarted server need not wait until the system forgets the connections of the previous process.
+    socket.set_reuseaddr(true)?;
+    socket.bind(address)?;
+
+    let listener = socket.listen(BACKLOG)?;
+    let bound = listener.local_addr()?;
+    Ok((listener, bound))
+}
+
+fn create_readiness(config: &Config, shutdown: &Shutdown, audit_log: Option<&AuditLog>) -> Readiness {
     let required = config.audit.as_ref().is_some_and(|audit| audit.required);
-    let audit = audit_log.map(|audit_log| Audit { counters: audit_log.counters().clone(), required });
+    let audit =
+        audit_log.map(|audit_log| AuditCondition { counters: audit_log.counters().clone(), required });
     Readiness::new(shutdown.draining(), audit, config.attached.conditions.clone())
 }
 

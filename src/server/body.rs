@@ -13,7 +13,7 @@ use super::limits::{BODY_BYTES, DISCARD_TIME, DISCARDED_BYTES, LONG_BODY_TIME, S
 /// Checks the content type and the announced length before the server reads the body.
 pub(super) fn check(headers: &HeaderMap, body: &Body) -> Result<(), Rejection> {
     check_type(headers)?;
-    if announced(body) > BODY_BYTES { Err(Rejection::LongBody) } else { Ok(()) }
+    if announced_length(body) > BODY_BYTES { Err(Rejection::LongBody) } else { Ok(()) }
 }
 
 /// Checks that the content type is `application/json`, with or without parameters.
@@ -24,7 +24,7 @@ fn check_type(headers: &HeaderMap) -> Result<(), Rejection> {
 }
 
 /// What has been read of a body.
-pub(super) enum Received {
+pub(super) enum ReceivedBody {
     /// A complete, short body.
     Whole(Bytes),
     /// The beginning of a long body.
@@ -32,26 +32,26 @@ pub(super) enum Received {
 }
 
 /// Reads a short body, or the beginning of a long one.
-pub(super) async fn read(body: &mut Body, deadline: Instant) -> Result<Received, Rejection> {
-    in_time(deadline, async {
+pub(super) async fn read(body: &mut Body, deadline: Instant) -> Result<ReceivedBody, Rejection> {
+    before_deadline(deadline, async {
         let mut read = BytesMut::new();
-        while let Some(data) = next(body).await? {
+        while let Some(data) = next_chunk(body).await? {
             // Most bodies arrive in one piece, which needs no copy.
             if read.is_empty() && body.is_end_stream() {
-                return Ok(Received::Whole(data));
+                return Ok(ReceivedBody::Whole(data));
             }
 
             if read.is_empty() {
-                read.reserve(announced(body).saturating_add(data.len()).min(SHORT_BODY_BYTES));
+                read.reserve(announced_length(body).saturating_add(data.len()).min(SHORT_BODY_BYTES));
             }
 
             read.extend_from_slice(&data);
             if read.len() > SHORT_BODY_BYTES {
-                return Ok(Received::Begun(read));
+                return Ok(ReceivedBody::Begun(read));
             }
         }
 
-        Ok(Received::Whole(read.freeze()))
+        Ok(ReceivedBody::Whole(read.freeze()))
     })
     .await
 }
@@ -62,9 +62,9 @@ pub(super) async fn read_rest(
     mut begun: BytesMut,
     deadline: Instant,
 ) -> Result<Bytes, Rejection> {
-    in_time(deadline.min(Instant::now() + LONG_BODY_TIME), async {
-        begun.reserve(announced(body).min(BODY_BYTES));
-        while let Some(data) = next(body).await? {
+    before_deadline(deadline.min(Instant::now() + LONG_BODY_TIME), async {
+        begun.reserve(announced_length(body).min(BODY_BYTES));
+        while let Some(data) = next_chunk(body).await? {
             if begun.len() + data.len() > BODY_BYTES {
                 return Err(Rejection::LongBody);
             }
@@ -75,16 +75,16 @@ pub(super) async fn read_rest(
     .await
 }
 
-async fn in_time<T>(
+async fn before_deadline<T>(
     deadline: Instant,
     reading: impl Future<Output = Result<T, Rejection>>,
 ) -> Result<T, Rejection> {
     timeout_at(deadline, reading).await.unwrap_or(Err(Rejection::SlowBody))
 }
 
-async fn next(body: &mut Body) -> Result<Option<Bytes>, Rejection> {
+async fn next_chunk(body: &mut Body) -> Result<Option<Bytes>, Rejection> {
     while let Some(frame) = body.frame().await {
-        let frame = frame.map_err(|error| Rejection::BrokenBody(error.to_string()))?;
+        let frame = frame.map_err(Rejection::BrokenBody)?;
         if let Ok(data) = frame.into_data() {
             return Ok(Some(data));
         }
@@ -92,13 +92,12 @@ async fn next(body: &mut Body) -> Result<Option<Bytes>, Rejection> {
     Ok(None)
 }
 
-/// Returns how many bytes are still to come, as far as the client has announced it.
-fn announced(body: &Body) -> usize {
+/// Returns how many bytes are still to come, according to the client's `Content-Length`.
+fn announced_length(body: &Body) -> usize {
     usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX)
 }
 
-/// Reads and drops the rest of an unwanted body, for a limited time. Closing a connection with unread bytes would reset
-/// it, and the client would lose the response.
+/// Reads and drops the rest of an unwanted body, for a limited time. Closing a connection with unread bytes would cause a TCP reset, and the client would lose the response.
 pub(super) async fn discard(body: &mut Body) {
     let rest = async {
         let mut bytes = 0;

@@ -6,19 +6,19 @@ use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::Notify;
 use zeroize::Zeroizing;
 
-/// Holds the certificate that the server uses. The code that issues certificates replaces it here. All clones share it.
+/// Holds the certificate that the server uses. The code that issues certificates calls [`Self::serve`]. All clones share one certificate.
 #[derive(Clone, Default)]
-pub struct CertificateHandle(Arc<Shared>);
+pub struct CertificateHandle(Arc<CertificateSlot>);
 
 #[derive(Default)]
-struct Shared {
-    pair: Mutex<Option<Pair>>,
+struct CertificateSlot {
+    pair: Mutex<Option<PemPair>>,
     changed: Notify,
 }
 
 /// A certificate chain and its key, in PEM.
 #[derive(Clone, PartialEq, Eq)]
-pub(super) struct Pair {
+pub(super) struct PemPair {
     pub(super) certificate: Vec<u8>,
     pub(super) key: Zeroizing<Vec<u8>>,
 }
@@ -27,11 +27,11 @@ impl CertificateHandle {
     /// Makes the server use this certificate chain and key for new connections. Both are in PEM.
     pub fn serve(&self, certificate: Vec<u8>, key: Zeroizing<Vec<u8>>) {
         // No code that can panic runs while the lock is held.
-        *self.0.pair.lock().unwrap_or_else(PoisonError::into_inner) = Some(Pair { certificate, key });
+        *self.0.pair.lock().unwrap_or_else(PoisonError::into_inner) = Some(PemPair { certificate, key });
         self.0.changed.notify_one();
     }
 
-    pub(super) fn pair(&self) -> Option<Pair> {
+    pub(super) fn pair(&self) -> Option<PemPair> {
         self.0.pair.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 

@@ -71,7 +71,7 @@ impl ClientCertVerifier for NamedClients {
         };
 
         // Clusters have certificates that Go accepts and rustls doesn't: of version 1, with a critical extension, of a CA,
-        // or listed in the CA file themselves. Only those get a second check, so that their API servers can connect.
+        // or listed in the CA file directly. Only such certificates get a second check, so that those clusters' API servers can connect.
         let verified = match chained {
             Err(error) if is_unsupported_certificate(&error) || self.trusted.contains(end_entity) => {
                 verify_directly(end_entity, &self.trusted, now)
@@ -93,7 +93,7 @@ impl ClientCertVerifier for NamedClients {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        // rustls parses the certificate again for its key. If it doesn't support the certificate, the key is read here.
+        // rustls parses the certificate again for its key. If rustls doesn't support the certificate, the key is read here.
         match verify_tls12_signature(message, certificate, signature, &self.algorithms) {
             Err(error) if is_unsupported_certificate(&error) => {}
             verified => return verified,

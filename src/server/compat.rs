@@ -1,4 +1,4 @@
-//! The released validator, as an adapter. It has the default levels and limits.
+//! The released validator, as an adapter with the default levels and limits.
 #![deprecated = "use `etcd-warden serve`, or call `admission::review` in your own `Validator`"]
 
 use std::sync::Arc;
@@ -25,7 +25,7 @@ pub struct Rules {
 }
 
 impl Rules {
-    /// Creates a validator that rejects violations, and validates a Scale by its own content only.
+    /// Creates a validator that rejects violations, and validates a Scale without its Etcd.
     pub fn new(settings: Settings, audited: Audited) -> Self {
         Self { settings, audited, enforcement: Enforcement::Deny, stored: None, docs_url: None }
     }

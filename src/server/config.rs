@@ -1,4 +1,4 @@
-//! The configuration of a server. The caller validates it.
+//! The configuration of a server. The caller validates the values.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -26,7 +26,7 @@ pub struct Config {
     /// How long the server still accepts connections after the shutdown signal. Every response then closes its
     /// connection.
     pub drain_time: Duration,
-    /// How long requests in flight may take after that.
+    /// How long requests in flight may take after `drain_time`.
     pub shutdown_grace: Duration,
     /// Validates the reviews.
     pub validate: Arc<dyn Validator>,
@@ -54,10 +54,10 @@ pub enum Source {
     Files {
         /// The certificate chain in PEM, leaf first.
         certificate: PathBuf,
-        /// Its key in PEM.
+        /// The private key in PEM.
         key: PathBuf,
     },
-    /// This process. Until it provides a certificate, handshakes fail and the server isn't ready.
+    /// This process. Until the handle has a certificate, handshakes fail and the server isn't ready.
     CertificateHandle(CertificateHandle),
 }
 
@@ -81,7 +81,7 @@ impl Source {
 
 impl Tls {
     /// How often the server reads the files again. The kubelet takes a minute to update a Secret's files, so this is
-    /// soon enough. It costs next to no work.
+    /// soon enough. A read costs next to nothing.
     pub const POLL: Duration = Duration::from_secs(2);
 }
 
@@ -97,7 +97,7 @@ pub struct Clients {
 /// A TLS version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TlsVersion {
-    /// TLS 1.2. As the oldest version, it allows 1.3 as well.
+    /// TLS 1.2. As a minimum, allows TLS 1.3 as well.
     V1_2,
     /// TLS 1.3.
     V1_3,
@@ -108,9 +108,9 @@ pub enum TlsVersion {
 pub struct Audit {
     /// The destination of the records.
     pub target: audit::Target,
-    /// How they are written there.
+    /// The format of the records.
     pub format: audit::Format,
-    /// Whether the server isn't ready while it can't write records.
+    /// Whether readiness fails while records can't be written.
     pub required: bool,
 }
 

@@ -14,14 +14,14 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 /// How many connections are normal for one address: an API server opens several at a time.
-const FEW: usize = 16;
+const USUAL_CONNECTIONS_PER_ADDRESS: usize = 16;
 
-/// How long the server waits for a client before it closes the connection.
+/// How long the server waits for a client before closing the connection.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct IdleTimeouts {
     /// Until a review has been answered on the connection.
     pub(super) unproven: Duration,
-    /// After that.
+    /// After the first answered review.
     pub(super) proven: Duration,
 }
 
@@ -29,55 +29,55 @@ pub(super) struct IdleTimeouts {
 #[derive(Debug)]
 pub(super) struct Connections {
     limit: usize,
-    open: Mutex<Open>,
-    /// Notified when a connection ends, or when the server begins to wait for its client.
+    open: Mutex<ConnectionTable>,
+    /// Notified when a connection ends, or when the server begins to wait for a client.
     changed: Notify,
-    /// Counts those that were closed for new ones.
+    /// Counts the connections that were closed for new ones.
     displaced: Counter,
 }
 
 #[derive(Debug, Default)]
-struct Open {
-    last: u64,
-    by_number: HashMap<u64, Connection>,
-    by_address: HashMap<IpAddr, Counts>,
+struct ConnectionTable {
+    last_number: u64,
+    by_number: HashMap<u64, ConnectionState>,
+    by_address: HashMap<IpAddr, AddressCounts>,
 }
 
 /// How many connections an address has.
 #[derive(Clone, Copy, Debug, Default)]
-struct Counts {
+struct AddressCounts {
     unproven: usize,
     proven: usize,
 }
 
 #[derive(Debug)]
-struct Connection {
+struct ConnectionState {
     address: IpAddr,
     /// Since when the server has been waiting for the client; `None` while the client waits for the server.
     waits_since: Option<Instant>,
     /// Whether a review has been answered on the connection. If so, the client is most likely an API server.
     proven: bool,
-    /// Whether a request is in progress. It has its own deadline, at which the client gets an answer.
+    /// Whether a request is in progress. A request has a separate deadline, at which the client gets an answer.
     has_request: bool,
-    closed: Arc<Closed>,
+    closed: Arc<CloseSignal>,
 }
 
-/// A connection that was added to those of a port.
+/// A connection that was added to the [`Connections`] of a port.
 pub(super) struct Registration {
-    /// Identifies it in later calls.
+    /// Identifies the connection in later calls.
     pub(super) number: u64,
-    pub(super) closed: Arc<Closed>,
+    pub(super) closed: Arc<CloseSignal>,
 }
 
-/// Tells the task of a connection that the server has closed it.
+/// Tells the task of a connection that the server has closed the connection.
 #[derive(Debug, Default)]
-pub(super) struct Closed {
+pub(super) struct CloseSignal {
     closed: AtomicBool,
     task: AtomicWaker,
 }
 
-impl Closed {
-    /// Returns whether the connection is closed. If it isn't, the current task is woken once it is.
+impl CloseSignal {
+    /// Returns whether the connection is closed. If not, closing the connection wakes the current task.
     pub(super) fn poll(&self, context: &Context<'_>) -> bool {
         self.task.register(context.waker());
         self.closed.load(Ordering::Acquire)
@@ -89,7 +89,7 @@ impl Closed {
     }
 }
 
-impl Counts {
+impl AddressCounts {
     fn count(self, proven: bool) -> usize {
         if proven { self.proven } else { self.unproven }
     }
@@ -100,8 +100,8 @@ impl Connections {
         Self { limit, open: Mutex::default(), changed: Notify::new(), displaced }
     }
 
-    /// Waits until there is room for another connection, or an idle one that can be closed for it.
-    pub(super) async fn room(&self) {
+    /// Waits until there is room for another connection, or until an idle connection can be closed to make room.
+    pub(super) async fn wait_for_room(&self) {
         loop {
             let changed = self.changed.notified();
             {
@@ -128,8 +128,7 @@ impl Connections {
         open.add(address)
     }
 
-    /// Adds a connection that the kernel had accepted before the port closed. There are few, so none is closed for
-    /// them.
+    /// Adds a connection that the kernel had accepted before the port closed. Such connections are few, so they displace no other.
     pub(super) fn add_last(&self, address: IpAddr) -> Registration {
         self.open().add(address)
     }
@@ -140,9 +139,9 @@ impl Connections {
         self.changed.notify_one();
     }
 
-    /// Records that a request begins: the server waits for the rest of it.
+    /// Records that a request begins: the server waits for the body.
     pub(super) fn begins_request(&self, number: u64) {
-        self.set(number, |connection| {
+        self.update(number, |connection| {
             connection.waits_since = Some(Instant::now());
             connection.has_request = true;
         });
@@ -150,12 +149,12 @@ impl Connections {
 
     /// Records that the client waits for the server.
     pub(super) fn begins_serving(&self, number: u64) {
-        self.set(number, |connection| connection.waits_since = None);
+        self.update(number, |connection| connection.waits_since = None);
     }
 
     /// Records that a request is answered: the server waits for the next one.
     pub(super) fn was_answered(&self, number: u64, with_review: bool) {
-        self.set(number, |connection| {
+        self.update(number, |connection| {
             connection.waits_since = Some(Instant::now());
             connection.has_request = false;
         });
@@ -172,7 +171,7 @@ impl Connections {
         self.changed.notify_one();
     }
 
-    fn set(&self, number: u64, change: impl FnOnce(&mut Connection)) {
+    fn update(&self, number: u64, change: impl FnOnce(&mut ConnectionState)) {
         // A connection that the server has closed is no longer in the map.
         if let Some(connection) = self.open().by_number.get_mut(&number) {
             change(connection);
@@ -180,16 +179,16 @@ impl Connections {
     }
 
     // No code that can panic runs while the lock is held.
-    fn open(&self) -> MutexGuard<'_, Open> {
+    fn open(&self) -> MutexGuard<'_, ConnectionTable> {
         self.open.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Open {
+impl ConnectionTable {
     fn add(&mut self, address: IpAddr) -> Registration {
-        self.last += 1;
-        let closed = Arc::<Closed>::default();
-        let connection = Connection {
+        self.last_number += 1;
+        let closed = Arc::<CloseSignal>::default();
+        let connection = ConnectionState {
             address,
             waits_since: Some(Instant::now()),
             proven: false,
@@ -197,12 +196,12 @@ impl Open {
             closed: Arc::clone(&closed),
         };
 
-        self.by_number.insert(self.last, connection);
+        self.by_number.insert(self.last_number, connection);
         self.by_address.entry(address).or_default().unproven += 1;
-        Registration { number: self.last, closed }
+        Registration { number: self.last_number, closed }
     }
 
-    fn remove(&mut self, number: u64) -> Option<Connection> {
+    fn remove(&mut self, number: u64) -> Option<ConnectionState> {
         let connection = self.by_number.remove(&number)?;
         if let Some(counts) = self.by_address.get_mut(&connection.address) {
             counts.proven -= usize::from(connection.proven);
@@ -235,7 +234,7 @@ impl Open {
     }
 
     /// Returns the connection that the server has waited for longest. Connections without an answered review come
-    /// first, and among them those of an address that has more than a few.
+    /// first, and within each group the connections of a crowded address.
     fn longest_waiting(&self) -> Option<u64> {
         for proven in [false, true] {
             if let Some(address) = self.crowded_address(proven)
@@ -250,22 +249,23 @@ impl Open {
         None
     }
 
-    /// Does the same among the proven or the unproven connections, of one address or of all.
+    /// Returns the connection that the server has waited for longest, among the proven or the unproven connections, of one address or of all.
     fn longest_waiting_among(&self, proven: bool, address: Option<IpAddr>) -> Option<u64> {
-        let matches = |connection: &Connection| {
-            connection.proven == proven && address.is_none_or(|address| connection.address == address)
-        };
-        let matching = self.by_number.iter().filter(|(_, connection)| matches(connection));
-        let waiting = matching.filter_map(|(number, connection)| Some((connection.waits_since?, *number)));
-        let (_, number) = waiting.min()?;
+        let (_, number) = self
+            .by_number
+            .iter()
+            .filter(|(_, connection)| connection.proven == proven)
+            .filter(|(_, connection)| address.is_none_or(|address| connection.address == address))
+            .filter_map(|(number, connection)| Some((connection.waits_since?, *number)))
+            .min()?;
         Some(number)
     }
 
-    /// Returns the address with the most such connections, if it has more than `FEW`.
+    /// Returns the address with the most proven or unproven connections, if their number exceeds `USUAL_CONNECTIONS_PER_ADDRESS`.
     fn crowded_address(&self, proven: bool) -> Option<IpAddr> {
         let counts = self.by_address.iter().map(|(address, counts)| (counts.count(proven), address));
         let (count, address) = counts.max()?;
-        (count > FEW).then_some(*address)
+        (count > USUAL_CONNECTIONS_PER_ADDRESS).then_some(*address)
     }
 
     fn close_late(&mut self, now: Instant, timeouts: IdleTimeouts) {
@@ -329,10 +329,10 @@ mod tests {
     /// In both cases, a connection from another address has been idle for longer.
     #[tokio::test(start_paused = true)]
     async fn add_at_limit_closes_unproven_then_crowded_first() {
-        let connections = Connections::new(FEW + 2, Counter::default());
+        let connections = Connections::new(USUAL_CONNECTIONS_PER_ADDRESS + 2, Counter::default());
         let api_server = add_later(&connections, 1).await;
         let mut crowd = Vec::new();
-        for _ in 0..=FEW {
+        for _ in 0..=USUAL_CONNECTIONS_PER_ADDRESS {
             crowd.push(add_later(&connections, 2).await);
         }
 
@@ -351,7 +351,7 @@ mod tests {
         assert!(!is_closed(&api_server));
 
         crowd.push(add_later(&connections, 2).await);
-        assert!(is_closed(&crowd[FEW + 2]), "no review was answered on it");
+        assert!(is_closed(&crowd[USUAL_CONNECTIONS_PER_ADDRESS + 2]), "no review was answered on it");
         assert!(!is_closed(&crowd[2]), "no review was answered on it");
     }
 
@@ -360,11 +360,12 @@ mod tests {
         let connections = Connections::new(1, Counter::default());
         let Registration { number, .. } = connections.add(address(1));
         connections.begins_serving(number);
-        let room = async || tokio::time::timeout(Duration::from_secs(1), connections.room()).await.is_ok();
-        assert!(!room().await);
+        let wait_for_room =
+            async || tokio::time::timeout(Duration::from_secs(1), connections.wait_for_room()).await.is_ok();
+        assert!(!wait_for_room().await);
 
         connections.was_answered(number, false);
-        assert!(room().await);
+        assert!(wait_for_room().await);
     }
 
     #[tokio::test(start_paused = true)]

@@ -18,7 +18,7 @@ pub(super) fn time_for(query: Option<&str>) -> Duration {
     timeout.saturating_sub(TIMEOUT_MARGIN).max(timeout / 2)
 }
 
-/// Parses a duration in Go's format: `10s`, `500ms`, `1m30s`, `1.5s`. Returns `None` if it is negative, or longer than
+/// Parses a duration in Go's format: `10s`, `500ms`, `1m30s`, `1.5s`. Returns `None` if the duration is negative, or longer than
 /// a hundred years.
 pub fn go_duration(text: &str) -> Option<Duration> {
     if text == "0" {
@@ -32,8 +32,8 @@ pub fn go_duration(text: &str) -> Option<Duration> {
 
     let mut nanoseconds = 0.0;
     while !rest.is_empty() {
-        let (number, after) = number(rest)?;
-        let (unit, after) = unit(after)?;
+        let (number, after) = split_number(rest)?;
+        let (unit, after) = split_unit(after)?;
         nanoseconds += number * unit;
         rest = after;
     }
@@ -42,13 +42,13 @@ pub fn go_duration(text: &str) -> Option<Duration> {
     if seconds > 3.2e9 { None } else { Duration::try_from_secs_f64(seconds).ok() }
 }
 
-fn number(text: &str) -> Option<(f64, &str)> {
+fn split_number(text: &str) -> Option<(f64, &str)> {
     let end = text.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(text.len());
     let (number, rest) = text.split_at_checked(end)?;
     Some((number.parse().ok()?, rest))
 }
 
-fn unit(text: &str) -> Option<(f64, &str)> {
+fn split_unit(text: &str) -> Option<(f64, &str)> {
     let end = text.find(|c: char| c.is_ascii_digit() || c == '.').unwrap_or(text.len());
     let (name, rest) = text.split_at_checked(end)?;
     let (_, unit) = UNITS.iter().find(|(unit, _)| *unit == name)?;

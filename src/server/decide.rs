@@ -13,7 +13,7 @@ use crate::audit::Stage;
 
 use super::answer::Rejection;
 use super::limits::SHORT_BODY_BYTES;
-use super::turns::Turn;
+use super::semaphore::Permit;
 
 /// Validates reviews: the rules, or a test double that is slow or panics.
 pub trait Validator: Send + Sync {
@@ -50,14 +50,14 @@ pub(super) enum Reviewer {
 }
 
 impl Reviewer {
-    fn reply(&self, call: &Call) -> Result<Reply, NoReview> {
+    fn reply(&self, call: &WebhookCall) -> Result<Reply, NoReview> {
         match self {
             Self::Rules(rules) => reply(call.stage, &call.body, &rules.settings, rules.stored.as_deref()),
             Self::Other(other) => other.review(call.stage, &call.body).map(Outcome::into_reply),
         }
     }
 
-    fn reply_too_late(&self, call: &Call) -> Result<Reply, NoReview> {
+    fn reply_too_late(&self, call: &WebhookCall) -> Result<Reply, NoReview> {
         match self {
             Self::Rules(rules) => reply_too_late(call.stage, &call.body, call.limit, &rules.settings),
             Self::Other(other) => {
@@ -69,53 +69,55 @@ impl Reviewer {
 
 /// A request to a webhook, with its body.
 #[derive(Clone)]
-pub(super) struct Call {
+pub(super) struct WebhookCall {
     pub(super) stage: Stage,
     pub(super) body: Bytes,
     pub(super) started: Instant,
     /// How long after `started` the server must send the response.
     pub(super) limit: Duration,
-    /// The request's place among the short or the long reviews. Work that continues after the deadline keeps it.
-    pub(super) place: Arc<Turn>,
+    /// The request's permit among the short or the long reviews. Work that continues after the deadline keeps the permit.
+    pub(super) permit: Arc<Permit>,
 }
 
-/// The decision on a request.
-pub(super) struct Decided {
+/// The reply to a request, and whether the deadline was met.
+pub(super) struct TimedReply {
     pub(super) reply: Reply,
     /// Whether the deadline passed before the review was validated.
     pub(super) late: bool,
 }
 
-impl Call {
+impl WebhookCall {
     pub(super) fn deadline(&self) -> Instant {
         self.started + self.limit
     }
 
     /// Validates the review. If the deadline passes first, returns the answer for that case.
-    pub(super) async fn decide(&self, reviewer: &Reviewer) -> Result<Decided, Rejection> {
-        let own = reviewer.clone();
-        let call = self.clone();
-        let validated = self.run(move || own.reply(&call));
+    pub(super) async fn decide(&self, reviewer: &Reviewer) -> Result<TimedReply, Rejection> {
+        let validated = {
+            let reviewer = reviewer.clone();
+            let call = self.clone();
+            self.run(move || reviewer.reply(&call))
+        };
         if let Ok(finished) = timeout_at(self.deadline(), validated).await
             && Instant::now() < self.deadline()
         {
             let reply = finished?.map_err(Rejection::NoReview)?;
-            return Ok(Decided { reply, late: false });
+            return Ok(TimedReply { reply, late: false });
         }
 
         self.give_up(reviewer).await
     }
 
-    async fn give_up(&self, reviewer: &Reviewer) -> Result<Decided, Rejection> {
-        let own = reviewer.clone();
+    async fn give_up(&self, reviewer: &Reviewer) -> Result<TimedReply, Rejection> {
+        let reviewer = reviewer.clone();
         let call = self.clone();
-        let answered = self.run(move || own.reply_too_late(&call));
+        let answered = self.run(move || reviewer.reply_too_late(&call));
         let reply = answered.await?.map_err(Rejection::NoReview)?;
-        Ok(Decided { reply, late: true })
+        Ok(TimedReply { reply, late: true })
     }
 
     /// Runs `work` on this thread, or on a thread for blocking work if the body is long. That thread can't be
-    /// cancelled: after the deadline it continues, and keeps its place.
+    /// cancelled: the work continues after the deadline, and keeps the permit.
     pub(super) async fn run<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,
@@ -124,9 +126,9 @@ impl Call {
             return catch_panic(work);
         }
 
-        let place = Arc::clone(&self.place);
+        let permit = Arc::clone(&self.permit);
         let done = spawn_blocking(move || {
-            let _place = place;
+            let _permit = permit;
             catch_panic(work)
         });
         done.await.unwrap_or(Err(Rejection::Panicked))

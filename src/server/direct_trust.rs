@@ -1,6 +1,6 @@
 //! Verifies the client certificates that Go accepts, and whose form rustls rejects: version 1, critical policies, or a CA.
 //!
-//! It builds no chain. The certificate, or its issuer, must be in the CA file.
+//! No chain is built. The certificate, or its issuer, must be in the CA file.
 
 use rustls::crypto::aws_lc_rs::default_provider;
 use rustls::pki_types::{CertificateDer, UnixTime};
@@ -29,7 +29,7 @@ pub(super) enum Distrust {
     UnknownIssuer,
 }
 
-/// Verifies a certificate against those in the CA file.
+/// Verifies a certificate against the certificates in the CA file.
 pub(super) fn verify_directly(
     der: &CertificateDer<'_>,
     trusted: &[CertificateDer<'_>],
@@ -95,7 +95,7 @@ fn has_signed(issuer: &X509Certificate<'_>, certificate: &X509Certificate<'_>) -
         .any(|algorithm| algorithm.verify_signature(key, signed, &certificate.signature_value.data).is_ok())
 }
 
-/// Whether a certificate in the CA file stands for those that it signs, and not only for itself.
+/// Whether a certificate in the CA file may act as a CA. Any other is trusted only as a client's own certificate.
 pub(super) fn may_issue(certificate: &X509Certificate<'_>) -> bool {
     match certificate.basic_constraints() {
         Ok(Some(constraints)) => constraints.value.ca,

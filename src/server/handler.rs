@@ -16,22 +16,22 @@ use crate::audit::Stage;
 
 use super::answer::{self, Rejection};
 use super::audit_log::AuditLog;
-use super::body::{self, Received};
+use super::body::{self, ReceivedBody};
 use super::deadline::time_for;
-use super::decide::{Call, Decided, Reviewer};
+use super::decide::{Reviewer, TimedReply, WebhookCall};
 use super::listener::Peer;
 use super::log;
 use super::metrics::Metrics;
-use super::turns::{Turn, Turns};
+use super::semaphore::{FairSemaphore, Permit};
 
 /// State that both webhooks share.
 pub(super) struct Webhooks {
     pub(super) reviewer: Reviewer,
     pub(super) audit_log: Option<Arc<AuditLog>>,
-    /// Places for the short reviews that are validated at once.
-    pub(super) short: Arc<Turns>,
-    /// Places for the long reviews that are in memory at once.
-    pub(super) long: Arc<Turns>,
+    /// Permits for the short reviews that are validated at once.
+    pub(super) short: Arc<FairSemaphore>,
+    /// Permits for the long reviews that are in memory at once.
+    pub(super) long: Arc<FairSemaphore>,
     pub(super) metrics: Arc<Metrics>,
 }
 
@@ -42,11 +42,11 @@ impl Webhooks {
         let _in_flight = self.metrics.in_flight(stage);
         let answered = self.handle(stage, peer, request, started).await;
         if let Err(rejection) = &answered {
-            self.metrics.rejected(rejection);
+            self.metrics.count_rejection(rejection);
         }
 
         let response = answered.unwrap_or_else(IntoResponse::into_response);
-        self.metrics.answered(stage, response.status(), started.elapsed());
+        self.metrics.count_response(stage, response.status(), started.elapsed());
         response
     }
 
@@ -70,12 +70,12 @@ impl Webhooks {
             body::discard(&mut body).await;
         }
 
-        let (body, place) = received?;
-        self.metrics.body_bytes(body.len());
-        self.validate(Call { stage, body, started, limit, place: Arc::new(place) }).await
+        let (body, permit) = received?;
+        self.metrics.observe_body_length(body.len());
+        self.validate(WebhookCall { stage, body, started, limit, permit: Arc::new(permit) }).await
     }
 
-    /// Reads the body, and waits for a place to validate it. A short body needs no place before it is complete, so that
+    /// Reads the body, and waits for a permit to validate the review. A short body needs no permit while it arrives, so that
     /// slow clients delay no other request.
     async fn receive(
         &self,
@@ -83,39 +83,36 @@ impl Webhooks {
         body: &mut Body,
         started: Instant,
         limit: Duration,
-    ) -> Result<(Bytes, Turn), Rejection> {
+    ) -> Result<(Bytes, Permit), Rejection> {
         let deadline = started + limit;
         // A client that is rejected after half of its time can try again in the other half.
         let queue_deadline = started + limit / 2;
-        let wait_for_place = async |turns: &Arc<Turns>| {
-            let turn = timeout_at(queue_deadline, turns.take(peer.address())).await;
-            turn.map_err(|_| Rejection::Overloaded)
-        };
 
         match body::read(body, deadline).await? {
-            Received::Whole(bytes) => {
+            ReceivedBody::Whole(bytes) => {
                 peer.begins_serving();
-                Ok((bytes, wait_for_place(&self.short).await?))
+                Ok((bytes, wait_for_permit(&self.short, peer, queue_deadline).await?))
             }
-            Received::Begun(begun) => {
-                let place = wait_for_place(&self.long).await?;
+            ReceivedBody::Begun(begun) => {
+                let permit = wait_for_permit(&self.long, peer, queue_deadline).await?;
                 let bytes = body::read_rest(body, begun, deadline).await?;
                 peer.begins_serving();
-                Ok((bytes, place))
+                Ok((bytes, permit))
             }
         }
     }
 
-    async fn validate(&self, call: Call) -> Result<Response, Rejection> {
-        let Decided { mut reply, late } =
+    async fn validate(&self, call: WebhookCall) -> Result<Response, Rejection> {
+        let TimedReply { mut reply, late } =
             call.decide(&self.reviewer).await.map_err(|rejection| rejection.explain_by(&call.body))?;
-        self.metrics.decided(&reply, late);
+        self.metrics.count_decision(&reply, late);
+
         let started = call.started;
         let deadline = call.deadline();
 
         if let Some(audit_log) = &self.audit_log {
             let line = audit_log.line(&call, &mut reply).await;
-            // Frees the place: other reviews needn't wait for the audit log as well.
+            // Frees the permit: other reviews needn't wait for the audit log as well.
             drop(call);
             if let Some(line) = line {
                 audit_log.write(line, deadline, &reply.facts.uid).await;
@@ -125,4 +122,12 @@ impl Webhooks {
         log::decision(&reply.facts, started.elapsed());
         Ok(answer::review(reply.body))
     }
+}
+
+async fn wait_for_permit(
+    semaphore: &Arc<FairSemaphore>,
+    peer: &Peer,
+    deadline: Instant,
+) -> Result<Permit, Rejection> {
+    timeout_at(deadline, semaphore.acquire(peer.address())).await.map_err(|_| Rejection::Overloaded)
 }

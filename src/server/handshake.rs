@@ -1,4 +1,4 @@
-//! Accepts TLS connections, and limits concurrent handshakes. One costs as much as a review, and any client can start
+//! Accepts TLS connections, and limits concurrent handshakes. A handshake costs as much as a review, and any client can start
 //! thousands per second.
 
 use std::future::poll_fn;
@@ -17,14 +17,14 @@ use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
 use super::limits::ALERT_TIME;
+use super::semaphore::FairSemaphore;
 use super::stream::Stream;
-use super::turns::Turns;
 
 /// Accepts TLS connections.
 #[derive(Clone)]
 pub(super) struct Acceptor {
     pub(super) tls: RustlsConfig,
-    pub(super) turns: Arc<Turns>,
+    pub(super) semaphore: Arc<FairSemaphore>,
     /// How long a handshake may take.
     pub(super) time: Duration,
 }
@@ -37,13 +37,13 @@ impl<S: Send + 'static> Accept<Stream, S> for Acceptor {
     type Future = Pin<Box<dyn Future<Output = Accepted<S>> + Send>>;
 
     fn accept(&self, stream: Stream, service: S) -> Self::Future {
-        let turns = Arc::clone(&self.turns);
+        let semaphore = Arc::clone(&self.semaphore);
         let address = stream.address;
         let handshake = TlsAcceptor::from(self.tls.get_inner()).accept(stream).into_fallible();
         let handshake = timeout(self.time, handshake);
 
         Box::pin(async move {
-            match in_turns(&turns, address, handshake).await {
+            match poll_with_permit(&semaphore, address, handshake).await {
                 Ok(Ok(stream)) => Ok((stream, service)),
                 Ok(Err((error, stream))) => {
                     let_alert_arrive(stream).await;
@@ -55,9 +55,7 @@ impl<S: Send + 'static> Accept<Stream, S> for Acceptor {
     }
 }
 
-/// Reads and drops what the client of a failed handshake still sends, until it disconnects. With TLS 1.3, it sends its
-/// first request before it knows whether the server accepts its certificate. Closing a connection with unread bytes
-/// would reset it, and the client would report a broken pipe instead of the alert that says what is wrong.
+/// Reads and drops what the client of a failed handshake still sends, until the client disconnects. With TLS 1.3, a client sends the first request before learning whether the server accepts the client certificate. Closing a connection with unread bytes would cause a TCP reset, and the client would report a broken pipe instead of the alert that says what is wrong.
 async fn let_alert_arrive(mut stream: Stream) {
     let rest = async {
         stream.shutdown().await?;
@@ -67,13 +65,13 @@ async fn let_alert_arrive(mut stream: Stream) {
     let _ = timeout(ALERT_TIME, rest).await;
 }
 
-/// Runs `work`. It occupies a place while it is polled, but not while it waits for its client.
-async fn in_turns<F: Future>(turns: &Arc<Turns>, address: IpAddr, work: F) -> F::Output {
+/// Runs `work`, and holds a permit during each poll, but not while `work` waits for the client.
+async fn poll_with_permit<F: Future>(semaphore: &Arc<FairSemaphore>, address: IpAddr, work: F) -> F::Output {
     let mut work = pin!(work);
     loop {
-        let turn = turns.take(address).await;
+        let permit = semaphore.acquire(address).await;
         let polled = poll_fn(|context| Poll::Ready(work.as_mut().poll(context))).await;
-        drop(turn);
+        drop(permit);
         match polled {
             Poll::Ready(done) => return done,
             Poll::Pending => woken().await,
@@ -81,7 +79,7 @@ async fn in_turns<F: Future>(turns: &Arc<Turns>, address: IpAddr, work: F) -> F:
     }
 }
 
-/// Waits until this task is woken by a waker that it has registered before.
+/// Waits until this task is woken by a waker that was registered before.
 async fn woken() {
     let mut asleep = false;
     poll_fn(|_| if std::mem::replace(&mut asleep, true) { Poll::Ready(()) } else { Poll::Pending }).await;
@@ -100,11 +98,11 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn in_turns_frees_the_place_while_work_is_pending() {
-        let turns = Turns::new(1);
-        let mut silent = pin!(in_turns(&turns, ADDRESS, std::future::pending::<()>()));
+        let semaphore = FairSemaphore::new(1);
+        let mut silent = pin!(poll_with_permit(&semaphore, ADDRESS, std::future::pending::<()>()));
         assert!(silent.as_mut().now_or_never().is_none());
 
-        let works = in_turns(&turns, ADDRESS, async {
+        let works = poll_with_permit(&semaphore, ADDRESS, async {
             sleep(Duration::from_secs(1)).await;
             7
         });
@@ -113,9 +111,9 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn in_turns_without_free_place_waits() {
-        let turns = Turns::new(1);
-        let taken = turns.take(ADDRESS).await;
-        let mut works = pin!(in_turns(&turns, ADDRESS, async { 7 }));
+        let semaphore = FairSemaphore::new(1);
+        let taken = semaphore.acquire(ADDRESS).await;
+        let mut works = pin!(poll_with_permit(&semaphore, ADDRESS, async { 7 }));
         assert!(timeout(Duration::from_secs(1), works.as_mut()).await.is_err());
         drop(taken);
         assert_eq!(works.await, 7);

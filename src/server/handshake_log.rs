@@ -9,10 +9,10 @@ use rustls::{AlertDescription, CertificateError, Error};
 
 use crate::text::{escaped, shortened};
 
-const PERIOD: Duration = Duration::from_mins(1);
+const RATE_LIMIT_PERIOD: Duration = Duration::from_mins(1);
 /// The most lines in a period. Each has another cause, so that a port scanner doesn't hide the API server's failure.
 const LINES_MAX: usize = 10;
-/// Maximum length of a cause, in characters. It can quote the client's certificate.
+/// Maximum length of a cause, in characters. A cause can quote the client's certificate.
 const CAUSE_MAX: usize = 400;
 
 /// The causes that were logged within the last period.
@@ -25,7 +25,7 @@ impl HandshakeLog {
         let Some(error) = error.get_ref().and_then(|inner| inner.downcast_ref::<Error>()) else { return };
         let cause = shortened(&escaped(&explain(error)), CAUSE_MAX);
         let mut recent = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        recent.retain(|(at, _)| at.elapsed() < PERIOD);
+        recent.retain(|(at, _)| at.elapsed() < RATE_LIMIT_PERIOD);
 
         if recent.len() < LINES_MAX && recent.iter().all(|(_, logged)| *logged != cause) {
             tracing::warn!(client = %client.to_canonical(), cause, "TLS handshake failed");

@@ -11,18 +11,18 @@ pub(super) const RESOURCES: [&str; 4] = ["etcds", "etcds/status", "etcds/scale",
 pub(super) const STAGES: [Stage; 2] = [Stage::Validate, Stage::Mutate];
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-pub(super) struct Webhook {
+pub(super) struct WebhookLabels {
     pub(super) webhook: &'static str,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-pub(super) struct Answered {
+pub(super) struct ResponseLabels {
     pub(super) webhook: &'static str,
     pub(super) code: &'static str,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-pub(super) struct Decided {
+pub(super) struct DecisionLabels {
     pub(super) webhook: &'static str,
     pub(super) operation: &'static str,
     pub(super) resource: &'static str,
@@ -30,28 +30,28 @@ pub(super) struct Decided {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-pub(super) struct Rule {
+pub(super) struct RuleLabels {
     pub(super) rule: &'static str,
 }
 
-/// Prometheus gives the label `namespace` to the server's own.
+/// The namespace is called `scope`, since Prometheus uses the label `namespace` for the server's pod.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-pub(super) struct RuleLevel {
+pub(super) struct RuleLevelLabels {
     pub(super) rule: &'static str,
     pub(super) scope: String,
     pub(super) level: &'static str,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-pub(super) struct Warning {
+pub(super) struct WarningLabels {
     pub(super) id: &'static str,
 }
 
 /// Why a handshake failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelValue)]
 #[allow(non_camel_case_types, reason = "the names are the metric's label values")]
-pub(super) enum Handshake {
-    /// It took too long.
+pub(super) enum HandshakeFailure {
+    /// The handshake took too long.
     timeout,
     /// The client did not speak TLS, had no TLS version in common with the server, or had no accepted certificate.
     tls,
@@ -60,8 +60,8 @@ pub(super) enum Handshake {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-pub(super) struct HandshakeFailed {
-    pub(super) reason: Handshake,
+pub(super) struct HandshakeLabels {
+    pub(super) reason: HandshakeFailure,
 }
 
 pub(super) fn path(stage: Stage) -> &'static str {
@@ -71,18 +71,21 @@ pub(super) fn path(stage: Stage) -> &'static str {
     }
 }
 
-pub(super) fn decided(facts: &Facts) -> Decided {
-    let closed =
-        |set: &[&'static str], value| set.iter().copied().find(|known| *known == value).unwrap_or("other");
-    Decided {
+pub(super) fn decision_labels(facts: &Facts) -> DecisionLabels {
+    DecisionLabels {
         webhook: path(facts.stage),
-        operation: closed(&OPERATIONS, facts.operation),
-        resource: closed(&RESOURCES, facts.resource),
+        operation: known_or_other(&OPERATIONS, facts.operation),
+        resource: known_or_other(&RESOURCES, facts.resource),
         decision: facts.decision.word(),
     }
 }
 
-pub(super) fn all_decisions() -> Vec<Decided> {
+/// Keeps a label's values within a closed set.
+fn known_or_other(known: &[&'static str], value: &str) -> &'static str {
+    known.iter().copied().find(|known| *known == value).unwrap_or("other")
+}
+
+pub(super) fn all_decisions() -> Vec<DecisionLabels> {
     let decisions = [
         (Stage::Validate, Decision::Allowed),
         (Stage::Validate, Decision::Rejected),
@@ -95,7 +98,12 @@ pub(super) fn all_decisions() -> Vec<Decided> {
     for (stage, decision) in decisions {
         for operation in OPERATIONS {
             for resource in RESOURCES {
-                all.push(Decided { webhook: path(stage), operation, resource, decision: decision.word() });
+                all.push(DecisionLabels {
+                    webhook: path(stage),
+                    operation,
+                    resource,
+                    decision: decision.word(),
+                });
             }
         }
     }

@@ -18,17 +18,17 @@ use super::bind::Server;
 use super::connections::{Connections, IdleTimeouts};
 use super::handshake::Acceptor;
 use super::handshake_log::HandshakeLog;
-use super::labels::Handshake;
-use super::limits::{ATTACHED_END, AUDIT_WAIT, HEADER_BYTES, Limits};
+use super::labels::HandshakeFailure;
+use super::limits::{ATTACHED_EXIT_TIME, AUDIT_WAIT, HEADER_BYTES, Limits};
 use super::listener::{Closing, Listener, Peer};
 use super::metrics::Metrics;
 use super::probes::{self, Probes};
 use super::router;
 use super::shutdown::Shutdown;
-use super::tasks::{Ended, Tasks};
+use super::tasks::{TaskExit, Tasks};
 
-/// How often the server looks for connections whose client has kept it waiting for too long.
-const SWEEP: Duration = Duration::from_secs(1);
+/// How often the server looks for connections that have been idle for too long.
+const IDLE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Why a server did not end normally.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -38,7 +38,7 @@ pub enum RunError {
     Ended {
         /// The task: `https`, `probes`, `connections`, `certificates`, `audit`, or an additional one.
         name: &'static str,
-        /// The task's error, or that it panicked.
+        /// The task's error or panic.
         cause: String,
     },
     /// The grace period ended before the requests in flight did.
@@ -73,7 +73,7 @@ impl Server {
 
         let watched = spawn_attached(std::mem::take(&mut self.attached), shutdown.clone());
         let mut tasks = self.spawn(handle);
-        let ended = run(&mut tasks, shutdown.draining(), drain.run()).await;
+        let ended = supervise(&mut tasks, shutdown.draining(), drain.run()).await;
         shutdown.drain();
 
         let attached = finish_attached(watched).await;
@@ -84,13 +84,14 @@ impl Server {
     fn spawn(self, handle: Handle<Peer>) -> Tasks {
         let metrics = self.metrics;
         let limits = self.config.limits;
-        let mut tasks = Tasks::default();
         let app = router::router(self.webhooks, self.shutdown.draining());
         let shown = Arc::clone(&metrics);
         let render = Arc::new(move |ready| shown.render(ready));
         let probes = probes::router(Probes { readiness: self.readiness, metrics: render });
         let acceptor =
-            Acceptor { tls: self.reloader.served(), turns: self.handshakes, time: limits.handshake };
+            Acceptor { tls: self.reloader.served(), semaphore: self.handshakes, time: limits.handshake };
+
+        let mut tasks = Tasks::default();
         tasks.spawn("https", serve_https(self.https, acceptor, app, handle, limits, metrics));
         tasks.spawn("probes", serve_probes(self.probes, probes, limits));
         tasks.spawn("connections", close_late(self.connections, limits));
@@ -108,15 +109,22 @@ impl Server {
     }
 }
 
-impl From<Ended> for RunError {
-    fn from(Ended { name, result }: Ended) -> Self {
-        Self::Ended { name, cause: result.err().unwrap_or_else(|| "without an error".to_owned()) }
+impl From<TaskExit> for RunError {
+    fn from(exit: TaskExit) -> Self {
+        Self::Ended { name: exit.name, cause: describe_exit(&exit) }
     }
 }
 
-/// Waits until the task `https` ends after the shutdown signal. Returns an error if it ends earlier or fails, or if
-/// another task ends first. `drain` ends after the grace period, and returns how many connections it has cut.
-async fn run(
+fn describe_exit(exit: &TaskExit) -> String {
+    match &exit.result {
+        Ok(()) => "without an error".to_owned(),
+        Err(error) => error.to_string(),
+    }
+}
+
+/// Waits until the task `https` ends after the shutdown signal. Returns an error if `https` ends earlier or fails, or if
+/// another task ends first. `drain` ends after the grace period, and returns the number of cut connections.
+async fn supervise(
     tasks: &mut Tasks,
     draining: CancellationToken,
     drain: impl Future<Output = usize>,
@@ -132,8 +140,8 @@ async fn run(
     }
 }
 
-/// Returns the result of a server from the first of its tasks that has ended.
-fn check_exit(ended: Ended, is_draining: bool, cut: Option<usize>) -> Result<(), RunError> {
+/// Returns the result of a server from the first task that has ended.
+fn check_exit(ended: TaskExit, is_draining: bool, cut: Option<usize>) -> Result<(), RunError> {
     let is_expected = is_draining && ended.name == "https" && ended.result.is_ok();
     if !is_expected {
         return Err(ended.into());
@@ -187,9 +195,9 @@ impl Drain {
 }
 
 /// The task that watches the additional ones.
-type Watcher = AbortOnDropHandle<Result<(), RunError>>;
+type AttachedWatcher = AbortOnDropHandle<Result<(), RunError>>;
 
-pub(super) fn spawn_attached(attached: Vec<AttachedTask>, shutdown: Shutdown) -> Watcher {
+pub(super) fn spawn_attached(attached: Vec<AttachedTask>, shutdown: Shutdown) -> AttachedWatcher {
     let mut tasks = Tasks::default();
     for (name, task) in attached {
         tasks.spawn(name, task);
@@ -202,12 +210,13 @@ pub(super) fn spawn_attached(attached: Vec<AttachedTask>, shutdown: Shutdown) ->
 async fn watch(mut attached: Tasks, shutdown: Shutdown) -> Result<(), RunError> {
     let mut early = Ok(());
     let draining = shutdown.draining();
-    while let Some(Ended { name, result }) = attached.next().await {
-        let cause = match result {
-            Ok(()) if draining.is_cancelled() => continue,
-            Ok(()) => "without an error".to_owned(),
-            Err(cause) => cause,
-        };
+    while let Some(exit) = attached.next().await {
+        if exit.result.is_ok() && draining.is_cancelled() {
+            continue;
+        }
+
+        let name = exit.name;
+        let cause = describe_exit(&exit);
         tracing::error!(task = name, %cause, "a task ended early: the server drains and ends");
         early = early.and(Err(RunError::Ended { name, cause }));
         shutdown.drain();
@@ -216,9 +225,9 @@ async fn watch(mut attached: Tasks, shutdown: Shutdown) -> Result<(), RunError> 
     early
 }
 
-/// Waits briefly for the additional tasks. They got the shutdown signal long ago: a task that still runs won't end.
-pub(super) async fn finish_attached(watched: Watcher) -> Result<(), RunError> {
-    match timeout(ATTACHED_END, watched).await {
+/// Waits briefly for the additional tasks. The shutdown signal was long ago, so a task that still runs won't end.
+pub(super) async fn finish_attached(watched: AttachedWatcher) -> Result<(), RunError> {
+    match timeout(ATTACHED_EXIT_TIME, watched).await {
         Ok(Ok(ended)) => ended,
         Ok(Err(error)) => Err(RunError::Ended { name: "attached", cause: error.to_string() }),
         Err(_) => {
@@ -236,12 +245,12 @@ async fn serve_https(
     limits: Limits,
     metrics: Arc<Metrics>,
 ) -> io::Result<()> {
-    let server = server(listener, limits).handle(handle).acceptor(acceptor);
+    let server = http_server(listener, limits).handle(handle).acceptor(acceptor);
     let log = HandshakeLog::default();
     let server = server.accept_error_handler(move |peer, error| {
         if let Some(peer) = peer {
             log.failed(peer.address(), error);
-            metrics.handshake_failed(failure_reason(error));
+            metrics.count_failed_handshake(failure_reason(error));
         } else {
             tracing::warn!(%error, "a connection can't be accepted");
         }
@@ -250,21 +259,21 @@ async fn serve_https(
 }
 
 pub(super) async fn serve_probes(listener: Listener, app: Router, limits: Limits) -> io::Result<()> {
-    server(listener, limits).serve(app.into_make_service_with_connect_info::<Peer>()).await
+    http_server(listener, limits).serve(app.into_make_service_with_connect_info::<Peer>()).await
 }
 
 /// Closes connections whose client is late, again and again. Never returns.
 pub(super) async fn close_late(ports: Vec<Arc<Connections>>, limits: Limits) -> io::Result<()> {
     let timeouts = IdleTimeouts { unproven: limits.first_request, proven: limits.idle };
     loop {
-        sleep(SWEEP.min(limits.first_request)).await;
+        sleep(IDLE_CHECK_INTERVAL.min(limits.first_request)).await;
         for connections in &ports {
             connections.close_late(timeouts);
         }
     }
 }
 
-fn server(listener: Listener, limits: Limits) -> axum_server::Server<Peer> {
+fn http_server(listener: Listener, limits: Limits) -> axum_server::Server<Peer> {
     let mut server = axum_server::Server::<Peer>::from_listener(listener)
         .first_request_timeout(limits.first_request)
         .http1_only();
@@ -272,11 +281,11 @@ fn server(listener: Listener, limits: Limits) -> axum_server::Server<Peer> {
     server
 }
 
-fn failure_reason(error: &io::Error) -> Handshake {
+fn failure_reason(error: &io::Error) -> HandshakeFailure {
     match error.kind() {
-        io::ErrorKind::TimedOut => Handshake::timeout,
-        io::ErrorKind::InvalidData => Handshake::tls,
-        _ => Handshake::io,
+        io::ErrorKind::TimedOut => HandshakeFailure::timeout,
+        io::ErrorKind::InvalidData => HandshakeFailure::tls,
+        _ => HandshakeFailure::io,
     }
 }
 
@@ -286,7 +295,7 @@ async fn wait_for_thread(thread: oneshot::Receiver<()>) -> io::Result<()> {
     Ok(())
 }
 
-/// Waits briefly for the last audit records, then gives them up: their responses were sent long ago.
+/// Waits briefly for the last audit records, then gives up: the responses were sent long ago.
 async fn finish_audit(tasks: &mut Tasks, audit_log: Option<&AuditLog>) {
     let Some(audit_log) = audit_log else { return };
     audit_log.close();
@@ -316,7 +325,7 @@ mod tests {
         if draining {
             token.cancel();
         }
-        run(&mut tasks, token, pending()).await
+        supervise(&mut tasks, token, pending()).await
     }
 
     #[tokio::test]

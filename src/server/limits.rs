@@ -4,7 +4,7 @@
 //!
 //! | what | bytes each | how many |
 //! |---|---|---|
-//! | a connection | 64 KiB of a body, 16 KiB of headers, 34 KiB of TLS records, some 10 KiB to manage it: 124 KiB | `max_connections` |
+//! | a connection | 64 KiB of a body, 16 KiB of headers, 34 KiB of TLS records, some 10 KiB of state: 124 KiB | `max_connections` |
 //! | a long review | 48 MiB: a body of 7 MiB, copies of its texts, and its values (measured with the worst case found) | `max_concurrent` |
 //! | a short review that is being validated | 11 MiB: 64 KiB may contain 32,000 values | `SHORT_AT_ONCE` |
 //! | audit records | 32 MiB | once |
@@ -15,17 +15,16 @@ use std::time::Duration;
 /// The longest body: two objects of 3 MB, which is the API server's limit, and an envelope.
 pub(super) const BODY_BYTES: usize = 7 * 1024 * 1024;
 
-/// The longest body that counts as short. Nearly all bodies are short. Every connection may send one at any time, and
-/// the server validates it on the thread that read it. A longer body needs a place of its own, and is validated on a
-/// thread for blocking work: at some 100 MB/s it would keep a worker thread from its other connections for
+/// The longest body that counts as short. Nearly all bodies are short. Every connection may send one at any time, and the thread that has read a short body also validates the review. A longer body needs a separate permit, and is validated on a
+/// thread for blocking work: at some 100 MB/s validation would keep a worker thread from other connections for
 /// milliseconds.
 pub(super) const SHORT_BODY_BYTES: usize = 64 * 1024;
 
 /// The most short reviews that are validated at once, on machines with many processors.
 pub(super) const SHORT_AT_ONCE: usize = 4;
 
-/// How long the rest of a long body may take once the request has its place, regardless of `?timeout=`: other requests
-/// wait for that place. The API server sends the longest body within a tenth of this. A short body delays no other
+/// How long the rest of a long body may take once the request has its permit, regardless of `?timeout=`: other requests
+/// wait for that permit. The API server sends the longest body within a tenth of this. A short body delays no other
 /// request while it arrives.
 pub(super) const LONG_BODY_TIME: Duration = Duration::from_secs(2);
 
@@ -37,7 +36,7 @@ pub(super) const HEADER_BYTES: usize = 16 * 1024;
 /// Otherwise a reset of the connection could lose the response, and the client couldn't use the connection again.
 pub(super) const DISCARDED_BYTES: usize = 4 * BODY_BYTES;
 
-/// How long reading such a rest may take. A well-behaved client has sent it by then, and a 503 must not be delayed.
+/// How long discarding the rest of a body may take. A well-behaved client has finished by then, and a 503 must not be delayed.
 pub(super) const DISCARD_TIME: Duration = Duration::from_millis(500);
 
 /// How long the client of a failed TLS handshake may take to read the alert and disconnect.
@@ -53,9 +52,9 @@ pub(super) const LONGEST_TIMEOUT: Duration = Duration::from_secs(30);
 pub(super) const TIMEOUT_MARGIN: Duration = Duration::from_secs(1);
 
 /// How long additional tasks may take to end after the server: the time of one request to the API server.
-pub(super) const ATTACHED_END: Duration = Duration::from_secs(5);
+pub(super) const ATTACHED_EXIT_TIME: Duration = Duration::from_secs(5);
 
-/// How long a response waits for its audit record. If the disk takes longer, the API server shouldn't wait for it.
+/// How long a response waits for its audit record. If the disk takes longer, the API server shouldn't have to wait.
 pub(super) const AUDIT_WAIT: Duration = Duration::from_secs(1);
 
 /// The most bytes of audit records that wait for the disk: some 10,000 ordinary records, or a dozen of the largest.
@@ -81,8 +80,7 @@ pub struct Limits {
     /// How long the client may take from the end of the handshake to the end of its first request's headers. Also
     /// applies to each later request until a review has been answered on the connection.
     pub first_request: Duration,
-    /// How long the client may take to send the headers of each later request. hyper includes the idle time before
-    /// them, and the API server keeps idle connections for 90 s: a shorter time would cause new handshakes or lost
+    /// How long the client may take to send the headers of each later request. hyper includes the idle time before the headers, and the API server keeps idle connections for 90 s: a shorter time would cause new handshakes or lost
     /// requests.
     pub idle: Duration,
 }

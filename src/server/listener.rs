@@ -1,4 +1,4 @@
-//! Accepts connections. Tracks each one until its first request is answered. Before it closes, it accepts all
+//! Accepts connections, and tracks each one until its first request is answered. Before closing, a listener accepts all
 //! connections that the kernel has queued.
 
 use std::io;
@@ -17,14 +17,14 @@ use super::connections::{Connections, Registration};
 use super::stream::Stream;
 
 /// The client at the other end of a connection. axum-server keeps a clone for as long as the connection's task exists.
-/// So the connection's resources are released at its end, whatever the reason.
+/// So the connection's resources are released when that task ends, whatever the reason.
 #[derive(Clone, Debug)]
 pub(super) struct Peer {
-    connection: Arc<Connection>,
+    connection: Arc<ConnectionGuard>,
 }
 
 #[derive(Debug)]
-struct Connection {
+struct ConnectionGuard {
     /// Dropped once the first request is answered.
     fresh: Mutex<Option<TaskTrackerToken>>,
     gauge: Gauge,
@@ -49,15 +49,14 @@ impl Peer {
         self.connection.connections.begins_serving(self.connection.number);
     }
 
-    /// Records that a request is answered. After a connection's first response, axum-server's graceful shutdown loses
-    /// none of its requests.
+    /// Records that a request is answered. After a connection's first response, axum-server's graceful shutdown loses no request on that connection.
     pub(super) fn has_been_answered(&self, with_review: bool) {
         self.connection.connections.was_answered(self.connection.number, with_review);
         drop(self.connection.fresh.lock().unwrap_or_else(PoisonError::into_inner).take());
     }
 }
 
-impl Drop for Connection {
+impl Drop for ConnectionGuard {
     fn drop(&mut self) {
         self.connections.remove(self.number);
         self.gauge.dec();
@@ -75,12 +74,12 @@ impl Address for Peer {
     type Listener = Listener;
 }
 
-/// How far a listener has closed; shared with the task that closes it.
+/// How far a listener has closed; shared with the task that drains the server.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Closing {
     /// Cancelled from outside: the listener accepts what is queued, then closes.
     pub(super) stop: CancellationToken,
-    /// Cancelled by the listener once it is closed.
+    /// Cancelled by the listener once the socket is closed.
     pub(super) closed: CancellationToken,
     /// Tracks the connections whose first request isn't answered yet.
     pub(super) fresh: TaskTracker,
@@ -89,14 +88,14 @@ pub(super) struct Closing {
 /// A listening socket.
 #[derive(Debug)]
 pub(super) struct Listener {
-    phase: Mutex<Phase>,
+    phase: Mutex<ListenerPhase>,
     connections: Arc<Connections>,
     gauge: Gauge,
     closing: Closing,
 }
 
 #[derive(Debug)]
-enum Phase {
+enum ListenerPhase {
     Open(Arc<TcpListener>),
     /// Accepts what the kernel has queued, without waiting.
     Emptying(std::net::TcpListener),
@@ -111,22 +110,22 @@ impl Listener {
         gauge: Gauge,
         closing: Closing,
     ) -> Self {
-        let phase = Mutex::new(Phase::Open(Arc::new(socket)));
+        let phase = Mutex::new(ListenerPhase::Open(Arc::new(socket)));
         Self { phase, connections, gauge, closing }
     }
 
     /// Accepts a connection. Waits for room first, since an accepted connection can't be returned to the kernel.
     async fn accept(&self) -> io::Result<(Stream, Peer)> {
         let Some(listener) = self.open() else { return std::future::pending().await };
-        self.connections.room().await;
+        self.connections.wait_for_room().await;
         let (socket, address) = listener.accept().await?;
         Ok(self.connection(socket, address.ip(), self.connections.add(address.ip())))
     }
 
     fn open(&self) -> Option<Arc<TcpListener>> {
         match &*self.phase() {
-            Phase::Open(listener) => Some(Arc::clone(listener)),
-            Phase::Emptying(_) | Phase::Closed => None,
+            ListenerPhase::Open(listener) => Some(Arc::clone(listener)),
+            ListenerPhase::Emptying(_) | ListenerPhase::Closed => None,
         }
     }
 
@@ -135,8 +134,8 @@ impl Listener {
     /// connections yet.
     fn next_queued(&self) -> io::Result<Option<(TcpStream, IpAddr)>> {
         let mut phase = self.phase();
-        *phase = std::mem::replace(&mut *phase, Phase::Closed).stop_waiting()?;
-        let Phase::Emptying(socket) = &*phase else { return Ok(None) };
+        *phase = std::mem::replace(&mut *phase, ListenerPhase::Closed).stop_waiting()?;
+        let ListenerPhase::Emptying(socket) = &*phase else { return Ok(None) };
 
         match socket.accept() {
             Ok((socket, address)) => {
@@ -144,7 +143,7 @@ impl Listener {
                 TcpStream::from_std(socket).map(|socket| Some((socket, address.ip())))
             }
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
-                *phase = Phase::Closed;
+                *phase = ListenerPhase::Closed;
                 self.closing.closed.cancel();
                 Ok(None)
             }
@@ -160,22 +159,24 @@ impl Listener {
     ) -> (Stream, Peer) {
         self.gauge.inc();
         // A response is one small write, which would be delayed until a packet is full. If the client has already
-        // disconnected, the handshake reports it.
+        // disconnected, the handshake fails.
         let _ = socket.set_nodelay(true);
+
         let fresh = Mutex::new(Some(self.closing.fresh.token()));
         let gauge = self.gauge.clone();
         let connections = Arc::clone(&self.connections);
-        let peer = Peer { connection: Arc::new(Connection { fresh, gauge, address, number, connections }) };
+        let peer =
+            Peer { connection: Arc::new(ConnectionGuard { fresh, gauge, address, number, connections }) };
         (Stream::new(socket, address, closed), peer)
     }
 
     // No code that can panic runs while the lock is held.
-    fn phase(&self) -> MutexGuard<'_, Phase> {
+    fn phase(&self) -> MutexGuard<'_, ListenerPhase> {
         self.phase.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Phase {
+impl ListenerPhase {
     fn stop_waiting(self) -> io::Result<Self> {
         match self {
             // The listener has no other owner, since the future that accepts has been dropped.

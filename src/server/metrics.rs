@@ -1,4 +1,4 @@
-//! The metrics of the server. A metric that controller-runtime has as well uses its name. Every label value is from a
+//! The metrics of the server. A metric that controller-runtime has as well uses controller-runtime's name. Every label value is from a
 //! closed set. Every series that is known in advance exists from the start, at zero.
 
 use std::time::Duration;
@@ -19,8 +19,8 @@ use crate::rules::{self, Level, Levels};
 use super::answer::Rejection;
 use super::attached::Measured;
 use super::labels::{
-    Answered, CODES, Decided, Handshake, HandshakeFailed, Rule, RuleLevel, STAGES, Warning, Webhook,
-    all_decisions, decided, path,
+    CODES, DecisionLabels, HandshakeFailure, HandshakeLabels, ResponseLabels, RuleLabels, RuleLevelLabels,
+    STAGES, WarningLabels, WebhookLabels, all_decisions, decision_labels, path,
 };
 
 /// In seconds: from a small review, validated in memory, to the API server's default time-out.
@@ -31,23 +31,23 @@ const LATENCY_BUCKETS: [f64; 16] =
 const BODY_BUCKETS: [f64; 8] =
     [1024.0, 4096.0, 16_384.0, 65_536.0, 262_144.0, 1_048_576.0, 4_194_304.0, 7_340_032.0];
 
-/// The metrics of a server, and the registry that renders them.
+/// The metrics of a server, with their registry.
 #[derive(Debug)]
 pub(super) struct Metrics {
     registry: Registry,
-    latency: Family<Webhook, Histogram, fn() -> Histogram>,
-    requests: Family<Answered, Counter>,
-    in_flight: Family<Webhook, Gauge>,
+    latency: Family<WebhookLabels, Histogram, fn() -> Histogram>,
+    requests: Family<ResponseLabels, Counter>,
+    in_flight: Family<WebhookLabels, Gauge>,
     panics: Counter,
     body_bytes: Histogram,
-    decisions: Family<Decided, Counter>,
-    violations: Family<Rule, Counter>,
-    warnings: Family<Warning, Counter>,
-    levels: Family<RuleLevel, Gauge>,
+    decisions: Family<DecisionLabels, Counter>,
+    violations: Family<RuleLabels, Counter>,
+    warnings: Family<WarningLabels, Counter>,
+    levels: Family<RuleLevelLabels, Gauge>,
     shed: Counter,
     deadline_exceeded: Counter,
     malformed: Counter,
-    handshakes: Family<HandshakeFailed, Counter>,
+    handshakes: Family<HandshakeLabels, Counter>,
     ready: Gauge,
     /// Connections to the webhook port.
     pub(super) connections: Gauge,
@@ -57,11 +57,11 @@ pub(super) struct Metrics {
     pub(super) certificate_reads: Counter,
     /// Reads that brought no usable pair.
     pub(super) certificate_errors: Counter,
-    /// Seconds since 1970.
+    /// When the serving certificate expires, in seconds since 1970.
     pub(super) certificate_not_after: Gauge,
 }
 
-/// Counts a request in flight until it is dropped.
+/// A guard that counts a request as in flight.
 pub(super) struct InFlight(Gauge);
 
 impl Drop for InFlight {
@@ -98,7 +98,7 @@ impl Metrics {
         metrics.create_series();
         metrics.register_requests();
         metrics.register_server();
-        metrics.register_own();
+        metrics.register_reviews();
 
         if let Some(audit) = audit {
             metrics.register_audit(audit);
@@ -111,10 +111,10 @@ impl Metrics {
 
     fn create_series(&self) {
         for webhook in STAGES.map(path) {
-            drop(self.latency.get_or_create(&Webhook { webhook }));
-            drop(self.in_flight.get_or_create(&Webhook { webhook }));
+            drop(self.latency.get_or_create(&WebhookLabels { webhook }));
+            drop(self.in_flight.get_or_create(&WebhookLabels { webhook }));
             for code in CODES {
-                drop(self.requests.get_or_create(&Answered { webhook, code }));
+                drop(self.requests.get_or_create(&ResponseLabels { webhook, code }));
             }
         }
 
@@ -122,14 +122,14 @@ impl Metrics {
             drop(self.decisions.get_or_create(&decided));
         }
         for rule in rules::RULES {
-            drop(self.violations.get_or_create(&Rule { rule: rule.id }));
+            drop(self.violations.get_or_create(&RuleLabels { rule: rule.id }));
         }
         // A ratcheted violation is a warning with its rule's id.
         for id in rules::ids() {
-            drop(self.warnings.get_or_create(&Warning { id }));
+            drop(self.warnings.get_or_create(&WarningLabels { id }));
         }
-        for reason in [Handshake::timeout, Handshake::tls, Handshake::io] {
-            drop(self.handshakes.get_or_create(&HandshakeFailed { reason }));
+        for reason in [HandshakeFailure::timeout, HandshakeFailure::tls, HandshakeFailure::io] {
+            drop(self.handshakes.get_or_create(&HandshakeLabels { reason }));
         }
     }
 
@@ -160,7 +160,6 @@ impl Metrics {
             "Reads of the certificate files",
             self.certificate_reads.clone(),
         );
-
         registry.register(
             "certwatcher_read_certificate_errors",
             "Reads that found no usable certificate and key",
@@ -198,7 +197,7 @@ impl Metrics {
         register_build(registry);
     }
 
-    fn register_own(&mut self) {
+    fn register_reviews(&mut self) {
         let registry = &mut self.registry;
         registry.register(
             "etcd_warden_decisions",
@@ -235,7 +234,6 @@ impl Metrics {
             "Reviews that weren't received or validated in time",
             self.deadline_exceeded.clone(),
         );
-
         registry.register(
             "etcd_warden_malformed",
             "Requests whose body was no AdmissionReview",
@@ -255,7 +253,6 @@ impl Metrics {
             "Records that weren't in the audit log when the response was sent",
             audit.failed.clone(),
         );
-
         registry.register(
             "etcd_warden_audit_rotations",
             "Rotations of the audit log",
@@ -267,33 +264,33 @@ impl Metrics {
         for setting in levels.settings() {
             let rule = setting.rule();
             let scope = setting.namespace.clone().unwrap_or_default();
-            self.levels.get_or_create(&RuleLevel { rule, scope, level: setting.level.word() }).set(1);
+            self.levels.get_or_create(&RuleLevelLabels { rule, scope, level: setting.level.word() }).set(1);
         }
         for (rule, _) in levels.in_use().filter(|(_, level)| *level == Level::Reject) {
-            drop(self.violations.get_or_create(&Rule { rule }));
+            drop(self.violations.get_or_create(&RuleLabels { rule }));
         }
     }
 
     pub(super) fn in_flight(&self, stage: Stage) -> InFlight {
-        let gauge = self.in_flight.get_or_create_owned(&Webhook { webhook: path(stage) });
+        let gauge = self.in_flight.get_or_create_owned(&WebhookLabels { webhook: path(stage) });
         gauge.inc();
         InFlight(gauge)
     }
 
-    pub(super) fn answered(&self, stage: Stage, status: StatusCode, took: Duration) {
+    pub(super) fn count_response(&self, stage: Stage, status: StatusCode, took: Duration) {
         let webhook = path(stage);
         let code = CODES.into_iter().find(|code| *code == status.as_str()).unwrap_or("500");
-        self.requests.get_or_create(&Answered { webhook, code }).inc();
-        self.latency.get_or_create(&Webhook { webhook }).observe(took.as_secs_f64());
+        self.requests.get_or_create(&ResponseLabels { webhook, code }).inc();
+        self.latency.get_or_create(&WebhookLabels { webhook }).observe(took.as_secs_f64());
     }
 
-    pub(super) fn body_bytes(&self, bytes: usize) {
+    pub(super) fn observe_body_length(&self, bytes: usize) {
         // Exact below 2^53.
         #[allow(clippy::cast_precision_loss)]
         self.body_bytes.observe(bytes as f64);
     }
 
-    pub(super) fn rejected(&self, rejection: &Rejection) {
+    pub(super) fn count_rejection(&self, rejection: &Rejection) {
         match rejection {
             Rejection::NoReview(_) | Rejection::Manifest | Rejection::ByteOrderMark => {
                 self.malformed.inc();
@@ -305,23 +302,23 @@ impl Metrics {
         }
     }
 
-    pub(super) fn decided(&self, reply: &Reply, late: bool) {
+    pub(super) fn count_decision(&self, reply: &Reply, late: bool) {
         let facts = &reply.facts;
         self.deadline_exceeded.inc_by(u64::from(late));
-        self.decisions.get_or_create(&decided(facts)).inc();
+        self.decisions.get_or_create(&decision_labels(facts)).inc();
         if reply.counts_violations {
             for rule in &facts.rules {
-                self.violations.get_or_create(&Rule { rule }).inc();
+                self.violations.get_or_create(&RuleLabels { rule }).inc();
             }
         }
 
         for id in &facts.warnings {
-            self.warnings.get_or_create(&Warning { id }).inc();
+            self.warnings.get_or_create(&WarningLabels { id }).inc();
         }
     }
 
-    pub(super) fn handshake_failed(&self, reason: Handshake) {
-        self.handshakes.get_or_create(&HandshakeFailed { reason }).inc();
+    pub(super) fn count_failed_handshake(&self, reason: HandshakeFailure) {
+        self.handshakes.get_or_create(&HandshakeLabels { reason }).inc();
     }
 
     /// Renders the metrics as OpenMetrics text.

@@ -37,9 +37,9 @@ impl ProbeServer {
         let listener = Listener::new(socket, Arc::clone(&connections), Gauge::default(), Closing::default());
         let shutdown = Shutdown::default();
         let readiness = Readiness::without_certificate(shutdown.draining(), attached.conditions.clone());
+
         let mut registry = Registry::default();
         register_build(&mut registry);
-
         for register in &attached.metrics {
             register(&mut registry);
         }
@@ -48,7 +48,7 @@ impl ProbeServer {
         Ok(Self { address, listener, connections, shutdown, probes, attached: Vec::new() })
     }
 
-    /// Returns the address on which the server listens. If port 0 was configured, it contains the port that the system
+    /// Returns the address on which the server listens. If port 0 was configured, the address has the port that the system
     /// chose.
     pub fn address(&self) -> SocketAddr {
         self.address
@@ -60,7 +60,7 @@ impl ProbeServer {
     }
 
     /// Adds a task that the server runs and supervises. The task must end soon after the signal of [`Self::shutdown`].
-    /// If it ends earlier, the server shuts down and returns an error.
+    /// If the task ends earlier, the server shuts down and returns an error.
     pub fn attach(&mut self, name: &'static str, task: Work) {
         self.attached.push((name, task));
     }
@@ -72,13 +72,13 @@ impl ProbeServer {
         let attached = spawn_attached(self.attached, self.shutdown.clone());
 
         // The probe port stays open until the tasks have ended, so that no probe fails earlier.
-        let mut own = Tasks::default();
-        own.spawn("probes", serve_probes(self.listener, probes::router(self.probes), limits));
-        own.spawn("connections", close_late(vec![self.connections], limits));
+        let mut server_tasks = Tasks::default();
+        server_tasks.spawn("probes", serve_probes(self.listener, probes::router(self.probes), limits));
+        server_tasks.spawn("connections", close_late(vec![self.connections], limits));
 
         let ended = tokio::select! {
             () = draining.cancelled() => Ok(()),
-            Some(ended) = own.next() => Err(ended.into()),
+            Some(ended) = server_tasks.next() => Err(ended.into()),
         };
         self.shutdown.drain();
         ended.and(finish_attached(attached).await)

@@ -21,11 +21,11 @@ const OPEN_METRICS: HeaderValue =
 #[derive(Clone)]
 pub(super) struct Probes {
     pub(super) readiness: Arc<Readiness>,
-    pub(super) metrics: Arc<Render>,
+    pub(super) metrics: Arc<RenderMetrics>,
 }
 
 /// Renders the metrics. The argument is whether the process is ready.
-type Render = dyn Fn(bool) -> Result<String, std::fmt::Error> + Send + Sync;
+type RenderMetrics = dyn Fn(bool) -> Result<String, std::fmt::Error> + Send + Sync;
 
 pub(super) fn router(probes: Probes) -> Router {
     Router::new()
@@ -35,11 +35,15 @@ pub(super) fn router(probes: Probes) -> Router {
         .method_not_allowed_fallback(not_get)
         .fallback(no_such_path)
         .with_state(probes)
-        .layer(from_fn(finish))
+        .layer(from_fn(close_after_response))
 }
 
 // Closes the connection after each response: an idle connection would take a place that the kubelet needs.
-async fn finish(ConnectInfo(peer): ConnectInfo<Peer>, request: Request, next: Next) -> Response {
+async fn close_after_response(
+    ConnectInfo(peer): ConnectInfo<Peer>,
+    request: Request,
+    next: Next,
+) -> Response {
     let mut response = next.run(request).await;
     close(&mut response);
     peer.has_been_answered(false);

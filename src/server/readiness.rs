@@ -18,24 +18,24 @@ pub(super) struct Readiness {
     certificate: Option<ArcSwapOption<Validity>>,
     /// Cancelled by the shutdown signal.
     draining: CancellationToken,
-    audit: Option<Audit>,
+    audit: Option<AuditCondition>,
     attached: Vec<Arc<dyn Condition>>,
 }
 
 #[derive(Debug)]
-pub(super) struct Audit {
+pub(super) struct AuditCondition {
     pub(super) counters: Counters,
     pub(super) required: bool,
 }
 
 /// The content of `/readyz`: the name and the current state of each condition.
 #[derive(Debug)]
-pub(super) struct Report(Vec<(&'static str, State)>);
+pub(super) struct ReadinessReport(Vec<(&'static str, State)>);
 
 impl Readiness {
     pub(super) fn new(
         draining: CancellationToken,
-        audit: Option<Audit>,
+        audit: Option<AuditCondition>,
         attached: Vec<Arc<dyn Condition>>,
     ) -> Self {
         Self { certificate: Some(ArcSwapOption::empty()), draining, audit, attached }
@@ -50,23 +50,23 @@ impl Readiness {
     }
 
     /// Records the validity of the certificate that the server now uses.
-    pub(super) fn serves(&self, validity: Validity) {
+    pub(super) fn set_certificate(&self, validity: Validity) {
         if let Some(certificate) = &self.certificate {
             certificate.store(Some(Arc::new(validity)));
         }
     }
 
     /// Checks the conditions at `now`, by the wall clock.
-    pub(super) fn report(&self, now: SystemTime) -> Report {
+    pub(super) fn report(&self, now: SystemTime) -> ReadinessReport {
         let mut conditions = Vec::new();
         if let Some(served) = &self.certificate {
-            conditions.push(("certificate", certificate(served.load().as_deref(), now)));
+            conditions.push(("certificate", check_certificate(served.load().as_deref(), now)));
         }
 
         conditions.push(("serving", self.serving()));
         conditions.extend(self.audit.as_ref().map(|audit| ("audit", audit.state())));
         conditions.extend(self.attached.iter().map(|condition| (condition.name(), condition.state(now))));
-        Report(conditions)
+        ReadinessReport(conditions)
     }
 
     fn serving(&self) -> State {
@@ -75,7 +75,7 @@ impl Readiness {
     }
 }
 
-fn certificate(validity: Option<&Validity>, now: SystemTime) -> State {
+fn check_certificate(validity: Option<&Validity>, now: SystemTime) -> State {
     let Some(validity) = validity else {
         return State::Failed("no certificate is served yet: waiting for the CA".into());
     };
@@ -92,18 +92,18 @@ fn certificate(validity: Option<&Validity>, now: SystemTime) -> State {
     }
 }
 
-impl Audit {
+impl AuditCondition {
     fn state(&self) -> State {
-        const WHY: &str = "records are not written: see the log, and make room or fix the disk";
+        const MESSAGE: &str = "records are not written: see the log, and make room or fix the disk";
         match (self.counters.degraded(), self.required) {
             (false, _) => State::Good,
-            (true, false) => State::Degraded(WHY.into()),
-            (true, true) => State::Failed(WHY.into()),
+            (true, false) => State::Degraded(MESSAGE.into()),
+            (true, true) => State::Failed(MESSAGE.into()),
         }
     }
 }
 
-impl Report {
+impl ReadinessReport {
     pub(super) fn is_ready(&self) -> bool {
         !self.0.iter().any(|(_, state)| matches!(state, State::Failed(_)))
     }
@@ -133,14 +133,14 @@ mod tests {
 
     use super::*;
 
-    fn at(second: u64) -> SystemTime {
+    fn unix_time(second: u64) -> SystemTime {
         UNIX_EPOCH + Duration::from_secs(second)
     }
 
-    fn readiness(audit: Option<Audit>) -> (Readiness, CancellationToken) {
+    fn readiness(audit: Option<AuditCondition>) -> (Readiness, CancellationToken) {
         let draining = CancellationToken::new();
         let readiness = Readiness::new(draining.clone(), audit, Vec::new());
-        readiness.serves(Validity { not_before: 100, not_after: 200 });
+        readiness.set_certificate(Validity { not_before: 100, not_after: 200 });
         (readiness, draining)
     }
 
@@ -148,12 +148,12 @@ mod tests {
     fn report_outside_certificate_validity_is_not_ready() {
         let (readiness, _) = readiness(None);
         for (second, ready) in [(99, false), (100, true), (200, true), (201, false)] {
-            assert_eq!(readiness.report(at(second)).is_ready(), ready, "{second}");
+            assert_eq!(readiness.report(unix_time(second)).is_ready(), ready, "{second}");
         }
 
         assert!(
             readiness
-                .report(at(201))
+                .report(unix_time(201))
                 .text(false)
                 .contains("[-] certificate: the served certificate has expired")
         );
@@ -162,7 +162,7 @@ mod tests {
     #[test]
     fn a_server_without_a_certificate_is_not_ready() {
         let readiness = Readiness::new(CancellationToken::new(), None, Vec::new());
-        let report = readiness.report(at(150));
+        let report = readiness.report(unix_time(150));
         assert!(!report.is_ready());
         assert!(report.text(false).contains("[-] certificate: no certificate is served yet"), "{report:?}");
     }
@@ -187,8 +187,8 @@ mod tests {
             (State::Failed("away".into()), false, "[-] etcds: away\n"),
         ] {
             let readiness = Readiness::new(CancellationToken::new(), None, vec![Arc::new(Attached(state))]);
-            readiness.serves(Validity { not_before: 100, not_after: 200 });
-            let report = readiness.report(at(150));
+            readiness.set_certificate(Validity { not_before: 100, not_after: 200 });
+            let report = readiness.report(unix_time(150));
             assert_eq!(report.is_ready(), ready);
             assert!(report.text(true).contains(line), "{report:?}");
         }
@@ -197,25 +197,31 @@ mod tests {
     #[test]
     fn a_draining_server_is_not_ready() {
         let (readiness, draining) = readiness(None);
-        assert_eq!(readiness.report(at(150)).text(true), "[+] certificate: ok\n[+] serving: ok\nready\n");
+        assert_eq!(
+            readiness.report(unix_time(150)).text(true),
+            "[+] certificate: ok\n[+] serving: ok\nready\n"
+        );
         draining.cancel();
-        assert_eq!(readiness.report(at(150)).text(false), "[-] serving: draining: told to end\nnot ready\n");
+        assert_eq!(
+            readiness.report(unix_time(150)).text(false),
+            "[-] serving: draining: told to end\nnot ready\n"
+        );
     }
 
     #[test]
     fn failing_audit_log_is_not_ready_only_if_required() {
         for required in [false, true] {
             let counters = Counters::new();
-            let (readiness, _) = readiness(Some(Audit { counters: counters.clone(), required }));
-            assert!(readiness.report(at(150)).text(true).contains("[+] audit: ok"));
+            let (readiness, _) = readiness(Some(AuditCondition { counters: counters.clone(), required }));
+            assert!(readiness.report(unix_time(150)).text(true).contains("[+] audit: ok"));
 
-            counters.is_behind(1);
-            let report = readiness.report(at(150));
+            counters.mark_late(1);
+            let report = readiness.report(unix_time(150));
             assert_eq!(report.is_ready(), !required);
             assert_eq!(report.text(true).contains("[!] audit: degraded"), !required);
 
-            counters.wrote(1, 1);
-            assert!(readiness.report(at(150)).is_ready());
+            counters.count_written(1, 1);
+            assert!(readiness.report(unix_time(150)).is_ready());
         }
     }
 }

@@ -1,11 +1,11 @@
-//! Reads the certificate files again, and uses them if they have changed. Never replaces a valid pair by an invalid
+//! Reads the certificate files again, and serves the new certificate if the files have changed. Never replaces a valid pair by an invalid
 //! one.
 
 use std::future::pending;
 use std::sync::Arc;
 
 use axum_server::tls_rustls::RustlsConfig;
-use tokio::task::spawn_blocking;
+use tokio::task::{JoinError, spawn_blocking};
 use tokio::time::sleep;
 
 use super::config::{Source, Tls};
@@ -17,44 +17,55 @@ use super::tls::{LoadedConfig, PemFiles, TlsError};
 pub(super) struct Reloader {
     tls: Arc<Tls>,
     served: RustlsConfig,
-    seen: Seen,
+    known: KnownFiles,
     readiness: Arc<Readiness>,
     metrics: Arc<Metrics>,
 }
 
 /// The results of the last reads.
 #[derive(Clone, Debug)]
-struct Seen {
+struct KnownFiles {
     /// The files that the server uses.
     good: PemFiles,
-    /// The files that can't be used, and why. Unchanged ones are neither checked nor logged again.
-    bad: Option<Unusable>,
+    /// The files that can't be used, and why. Unchanged files are neither checked nor logged again.
+    bad: Option<UnusableFiles>,
 }
 
 /// Files that can't be used.
 #[derive(Clone, Debug)]
-struct Unusable {
-    /// `None` if they can't be read.
+struct UnusableFiles {
+    /// `None` if the files can't be read.
     files: Option<PemFiles>,
-    fault: String,
+    fault: Arc<ReloadError>,
+}
+
+/// Why a reload has failed.
+#[derive(Debug, thiserror::Error)]
+enum ReloadError {
+    #[error(transparent)]
+    Tls(#[from] TlsError),
+    /// The thread that read the files has panicked.
+    #[error(transparent)]
+    Join(#[from] JoinError),
 }
 
 /// The result of one read.
-enum Read {
+enum ReadOutcome {
     Unchanged,
     Good(PemFiles, LoadedConfig),
-    Bad(Option<PemFiles>, String),
+    Bad(Option<PemFiles>, Arc<ReloadError>),
 }
 
 impl Reloader {
-    /// Reads the files for the first time. Returns an error instead of logging it.
+    /// Reads the files for the first time. A failure is returned, not logged.
     pub(super) fn new(tls: Tls, readiness: Arc<Readiness>, metrics: Arc<Metrics>) -> Result<Self, TlsError> {
         metrics.certificate_reads.inc();
         let good = PemFiles::read(&tls)?;
         let loaded = good.check(&tls)?;
+
         let served = RustlsConfig::from_config(Arc::clone(&loaded.config));
         let reloader =
-            Self { tls: Arc::new(tls), served, seen: Seen { good, bad: None }, readiness, metrics };
+            Self { tls: Arc::new(tls), served, known: KnownFiles { good, bad: None }, readiness, metrics };
         reloader.publish_validity(&loaded);
         Ok(reloader)
     }
@@ -85,62 +96,64 @@ impl Reloader {
     async fn poll(&mut self) {
         self.metrics.certificate_reads.inc();
         let tls = Arc::clone(&self.tls);
-        let seen = self.seen.clone();
+        let known = self.known.clone();
 
         // A volume that hangs blocks only this task.
-        match spawn_blocking(move || seen.read(&tls)).await {
-            Ok(Read::Unchanged) => self.seen.bad = None,
-            Ok(Read::Good(files, loaded)) => self.serve(files, &loaded),
-            Ok(Read::Bad(files, fault)) => self.keep_served(files, fault),
-            Err(error) => self.keep_served(None, error.to_string()),
+        match spawn_blocking(move || known.read(&tls)).await {
+            Ok(ReadOutcome::Unchanged) => self.known.bad = None,
+            Ok(ReadOutcome::Good(files, loaded)) => self.serve(files, &loaded),
+            Ok(ReadOutcome::Bad(files, fault)) => self.keep_served(files, fault),
+            Err(error) => self.keep_served(None, Arc::new(error.into())),
         }
     }
 
     fn serve(&mut self, files: PemFiles, loaded: &LoadedConfig) {
         self.served.reload_from_config(Arc::clone(&loaded.config));
         self.publish_validity(loaded);
-        self.seen = Seen { good: files, bad: None };
+        self.known = KnownFiles { good: files, bad: None };
         if let Some(validity) = loaded.validity {
             let certificate = self.tls.source.certificate_name();
             tracing::info!(certificate = %certificate.display(), not_after = validity.not_after, "certificate read again");
         }
     }
 
-    fn keep_served(&mut self, files: Option<PemFiles>, fault: String) {
+    fn keep_served(&mut self, files: Option<PemFiles>, fault: Arc<ReloadError>) {
         self.metrics.certificate_errors.inc();
-        if self.seen.bad.as_ref().is_none_or(|known| known.fault != fault) {
+
+        // The same log line isn't repeated at every poll.
+        if self.known.bad.as_ref().is_none_or(|bad| bad.fault.to_string() != fault.to_string()) {
             tracing::error!(%fault, "changed certificate files can't be served: the last good ones are kept");
         }
-        self.seen.bad = Some(Unusable { files, fault });
+        self.known.bad = Some(UnusableFiles { files, fault });
     }
 
     fn publish_validity(&self, loaded: &LoadedConfig) {
         if let Some(validity) = loaded.validity {
             self.metrics.certificate_not_after.set(validity.not_after);
-            self.readiness.serves(validity);
+            self.readiness.set_certificate(validity);
         }
     }
 }
 
-impl Seen {
-    fn read(&self, tls: &Tls) -> Read {
+impl KnownFiles {
+    fn read(&self, tls: &Tls) -> ReadOutcome {
         let files = match PemFiles::read(tls) {
             Ok(files) => files,
-            Err(error) => return Read::Bad(None, error.to_string()),
+            Err(error) => return ReadOutcome::Bad(None, Arc::new(error.into())),
         };
 
         if files == self.good {
-            return Read::Unchanged;
+            return ReadOutcome::Unchanged;
         }
         if let Some(bad) = &self.bad
             && bad.files.as_ref() == Some(&files)
         {
-            return Read::Bad(Some(files), bad.fault.clone());
+            return ReadOutcome::Bad(Some(files), Arc::clone(&bad.fault));
         }
 
         match files.check(tls) {
-            Ok(loaded) => Read::Good(files, loaded),
-            Err(error) => Read::Bad(Some(files), error.to_string()),
+            Ok(loaded) => ReadOutcome::Good(files, loaded),
+            Err(error) => ReadOutcome::Bad(Some(files), Arc::new(error.into())),
         }
     }
 }

@@ -24,7 +24,7 @@ pub(super) fn router(webhooks: Arc<Webhooks>, draining: CancellationToken) -> Ro
         .method_not_allowed_fallback(async || Rejection::NotPost)
         .fallback(async || Rejection::NoSuchPath)
         .with_state(webhooks)
-        .layer(from_fn_with_state(draining, finish))
+        .layer(from_fn_with_state(draining, track_connection))
 }
 
 async fn validate(
@@ -43,7 +43,7 @@ async fn mutate(
     webhooks.answer(Stage::Mutate, &peer, request).await
 }
 
-async fn finish(
+async fn track_connection(
     State(draining): State<CancellationToken>,
     ConnectInfo(peer): ConnectInfo<Peer>,
     request: Request,

@@ -1,4 +1,4 @@
-//! The socket of a connection. The server may close it at any time.
+//! The socket of a connection, which the server may close at any time.
 
 use std::io::{self, IoSlice};
 use std::net::IpAddr;
@@ -9,7 +9,7 @@ use std::task::{Context, Poll};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 
-use super::connections::Closed;
+use super::connections::CloseSignal;
 
 /// A socket that fails once the server has closed its connection.
 #[derive(Debug)]
@@ -17,11 +17,11 @@ pub(super) struct Stream {
     socket: TcpStream,
     /// The client's address.
     pub(super) address: IpAddr,
-    closed: Arc<Closed>,
+    closed: Arc<CloseSignal>,
 }
 
 impl Stream {
-    pub(super) fn new(socket: TcpStream, address: IpAddr, closed: Arc<Closed>) -> Self {
+    pub(super) fn new(socket: TcpStream, address: IpAddr, closed: Arc<CloseSignal>) -> Self {
         Self { socket, address, closed }
     }
 

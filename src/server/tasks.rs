@@ -3,9 +3,9 @@
 use std::collections::HashMap;
 use std::io;
 
-use tokio::task::{Id, JoinSet};
+use tokio::task::{Id, JoinError, JoinSet};
 
-/// The background tasks of a server. Dropping them aborts them.
+/// The background tasks of a server. Dropping this value aborts the tasks.
 #[derive(Debug, Default)]
 pub(super) struct Tasks {
     running: JoinSet<io::Result<()>>,
@@ -14,10 +14,19 @@ pub(super) struct Tasks {
 
 /// A task that has ended.
 #[derive(Debug)]
-pub(super) struct Ended {
+pub(super) struct TaskExit {
     pub(super) name: &'static str,
-    /// The task's own result, or an error if it panicked.
-    pub(super) result: Result<(), String>,
+    pub(super) result: Result<(), TaskError>,
+}
+
+/// Why a task has failed.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum TaskError {
+    #[error(transparent)]
+    Io(io::Error),
+    /// The task panicked, or was aborted.
+    #[error(transparent)]
+    Join(JoinError),
 }
 
 impl Tasks {
@@ -30,19 +39,16 @@ impl Tasks {
         self.names.insert(handle.id(), name);
     }
 
-    /// Waits until a task ends, and returns it. Returns `None` once all tasks have ended.
-    pub(super) async fn next(&mut self) -> Option<Ended> {
+    /// Waits for the next task that ends. Returns `None` once all tasks have ended.
+    pub(super) async fn next(&mut self) -> Option<TaskExit> {
         let ended = self.running.join_next_with_id().await?;
-        let id = match &ended {
-            Ok((id, _)) => *id,
-            Err(error) => error.id(),
+        let (id, result) = match ended {
+            Ok((id, result)) => (id, result.map_err(TaskError::Io)),
+            Err(error) => (error.id(), Err(TaskError::Join(error))),
         };
+
         let name = self.names.remove(&id).unwrap_or("unnamed");
-        let result = match ended {
-            Ok((_, result)) => result.map_err(|error| error.to_string()),
-            Err(error) => Err(error.to_string()),
-        };
-        Some(Ended { name, result })
+        Some(TaskExit { name, result })
     }
 }
 
@@ -56,11 +62,12 @@ mod tests {
         tasks.spawn("endless", std::future::pending());
         tasks.spawn("failing", async { Err(io::Error::other("broken")) });
         let ended = tasks.next().await.unwrap();
-        assert_eq!((ended.name, ended.result), ("failing", Err("broken".to_owned())));
+        assert_eq!(ended.name, "failing");
+        assert_eq!(ended.result.unwrap_err().to_string(), "broken");
 
         tasks.spawn("panicking", async { panic!("a defect") });
         let ended = tasks.next().await.unwrap();
         assert_eq!(ended.name, "panicking");
-        assert!(ended.result.unwrap_err().contains("panic"));
+        assert!(ended.result.unwrap_err().to_string().contains("panic"));
     }
 }

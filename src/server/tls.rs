@@ -17,9 +17,9 @@ use zeroize::Zeroizing;
 use crate::pki::{self, Validity};
 use crate::util::crypto;
 
-use super::certificate_handle::Pair;
+use super::certificate_handle::PemPair;
 use super::client_auth::NamedClients;
-use super::config::{Source, Tls, TlsVersion};
+use super::config::{Clients, Source, Tls, TlsVersion};
 use super::direct_trust::may_issue;
 
 /// Why the certificate files can't be used.
@@ -33,14 +33,14 @@ pub enum TlsError {
         /// The operating system's error.
         cause: io::Error,
     },
-    /// A file doesn't contain what it should.
+    /// A file lacks the certificate or the key.
     #[error("{path} holds no {wanted} in PEM: {remedy}", path = .path.display())]
     Empty {
         /// The file.
         path: PathBuf,
         /// What is missing: `certificate` or `private key`.
         wanted: &'static str,
-        /// How to fix it.
+        /// How to fix the file.
         remedy: &'static str,
     },
     /// The key doesn't belong to the certificate.
@@ -58,7 +58,7 @@ pub enum TlsError {
     ClientCa {
         /// The file.
         path: PathBuf,
-        /// What is wrong with it.
+        /// What is wrong with the file.
         cause: String,
     },
 }
@@ -67,7 +67,7 @@ pub enum TlsError {
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct PemFiles {
     /// `None` until this process has provided a certificate.
-    pair: Option<Pair>,
+    pair: Option<PemPair>,
     client_ca: Option<Vec<u8>>,
 }
 
@@ -100,8 +100,9 @@ impl PemFiles {
     pub(super) fn read(tls: &Tls) -> Result<Self, TlsError> {
         let pair = match &tls.source {
             Source::Files { certificate, key } => {
-                let (certificate, key) = one_directory(certificate, key);
-                Some(Pair { certificate: read(&certificate)?, key: Zeroizing::new(read(&key)?) })
+                let (certificate, key) = resolve_in_secret_volume(certificate, key)
+                    .unwrap_or_else(|| (certificate.clone(), key.clone()));
+                Some(PemPair { certificate: read(&certificate)?, key: Zeroizing::new(read(&key)?) })
             }
             Source::CertificateHandle(handle) => handle.pair(),
         };
@@ -115,7 +116,7 @@ impl PemFiles {
 
     /// Creates the TLS configuration. Checks everything that can be checked before a handshake.
     pub(super) fn check(&self, tls: &Tls) -> Result<LoadedConfig, TlsError> {
-        let Some(Pair { certificate, key }) = &self.pair else {
+        let Some(PemPair { certificate, key }) = &self.pair else {
             let config = harden(self.builder(tls)?.with_cert_resolver(Arc::new(NoCertificate)));
             return Ok(LoadedConfig { config, validity: None });
         };
@@ -153,24 +154,24 @@ impl PemFiles {
         provider: Arc<CryptoProvider>,
     ) -> Result<Option<Arc<NamedClients>>, TlsError> {
         let (Some(clients), Some(pem)) = (&tls.clients, &self.client_ca) else { return Ok(None) };
-        let failed = |cause: String| TlsError::ClientCa { path: clients.ca.clone(), cause };
+
         let mut roots = RootCertStore::empty();
         let mut trusted = Vec::new();
         for certificate in CertificateDer::pem_slice_iter(pem) {
-            let certificate = certificate.map_err(|error| failed(error.to_string()))?;
+            let certificate = certificate.map_err(|error| unusable_client_ca(clients, &error))?;
             trusted.push(certificate.clone());
             if pki::parse(&certificate).is_none_or(|parsed| may_issue(&parsed)) {
-                roots.add(certificate).map_err(|error| failed(error.to_string()))?;
+                roots.add(certificate).map_err(|error| unusable_client_ca(clients, &error))?;
             }
         }
 
         let named = NamedClients::new(roots, trusted, clients.names.clone(), provider);
-        let named = named.map_err(|error| failed(error.to_string()))?;
+        let named = named.map_err(|error| unusable_client_ca(clients, &error))?;
         Ok(Some(Arc::new(named)))
     }
 }
 
-/// Pairs a chain with its key. rustls' own comparison of the two fails for certificates that it can't parse.
+/// Pairs a chain with its key. rustls' own comparison of the two fails for certificates that rustls can't parse.
 fn certify(
     tls: &Tls,
     chain: Vec<CertificateDer<'static>>,
@@ -193,8 +194,7 @@ fn harden(mut config: ServerConfig) -> Arc<ServerConfig> {
     // The API server uses HTTP/1.1 for webhooks. HTTP/2 would only increase the attack surface.
     config.alpn_protocols = vec![b"http/1.1".to_vec()];
 
-    // A resumed session would skip checking the client's certificate against the current CA and names. The API server
-    // keeps its connections open, so it wouldn't gain from resumption anyway.
+    // A resumed session would skip checking the client's certificate against the current CA and names. The API server keeps connections open, and wouldn't gain from resumption anyway.
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;
     Arc::new(config)
@@ -204,6 +204,10 @@ fn mismatch(tls: &Tls, cause: rustls::Error) -> TlsError {
     let certificate = tls.source.certificate_name();
     let key = tls.source.key_name();
     TlsError::Mismatch { certificate, key, cause }
+}
+
+fn unusable_client_ca(clients: &Clients, cause: &impl std::error::Error) -> TlsError {
+    TlsError::ClientCa { path: clients.ca.clone(), cause: cause.to_string() }
 }
 
 fn versions(minimum: TlsVersion) -> &'static [&'static SupportedProtocolVersion] {
@@ -227,19 +231,16 @@ fn read(path: &Path) -> Result<Vec<u8>, TlsError> {
     fs::read(path).map_err(|cause| TlsError::Unreadable { path: path.to_owned(), cause })
 }
 
-/// Returns paths that lead to both files in one directory. The kubelet replaces all files of a Secret at once by
+/// Resolves both paths to the same version of a Secret's volume, or returns `None` if they aren't in such a volume. The kubelet replaces all files of a Secret at once by
 /// pointing the link `..data` to another directory. An update between the two reads therefore can't mix two pairs.
-fn one_directory(certificate: &Path, key: &Path) -> (PathBuf, PathBuf) {
-    let in_volume = || {
-        let directory = certificate.parent()?;
-        if key.parent()? != directory {
-            return None;
-        }
+fn resolve_in_secret_volume(certificate: &Path, key: &Path) -> Option<(PathBuf, PathBuf)> {
+    let directory = certificate.parent()?;
+    if key.parent()? != directory {
+        return None;
+    }
 
-        let data = fs::canonicalize(directory.join("..data")).ok()?;
-        let certificate = data.join(certificate.file_name()?);
-        let key = data.join(key.file_name()?);
-        (certificate.exists() && key.exists()).then_some((certificate, key))
-    };
-    in_volume().unwrap_or_else(|| (certificate.to_owned(), key.to_owned()))
+    let data = fs::canonicalize(directory.join("..data")).ok()?;
+    let certificate = data.join(certificate.file_name()?);
+    let key = data.join(key.file_name()?);
+    (certificate.exists() && key.exists()).then_some((certificate, key))
 }

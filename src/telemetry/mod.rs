@@ -1,8 +1,4 @@
 //! Logs to standard error: as text on a terminal, otherwise as JSON. Standard output may be the audit log.
-//!
-//! | file | what is in it |
-//! |---|---|
-//! | `queue` | queues lines for standard error, and writes them in a thread |
 
 mod queue;
 
@@ -19,8 +15,8 @@ use tracing_subscriber::{EnvFilter, fmt};
 
 use queue::Queue;
 
-/// How long the process waits for unwritten lines before it ends.
-const LAST_LINES: Duration = Duration::from_secs(1);
+/// How long the process waits for unwritten lines before exiting.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The queue for standard error in a server process. Empty in a process that only runs a command.
 static STANDARD_ERROR: OnceLock<Queue> = OnceLock::new();
@@ -41,7 +37,7 @@ pub enum Format {
 #[error("not a filter for the log")]
 pub struct InvalidFilter;
 
-/// Whether each part of a filter is a level, or says what it is about. The library takes any other word for the name of a
+/// Whether each part of a filter is a level, or names a target or a span. The library takes any other word for the name of a
 /// module, so that `loud` would log nothing.
 fn names_levels(filter: &str) -> bool {
     let mut parts = filter.split(',').map(str::trim).filter(|part| !part.is_empty());
@@ -56,21 +52,21 @@ pub fn init(format: Format, level: &str) -> Result<(), InvalidFilter> {
     }
 
     let mut filter = EnvFilter::try_new(level).map_err(|_| InvalidFilter)?;
-    // kube warns of a forbidden watch at every attempt. Its callers report that once.
+    // kube warns of a forbidden watch at every attempt. Our watches report that error once.
     if !level.contains("kube")
         && let Ok(quiet) = "kube_runtime::watcher=off".parse()
     {
         filter = filter.add_directive(quiet);
     }
 
-    // If the thread can't start, lines are written where they are logged.
+    // If the thread can't start, each line is written by the thread that logs.
     if let Ok(queue) = start_queue() {
         let _ = STANDARD_ERROR.set(queue);
     }
 
     let terminal = io::stderr().is_terminal();
-    // By default, tracing-subscriber prints its own errors to standard error, and panics if that fails.
-    let builder = fmt().with_env_filter(filter).with_writer(|| Log).log_internal_errors(false);
+    // By default, tracing-subscriber prints its own errors to standard error, and panics if printing fails.
+    let builder = fmt().with_env_filter(filter).with_writer(|| LogWriter).log_internal_errors(false);
 
     // An error means that a logger is already installed, for example by a test.
     let _ = match format {
@@ -95,7 +91,7 @@ pub fn write(text: &[u8]) {
 /// Waits briefly for unwritten lines. Call this before the process ends.
 pub fn finish() {
     if let Some(queue) = STANDARD_ERROR.get() {
-        queue.flush(LAST_LINES);
+        queue.flush(FLUSH_TIMEOUT);
     }
 }
 
@@ -116,9 +112,9 @@ fn start_queue() -> io::Result<Queue> {
 }
 
 /// Passes the logger's output to `write`.
-struct Log;
+struct LogWriter;
 
-impl Write for Log {
+impl Write for LogWriter {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         write(line);
         Ok(line.len())
@@ -129,7 +125,7 @@ impl Write for Log {
     }
 }
 
-/// Whether the user wants colours on a terminal. `NO_COLOR` counts if it is set and not empty: <https://no-color.org>.
+/// Whether the user wants colours on a terminal. `NO_COLOR` counts if set and not empty: <https://no-color.org>.
 pub fn colours() -> bool {
     std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty())
 }

@@ -1,8 +1,7 @@
-//! Queues log lines for a thread that writes them. Logging never blocks or fails, even if the file is full or nothing
+//! Queues log lines for a writer thread. Logging never blocks or fails, even if the file is full or nothing
 //! reads the pipe.
 //!
-//! The crate tracing-appender has such a queue, but limits it by lines instead of bytes. It also prints to standard
-//! output if it can't finish in time, and standard output may be the audit log.
+//! The crate tracing-appender has such a queue, but limits the queue by lines instead of bytes. That crate also prints to standard output if a flush times out, and standard output may be the audit log.
 
 use std::io::{self, Write};
 use std::sync::Arc;
@@ -16,24 +15,24 @@ use prometheus_client::metrics::counter::Counter;
 /// The longest queue: some 10,000 lines of ordinary length, or seconds of the densest log.
 const QUEUE_BYTES: usize = 4 * 1024 * 1024;
 
-/// How long the writer sleeps once the queue is empty. Lines that arrive meanwhile wake no thread, and share their writes.
-const PAUSE: Duration = Duration::from_millis(5);
-/// Up to this size, a write to a pipe doesn't mix with those of the audit log.
+/// How long the writer sleeps once the queue is empty. Lines that arrive meanwhile wake no thread, and share a write.
+const PAUSE_WHEN_EMPTY: Duration = Duration::from_millis(5);
+/// Up to this size, a write to a pipe doesn't mix with the writes of the audit log.
 const BATCH_BYTES: usize = 4096;
 
-/// Passes lines to a thread that writes them.
+/// Passes lines to the writer thread.
 #[derive(Clone, Debug)]
 pub(super) struct Queue {
-    sender: Sender<Entry>,
+    sender: Sender<QueueItem>,
     /// Bytes that aren't written yet.
     waiting: Arc<AtomicUsize>,
     dropped: Counter,
 }
 
 #[derive(Debug)]
-enum Entry {
+enum QueueItem {
     Text(Vec<u8>),
-    /// Answered once everything before it has been written or dropped.
+    /// Answered once everything earlier in the queue has been written or dropped.
     Flush(Sender<()>),
 }
 
@@ -49,15 +48,16 @@ struct Writer<W> {
 }
 
 impl Queue {
-    /// Starts the writer thread. When writing works again after lines were dropped, the thread calls `report` with
-    /// their number.
+    /// Starts the writer thread. When writing works again after lines were dropped, the thread calls `report` with the number of dropped lines.
     pub(super) fn start(
         file: impl Write + Send + 'static,
         report: impl Fn(u64) + Send + 'static,
     ) -> io::Result<Self> {
         let (sender, receiver) = channel();
         let queue = Self { sender, waiting: Arc::default(), dropped: Counter::default() };
-        let (waiting, dropped) = (Arc::clone(&queue.waiting), queue.dropped.clone());
+
+        let waiting = Arc::clone(&queue.waiting);
+        let dropped = queue.dropped.clone();
         let writer = Writer { file, waiting, dropped, reported: 0, torn: false };
         thread::Builder::new().name("log".into()).spawn(move || writer.run(&receiver, report))?;
         Ok(queue)
@@ -66,16 +66,16 @@ impl Queue {
     /// Queues text: a line, or the output of another process.
     pub(super) fn push(&self, text: &[u8]) {
         let waiting = self.waiting.fetch_add(text.len(), Ordering::SeqCst) + text.len();
-        if waiting > QUEUE_BYTES || self.sender.send(Entry::Text(text.to_vec())).is_err() {
+        if waiting > QUEUE_BYTES || self.sender.send(QueueItem::Text(text.to_vec())).is_err() {
             self.waiting.fetch_sub(text.len(), Ordering::SeqCst);
-            self.dropped.inc_by(lines(text));
+            self.dropped.inc_by(count_lines(text));
         }
     }
 
     /// Waits until everything has been written, for at most `limit`.
     pub(super) fn flush(&self, limit: Duration) {
         let (done, finished) = channel();
-        if self.sender.send(Entry::Flush(done)).is_ok() {
+        if self.sender.send(QueueItem::Flush(done)).is_ok() {
             // What isn't written by then is lost.
             let _ = finished.recv_timeout(limit);
         }
@@ -88,22 +88,22 @@ impl Queue {
 }
 
 impl<W: Write> Writer<W> {
-    fn run(mut self, entries: &Receiver<Entry>, report: impl Fn(u64)) {
+    fn run(mut self, entries: &Receiver<QueueItem>, report: impl Fn(u64)) {
         let mut batch = Vec::new();
         for first in entries {
             for entry in std::iter::once(first).chain(entries.try_iter()) {
-                if !matches!(&entry, Entry::Text(text) if batch.len() + text.len() <= BATCH_BYTES) {
+                if !matches!(&entry, QueueItem::Text(text) if batch.len() + text.len() <= BATCH_BYTES) {
                     self.write_batch(&mut batch, &report);
                 }
                 match entry {
                     // The caller of `flush` may have given up.
-                    Entry::Flush(done) => drop(done.send(())),
-                    Entry::Text(text) => batch.extend(text),
+                    QueueItem::Flush(done) => drop(done.send(())),
+                    QueueItem::Text(text) => batch.extend(text),
                 }
             }
 
             self.write_batch(&mut batch, &report);
-            thread::sleep(PAUSE);
+            thread::sleep(PAUSE_WHEN_EMPTY);
         }
     }
 
@@ -116,7 +116,7 @@ impl<W: Write> Writer<W> {
         let written = self.write(&mut rest);
         let waiting = self.waiting.fetch_sub(batch.len(), Ordering::SeqCst) - batch.len();
         if written.is_err() {
-            self.dropped.inc_by(lines(rest));
+            self.dropped.inc_by(count_lines(rest));
         } else if waiting == 0 {
             self.report(report);
         }
@@ -124,7 +124,7 @@ impl<W: Write> Writer<W> {
         batch.clear();
     }
 
-    /// Reports dropped lines. The report is a line as well, and an empty queue has room for it.
+    /// Reports dropped lines. The report is a line as well, and an empty queue has room for that line.
     fn report(&mut self, report: impl Fn(u64)) {
         let dropped = self.dropped.get();
         if dropped > self.reported {
@@ -133,7 +133,7 @@ impl<W: Write> Writer<W> {
         }
     }
 
-    /// Writes text, and leaves in `rest` what it couldn't write.
+    /// Writes text, and leaves the unwritten bytes in `rest`.
     fn write(&mut self, rest: &mut &[u8]) -> io::Result<()> {
         if self.torn {
             self.file.write_all(b"\n")?;
@@ -157,7 +157,7 @@ impl<W: Write> Writer<W> {
     }
 }
 
-fn lines(text: &[u8]) -> u64 {
+fn count_lines(text: &[u8]) -> u64 {
     memchr::memchr_iter(b'\n', text).count().max(1) as u64
 }
 
@@ -171,32 +171,38 @@ mod tests {
 
     /// A file with room for a limited number of bytes.
     #[derive(Clone, Default)]
-    struct Disk(Arc<Mutex<(Vec<u8>, usize)>>);
+    struct Disk(Arc<Mutex<DiskState>>);
+
+    #[derive(Default)]
+    struct DiskState {
+        content: Vec<u8>,
+        room: usize,
+    }
 
     impl Disk {
         fn with_room(bytes: usize) -> Self {
-            Self(Arc::new(Mutex::new((Vec::new(), bytes))))
+            Self(Arc::new(Mutex::new(DiskState { content: Vec::new(), room: bytes })))
         }
 
-        fn inner(&self) -> MutexGuard<'_, (Vec<u8>, usize)> {
+        fn inner(&self) -> MutexGuard<'_, DiskState> {
             self.0.lock().unwrap()
         }
 
         fn text(&self) -> String {
-            String::from_utf8(self.inner().0.clone()).unwrap()
+            String::from_utf8(self.inner().content.clone()).unwrap()
         }
     }
 
     impl Write for Disk {
         fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
             let mut disk = self.inner();
-            let fits = bytes.len().min(disk.1);
+            let fits = bytes.len().min(disk.room);
             if fits == 0 {
                 return Err(io::ErrorKind::StorageFull.into());
             }
 
-            disk.0.extend_from_slice(&bytes[..fits]);
-            disk.1 -= fits;
+            disk.content.extend_from_slice(&bytes[..fits]);
+            disk.room -= fits;
             Ok(fits)
         }
 
@@ -240,7 +246,7 @@ mod tests {
 
         assert_eq!(queue.dropped().get(), 3);
         assert!(reported.try_recv().is_err(), "it can't be written yet");
-        disk.inner().1 = 100;
+        disk.inner().room = 100;
         queue.push(b"four\n");
         queue.push(b"five\n");
         queue.flush(SOON);

@@ -1,6 +1,6 @@
 //! Lets rustls present the certificates and keys that Go's TLS accepts.
 //!
-//! rustls parses its own certificate only to compare it with the key, and can parse neither X.509 version 1 nor critical policies.
+//! rustls parses the local certificate only for a comparison with the key, and can parse neither X.509 version 1 nor critical policies.
 //! OpenSSL writes that version for a request without extensions. rustls omits the comparison if a key has no public part.
 
 use std::cell::Cell;
@@ -20,12 +20,12 @@ thread_local! {
     static HIDES_PUBLIC_KEYS: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Installs the default provider of this process, unless it has one.
+/// Installs the default provider of this process, unless one is installed.
 pub(crate) fn install() {
-    let _ = CryptoProvider { key_provider: &Keys, ..default_provider() }.install_default();
+    let _ = CryptoProvider { key_provider: &LenientKeyProvider, ..default_provider() }.install_default();
 }
 
-/// Loads a key in any encoding, whatever its label in PEM has claimed.
+/// Loads a key in any encoding, whatever the PEM label says.
 pub(crate) fn load_key(key: &PrivateKeyDer<'_>) -> Result<Arc<dyn SigningKey>, rustls::Error> {
     let der = key.secret_der();
     any_supported_type(&PrivateKeyDer::Pkcs8(der.into()))
@@ -33,9 +33,9 @@ pub(crate) fn load_key(key: &PrivateKeyDer<'_>) -> Result<Arc<dyn SigningKey>, r
         .or_else(|_| any_supported_type(&PrivateKeyDer::Sec1(der.into())))
 }
 
-/// Whether rustls rejects a certificate only for its form: version 1, a critical extension, or being a CA.
+/// Whether rustls rejects a certificate only for the form: version 1, a critical extension, or being a CA.
 pub(crate) fn is_unsupported_certificate(error: &impl Error) -> bool {
-    // rustls passes these errors of its parser on without a type.
+    // rustls passes these errors of webpki on without a type.
     let causes = causes(error);
     ["UnsupportedCertVersion", "UnsupportedCriticalExtension", "CaUsedAsEndEntity"]
         .iter()
@@ -56,19 +56,19 @@ pub(crate) fn with_any_version<T, E: Error>(configure: impl Fn() -> Result<T, E>
 }
 
 #[derive(Debug)]
-struct Keys;
+struct LenientKeyProvider;
 
-impl KeyProvider for Keys {
+impl KeyProvider for LenientKeyProvider {
     fn load_private_key(&self, key: PrivateKeyDer<'static>) -> Result<Arc<dyn SigningKey>, rustls::Error> {
         let key = load_key(&key)?;
-        Ok(if HIDES_PUBLIC_KEYS.get() { Arc::new(PrivateOnly(key)) } else { key })
+        Ok(if HIDES_PUBLIC_KEYS.get() { Arc::new(PrivateOnlyKey(key)) } else { key })
     }
 }
 
 #[derive(Debug)]
-struct PrivateOnly(Arc<dyn SigningKey>);
+struct PrivateOnlyKey(Arc<dyn SigningKey>);
 
-impl SigningKey for PrivateOnly {
+impl SigningKey for PrivateOnlyKey {
     fn choose_scheme(&self, offered: &[SignatureScheme]) -> Option<Box<dyn Signer>> {
         self.0.choose_scheme(offered)
     }

@@ -1,7 +1,6 @@
-//! A moment to recover, as text: `latest`, a time, a revision, or the request before which it is.
+//! A moment to recover, as text: `latest`, a time, a revision, or the point just before a request.
 //!
-//! The text must mean the same later. So a request and a revision are always those of a certain cluster, since a recovered
-//! cluster counts its own.
+//! The text must mean the same later. So a request and a revision are always named with their cluster, since a recovered cluster has other indexes and revisions.
 
 use std::fmt;
 use std::str::FromStr;
@@ -14,7 +13,7 @@ use crate::util::time::parse_date_and_time;
 /// The moment to recover.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Target {
-    /// The newest one.
+    /// The newest moment.
     Latest,
     /// A time.
     Time(Timestamp),
@@ -29,7 +28,7 @@ pub enum Target {
 pub struct Moment {
     /// The moment.
     pub target: Target,
-    /// The cluster. If `None`, the newest one whose backups contain the moment.
+    /// The cluster. If `None`, the newest cluster whose backups contain the moment.
     pub cluster: Option<ClusterId>,
 }
 
@@ -52,7 +51,7 @@ impl FromStr for Moment {
 }
 
 impl Moment {
-    /// Parses each spelling of a moment, with any function for times. It needs no cluster.
+    /// Parses each spelling of a moment, with any function for times. The cluster is optional.
     pub(crate) fn parse_with(text: &str, time: impl FnOnce(&str) -> Option<Timestamp>) -> Option<Self> {
         let (moment, cluster) = match text.split_once(" of ") {
             Some((moment, cluster)) => (moment.trim(), Some(parse_cluster(cluster)?)),
@@ -61,7 +60,7 @@ impl Moment {
         let target = match moment.split_once([':', ' ', '=']) {
             Some(("before", index)) => Target::Before(index.trim().parse().ok()?),
             Some(("revision", revision)) => {
-                Target::Revision(revision.trim().parse().ok().filter(|it| *it >= 0)?)
+                Target::Revision(revision.trim().parse().ok().filter(|revision| *revision >= 0)?)
             }
             _ if moment == "latest" => Target::Latest,
             _ => Target::Time(time(moment)?),
@@ -70,7 +69,7 @@ impl Moment {
     }
 }
 
-/// Parses `CLUSTER`, or `CLUSTER, timeline NUMBER` as the commands print it.
+/// Parses `CLUSTER`, or `CLUSTER, timeline NUMBER` as in the output of the commands.
 fn parse_cluster(text: &str) -> Option<ClusterId> {
     let Some((cluster, number)) = text.split_once(" timeline ") else { return text.trim().parse().ok() };
     let cluster = cluster.trim().trim_end_matches(',').parse().ok()?;
@@ -98,7 +97,7 @@ pub(crate) const TIMELINES_MAX: u64 = 0xffff;
 pub(crate) struct TimelineId {
     /// The cluster.
     pub(crate) cluster: ClusterId,
-    /// Its number, from 1.
+    /// The timeline's number, from 1.
     pub(crate) number: u64,
 }
 
@@ -109,7 +108,7 @@ impl TimelineId {
         (offset <= TIMELINES_MAX).then_some(Self { cluster, number: offset.max(1) })
     }
 
-    /// Returns the id in the names of its objects.
+    /// Returns the id in the names of the timeline's objects.
     pub(crate) const fn directory(self) -> ClusterId {
         if self.number == 1 { self.cluster } else { self.selector() }
     }
@@ -119,7 +118,7 @@ impl TimelineId {
         ClusterId(self.cluster.0.wrapping_add(self.number))
     }
 
-    /// Returns the flags that select it.
+    /// Returns the flags that select this timeline.
     pub(crate) fn flags(self) -> String {
         format!("--cluster {} --timeline {}", self.cluster, self.number)
     }

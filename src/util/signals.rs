@@ -1,4 +1,4 @@
-//! Handles SIGTERM and SIGINT: the first signal starts a graceful shutdown, the second ends the process at once.
+//! Handles SIGTERM and SIGINT: the first signal starts a graceful shutdown, the second ends the process at once. A daemon also handles SIGHUP.
 
 use std::fs::File;
 use std::future::pending;
@@ -7,15 +7,14 @@ use std::time::Duration;
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-/// Listens for SIGTERM and SIGINT from its creation on, so that it also handles a signal that arrives before the server
-/// runs.
+/// Listens for SIGTERM and SIGINT from the moment of creation, so that a signal that arrives before the server runs isn't lost.
 pub(crate) struct Signals {
     terminate: Signal,
     interrupt: Signal,
     hangup: Option<Hangup>,
 }
 
-/// SIGHUP, which a terminal sends when it closes, and many scripts after they have rotated a log.
+/// SIGHUP, which a closing terminal sends, and many scripts after a log rotation.
 struct Hangup {
     signal: Signal,
     has_terminal: bool,
@@ -30,7 +29,7 @@ impl Signals {
         })
     }
 
-    /// Listens likewise, and lets the process survive SIGHUP. That signal only counts if the terminal has closed.
+    /// Listens like [`Self::listen`], and lets the process survive SIGHUP. That signal only counts if the terminal has closed.
     pub(crate) fn listen_as_daemon() -> io::Result<Self> {
         let hangup = Hangup {
             signal: signal(SignalKind::hangup())?,
@@ -71,7 +70,7 @@ async fn until_terminal_closes(hangup: Option<&mut Hangup>) {
     pending::<()>().await;
 }
 
-/// A shell passes the signal on before it exits, and the terminal only closes then.
+/// A shell passes the signal on before exiting, and the terminal only closes then.
 async fn terminal_closes_soon() -> bool {
     tokio::time::sleep(Duration::from_secs(1)).await;
     !has_controlling_terminal()

@@ -5,16 +5,16 @@ use comfy_table::{ColumnConstraint, Table, Width};
 
 use crate::text::shortened;
 
-/// Maximum length of a cell before the last column, in characters. The crate would break a much longer one into lines.
+/// Maximum length of a cell before the last column, in characters. The crate would break a much longer cell into lines.
 const CELL_MAX: usize = 16_000;
 
-/// Returns one line for each row. Cells must be escaped. Each column has at least the width in `widths`, if that has one.
+/// Returns one line for each row. Cells must be escaped. Each column has at least the width in `widths`, if given.
 pub(crate) fn aligned(rows: &[Vec<String>], widths: &[usize]) -> Vec<String> {
     let mut table = Table::new();
     table.load_style(NOTHING);
     for row in rows {
         let cells = row.split_last().map_or(&[][..], |(_, before)| before);
-        // The empty cell keeps the padding of the one before it.
+        // The empty cell keeps the padding of the previous cell.
         table.add_row(cells.iter().map(|cell| shortened(cell, CELL_MAX)).chain([String::new()]));
     }
 
@@ -28,10 +28,13 @@ pub(crate) fn aligned(rows: &[Vec<String>], widths: &[usize]) -> Vec<String> {
         last.set_constraint(ColumnConstraint::Hidden);
     }
 
-    let whole = |(start, row): (String, &Vec<String>)| {
-        (start + row.last().map_or("", String::as_str)).trim_end().to_owned()
-    };
-    table.lines().chain(std::iter::repeat(String::new())).zip(rows).map(whole).collect()
+    let starts = table.lines().chain(std::iter::repeat(String::new()));
+    let mut lines = Vec::with_capacity(rows.len());
+    for (start, row) in starts.zip(rows) {
+        let line = start + row.last().map_or("", String::as_str);
+        lines.push(line.trim_end().to_owned());
+    }
+    lines
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Parses times as people type them, and as the program prints them. A time without an offset is UTC.
+//! Parses times that people type, and that the program prints. A time without an offset is UTC.
 
 use jiff::civil::{Date, Time};
 use jiff::fmt::temporal::Pieces;
@@ -7,19 +7,19 @@ use jiff::{SignedDuration, Span, SpanRelativeTo, Timestamp};
 
 /// Parses every form: a date with or without a time, a time of day, `now`, or how long ago.
 pub(crate) fn parse_any(text: &str, now: Timestamp) -> Option<Timestamp> {
-    // A duration comes last, since 16:00:01 is one too.
+    // A duration comes last, since 16:00:01 is also a valid duration.
     parse_date(text).or_else(|| parse_time_of_day(text, now)).or_else(|| parse_ago(text, now))
 }
 
 /// Parses a date with a time, such as `2026-11-29 16:00:00 UTC` or `2026-11-29T16:00+01:00`.
 pub(crate) fn parse_date_and_time(text: &str) -> Option<Timestamp> {
-    let (date, time, offset) = split(text)?;
+    let (date, time, offset) = parse_pieces(text)?;
     offset.to_timestamp(date.to_datetime(time?)).ok()
 }
 
-/// Parses a date. Its time defaults to midnight.
+/// Parses a date. The time defaults to midnight.
 pub(crate) fn parse_date(text: &str) -> Option<Timestamp> {
-    let (date, time, offset) = split(text)?;
+    let (date, time, offset) = parse_pieces(text)?;
     offset.to_timestamp(date.to_datetime(time.unwrap_or_default())).ok()
 }
 
@@ -33,19 +33,22 @@ pub(crate) fn parse_ago(text: &str, now: Timestamp) -> Option<Timestamp> {
     let span: Span = text.strip_suffix(" ago").unwrap_or(text).parse().ok()?;
     // A day has 24 hours, because UTC has no daylight saving time.
     let duration = span.to_duration(SpanRelativeTo::days_are_24_hours()).ok()?;
-    now.checked_sub(duration).ok().filter(|_| !duration.is_negative())
+    if duration.is_negative() {
+        return None;
+    }
+    now.checked_sub(duration).ok()
 }
 
 /// Returns when a clock last showed this time, such as `9:05` or `14:05:30+02:00`.
 fn parse_time_of_day(text: &str, now: Timestamp) -> Option<Timestamp> {
-    // A bare number may be a duration without its unit, an index or a revision.
+    // A bare number may be a duration without a unit, an index or a revision.
     let clock = text.trim().strip_prefix('T').or_else(|| text.contains(':').then_some(text))?;
-    let (_, time, offset) = split(&format!("2000-01-01 {clock}"))?;
+    let (_, time, offset) = parse_pieces(&format!("2000-01-01 {clock}"))?;
     let today = offset.to_timestamp(offset.to_datetime(now).date().to_datetime(time?)).ok()?;
     if today <= now { Some(today) } else { today.checked_sub(SignedDuration::from_hours(24)).ok() }
 }
 
-fn split(text: &str) -> Option<(Date, Option<Time>, Offset)> {
+fn parse_pieces(text: &str) -> Option<(Date, Option<Time>, Offset)> {
     let text = text.trim();
     let text = ["UTC", "utc"].iter().find_map(|zone| text.strip_suffix(zone)).unwrap_or(text).trim_end();
     let iso = match text.split_once([' ', 'T', 't']) {

@@ -1,6 +1,6 @@
 //! Finds records in the lines that log collectors return: inside any layers of JSON and text, and split into pieces.
 //!
-//! Each search returns whether it has accounted for its input. What resembles a record and wasn't accounted for is reported.
+//! Each search returns whether the input was understood. Input that resembles a record but wasn't understood is reported.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::mem;
@@ -9,40 +9,41 @@ use serde_json::{Map, Value};
 
 use super::embedded::{is_beginning, next_value, parse_rest};
 use super::entry::Entry;
-use super::item::{BEGINNING, Recorded, Why};
+use super::item::{RECORD_PREFIX, Recorded, Why};
 use super::lines::{LINE_MAX, Line};
-use super::parts::{Part, Parts};
+use super::parts::{JsonPart, JsonSplitter};
 use super::wrapping::{Wrapping, decode, has_users_text, key_of_line, resembles_record};
 
-/// A line of this length, in bytes, may be the first piece of a longer one. Docker and containerd split at 16 KiB.
+/// A line of this length, in bytes, may be the first piece of a longer line. Docker and containerd split at 16 KiB.
 const PIECE_MIN: usize = 16_000;
-/// The most texts within each other. Each one is in memory.
+/// Maximum nesting depth of texts within texts. Every layer is in memory.
 const LAYERS_MAX: usize = 8;
 
-/// A record, or the number of a line that is none and the reason.
-pub(super) type Found = Result<Recorded, (u64, Why)>;
+/// A record, or the number of a skipped line and the reason.
+pub(super) type RecordOrSkip = Result<Recorded, (u64, Why)>;
 
-/// Takes lines, and returns what is in them.
+/// Takes lines, and returns the records that the lines contain.
 #[derive(Debug, Default)]
-pub(super) struct Collected {
+pub(super) struct RecordExtractor {
     /// Number of the present line.
     number: u64,
-    /// The beginning of a split line with its number, by whether it is from standard error: the pieces of the two streams
+    /// The beginning of a split line and the number of that line, for each stream. The key is `true` for standard error: the pieces of the two streams
     /// can alternate.
-    begun: BTreeMap<bool, (u64, Vec<u8>)>,
-    /// The line that is too long for memory, and whether a part of it was accounted for.
-    long_line: Parts,
+    split_lines: BTreeMap<bool, (u64, Vec<u8>)>,
+    /// The line that is too long for memory.
+    long_line: JsonSplitter,
+    /// Whether a part of `long_line` was understood.
     is_long_line_understood: bool,
-    found: VecDeque<Found>,
+    found: VecDeque<RecordOrSkip>,
     /// Whether a line was from the server's own log.
     pub(super) has_server_log: bool,
     /// Number of records that can't be read.
     pub(super) unreadable: u64,
 }
 
-impl Collected {
+impl RecordExtractor {
     /// Returns the next record or skipped line.
-    pub(super) fn take(&mut self) -> Option<Found> {
+    pub(super) fn take(&mut self) -> Option<RecordOrSkip> {
         self.found.pop_front()
     }
 
@@ -73,21 +74,21 @@ impl Collected {
 
     /// Ends a file: what is still incomplete is torn.
     pub(super) fn end(&mut self) {
-        self.abandon(false);
-        self.abandon(true);
+        self.abandon_split_line(false);
+        self.abandon_split_line(true);
     }
 
-    fn search_part(&mut self, part: Part, why_cut: Why) {
+    fn search_part(&mut self, part: JsonPart, why_cut: Why) {
         let searched = match part {
-            Part::Whole(json) => self.search_text(&json, Wrapping::default()),
-            Part::Cut(beginning) => self.report_if_record(&beginning, why_cut),
+            JsonPart::Whole(json) => self.search_text(&json, Wrapping::default()),
+            JsonPart::Cut(beginning) => self.report_if_record(&beginning, why_cut),
         };
         self.is_long_line_understood |= searched.is_ok();
     }
 
     /// Searches a line, or a string in a collector's JSON.
     fn search_text(&mut self, text: &[u8], wrapping: Wrapping) -> Result<(), Why> {
-        let Err(why) = self.read(text) else { return Ok(()) };
+        let Err(why) = self.read_record(text) else { return Ok(()) };
         if wrapping.layers >= LAYERS_MAX {
             return self.report_if_record(text, why);
         }
@@ -95,9 +96,9 @@ impl Collected {
         let inner = wrapping.behind(text);
         let (text, wrapping) = wrapping.strip_cri(text).unwrap_or((text, wrapping));
         if let Some(json) = parse_rest(text) {
-            return if self.search(&json, inner) { Ok(()) } else { self.report_if_record(text, why) };
+            return if self.search_value(&json, inner) { Ok(()) } else { self.report_if_record(text, why) };
         }
-        if wrapping.is_line && self.join(text, wrapping) {
+        if wrapping.is_line && self.join_piece(text, wrapping) {
             return Ok(());
         }
         if let Some(decoded) = decode(text)
@@ -106,7 +107,7 @@ impl Collected {
             return Ok(());
         }
 
-        if self.scan(text, inner) || text.trim_ascii().is_empty() {
+        if self.search_embedded(text, inner) || text.trim_ascii().is_empty() {
             Ok(())
         } else {
             self.report_if_record(text, why)
@@ -114,12 +115,12 @@ impl Collected {
     }
 
     /// Searches the JSON between other text.
-    fn scan(&mut self, text: &[u8], wrapping: Wrapping) -> bool {
+    fn search_embedded(&mut self, text: &[u8], wrapping: Wrapping) -> bool {
         let mut is_understood = false;
         for line in text.split(|byte| *byte == b'\n') {
             let mut rest = line;
             while let Some((value, after)) = next_value(rest) {
-                is_understood |= self.search(&value, wrapping);
+                is_understood |= self.search_value(&value, wrapping);
                 rest = after;
             }
 
@@ -131,19 +132,19 @@ impl Collected {
         is_understood
     }
 
-    fn search(&mut self, value: &Value, wrapping: Wrapping) -> bool {
+    fn search_value(&mut self, value: &Value, wrapping: Wrapping) -> bool {
         match value {
             Value::Object(object) => self.search_object(object, wrapping.within(object)),
             Value::Array(items) => {
                 let mut is_understood = false;
                 for (index, item) in items.iter().enumerate() {
-                    is_understood |=
-                        self.search(item, wrapping.of_item(items, index)) || self.report_if_reshaped(item);
+                    is_understood |= self.search_value(item, wrapping.of_item(items, index))
+                        || self.report_if_reshaped(item);
                 }
                 is_understood || self.report_if_reshaped(value)
             }
-            // It mustn't account for the fields next to it.
-            Value::String(text) if text.is_empty() && self.begun.is_empty() => false,
+            // An empty string must not make the object around it count as understood.
+            Value::String(text) if text.is_empty() && self.split_lines.is_empty() => false,
             Value::String(text) if wrapping.is_line || text.contains('{') || text.starts_with("eyJ") => {
                 self.search_text(text.trim_end_matches(['\r', '\n']).as_bytes(), wrapping).is_ok()
             }
@@ -154,8 +155,8 @@ impl Collected {
     fn search_object(&mut self, object: &Map<String, Value>, wrapping: Wrapping) -> bool {
         let mut fault = None;
         if object.contains_key("decision") && object.contains_key("stage") {
-            let Err(why) = self.read(wrapping.restore(object).as_bytes()) else { return true };
-            // A collector that extracts some fields may keep the line next to them.
+            let Err(why) = self.read_record(wrapping.restore(object).as_bytes()) else { return true };
+            // A collector that extracts some fields may keep the whole line next to those fields.
             fault = Some(why);
         }
 
@@ -168,7 +169,8 @@ impl Collected {
         let key_of_line = key_of_line(object);
         let mut is_understood = false;
         for (key, value) in object.iter().filter(|(key, _)| !has_users_text(key)) {
-            is_understood |= self.search(value, Wrapping { is_line: key_of_line == Some(key), ..wrapping });
+            is_understood |=
+                self.search_value(value, Wrapping { is_line: key_of_line == Some(key), ..wrapping });
         }
 
         match fault {
@@ -180,24 +182,24 @@ impl Collected {
         }
     }
 
-    /// Keeps a text that is a piece of a split line, and reads that line once it is complete.
-    fn join(&mut self, text: &[u8], wrapping: Wrapping) -> bool {
+    /// Keeps a text that is a piece of a split line, and reads the line after the last piece.
+    fn join_piece(&mut self, text: &[u8], wrapping: Wrapping) -> bool {
         let may_continue = wrapping.is_partial || text.len() >= PIECE_MIN;
-        if text.starts_with(BEGINNING) {
-            self.abandon(wrapping.is_stderr);
+        if text.starts_with(RECORD_PREFIX) {
+            self.abandon_split_line(wrapping.is_stderr);
         }
 
-        let (first, mut whole) = match self.begun.remove(&wrapping.is_stderr) {
+        let (first, mut whole) = match self.split_lines.remove(&wrapping.is_stderr) {
             Some(begun) => begun,
             None if may_continue && is_beginning(text) => (self.number, Vec::new()),
             None => return false,
         };
         whole.extend(text);
 
-        match self.read(whole.trim_ascii_end()) {
+        match self.read_record(whole.trim_ascii_end()) {
             Ok(()) => {}
             Err(Why::Torn | Why::NotJson) if may_continue && whole.len() < LINE_MAX => {
-                self.begun.insert(wrapping.is_stderr, (first, whole));
+                self.split_lines.insert(wrapping.is_stderr, (first, whole));
             }
             Err(why) => self.report(first, why),
         }
@@ -205,24 +207,24 @@ impl Collected {
     }
 
     /// Reports the split line of a stream as torn, if there is one.
-    fn abandon(&mut self, is_stderr: bool) {
-        if let Some((first, _)) = self.begun.remove(&is_stderr) {
+    fn abandon_split_line(&mut self, is_stderr: bool) {
+        if let Some((first, _)) = self.split_lines.remove(&is_stderr) {
             self.report(first, Why::Torn);
         }
     }
 
-    /// Takes a text that is a record, a line of the server's own log, or blank.
-    fn read(&mut self, text: &[u8]) -> Result<(), Why> {
+    /// Accepts a text that is a record, a line of the server's own log, or blank.
+    fn read_record(&mut self, text: &[u8]) -> Result<(), Why> {
         match (Recorded::read(Line::Whole(text.to_vec()))?, self.found.back()) {
-            // Some collectors keep a line twice: as it came, and as they have parsed it.
+            // Some collectors keep a line twice: as text, and parsed.
             (Some(recorded), Some(Ok(last))) if is_same_review(&recorded.entry, &last.entry) => {}
             (Some(recorded), _) => {
-                // Records are on standard output, so the one before this will never be complete.
-                self.abandon(false);
+                // Records are on standard output, so a split record before this one will never be complete.
+                self.abandon_split_line(false);
                 self.found.push_back(Ok(recorded));
             }
             // A blank line may have a byte order mark.
-            (None, _) => self.has_server_log |= text.trim_ascii().len() >= BEGINNING.len(),
+            (None, _) => self.has_server_log |= text.trim_ascii().len() >= RECORD_PREFIX.len(),
         }
         Ok(())
     }
@@ -234,7 +236,7 @@ impl Collected {
     }
 
     fn report_if_record(&mut self, text: &[u8], why: Why) -> Result<(), Why> {
-        let is_record = resembles_record(text) || (why == Why::Torn && text.starts_with(BEGINNING));
+        let is_record = resembles_record(text) || (why == Why::Torn && text.starts_with(RECORD_PREFIX));
         if !is_record {
             return Err(why);
         }
@@ -248,7 +250,7 @@ impl Collected {
     }
 }
 
-/// Whether two records differ at most in their time, which a collector may have replaced with its own.
+/// Whether two records differ at most in their time, which a collector may have replaced with the time of collection.
 fn is_same_review(one: &Entry, other: &Entry) -> bool {
     one.uid == other.uid && *one == Entry { time: one.time.clone(), ..other.clone() }
 }

@@ -1,11 +1,11 @@
 //! Finds whole JSON values in other text.
 //!
-//! A fragment of JSON has none. It may be a piece of a record, in whose manifest a user's text could pose as another record.
+//! A fragment of JSON isn't searched: the fragment may be a piece of a record, in whose manifest a user's text could pose as another record.
 
 use memchr::{memchr2, memchr2_iter, memmem};
 use serde_json::{Deserializer, Value};
 
-/// The most quotes and braces before a value. An attempt at each may read all the rest.
+/// The most quotes and braces before a value. Parsing is tried at each, and may read the rest of the text.
 const ATTEMPTS_MAX: usize = 256;
 
 /// Parses a text that is an array or a string, or that ends with its only object.
@@ -22,7 +22,7 @@ pub(super) fn parse_rest(text: &[u8]) -> Option<Value> {
     serde_json::from_slice(text.get(memchr2(b'{', b'"', text)?..)?).ok().map(Value::Object)
 }
 
-/// Returns the next object, or quoted value of logfmt, and the text after it.
+/// Returns the next object, or quoted value of logfmt, and the remaining text.
 pub(super) fn next_value(text: &[u8]) -> Option<(Value, &[u8])> {
     let first_key = memmem::find(text, b"\":").unwrap_or(text.len());
     for at in memchr2_iter(b'{', b'"', text.get(..first_key)?).take(ATTEMPTS_MAX) {
@@ -39,7 +39,7 @@ pub(super) fn next_value(text: &[u8]) -> Option<(Value, &[u8])> {
     None
 }
 
-/// Whether a text is the incomplete beginning of a line that the server writes. Those of its own log begin with `timestamp`.
+/// Whether a text is the incomplete beginning of a line that the server writes. The lines of the server's own log begin with `timestamp`.
 pub(super) fn is_beginning(text: &[u8]) -> bool {
     text.starts_with(br#"{"time"#) && parse_first(text).is_none()
 }

@@ -1,4 +1,4 @@
-//! A record as it is read from a log, of this release or another.
+//! A parsed record from a log, of this release or another.
 
 use jiff::Timestamp;
 use serde::{Deserialize, Deserializer};
@@ -7,7 +7,7 @@ use serde_json::Value;
 use crate::audit::{Before, Decision, Object, Stage, User};
 use crate::text::quoted;
 
-/// A record without its manifest, which is most of its length and rarely needed: see [`Evidence`]. Unknown fields are
+/// A record without the manifest, which is the longest part and rarely needed: see [`Evidence`]. Unknown fields are
 /// ignored, and fields that only some records have may be missing.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
 #[serde(rename_all = "camelCase", expecting = "a record, which is an object")]
@@ -74,7 +74,7 @@ pub struct Found {
 /// A point in time, and its text in the record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Time {
-    /// RFC 3339, UTC. This is the record's own text, unless that is in another time zone.
+    /// RFC 3339, UTC. This is the record's own text, unless the record uses another time zone.
     pub text: String,
     /// The point in time.
     pub at: Timestamp,
@@ -87,7 +87,7 @@ pub struct Evidence {
     /// The manifest.
     #[serde(default, deserialize_with = "manifest")]
     pub manifest: Option<Value>,
-    /// Its length, if it was too long for the record.
+    /// The manifest's length, if the manifest was too long for the record.
     #[serde(default)]
     pub manifest_bytes: Option<usize>,
     /// The places where the stored object differs. `None` if the request isn't an update, or if an
@@ -103,14 +103,11 @@ fn manifest<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Value>,
 impl<'de> Deserialize<'de> for Time {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = String::deserialize(deserializer)?;
-        let no_time = |_| {
-            let (shown, last) = (quoted(&text), Timestamp::MAX);
-            <D::Error as serde::de::Error>::custom(format!(
-                "its time {shown} isn't RFC 3339, up to {last:.0}"
-            ))
+        let Ok(at) = text.parse::<Timestamp>() else {
+            let message = format!("its time {} isn't RFC 3339, up to {:.0}", quoted(&text), Timestamp::MAX);
+            return Err(serde::de::Error::custom(message));
         };
 
-        let at: Timestamp = text.parse().map_err(no_time)?;
         let is_utc = text.ends_with('Z') && text.contains('T');
         Ok(Self { text: if is_utc { text } else { at.to_string() }, at })
     }
@@ -124,7 +121,7 @@ impl Time {
 }
 
 impl Entry {
-    /// Whether a query has concluded this rejection. One that the server has recorded has a code.
+    /// Whether a query has inferred that the CRD rejected the request. A rejection that the server has recorded has a code.
     pub(crate) fn is_crd_rejection(&self) -> bool {
         self.decision == Decision::Rejected && self.stage == Stage::Mutate && self.code.is_none()
     }
@@ -155,7 +152,7 @@ impl Decision {
     /// Every decision, the most severe first.
     pub const ALL: [Self; 4] = [Self::Rejected, Self::Warned, Self::Found, Self::Allowed];
 
-    /// Returns the decision as a record spells it.
+    /// Returns the decision in the spelling of a record.
     pub const fn word(self) -> &'static str {
         match self {
             Self::Allowed => "allowed",

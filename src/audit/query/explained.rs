@@ -4,25 +4,26 @@ use serde::Deserialize;
 
 use super::entry::Found;
 use super::item::Recorded;
-use crate::diagnostics::{Sentence, is_about_its_key};
+use crate::audit::compat;
+use crate::diagnostics::Sentence;
 
 /// A violation with the parts of its message.
 pub(crate) struct Explained<'r> {
     pub(crate) found: &'r Found,
     pub(crate) sentence: Sentence,
-    /// Whether the mistake is in the key of the field, and not in its value.
+    /// Whether the mistake is in the key of the field, and not in the value.
     pub(crate) is_at_key: bool,
 }
 
 #[derive(Default, Deserialize)]
-struct Stored {
-    violations: Vec<Parts>,
+struct StoredViolations {
+    violations: Vec<MessageParts>,
 }
 
-/// What a record has next to a message. Those of 0.3.0 and earlier have none of it.
+/// The fields that a record has next to a violation's message. Records of 0.3.0 and earlier lack these fields.
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-struct Parts {
+struct MessageParts {
     problem: Option<String>,
     fix: Option<String>,
     at_key: bool,
@@ -31,17 +32,14 @@ struct Parts {
 impl Recorded {
     /// Lists the violations. The message of an older record is taken apart.
     pub(crate) fn explain_violations(&self) -> Vec<Explained<'_>> {
-        let stored: Stored = serde_json::from_slice(self.line()).unwrap_or_default();
+        let stored: StoredViolations = serde_json::from_slice(self.line()).unwrap_or_default();
         let mut all_parts = stored.violations.into_iter();
-        let explain = |found| explain(found, all_parts.next().unwrap_or_default());
-        self.entry.violations.iter().map(explain).collect()
+        let violations = self.entry.violations.iter();
+        violations.map(|found| explain(found, all_parts.next().unwrap_or_default())).collect()
     }
 }
 
-fn explain(found: &Found, Parts { problem, fix, at_key }: Parts) -> Explained<'_> {
-    if let Some(what) = problem {
-        return Explained { found, sentence: Sentence { what, help: fix }, is_at_key: at_key };
-    }
-    let sentence = Sentence::read(&found.message, &found.rule);
-    Explained { found, is_at_key: is_about_its_key(&found.field, &sentence.what), sentence }
+fn explain(found: &Found, MessageParts { problem, fix, at_key }: MessageParts) -> Explained<'_> {
+    let Some(what) = problem else { return compat::split_message(found) };
+    Explained { found, sentence: Sentence { what, help: fix }, is_at_key: at_key }
 }

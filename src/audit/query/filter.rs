@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 
-use crate::audit::Decision;
+use crate::audit::{Decision, compat};
 
 use super::entry::Entry;
 
@@ -32,30 +32,31 @@ pub struct Filter {
 impl Filter {
     /// Whether the filter selects a record.
     pub fn takes(&self, entry: &Entry) -> bool {
-        let any =
-            |patterns: &[Pattern], text: &str| patterns.is_empty() || patterns.iter().any(|p| p.takes(text));
         self.since.is_none_or(|since| entry.time.at >= since)
             && self.until.is_none_or(|until| entry.time.at < until)
             && (self.decisions.is_empty() || self.decisions.contains(&entry.decision))
-            && any(&self.namespaces, &entry.object.namespace)
-            && any(&self.names, &entry.object.name)
-            && any(&self.users, &entry.user.name)
-            && self.takes_findings(entry)
+            && matches_any(&self.namespaces, &entry.object.namespace)
+            && matches_any(&self.names, &entry.object.name)
+            && matches_any(&self.users, &entry.user.name)
+            && self.matches_findings(entry)
             && (self.uids.is_empty() || self.uids.iter().any(|uid| entry.uid.starts_with(uid)))
     }
 
-    fn takes_findings(&self, entry: &Entry) -> bool {
-        let is_broken = |rule: &str| self.rules.iter().any(|pattern| pattern.takes(rule));
-        let is_given = |text: &str| id_at_the_end(text).is_some_and(|id| self.warnings.contains(&id));
-        self.rules.is_empty() && self.warnings.is_empty()
-            || entry.violations.iter().any(|found| is_broken(&found.rule))
-            || entry.warnings.iter().any(|text| is_given(text))
+    fn matches_findings(&self, entry: &Entry) -> bool {
+        if self.rules.is_empty() && self.warnings.is_empty() {
+            return true;
+        }
+
+        let mut violated_rules = entry.violations.iter().map(|violation| &violation.rule);
+        let mut warning_ids = entry.warnings.iter().filter_map(|text| compat::warning_id(text));
+        violated_rules.any(|rule| self.rules.iter().any(|pattern| pattern.takes(rule)))
+            || warning_ids.any(|id| self.warnings.contains(&id))
     }
 }
 
-/// Returns the id in brackets at the end of a warning.
-fn id_at_the_end(text: &str) -> Option<&str> {
-    text.strip_suffix(']')?.rsplit_once('[').map(|(_, id)| id)
+/// Whether one of the patterns matches a text. An empty list matches every text.
+fn matches_any(patterns: &[Pattern], text: &str) -> bool {
+    patterns.is_empty() || patterns.iter().any(|pattern| pattern.takes(text))
 }
 
 /// A text in which `*` matches any characters.

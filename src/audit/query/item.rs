@@ -12,17 +12,17 @@ use super::credentials::without_credentials;
 use super::entry::{Entry, Evidence};
 use super::lines::Line;
 
-/// Maximum length of a parser's error when shown, because it quotes its input.
-const SHOWN_MAX: usize = 160;
+/// Maximum length of a parser's error when shown, because the error quotes the input.
+const SHOWN_LENGTH_MAX: usize = 160;
 
 /// The byte order mark that some programs write before a text. If several files are
 /// concatenated, each may begin with one.
-pub(super) const MARK: &[u8] = b"\xef\xbb\xbf";
+pub(super) const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
 /// The first bytes of every record that the server writes.
-pub(super) const BEGINNING: &[u8] = br#"{"time":"#;
+pub(super) const RECORD_PREFIX: &[u8] = br#"{"time":"#;
 
-/// A record, with the line that it was read from.
+/// A record, with its line in the log.
 #[derive(Clone, Debug)]
 pub struct Recorded {
     /// The parsed record.
@@ -62,7 +62,7 @@ pub enum Why {
 
 impl Recorded {
     /// Reads the record in a line, even after other text: log collectors put the pod or the time before each
-    /// line. Returns `None` if the line is blank, or if it belongs to the server's own log, which a
+    /// line. Returns `None` if the line is blank, or belongs to the server's own log, which a
     /// container's log collector mixes in.
     pub fn read(line: Line) -> Result<Option<Self>, Why> {
         let mut line = match line {
@@ -70,27 +70,27 @@ impl Recorded {
             Line::Whole(line) => line,
         };
 
-        if line.starts_with(MARK) {
-            line.drain(..MARK.len());
+        if line.starts_with(BYTE_ORDER_MARK) {
+            line.drain(..BYTE_ORDER_MARK.len());
         }
 
         if line.iter().all(u8::is_ascii_whitespace) {
             return Ok(None);
         }
 
-        let why = match entry(&line) {
+        let why = match parse_entry(&line) {
             Ok(entry) => return Ok(entry.map(|entry| Self { entry, line, prefix: String::new() })),
             Err(why) => why,
         };
         let Some((prefix, rest)) = split_prefix(&line) else { return Err(why) };
 
-        match entry(rest) {
+        match parse_entry(rest) {
             Ok(entry) => {
-                let prefix = shortened(String::from_utf8_lossy(prefix).trim(), SHOWN_MAX);
+                let prefix = shortened(String::from_utf8_lossy(prefix).trim(), SHOWN_LENGTH_MAX);
                 let line = rest.to_vec();
                 Ok(entry.map(|entry| Self { entry, line, prefix }))
             }
-            Err(Why::Torn) if rest.starts_with(BEGINNING) => Err(Why::Torn),
+            Err(Why::Torn) if rest.starts_with(RECORD_PREFIX) => Err(Why::Torn),
             Err(_) => Err(why),
         }
     }
@@ -100,17 +100,16 @@ impl Recorded {
         &self.prefix
     }
 
-    /// Returns the record as it is in the log, without its newline and without a log collector's text before it.
+    /// Returns the record as the log has it, without the newline and without a log collector's prefix.
     pub fn line(&self) -> &[u8] {
         &self.line
     }
 
-    /// Returns the record as it may be shown: an earlier release may have written credentials into it.
+    /// Returns a record that is safe to show: an earlier release may have recorded credentials.
     pub(crate) fn without_credentials(&self) -> Cow<'_, Self> {
-        let clean = without_credentials(&self.line).and_then(|line| {
-            Some(Self { entry: serde_json::from_slice(&line).ok()?, line, prefix: self.prefix.clone() })
-        });
-        clean.map_or(Cow::Borrowed(self), Cow::Owned)
+        let Some(line) = without_credentials(&self.line) else { return Cow::Borrowed(self) };
+        let Ok(entry) = serde_json::from_slice(&line) else { return Cow::Borrowed(self) };
+        Cow::Owned(Self { entry, line, prefix: self.prefix.clone() })
     }
 
     /// Whether a later mutating webhook may have repaired what `/mutate` has found.
@@ -129,13 +128,15 @@ impl Recorded {
             levels: RecordedLevels,
         }
 
-        // Few records have them, so a search spares the others a second parse.
-        let found = memchr::memmem::find(&self.line, br#""levels""#);
-        let read = found.and_then(|_| serde_json::from_slice::<WithLevels>(&self.line).ok());
+        // Few records have levels, so a search spares the others a second parse.
+        if memchr::memmem::find(&self.line, br#""levels""#).is_none() {
+            return RecordedLevels::default();
+        }
+        let read = serde_json::from_slice::<WithLevels>(&self.line);
         read.map(|record| record.levels).unwrap_or_default()
     }
 
-    /// Returns them as `--rule-levels` takes them.
+    /// Returns the changed levels in the syntax of `--rule-levels`.
     pub(crate) fn describe_levels(&self) -> String {
         self.levels().iter().map(|(rule, level)| format!("{rule}={level}")).collect::<Vec<_>>().join(", ")
     }
@@ -145,22 +146,22 @@ impl Recorded {
         self.line.shrink_to_fit();
     }
 
-    /// Returns what was validated. The result is empty if that can't be read.
+    /// Returns what was validated. The result is empty if those fields can't be parsed.
     pub fn evidence(&self) -> Evidence {
         serde_json::from_slice(&self.line).unwrap_or_default()
     }
 }
 
-/// Parses a text that is only JSON. Returns `None` if it is a line of the server's own log.
-fn entry(text: &[u8]) -> Result<Option<Entry>, Why> {
+/// Parses a text that is only JSON. Returns `None` for a line of the server's own log.
+fn parse_entry(text: &[u8]) -> Result<Option<Entry>, Why> {
     match serde_json::from_slice(text) {
         Ok(entry) => Ok(Some(entry)),
-        Err(error) if error.is_data() && LogLine::is(text) => Ok(None),
-        Err(error) => Err(why(text, &error)),
+        Err(error) if error.is_data() && LogLine::matches(text) => Ok(None),
+        Err(error) => Err(classify_error(text, &error)),
     }
 }
 
-/// Splits a line before the server's first object, or else before its first `{`. Returns `None` unless other text and then white space precede it.
+/// Splits a line before the server's first object, or else before the first `{`. Returns `None` unless other text and then white space precede the object.
 fn split_prefix(line: &[u8]) -> Option<(&[u8], &[u8])> {
     // The lines of the server's own log begin with `timestamp`.
     let at = memchr::memmem::find(line, br#"{"time"#).or_else(|| memchr::memchr(b'{', line))?;
@@ -169,7 +170,7 @@ fn split_prefix(line: &[u8]) -> Option<(&[u8], &[u8])> {
     (is_apart && !prefix.trim_ascii().is_empty()).then_some((prefix, rest))
 }
 
-/// A line of the server's own log, which it writes to standard error.
+/// A line of the server's own log, which goes to standard error.
 #[derive(Deserialize)]
 struct LogLine<'l> {
     #[serde(rename = "timestamp")]
@@ -180,13 +181,13 @@ struct LogLine<'l> {
 }
 
 impl LogLine<'_> {
-    fn is(line: &[u8]) -> bool {
+    fn matches(line: &[u8]) -> bool {
         let read = serde_json::from_slice::<LogLine<'_>>(line);
         read.is_ok_and(|line| line.target.starts_with(env!("CARGO_CRATE_NAME")))
     }
 }
 
-fn why(text: &[u8], error: &serde_json::Error) -> Why {
+fn classify_error(text: &[u8], error: &serde_json::Error) -> Why {
     // First check whether the text is JSON at all: a line that begins with a date begins with a number, and the parser
     // would only report that a number isn't a record.
     let syntax = serde_json::from_slice::<IgnoredAny>(text).err();
@@ -194,9 +195,9 @@ fn why(text: &[u8], error: &serde_json::Error) -> Why {
         serde_json::error::Category::Eof => Why::Torn,
         serde_json::error::Category::Data => {
             let message = error.to_string();
-            // A record is a single line, so only the position in it is useful.
+            // A record is a single line, so only the column is useful.
             let message = message.replace(" at line 1 column ", ", at byte ");
-            Why::NotRecord(shortened(&escaped(&message), SHOWN_MAX))
+            Why::NotRecord(shortened(&escaped(&message), SHOWN_LENGTH_MAX))
         }
         serde_json::error::Category::Syntax | serde_json::error::Category::Io => Why::NotJson,
     }
@@ -275,15 +276,15 @@ pub(in crate::audit) mod tests {
         assert_eq!(read(b"spec=").unwrap_err(), Why::NotJson);
 
         let long = read(&[b"x".repeat(1000), b" ".to_vec()].concat()).unwrap().unwrap();
-        assert_eq!(long.prefix().chars().count(), SHOWN_MAX);
+        assert_eq!(long.prefix().chars().count(), SHOWN_LENGTH_MAX);
     }
 
     #[test]
     fn byte_order_mark_is_removed() {
         let whole = recorded(|_| {}).line().to_vec();
-        let marked = [MARK, &whole].concat();
+        let marked = [BYTE_ORDER_MARK, &whole].concat();
         assert_eq!(Recorded::read(Line::Whole(marked)).unwrap().unwrap().line(), whole);
-        assert!(Recorded::read(Line::Whole(MARK.to_vec())).unwrap().is_none());
+        assert!(Recorded::read(Line::Whole(BYTE_ORDER_MARK.to_vec())).unwrap().is_none());
     }
 
     #[test]

@@ -19,7 +19,7 @@ pub enum Line {
 
 /// What was read next.
 #[derive(Debug)]
-pub(super) enum Step {
+pub(super) enum ReadStep {
     Line(Line),
     /// Bytes of a line that is too long.
     Chunk(Vec<u8>),
@@ -32,33 +32,33 @@ pub(super) enum Step {
 #[derive(Debug)]
 pub struct Lines<R> {
     input: R,
-    begun: Vec<u8>,
+    unfinished: Vec<u8>,
     /// Length of the unfinished line, including bytes that aren't kept.
     length: u64,
     number: u64,
     /// Total bytes of all whole lines so far.
-    taken: u64,
+    whole_bytes: u64,
 }
 
 impl<R: BufRead> Lines<R> {
     /// Creates a reader for the lines of `input`.
     pub fn new(input: R) -> Self {
-        Self { input, begun: Vec::new(), length: 0, number: 0, taken: 0 }
+        Self { input, unfinished: Vec::new(), length: 0, number: 0, whole_bytes: 0 }
     }
 
     /// Returns the next line that has its newline, or `None` at the current end of the input.
     pub fn next_whole(&mut self) -> io::Result<Option<Line>> {
         loop {
             match self.next_step()? {
-                Step::Line(line) => return Ok(Some(line)),
-                Step::Chunk(_) => {}
-                Step::End => return Ok(None),
+                ReadStep::Line(line) => return Ok(Some(line)),
+                ReadStep::Chunk(_) => {}
+                ReadStep::End => return Ok(None),
             }
         }
     }
 
-    /// Does the same, but hands on the bytes of a line that is too long before it reports that line.
-    pub(super) fn next_step(&mut self) -> io::Result<Step> {
+    /// Like [`Self::next_whole`], but first returns the bytes of a line that is too long, in chunks.
+    pub(super) fn next_step(&mut self) -> io::Result<ReadStep> {
         loop {
             let available = match self.input.fill_buf() {
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
@@ -66,29 +66,29 @@ impl<R: BufRead> Lines<R> {
             };
 
             if available.is_empty() {
-                return Ok(Step::End);
+                return Ok(ReadStep::End);
             }
 
             let newline = memchr::memchr(b'\n', available);
             let piece = available.get(..newline.unwrap_or(available.len())).unwrap_or_default();
             let used = piece.len();
-            self.begun.extend_from_slice(piece);
+            self.unfinished.extend_from_slice(piece);
             self.length += used as u64;
 
             if self.length > LINE_MAX as u64 && used > 0 {
                 self.input.consume(used);
-                return Ok(Step::Chunk(mem::take(&mut self.begun)));
+                return Ok(ReadStep::Chunk(mem::take(&mut self.unfinished)));
             }
 
             self.input.consume(used + usize::from(newline.is_some()));
             if newline.is_some() {
-                self.taken += self.length + 1;
-                return Ok(Step::Line(self.take()));
+                self.whole_bytes += self.length + 1;
+                return Ok(ReadStep::Line(self.take()));
             }
         }
     }
 
-    /// Returns the next bytes that are available, without consuming them.
+    /// Returns the next bytes that are available, and consumes nothing.
     pub fn ahead(&mut self) -> io::Result<&[u8]> {
         while let Err(error) = self.input.fill_buf() {
             if error.kind() != io::ErrorKind::Interrupted {
@@ -98,21 +98,21 @@ impl<R: BufRead> Lines<R> {
         self.input.fill_buf()
     }
 
-    /// Returns the input. Call it before the first line is read.
+    /// Returns the input. Call this before the first line is read.
     pub(super) fn into_input(self) -> R {
         self.input
     }
 
-    /// Returns the unfinished last line. Call it when no more input will come.
+    /// Returns the unfinished last line. Call this when no more input will come.
     pub fn rest(&mut self) -> Option<Line> {
         (self.length > 0).then(|| self.take())
     }
 
     /// Discards the unfinished line and continues at offset `byte`, which is the end of a whole line or 0.
     pub fn go_on_from(&mut self, byte: u64) {
-        self.begun.clear();
+        self.unfinished.clear();
         self.length = 0;
-        self.taken = byte;
+        self.whole_bytes = byte;
         if byte == 0 {
             self.number = 0;
         }
@@ -125,12 +125,13 @@ impl<R: BufRead> Lines<R> {
 
     /// Returns the offsets of the end of the last whole line, and of the end of what was read.
     pub fn read(&self) -> (u64, u64) {
-        (self.taken, self.taken + self.length)
+        (self.whole_bytes, self.whole_bytes + self.length)
     }
 
     fn take(&mut self) -> Line {
         self.number += 1;
-        let (line, length) = (mem::take(&mut self.begun), mem::take(&mut self.length));
+        let line = mem::take(&mut self.unfinished);
+        let length = mem::take(&mut self.length);
         if line.len() as u64 == length { Line::Whole(line) } else { Line::TooLong(length) }
     }
 }
@@ -170,7 +171,7 @@ mod tests {
         let input = io::repeat(b'x').take(length).chain("\nshort\n".as_bytes());
         let mut lines = Lines::new(BufReader::new(input));
         assert_eq!(lines.next_whole().unwrap(), Some(Line::TooLong(length)));
-        assert!(lines.begun.capacity() <= 2 * LINE_MAX);
+        assert!(lines.unfinished.capacity() <= 2 * LINE_MAX);
         assert_eq!(lines.next_whole().unwrap(), Some(whole("short")));
         assert_eq!((lines.number(), lines.read()), (2, (length + 7, length + 7)));
     }

@@ -1,4 +1,4 @@
-//! Reads a log from its oldest record to its newest, and can follow it while it is written.
+//! Reads a log from its oldest record to its newest, and can follow a log that grows.
 
 use std::collections::VecDeque;
 use std::fs::{self, File};
@@ -8,11 +8,11 @@ use std::sync::Arc;
 
 use encoding_rs_io::DecodeReaderBytes;
 
-use super::collected::Collected;
+use super::collected::RecordExtractor;
 use super::item::{Recorded, Skipped};
-use super::lines::{Lines, Step};
+use super::lines::{Lines, ReadStep};
 use super::reflow::{self, Reflow};
-use super::series::{self, Id, Opened};
+use super::series::{self, FileId, OpenedFile};
 use crate::text::in_shell;
 
 /// Size of the read buffer: large enough for few system calls, but still small.
@@ -39,11 +39,11 @@ pub enum LogError {
     #[error("{path} is a folder: name the audit log in it, {example} for instance", path = .0.display(), example = .0.join("audit.log").display())]
     Folder(PathBuf),
     /// The file is compressed, and must be decompressed first.
-    #[error("{} is compressed: read it with `{program} {} | etcd-warden audit ... -`", named(.file), if .file == STDIN { "FILE".to_owned() } else { in_shell(.file) })]
+    #[error("{} is compressed: read it with `{program} {} | etcd-warden audit ... -`", display_name(.file), if .file == STDIN { "FILE".to_owned() } else { in_shell(.file) })]
     Compressed {
         /// The file, or `-`.
         file: String,
-        /// The program that decompresses it.
+        /// The program that decompresses the file.
         program: &'static str,
     },
 }
@@ -51,40 +51,41 @@ pub enum LogError {
 /// The path that stands for standard input.
 const STDIN: &str = "-";
 
-fn named(file: &str) -> &str {
+fn display_name(file: &str) -> &str {
     if file == STDIN { "standard input" } else { file }
 }
 
 /// The first bytes of compressed files, and the program that decompresses each.
-const COMPRESSED: [(&[u8], &str); 4] =
+const COMPRESSION_FORMATS: [(&[u8], &str); 4] =
     [(b"\x1f\x8b", "zcat"), (b"\x28\xb5\x2f\xfd", "zstdcat"), (b"\xfd7zXZ\x00", "xzcat"), (b"BZh", "bzcat")];
 
 /// One log: a file with its rotated files, or a stream.
 #[derive(Debug)]
 pub struct Log {
     path: PathBuf,
-    current: Option<Reading>,
-    waiting: VecDeque<Opened>,
-    /// Ids of the log's files that were already opened, as far as these still exist.
-    known: Vec<Id>,
+    current: Option<CurrentFile>,
+    waiting: VecDeque<OpenedFile>,
+    /// Ids of the log's files that were already opened, as far as those files still exist.
+    known: Vec<FileId>,
     /// The file behind standard input, if there is one.
-    stdin: Option<Id>,
+    stdin: Option<FileId>,
     /// Whether more lines may follow the end of the last file.
     follows: bool,
-    /// What the lines that were read contain, and the name of their file.
-    collected: Collected,
+    /// The records in the lines that were read.
+    extractor: RecordExtractor,
+    /// Name of the file that those lines are from.
     file: String,
-    /// Whether it is a pipe or a device.
+    /// Whether the log is a pipe or a device.
     is_stream: bool,
 }
 
 /// The file or stream that is being read.
 #[derive(Debug)]
-struct Reading {
+struct CurrentFile {
     name: String,
     lines: Lines<BufReader<Input>>,
     /// `None` for a stream, which can't be followed.
-    file: Option<(Arc<File>, Id)>,
+    file: Option<(Arc<File>, FileId)>,
 }
 
 #[derive(Debug)]
@@ -106,17 +107,16 @@ impl Read for Input {
     }
 }
 
-impl Reading {
-    fn new(name: String, input: Input, file: Option<(Arc<File>, Id)>) -> Self {
+impl CurrentFile {
+    fn new(name: String, input: Input, file: Option<(Arc<File>, FileId)>) -> Self {
         Self { name, lines: Lines::new(BufReader::with_capacity(BUFFER_BYTES, input)), file }
     }
 
-    fn from_opened(Opened { path, file, id }: Opened) -> Self {
+    fn from_opened(OpenedFile { path, file, id }: OpenedFile) -> Self {
         Self::new(path.display().to_string(), Input::File(Arc::clone(&file)), Some((file, id)))
     }
 
-    /// Looks at the beginning, if no line was read yet. Converts a file that isn't lines of UTF-8, and returns an error if
-    /// it is compressed.
+    /// Detects the file's format, if no line was read yet. Converts a file that isn't lines of UTF-8, and returns an error for a compressed file.
     fn prepare(mut self) -> Result<Self, LogError> {
         if self.lines.read() != (0, 0) {
             return Ok(self);
@@ -124,7 +124,7 @@ impl Reading {
 
         let begins =
             self.lines.ahead().map_err(|cause| LogError::unreadable(Path::new(&self.name), cause))?;
-        if let Some((_, program)) = COMPRESSED.iter().find(|(magic, _)| begins.starts_with(magic)) {
+        if let Some((_, program)) = COMPRESSION_FORMATS.iter().find(|(magic, _)| begins.starts_with(magic)) {
             return Err(LogError::Compressed { file: self.name, program });
         }
 
@@ -146,13 +146,13 @@ impl LogError {
 }
 
 impl Log {
-    /// Returns files next to the log that look like older parts of it but aren't read: the server doesn't
+    /// Returns files next to the log that look like rotated files but aren't read: the server doesn't
     /// name rotated files like that.
     pub fn passed_over(&self) -> Vec<PathBuf> {
         if self.path == Path::new(STDIN) {
             return Vec::new();
         }
-        // The log itself can be read. If its folder can't be listed, nothing is missing that the user asked for.
+        // The log itself can be read. If the folder can't be listed, nothing is missing that the user asked for.
         series::passed_over(&self.path).unwrap_or_default()
     }
 
@@ -166,14 +166,14 @@ impl Log {
             known: Vec::new(),
             stdin: None,
             follows: false,
-            collected: Collected::default(),
+            extractor: RecordExtractor::default(),
             file: path.display().to_string(),
             is_stream: true,
         };
 
         if path.as_os_str() == STDIN {
-            log.stdin = Id::behind(&io::stdin());
-            log.current = Some(Reading::new(STDIN.to_owned(), Input::Stdin(io::stdin()), None));
+            log.stdin = FileId::behind(&io::stdin());
+            log.current = Some(CurrentFile::new(STDIN.to_owned(), Input::Stdin(io::stdin()), None));
             return Ok(log);
         }
 
@@ -182,7 +182,7 @@ impl Log {
             // A pipe has no rotated files.
             Ok(found) if !found.is_file() => {
                 let file = Arc::new(File::open(path).map_err(unreadable)?);
-                log.current = Some(Reading::new(path.display().to_string(), Input::File(file), None));
+                log.current = Some(CurrentFile::new(path.display().to_string(), Input::File(file), None));
             }
             _ => {
                 log.waiting = match series::open(path) {
@@ -204,15 +204,15 @@ impl Log {
 
     /// Whether `path` leads to one of the log's files.
     pub fn reads(&self, path: &Path) -> bool {
-        Id::at(path).is_ok_and(|id| self.has(id))
+        FileId::at(path).is_ok_and(|id| self.has_file(id))
     }
 
     /// Whether standard output leads to one of the log's files.
     pub fn reads_stdout(&self) -> bool {
-        Id::behind(&io::stdout()).is_some_and(|id| self.has(id))
+        FileId::behind(&io::stdout()).is_some_and(|id| self.has_file(id))
     }
 
-    fn has(&self, id: Id) -> bool {
+    fn has_file(&self, id: FileId) -> bool {
         self.known.contains(&id) || self.stdin == Some(id)
     }
 
@@ -237,25 +237,25 @@ impl Log {
     /// Returns the next record or skipped line, or `None` at the end. If the log is followed, more may come later.
     pub fn next_item(&mut self) -> Result<Option<Item>, LogError> {
         loop {
-            if let Some(found) = self.collected.take() {
+            if let Some(found) = self.extractor.take() {
                 return Ok(Some(found.map_err(|(line, why)| Skipped { file: self.file.clone(), line, why })));
             }
             let Some(current) = self.current.take() else {
                 let Some(opened) = self.waiting.pop_front() else { return Ok(None) };
                 self.file = opened.path.display().to_string();
-                self.current = Some(Reading::from_opened(opened));
+                self.current = Some(CurrentFile::from_opened(opened));
                 continue;
             };
 
             let lines = &mut self.current.insert(current.prepare()?).lines;
             match lines.next_step().map_err(|cause| LogError::unreadable(&self.path, cause))? {
-                Step::Line(line) => self.collected.add(lines.number(), line),
-                Step::Chunk(chunk) => self.collected.add_chunk(lines.number() + 1, &chunk),
-                Step::End => {
+                ReadStep::Line(line) => self.extractor.add(lines.number(), line),
+                ReadStep::Chunk(chunk) => self.extractor.add_chunk(lines.number() + 1, &chunk),
+                ReadStep::End => {
                     match self.handle_end().map_err(|cause| LogError::unreadable(&self.path, cause))? {
-                        End::More => {}
-                        End::ForNow => return Ok(None),
-                        End::OfFile => self.close_current(),
+                        EndOfInput::More => {}
+                        EndOfInput::ForNow => return Ok(None),
+                        EndOfInput::OfFile => self.close_current(),
                     }
                 }
             }
@@ -264,87 +264,86 @@ impl Log {
 
     /// Whether a line was from the server's own log.
     pub(crate) fn has_server_log(&self) -> bool {
-        self.collected.has_server_log
+        self.extractor.has_server_log
     }
 
     /// Returns the number of skipped texts that seem to be records.
     pub(crate) fn unreadable(&self) -> u64 {
-        self.collected.unreadable
+        self.extractor.unreadable
     }
 
-    /// Whether it is a pipe or a device.
+    /// Whether the log is a pipe or a device.
     pub(crate) fn is_stream(&self) -> bool {
         self.is_stream
     }
 
-    /// Whether no more lines can come. This is possible for a followed log, too, if it is a stream that has ended.
+    /// Whether no more lines can come. This is possible for a followed log, too, if the log is a stream that has ended.
     pub fn is_over(&self) -> bool {
         self.current.is_none() && self.waiting.is_empty()
     }
 
-    /// Closes the current file. The text after its last newline is a line, too.
+    /// Closes the current file. The text after the last newline is a line, too.
     fn close_current(&mut self) {
-        if let Some(Reading { mut lines, .. }) = self.current.take()
+        if let Some(CurrentFile { mut lines, .. }) = self.current.take()
             && let Some(line) = lines.rest()
         {
-            self.collected.add(lines.number(), line);
+            self.extractor.add(lines.number(), line);
         }
-        self.collected.end();
+        self.extractor.end();
     }
 
-    fn handle_end(&mut self) -> io::Result<End> {
+    fn handle_end(&mut self) -> io::Result<EndOfInput> {
         match &mut self.current {
-            Some(Reading { lines, file: Some((file, id)), .. })
+            Some(CurrentFile { lines, file: Some((file, id)), .. })
                 if self.follows && self.waiting.is_empty() =>
             {
                 if let Some(end) = changed_length(file, lines)? {
                     return Ok(end);
                 }
-                self.waiting = newer(&self.path, *id, &mut self.known)?.into();
-                // Read the current file again: lines may have been appended before it was rotated.
-                Ok(if self.waiting.is_empty() { End::ForNow } else { End::More })
+                self.waiting = open_newer_files(&self.path, *id, &mut self.known)?.into();
+                // Read the current file again: lines may have been appended before the rotation.
+                Ok(if self.waiting.is_empty() { EndOfInput::ForNow } else { EndOfInput::More })
             }
-            _ => Ok(End::OfFile),
+            _ => Ok(EndOfInput::OfFile),
         }
     }
 }
 
 /// What the end of a file means.
-enum End {
+enum EndOfInput {
     /// The file is complete, and there may be a next one.
     OfFile,
     /// The file may still grow.
     ForNow,
-    /// The file has grown since it was read.
+    /// The file has grown since the last read.
     More,
 }
 
-/// Compares a file's length with what was read of it. If the file is shorter, the writer removed half a
+/// Compares a file's length with the number of bytes that were read. If the file is shorter, the writer removed half a
 /// line, or a person truncated the file: seeks back to the last whole line, or to the start. Returns
 /// `None` if the length is the same.
-fn changed_length(file: &File, lines: &mut Lines<BufReader<Input>>) -> io::Result<Option<End>> {
+fn changed_length(file: &File, lines: &mut Lines<BufReader<Input>>) -> io::Result<Option<EndOfInput>> {
     let (whole, read) = lines.read();
     let length = file.metadata()?.len();
     if length < read {
         let start = if length < whole { 0 } else { whole };
         { file }.seek(SeekFrom::Start(start))?;
         lines.go_on_from(start);
-        return Ok(Some(if length > start { End::More } else { End::ForNow }));
+        return Ok(Some(if length > start { EndOfInput::More } else { EndOfInput::ForNow }));
     }
 
-    Ok((length > read).then_some(End::More))
+    Ok((length > read).then_some(EndOfInput::More))
 }
 
-/// Opens the files of the log at `path` that are newer than the current one. If that no longer exists,
-/// opens those that aren't known yet.
-fn newer(path: &Path, current: Id, known: &mut Vec<Id>) -> io::Result<Vec<Opened>> {
+/// Opens the files of the log at `path` that are newer than the current one. If the current file no longer exists, opens the files that aren't known yet.
+fn open_newer_files(path: &Path, current: FileId, known: &mut Vec<FileId>) -> io::Result<Vec<OpenedFile>> {
     // Between the two renames of a rotation, no file has this name.
-    if Id::at(path).map_or(true, |now| now == current) {
+    if FileId::at(path).map_or(true, |now| now == current) {
         return Ok(Vec::new());
     }
 
     let mut files = series::open(path)?;
-    let present: Vec<Id> = files.iter().map(|opened| opened.id).collect();
+    let present: Vec<FileId> = files.iter().map(|opened| opened.id).collect();
     match present.iter().position(|id| *id == current) {
         Some(at) => drop(files.drain(..=at)),
         None => files.retain(|opened| !known.contains(&opened.id)),

@@ -5,8 +5,7 @@ use std::path::Path;
 use super::item::{Recorded, Skipped};
 use super::log::{Log, LogError};
 
-/// Merges the records of several logs, such as those of two servers, by time. Records of the same log stay in the
-/// order in which they were written.
+/// Merges the records of several logs, such as those of two servers, by time. Records of the same log keep their order.
 #[derive(Debug)]
 pub struct Merged {
     logs: Vec<(Log, Option<Recorded>)>,
@@ -18,16 +17,16 @@ impl Merged {
         Self { logs: logs.into_iter().map(|log| (log, None)).collect() }
     }
 
-    /// Returns the next record. Passes skipped lines before it to `skip`.
+    /// Returns the next record. Passes the lines that are skipped on the way to `skip`.
     pub fn next_record(&mut self, skip: &mut dyn FnMut(Skipped)) -> Result<Option<Recorded>, LogError> {
         // Merging needs the next record of every log. A single log doesn't need that, and a
         // followed log may not have one yet.
         if let [(log, _)] = self.logs.as_mut_slice() {
-            return next(log, skip);
+            return next_record_of(log, skip);
         }
 
         for (log, ahead) in self.logs.iter_mut().filter(|(_, ahead)| ahead.is_none()) {
-            *ahead = next(log, skip)?;
+            *ahead = next_record_of(log, skip)?;
         }
 
         let first = self.logs.iter_mut().filter(|(_, ahead)| ahead.is_some());
@@ -61,7 +60,7 @@ impl Merged {
     }
 }
 
-fn next(log: &mut Log, skip: &mut dyn FnMut(Skipped)) -> Result<Option<Recorded>, LogError> {
+fn next_record_of(log: &mut Log, skip: &mut dyn FnMut(Skipped)) -> Result<Option<Recorded>, LogError> {
     loop {
         match log.next_item()? {
             Some(Ok(recorded)) => return Ok(Some(recorded)),

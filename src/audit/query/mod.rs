@@ -1,23 +1,4 @@
-//! Reads the audit log, and evaluates its records.
-//!
-//! | file | what is in it |
-//! |---|---|
-//! | `entry` | a record as it is read, of this release or another |
-//! | `lines` | reads lines from a stream, in bounded memory |
-//! | `item` | a line: a record, or something else that is skipped and reported |
-//! | `collected`, `wrapping`, `embedded`, `parts`, `reflow` | find records in what log collectors return |
-//! | `credentials` | removes the credentials from a record of an earlier release |
-//! | `series` | the files of one log, oldest first |
-//! | `log` | reads one log from its oldest record on, and can follow it |
-//! | `merged` | merges several logs by time |
-//! | `selector`, `filter` | selects records |
-//! | `moment` | parses times as people write them |
-//! | `explained` | the problem and the fix of each violation |
-//! | `newest` | keeps the newest records |
-//! | `pairs` | finds the requests that only `/mutate` has seen |
-//! | `window` | sorts records by time, as far as bounded memory allows |
-//! | `tally`, `timeline` | count by name and over time, in bounded memory |
-//! | `summary` | statistics about many records |
+//! Reads the audit log, and evaluates the records.
 //!
 //! Only `series` and `log` touch files.
 

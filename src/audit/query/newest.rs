@@ -6,29 +6,29 @@ use jiff::Timestamp;
 
 use super::item::Recorded;
 
-/// Keeps the newest records, in whatever order they arrive. Limits their number and the total bytes of their lines.
+/// Keeps the newest records, whatever the order of arrival. Limits the number of records and their total bytes.
 #[derive(Debug)]
 pub struct Newest {
     most: usize,
     bytes_max: usize,
-    /// Sorted by time. Records with the same time stay in the order in which they arrived.
+    /// Sorted by time. Records with the same time stay in the order of arrival.
     kept: BTreeMap<(Timestamp, u64), Recorded>,
-    came: u64,
+    added: u64,
     bytes: usize,
 }
 
 impl Newest {
     /// Creates an empty collection.
     pub fn new(most: usize, bytes_max: usize) -> Self {
-        Self { most, bytes_max, kept: BTreeMap::new(), came: 0, bytes: 0 }
+        Self { most, bytes_max, kept: BTreeMap::new(), added: 0, bytes: 0 }
     }
 
     /// Adds a record, and drops the oldest ones if a limit is exceeded.
     pub fn add(&mut self, mut recorded: Recorded) {
         recorded.shrink();
         self.bytes += recorded.line().len();
-        self.kept.insert((recorded.entry.time.at, self.came), recorded);
-        self.came += 1;
+        self.kept.insert((recorded.entry.time.at, self.added), recorded);
+        self.added += 1;
 
         while self.kept.len() > self.most || self.bytes > self.bytes_max {
             let Some((_, oldest)) = self.kept.pop_first() else { return };
@@ -43,7 +43,7 @@ impl Newest {
 
     /// Returns how many older records were dropped.
     pub fn left_out(&self) -> u64 {
-        self.came - self.kept.len() as u64
+        self.added - self.kept.len() as u64
     }
 }
 

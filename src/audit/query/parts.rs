@@ -1,4 +1,4 @@
-//! Splits a JSON document that is too long for memory into its largest values that fit.
+//! Splits a JSON document that is too long for memory into the largest values that fit.
 
 use std::mem;
 
@@ -7,16 +7,16 @@ const DEPTH_MAX: usize = 32;
 
 /// An object, an array or a string of the document.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Part {
+pub(super) enum JsonPart {
     Whole(Vec<u8>),
-    /// The beginning of one that can't be split, or with which the document ends.
+    /// The beginning of a value that can't be split, or with which the document ends.
     Cut(Vec<u8>),
 }
 
-/// Takes a document in chunks, and returns its parts.
+/// Takes a document in chunks, and returns the parts.
 #[derive(Debug, Default)]
-pub(super) struct Parts {
-    begun: Vec<u8>,
+pub(super) struct JsonSplitter {
+    current: Vec<u8>,
     /// Number of objects and arrays that are open in the present part.
     depth: usize,
     is_string: bool,
@@ -25,9 +25,9 @@ pub(super) struct Parts {
     is_dropped: bool,
 }
 
-impl Parts {
-    /// Adds bytes, and hands on the parts that they complete. No part is longer than `bytes_max`.
-    pub(super) fn add(&mut self, bytes: &[u8], bytes_max: usize, take: &mut impl FnMut(Part)) {
+impl JsonSplitter {
+    /// Adds bytes, and passes each completed part to `take`. No part is longer than `bytes_max`.
+    pub(super) fn add(&mut self, bytes: &[u8], bytes_max: usize, take: &mut impl FnMut(JsonPart)) {
         let mut again = Vec::new();
         let mut bytes = bytes.iter().copied();
         while let Some(byte) = again.pop().or_else(|| bytes.next()) {
@@ -35,35 +35,35 @@ impl Parts {
                 continue;
             }
 
-            self.follow(byte);
+            self.track_nesting(byte);
             if self.is_dropped {
                 self.is_dropped = self.is_open();
                 continue;
             }
 
-            self.begun.push(byte);
+            self.current.push(byte);
             if !self.is_open() {
-                take(Part::Whole(mem::take(&mut self.begun)));
-            } else if self.begun.len() >= bytes_max && (1..=DEPTH_MAX).contains(&self.depth) {
-                // Without its opening bracket, each of its values is a part.
-                again.extend(mem::take(self).begun.into_iter().skip(1).rev());
-            } else if self.begun.len() >= bytes_max {
-                take(Part::Cut(mem::take(&mut self.begun)));
+                take(JsonPart::Whole(mem::take(&mut self.current)));
+            } else if self.current.len() >= bytes_max && (1..=DEPTH_MAX).contains(&self.depth) {
+                // The value is read again without the opening bracket, so that each inner value becomes a part.
+                again.extend(mem::take(self).current.into_iter().skip(1).rev());
+            } else if self.current.len() >= bytes_max {
+                take(JsonPart::Cut(mem::take(&mut self.current)));
                 self.is_dropped = true;
             }
         }
     }
 
     /// Ends the document, and returns what is left.
-    pub(super) fn end(self) -> Part {
-        Part::Cut(self.begun)
+    pub(super) fn end(self) -> JsonPart {
+        JsonPart::Cut(self.current)
     }
 
     fn is_open(&self) -> bool {
         self.is_string || self.depth > 0
     }
 
-    fn follow(&mut self, byte: u8) {
+    fn track_nesting(&mut self, byte: u8) {
         match byte {
             _ if self.is_escaped => self.is_escaped = false,
             b'\\' if self.is_string => self.is_escaped = true,
@@ -82,18 +82,18 @@ mod tests {
     #[test]
     fn document_is_split_alike_for_any_chunk_size() {
         let document = br#"{"a":[{"b":"]\""},1,[2,[3]],"much too long to keep",{"c":4},{"d"#;
-        let whole = |text: &str| Part::Whole(text.into());
+        let whole = |text: &str| JsonPart::Whole(text.into());
         let expected = [
             whole(r#""a""#),
             whole(r#"{"b":"]\""}"#),
             whole("[2,[3]]"),
-            Part::Cut(br#""much too lo"#.into()),
+            JsonPart::Cut(br#""much too lo"#.into()),
             whole(r#"{"c":4}"#),
-            Part::Cut(br#"{"d"#.into()),
+            JsonPart::Cut(br#"{"d"#.into()),
         ];
 
         for size in 1..document.len() {
-            let mut parts = Parts::default();
+            let mut parts = JsonSplitter::default();
             let mut found = Vec::new();
             for chunk in document.chunks(size) {
                 parts.add(chunk, 12, &mut |part| found.push(part));

@@ -4,7 +4,7 @@ use std::io::{self, Read};
 
 /// Whether a stream that begins like this is an array of objects, or has objects of several lines.
 pub(super) fn is_needed(beginning: &[u8]) -> bool {
-    let beginning = beginning.strip_prefix(super::item::MARK).unwrap_or(beginning);
+    let beginning = beginning.strip_prefix(super::item::BYTE_ORDER_MARK).unwrap_or(beginning);
     match beginning.trim_ascii_start() {
         [b'[', rest @ ..] => matches!(rest.trim_ascii_start(), [] | [b'{' | b']', ..]),
         [b'{', b'\r' | b'\n', ..] => true,
@@ -31,7 +31,11 @@ impl<R> Reflow<R> {
     fn convert(&mut self, byte: u8) -> Option<u8> {
         match (self.is_string, byte) {
             // No string has a line break, so the text is cut off here.
-            (true, b'\n') => (self.depth, self.is_string, self.is_escaped) = (0, false, false),
+            (true, b'\n') => {
+                self.depth = 0;
+                self.is_string = false;
+                self.is_escaped = false;
+            }
             (true, _) if self.is_escaped => self.is_escaped = false,
             (true, b'\\') => self.is_escaped = true,
             (_, b'"') => self.is_string = !self.is_string,

@@ -15,7 +15,7 @@ impl Selector {
         Self { filter, pairs: None }
     }
 
-    /// Adds the CRD's rejections if these decisions ask for rejections. `found` selects their records already.
+    /// Adds the CRD's rejections if these decisions ask for rejections. The decision `found` already selects those records.
     pub(crate) fn add_crd_rejections(&mut self, decisions: &[Decision]) {
         if decisions.contains(&Decision::Rejected) && !decisions.contains(&Decision::Found) {
             self.pairs = Some(Pairs::default());
@@ -26,7 +26,7 @@ impl Selector {
         self.pairs.is_some()
     }
 
-    /// Returns the record if it is selected.
+    /// Returns the record if the filter matches.
     pub(crate) fn select(&mut self, recorded: Recorded) -> Option<Recorded> {
         let selected = self.filter.takes(&recorded.entry);
         let Some(pairs) = &mut self.pairs else { return selected.then_some(recorded) };
@@ -35,7 +35,7 @@ impl Selector {
         if selected { passed_on.or(copy) } else { None }
     }
 
-    /// Returns a selected rejection by the CRD. Its line stays as it is in the log. `is_end` means
+    /// Returns a selected rejection by the CRD. The record's line isn't changed. `is_end` means
     /// that `/validate` won't record any of the requests so far.
     pub(crate) fn next_crd_rejection(&mut self, is_end: bool) -> Option<Recorded> {
         loop {

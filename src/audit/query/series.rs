@@ -11,26 +11,30 @@ use std::time::SystemTime;
 
 /// An open file of a log.
 #[derive(Debug)]
-pub(super) struct Opened {
+pub(super) struct OpenedFile {
     /// The file's path when it was opened.
     pub(super) path: PathBuf,
     /// The file.
     pub(super) file: Arc<File>,
-    /// Identifies the file even after it is renamed.
-    pub(super) id: Id,
+    /// Identifies the file even after a rename.
+    pub(super) id: FileId,
 }
 
-/// Device, inode and, if the file system stores it, the creation time: the inode of a deleted file is used again.
+/// Device, inode and, where the file system has one, the creation time: the inode of a deleted file is used again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Id(u64, u64, Option<SystemTime>);
+pub(super) struct FileId {
+    device: u64,
+    inode: u64,
+    created: Option<SystemTime>,
+}
 
-impl Id {
+impl FileId {
     /// Returns the id of the file that `path` leads to now.
     pub(super) fn at(path: &Path) -> io::Result<Self> {
         fs::metadata(path).map(|metadata| Self::from(&metadata))
     }
 
-    /// Returns the id of the file behind a stream, or `None` if that is a pipe or a device.
+    /// Returns the id of the file behind a stream, or `None` for a pipe or a device.
     pub(super) fn behind(stream: &impl AsFd) -> Option<Self> {
         let file = File::from(stream.as_fd().try_clone_to_owned().ok()?);
         let metadata = file.metadata().ok()?;
@@ -38,13 +42,13 @@ impl Id {
     }
 }
 
-impl From<&Metadata> for Id {
+impl From<&Metadata> for FileId {
     fn from(metadata: &Metadata) -> Self {
-        Self(metadata.dev(), metadata.ino(), metadata.created().ok())
+        Self { device: metadata.dev(), inode: metadata.ino(), created: metadata.created().ok() }
     }
 }
 
-/// Returns a path that leads to the file behind standard input. On macOS, `/dev/stdin` is no link to it.
+/// Returns a path that leads to the file behind standard input. On macOS, `/dev/stdin` is no link to that file.
 pub(super) fn path_of_stdin() -> PathBuf {
     #[cfg(target_vendor = "apple")]
     if let Ok(path) = rustix::fs::getpath(io::stdin()) {
@@ -54,27 +58,25 @@ pub(super) fn path_of_stdin() -> PathBuf {
 }
 
 /// Opens every file of the log at `path`, the oldest first.
-pub(super) fn open(path: &Path) -> io::Result<Vec<Opened>> {
+pub(super) fn open(path: &Path) -> io::Result<Vec<OpenedFile>> {
     loop {
         let files = open_once(path)?;
         // If the log was rotated in the meantime, files could be missing or in the wrong order.
-        if files.last().is_none_or(|newest| Id::at(&newest.path).is_ok_and(|now| now == newest.id)) {
+        if files.last().is_none_or(|newest| FileId::at(&newest.path).is_ok_and(|now| now == newest.id)) {
             return Ok(files);
         }
     }
 }
 
-/// Opens the files while the server may be rotating them. It renames the oldest first, each to the next
-/// number. So this function opens the newest first: it may then find a renamed file twice, while the other
-/// order would miss it. The folder's list may lack a number that is free only for a moment, so the numbers
+/// Opens the files while the server may be rotating the log. The server renames the oldest file first, each to the next number. Opening the newest first may find a renamed file twice, while the other order would miss the file. The folder's list may lack a number that is free only for a moment, so the numbers
 /// next to the listed ones are tried, too.
-fn open_once(path: &Path) -> io::Result<Vec<Opened>> {
-    let mut files: Vec<Opened> = Vec::new();
-    files.extend(opened(path.to_owned())?);
-    let listed = numbers(path)?;
+fn open_once(path: &Path) -> io::Result<Vec<OpenedFile>> {
+    let mut files: Vec<OpenedFile> = Vec::new();
+    files.extend(open_if_exists(path.to_owned())?);
+    let listed = list_rotation_numbers(path)?;
     let numbers: BTreeSet<u64> = listed.into_iter().flat_map(|number| number - 1..=number + 1).collect();
     for number in numbers.into_iter().filter(|number| *number > 0) {
-        let Some(old) = opened(path.with_added_extension(number.to_string()))? else { continue };
+        let Some(old) = open_if_exists(path.with_added_extension(number.to_string()))? else { continue };
         if files.iter().all(|known| known.id != old.id) {
             files.push(old);
         }
@@ -84,24 +86,26 @@ fn open_once(path: &Path) -> io::Result<Vec<Opened>> {
     Ok(files)
 }
 
-/// Opens a file. Returns `None` if it doesn't exist.
-fn opened(path: PathBuf) -> io::Result<Option<Opened>> {
+/// Opens a file. Returns `None` if the file doesn't exist.
+fn open_if_exists(path: PathBuf) -> io::Result<Option<OpenedFile>> {
     let file = match File::open(&path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         result => result?,
     };
-    let id = Id::from(&file.metadata()?);
-    Ok(Some(Opened { path, file: Arc::new(file), id }))
+    let id = FileId::from(&file.metadata()?);
+    Ok(Some(OpenedFile { path, file: Arc::new(file), id }))
 }
 
 /// Returns the numbers of the rotated files.
-fn numbers(path: &Path) -> io::Result<Vec<u64>> {
-    let (Some(name), Some(folder)) = (path.file_name(), folder(path)) else { return Ok(Vec::new()) };
+fn list_rotation_numbers(path: &Path) -> io::Result<Vec<u64>> {
+    let Some(name) = path.file_name() else { return Ok(Vec::new()) };
+    let Some(folder) = folder(path) else { return Ok(Vec::new()) };
     let prefix = format!("{}.", name.to_string_lossy());
+
     let mut numbers = Vec::new();
     for entry in fs::read_dir(folder)? {
         let name = entry?.file_name();
-        numbers.extend(name.to_str().and_then(|name| number(name.strip_prefix(&prefix)?)));
+        numbers.extend(name.to_str().and_then(|name| parse_rotation_number(name.strip_prefix(&prefix)?)));
     }
     Ok(numbers)
 }
@@ -109,51 +113,68 @@ fn numbers(path: &Path) -> io::Result<Vec<u64>> {
 /// Returns files next to the log that another rotation tool has named, such as `audit.log.2.gz` or
 /// `audit.log-20261129`, sorted by name.
 pub(super) fn passed_over(path: &Path) -> io::Result<Vec<PathBuf>> {
-    let (Some(log), Some(folder)) = (path.file_name(), folder(path)) else { return Ok(Vec::new()) };
+    let Some(log) = path.file_name() else { return Ok(Vec::new()) };
+    let Some(folder) = folder(path) else { return Ok(Vec::new()) };
     let log = log.to_string_lossy();
-    let is_another = |name: &str| {
-        let end = name.strip_prefix(log.as_ref()).and_then(|end| end.strip_prefix(['.', '-']));
-        end.is_some_and(|end| end.starts_with(|c: char| c.is_ascii_digit())) && !belongs(&log, name)
-    };
 
     let mut names = Vec::new();
     for entry in fs::read_dir(folder)? {
         let name = entry?.file_name();
-        names.extend(is_another(&name.to_string_lossy()).then(|| path.with_file_name(&name)));
+        if is_rotated_by_other_tool(&log, &name.to_string_lossy()) {
+            names.push(path.with_file_name(&name));
+        }
     }
 
     names.sort_unstable();
     Ok(names)
 }
 
-/// Whether the server that writes the log uses `name`: for the log, for a rotated file, or for its lock. A file written
-/// there would be read as a part of the log, or be lost in the next rotation.
-pub(super) fn claims(log: &Path, name: &Path) -> bool {
-    let wanted = places(name);
-    places(log).iter().any(|(folder, log)| {
-        let taken = |name: &str| [log.as_str(), live(log)].iter().any(|log| belongs(log, name));
-        wanted.iter().any(|(wanted, name)| wanted == folder && taken(name))
-    })
+fn is_rotated_by_other_tool(log: &str, name: &str) -> bool {
+    let suffix = name.strip_prefix(log).and_then(|rest| rest.strip_prefix(['.', '-']));
+    suffix.is_some_and(|suffix| suffix.starts_with(|c: char| c.is_ascii_digit()))
+        && !belongs_to_log(log, name)
 }
 
-/// Returns folder and name of a path, both as written and with its links resolved.
-fn places(path: &Path) -> Vec<(PathBuf, String)> {
-    let split = |path: &Path| {
-        let name = path.file_name()?.to_string_lossy().into_owned();
-        Some((fs::canonicalize(folder(path)?).ok()?, name))
-    };
+/// Whether the server that writes the log uses `name`: for the log, for a rotated file, or for the lock. A file written
+/// there would be read as a part of the log, or be lost in the next rotation.
+pub(super) fn claims(log: &Path, name: &Path) -> bool {
+    let wanted = resolve_names(name);
+    for (log_folder, log) in resolve_names(log) {
+        for (folder, name) in &wanted {
+            if *folder == log_folder
+                && (belongs_to_log(&log, name) || belongs_to_log(live_log_name(&log), name))
+            {
+                return true;
+            }
+        }
+    }
+    false
+}
+
+/// Returns folder and name of a path, both as written and with links resolved.
+fn resolve_names(path: &Path) -> Vec<(PathBuf, String)> {
     let resolved = fs::canonicalize(path).ok();
-    split(path).into_iter().chain(resolved.as_deref().and_then(split)).collect()
+    split_path(path).into_iter().chain(resolved.as_deref().and_then(split_path)).collect()
+}
+
+/// Returns the canonical folder of a path, and the file name.
+fn split_path(path: &Path) -> Option<(PathBuf, String)> {
+    let name = path.file_name()?.to_string_lossy().into_owned();
+    Some((fs::canonicalize(folder(path)?).ok()?, name))
 }
 
 /// Returns the name of the log that is being written. `name` is this log or a rotated file.
-fn live(name: &str) -> &str {
-    name.rsplit_once('.').filter(|(_, end)| number(end).is_some()).map_or(name, |(live, _)| live)
+fn live_log_name(name: &str) -> &str {
+    name.rsplit_once('.')
+        .filter(|(_, end)| parse_rotation_number(end).is_some())
+        .map_or(name, |(live, _)| live)
 }
 
-fn belongs(log: &str, name: &str) -> bool {
+fn belongs_to_log(log: &str, name: &str) -> bool {
     let end = name.strip_prefix(log);
-    end.is_some_and(|end| matches!(end, "" | ".lock") || end.strip_prefix('.').and_then(number).is_some())
+    end.is_some_and(|end| {
+        matches!(end, "" | ".lock") || end.strip_prefix('.').and_then(parse_rotation_number).is_some()
+    })
 }
 
 fn folder(path: &Path) -> Option<&Path> {
@@ -163,7 +184,7 @@ fn folder(path: &Path) -> Option<&Path> {
 
 /// Parses the number of a rotated file. Returns `None` for `0`, `01` or `+1`: the server writes no such name, and none
 /// beyond the greatest `--audit-max-files`.
-fn number(text: &str) -> Option<u64> {
+fn parse_rotation_number(text: &str) -> Option<u64> {
     let number = text.parse::<u32>().ok().filter(|number| *number > 0 && number.to_string() == text)?;
     Some(number.into())
 }
@@ -173,7 +194,7 @@ mod tests {
     use super::*;
 
     fn names(path: &Path) -> Vec<String> {
-        let name = |opened: Opened| opened.path.file_name().unwrap().to_string_lossy().into_owned();
+        let name = |opened: OpenedFile| opened.path.file_name().unwrap().to_string_lossy().into_owned();
         open(path).unwrap().into_iter().map(name).collect()
     }
 

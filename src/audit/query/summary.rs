@@ -11,11 +11,11 @@ use super::item::Recorded;
 use super::tally::{Row, Tally};
 use super::timeline::{Span, Timeline};
 
-/// Counts records by decision, rule, namespace, user, object and time. Its size is bounded, whatever the log contains.
+/// Counts records by decision, rule, namespace, user, object and time. The summary's size is bounded, whatever the log contains.
 #[derive(Clone, Debug, Default)]
 pub struct Summary {
     /// The selected decisions. Records with another decision count only in `decisions`.
-    counts: Vec<Decision>,
+    selected: Vec<Decision>,
     /// Number of records by decision.
     pub decisions: BTreeMap<Decision, u64>,
     /// Number of records with a selected decision. All fields below count only these.
@@ -43,34 +43,34 @@ pub struct Summary {
 impl Summary {
     /// Creates a summary of the records with these decisions.
     pub fn of(decisions: &[Decision]) -> Self {
-        Self { counts: decisions.to_vec(), ..Self::default() }
+        Self { selected: decisions.to_vec(), ..Self::default() }
     }
 
-    /// Adds a record. Returns whether its decision is selected.
+    /// Adds a record. Returns whether the record's decision is selected.
     pub fn add(&mut self, entry: &Entry) -> bool {
         *self.decisions.entry(entry.decision).or_default() += 1;
-        if !self.counts.contains(&entry.decision) {
+        if !self.selected.contains(&entry.decision) {
             return false;
         }
         self.count(entry);
         true
     }
 
-    /// Counts a record that was added, whatever its decision is.
+    /// Counts a record that was added, whatever the decision.
     pub(crate) fn count(&mut self, entry: &Entry) {
         self.records += 1;
         self.dry_runs += u64::from(entry.dry_run);
-        let (earliest, latest) = (self.first.as_ref(), self.last.as_ref());
-        if earliest.is_none_or(|first| entry.time.at < first.at) {
+
+        if self.first.as_ref().is_none_or(|first| entry.time.at < first.at) {
             self.first = Some(entry.time.clone());
         }
-        if latest.is_none_or(|last| entry.time.at >= last.at) {
+        if self.last.as_ref().is_none_or(|last| entry.time.at >= last.at) {
             self.last = Some(entry.time.clone());
         }
+
         for rule in rules_or_code(entry) {
             self.rules.add(&rule);
         }
-
         self.namespaces.add(&entry.object.namespace);
         self.users.add(&entry.user.name);
         self.objects.add(&entry.object());
@@ -96,17 +96,17 @@ impl Summary {
             dry_runs: self.dry_runs,
             decisions: &self.decisions,
             skipped_lines: skipped,
-            by_rule: Counted::from_tally(&self.rules),
-            by_changed_level: Counted::from_tally(&self.levels),
-            by_namespace: Counted::from_tally(&self.namespaces),
-            by_user: Counted::from_tally(&self.users),
-            by_object: Counted::from_tally(&self.objects),
-            by_time: OverTime { span_seconds: self.times.seconds(), items: self.times.spans() },
+            by_rule: TallyJson::from_tally(&self.rules),
+            by_changed_level: TallyJson::from_tally(&self.levels),
+            by_namespace: TallyJson::from_tally(&self.namespaces),
+            by_user: TallyJson::from_tally(&self.users),
+            by_object: TallyJson::from_tally(&self.objects),
+            by_time: TimelineJson { span_seconds: self.times.seconds(), items: self.times.spans() },
         }
     }
 }
 
-/// Returns the rules that a record violates. If there are none, returns a text with its status code, if it has one.
+/// Returns the rules that a record violates. If there are none, returns a text with the record's status code, if any.
 fn rules_or_code(entry: &Entry) -> Vec<String> {
     match (entry.rules(), entry.code) {
         (rules, _) if !rules.is_empty() => rules.into_iter().map(str::to_owned).collect(),
@@ -127,17 +127,17 @@ pub struct SummaryJson<'s> {
     dry_runs: u64,
     decisions: &'s BTreeMap<Decision, u64>,
     skipped_lines: u64,
-    by_rule: Counted,
-    by_changed_level: Counted,
-    by_namespace: Counted,
-    by_user: Counted,
-    by_object: Counted,
-    by_time: OverTime,
+    by_rule: TallyJson,
+    by_changed_level: TallyJson,
+    by_namespace: TallyJson,
+    by_user: TallyJson,
+    by_object: TallyJson,
+    by_time: TimelineJson,
 }
 
 /// A table of counts as JSON.
 #[derive(Debug, Serialize)]
-struct Counted {
+struct TallyJson {
     items: Vec<Row>,
     /// Records whose names were too many and too rare to be counted separately.
     others: u64,
@@ -145,12 +145,12 @@ struct Counted {
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct OverTime {
+struct TimelineJson {
     span_seconds: i64,
     items: Vec<Span>,
 }
 
-impl Counted {
+impl TallyJson {
     fn from_tally(tally: &Tally) -> Self {
         Self { items: tally.rows(), others: tally.folded() }
     }

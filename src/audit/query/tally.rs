@@ -6,7 +6,7 @@ use std::collections::HashMap;
 use crate::text::shortened;
 
 /// Number of names that remain after the rare ones are folded. Counts are exact for up to twice as many names.
-const KEPT: usize = 5000;
+const KEPT_NAMES: usize = 5000;
 
 /// Maximum length of a name, in characters. Longer names are shortened.
 const NAME_MAX: usize = 256;
@@ -19,12 +19,12 @@ pub struct Tally {
     folded: u64,
 }
 
-/// A name, and how often it occurs.
+/// A name with its count.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct Row {
     /// The name.
     pub name: String,
-    /// How often it occurs.
+    /// How often the name occurs.
     #[serde(rename = "records")]
     pub count: u64,
 }
@@ -37,7 +37,7 @@ impl Tally {
             return;
         }
 
-        if self.counts.len() >= 2 * KEPT {
+        if self.counts.len() >= 2 * KEPT_NAMES {
             self.fold();
         }
         *self.counts.entry(shortened(name, NAME_MAX)).or_default() += 1;
@@ -59,7 +59,7 @@ impl Tally {
     }
 
     fn fold(&mut self) {
-        let rare = self.rows().split_off(KEPT);
+        let rare = self.rows().split_off(KEPT_NAMES);
         for row in rare {
             self.counts.remove(&row.name);
             self.folded += row.count;
@@ -95,7 +95,7 @@ mod tests {
         }
 
         let rows = tally.rows();
-        assert!(rows.len() <= 2 * KEPT);
+        assert!(rows.len() <= 2 * KEPT_NAMES);
         assert_eq!(rows[0], row("frequent", 10_000));
         assert_eq!(rows.iter().map(|row| row.count).sum::<u64>() + tally.folded(), 110_000);
     }

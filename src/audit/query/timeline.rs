@@ -12,8 +12,8 @@ pub const UNITS: [i64; 10] =
 const HOUR: i64 = 3600;
 const DAY: i64 = 24 * HOUR;
 
-/// The longest span. One covers all times before 1970, and another one all times after it.
-const LONGEST: i64 = 2048 * 3360 * DAY;
+/// The longest span. One such span covers all times before 1970, and another all later times.
+const LONGEST_SPAN_SECONDS: i64 = 2048 * 3360 * DAY;
 
 /// Maximum number of spans: enough for the hours of more than a year.
 const SPANS_MAX: usize = 10_000;
@@ -27,10 +27,10 @@ pub struct Timeline {
     unit: usize,
 }
 
-/// A span of time, and how many events it contains.
+/// A span of time, with the number of events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct Span {
-    /// Its start.
+    /// The start of the span.
     pub start: Timestamp,
     /// Number of events.
     #[serde(rename = "records")]
@@ -40,10 +40,10 @@ pub struct Span {
 impl Timeline {
     /// Counts an event.
     pub fn add(&mut self, at: Timestamp) {
-        *self.spans.entry(start(at.as_second(), self.seconds())).or_default() += 1;
+        *self.spans.entry(span_start(at.as_second(), self.seconds())).or_default() += 1;
         while self.spans.len() > SPANS_MAX && self.unit + 1 < UNITS.len() {
             self.unit += 1;
-            self.spans = coarser(&self.spans, self.seconds());
+            self.spans = merge_spans(&self.spans, self.seconds());
         }
     }
 
@@ -66,15 +66,14 @@ impl Timeline {
             return (self.seconds(), Vec::new());
         };
 
-        let fits = |unit: &i64| {
-            let spans = (start(*last, *unit) - start(*first, *unit)) / *unit + 1;
-            *unit >= self.seconds() && usize::try_from(spans).is_ok_and(|spans| spans <= most)
-        };
-        let unit = units().find(fits).unwrap_or(LONGEST);
-        let spans = coarser(&self.spans, unit);
-        let mut at = start(*first, unit);
+        let unit = units()
+            .filter(|unit| *unit >= self.seconds())
+            .find(|unit| count_spans(*first, *last, *unit).is_some_and(|count| count <= most))
+            .unwrap_or(LONGEST_SPAN_SECONDS);
+        let spans = merge_spans(&self.spans, unit);
 
         let mut all = Vec::new();
+        let mut at = span_start(*first, unit);
         while at <= *last {
             all.extend(span(at, spans.get(&at).copied().unwrap_or_default()));
             at += unit;
@@ -92,16 +91,21 @@ pub(crate) fn span_name(seconds: i64) -> String {
 /// Returns [`UNITS`], followed by longer spans, each twice as long as the one before.
 fn units() -> impl Iterator<Item = i64> {
     let longer = std::iter::successors(UNITS.last().copied(), |unit| Some(unit * 2));
-    UNITS.into_iter().chain(longer.skip(1).take_while(|unit| *unit <= LONGEST))
+    UNITS.into_iter().chain(longer.skip(1).take_while(|unit| *unit <= LONGEST_SPAN_SECONDS))
 }
 
-fn start(second: i64, unit: i64) -> i64 {
+/// Returns how many spans of `unit` seconds are needed from the second `first` to the second `last`.
+fn count_spans(first: i64, last: i64, unit: i64) -> Option<usize> {
+    usize::try_from((span_start(last, unit) - span_start(first, unit)) / unit + 1).ok()
+}
+
+fn span_start(second: i64, unit: i64) -> i64 {
     second.div_euclid(unit) * unit
 }
 
-fn coarser(spans: &BTreeMap<i64, u64>, unit: i64) -> BTreeMap<i64, u64> {
+fn merge_spans(spans: &BTreeMap<i64, u64>, unit: i64) -> BTreeMap<i64, u64> {
     spans.iter().fold(BTreeMap::new(), |mut all, (at, count)| {
-        *all.entry(start(*at, unit)).or_default() += count;
+        *all.entry(span_start(*at, unit)).or_default() += count;
         all
     })
 }
@@ -124,7 +128,7 @@ mod tests {
         })
     }
 
-    fn at(text: &str) -> Timestamp {
+    fn timestamp(text: &str) -> Timestamp {
         text.parse().unwrap()
     }
 
@@ -135,20 +139,24 @@ mod tests {
     #[test]
     fn at_most_includes_empty_spans() {
         let timeline =
-            timeline(["2026-11-29T16:59:59Z", "2026-11-29T16:00:00Z", "2026-11-29T18:00:00Z"].map(at));
+            timeline(["2026-11-29T16:59:59Z", "2026-11-29T16:00:00Z", "2026-11-29T18:00:00Z"].map(timestamp));
         let hours = [("2026-11-29T16:00:00Z", 2), ("2026-11-29T17:00:00Z", 0), ("2026-11-29T18:00:00Z", 1)]
             .map(|(start, count)| (start.to_owned(), count));
-        assert_eq!((timeline.at_most(3).0, shown(&timeline.at_most(3).1)), (3600, hours.to_vec()));
+        let (seconds, spans) = timeline.at_most(3);
+        assert_eq!(seconds, 3600);
+        assert_eq!(shown(&spans), hours);
 
         let coarser = [("2026-11-29T15:00:00Z", 2), ("2026-11-29T18:00:00Z", 1)]
             .map(|(start, count)| (start.to_owned(), count));
-        assert_eq!((timeline.at_most(2).0, shown(&timeline.at_most(2).1)), (3 * 3600, coarser.to_vec()));
+        let (seconds, spans) = timeline.at_most(2);
+        assert_eq!(seconds, 3 * 3600);
+        assert_eq!(shown(&spans), coarser);
         assert_eq!(shown(&timeline.spans()).len(), 2, "hours without a record are left out");
     }
 
     #[test]
     fn timeline_of_many_hours_uses_longer_spans() {
-        let first = at("2000-01-01T00:00:00Z");
+        let first = timestamp("2000-01-01T00:00:00Z");
         let times = (0..50_000).map(|hours| first + SignedDuration::from_hours(hours));
         let timeline = timeline(times.chain([Timestamp::MIN, Timestamp::MAX]));
         assert!(timeline.spans().len() <= SPANS_MAX);
@@ -163,11 +171,13 @@ mod tests {
             assert_eq!(spans.iter().map(|span| span.count).sum::<u64>(), 50_002);
         }
 
-        assert_eq!(timeline.at_most(1).1.len(), 2, "before and after 1970");
+        let (_, spans) = timeline.at_most(1);
+        assert_eq!(spans.len(), 2, "before and after 1970");
     }
 
     #[test]
     fn empty_timeline_has_no_spans() {
-        assert!(Timeline::default().at_most(10).1.is_empty());
+        let (_, spans) = Timeline::default().at_most(10);
+        assert!(spans.is_empty());
     }
 }

@@ -1,4 +1,4 @@
-//! What log collectors do to a line: they encode it, split it, and move its time.
+//! Undoes what log collectors do to a line: encoding, splitting, and moving the timestamp.
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
@@ -7,21 +7,21 @@ use memchr::memmem;
 use serde_json::{Map, Value};
 
 /// The keys under which collectors keep the text of a line.
-const TEXTS: [&str; 6] = ["log", "line", "message", "@message", "textPayload", "stringValue"];
-/// The keys under which collectors keep its time. Some move the record's own there.
-const TIMES: [&str; 8] =
+const TEXT_KEYS: [&str; 6] = ["log", "line", "message", "@message", "textPayload", "stringValue"];
+/// The keys under which collectors keep the time of a line. Some collectors move the record's own time there.
+const TIME_KEYS: [&str; 8] =
     ["time", "timestamp", "@timestamp", "date", "ts", "_time", "timeUnixNano", "TimeGenerated"];
 
-/// What the layers around a value say about it.
+/// The metadata that a collector's layers give for a value.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Wrapping {
     pub(super) time: Option<Timestamp>,
-    /// Whether it is the text that a container wrote, or a piece of that.
+    /// Whether the value is a line that a container wrote, or a piece of such a line.
     pub(super) is_line: bool,
     pub(super) is_stderr: bool,
     /// Whether the collector says that more follows.
     pub(super) is_partial: bool,
-    /// Number of texts around it.
+    /// Number of texts around the value.
     pub(super) layers: usize,
 }
 
@@ -30,7 +30,7 @@ impl Wrapping {
     pub(super) fn within(self, object: &Map<String, Value>) -> Self {
         let text = |key: &str| object.get(key)?.as_str();
         Self {
-            time: TIMES.iter().find_map(|key| parse_time(object.get(*key)?)).or(self.time),
+            time: TIME_KEYS.iter().find_map(|key| parse_time(object.get(*key)?)).or(self.time),
             is_line: false,
             is_stderr: text("stream") == Some("stderr"),
             is_partial: text("logtag") == Some("P") || text("_p") == Some("P"),
@@ -38,7 +38,7 @@ impl Wrapping {
         }
     }
 
-    /// Returns the wrapping of an array's item. Loki exports a line as an array that begins with its time.
+    /// Returns the wrapping of an array's item. Loki exports a line as an array that begins with the time.
     pub(super) fn of_item(self, items: &[Value], index: usize) -> Self {
         match items.first().and_then(parse_time) {
             Some(time) => Self { time: Some(time), is_line: index == 1, ..self },
@@ -46,7 +46,7 @@ impl Wrapping {
         }
     }
 
-    /// Parses a line of a container log as a kubelet keeps it: the time, the stream, `P` or `F`, and the text.
+    /// Parses a line of a container log in the CRI format: the time, the stream, `P` or `F`, and the text.
     pub(super) fn strip_cri(self, line: &[u8]) -> Option<(&[u8], Self)> {
         let mut fields = line.splitn(4, |byte| *byte == b' ');
         fields.next().filter(|time| !time.contains(&b'"'))?;
@@ -82,22 +82,24 @@ impl Wrapping {
 
 /// Returns the key under which an object has the text of a line.
 pub(super) fn key_of_line(object: &Map<String, Value>) -> Option<&'static str> {
-    TEXTS.into_iter().find(|key| object.get(*key).is_some_and(Value::is_string))
+    TEXT_KEYS.into_iter().find(|key| object.get(*key).is_some_and(Value::is_string))
 }
 
-/// Whether a text has the words of a record, however they are escaped or arranged.
+/// Whether a text has the words of a record, in any escaping or order.
 pub(super) fn resembles_record(text: &[u8]) -> bool {
-    /// `decision` in Base64, at each of its three offsets.
-    const ENCODED: [&str; 3] = ["ZGVjaXNpb2", "RlY2lzaW9u", "kZWNpc2lvb"];
+    /// `decision` in Base64, at each of the three possible offsets.
+    const ENCODED_WORDS: [&str; 3] = ["ZGVjaXNpb2", "RlY2lzaW9u", "kZWNpc2lvb"];
 
     let has = |word: &str| memmem::find(text, word.as_bytes()).is_some();
     let has_any = |words: &[&str]| words.iter().any(|word| has(word));
     let has_keys = has("decision") && has("stage");
     let has_values = has_any(&["rejected", "warned"]) && has_any(&["CREATE", "UPDATE", "DELETE"]);
-    has("durationMicros") || has_any(&ENCODED) || (has_keys || has_values) && has_any(&["validate", "mutate"])
+    has("durationMicros")
+        || has_any(&ENCODED_WORDS)
+        || (has_keys || has_values) && has_any(&["validate", "mutate"])
 }
 
-/// Whether a key may be that of a record's field with a user's text, which could pose as another record.
+/// Whether a key may name a record's field with a user's text, which could pose as another record.
 pub(super) fn has_users_text(key: &str) -> bool {
     let key = key.to_ascii_lowercase();
     ["manifest", "before", "violations", "warnings", "annotations"].iter().any(|field| key.contains(field))

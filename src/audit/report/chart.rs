@@ -8,92 +8,94 @@ use super::html::Html;
 const COLUMNS_MAX: usize = 72;
 
 /// Maximum number of labels on the time axis; each takes a sixth of the width. A phone shows every second one.
-const TIMES_MAX: usize = 6;
+const TIME_LABELS_MAX: usize = 6;
 
 /// Length of a day in seconds.
-const DAY: i64 = 24 * 3600;
+const DAY_SECONDS: i64 = 24 * 3600;
 
 /// Heights in pixels. Horizontal positions are percentages, so that the chart fits any page and its text keeps its size.
-const TOP: f64 = 12.0;
-const HEIGHT: f64 = 180.0;
-const BELOW: f64 = 44.0;
+const TOP_MARGIN: f64 = 12.0;
+const PLOT_HEIGHT: f64 = 180.0;
+const BOTTOM_MARGIN: f64 = 44.0;
 
 /// Maximum width of a column, in percent.
 const COLUMN_WIDTH_MAX: f64 = 9.0;
 
-/// Writes the chart, or nothing if it would have no two columns to compare.
-pub(super) fn chart(html: &mut Html, times: &Timeline) {
+/// Writes the chart, or nothing if there are no two columns to compare.
+pub(super) fn write_chart(html: &mut Html, times: &Timeline) {
     let (seconds, spans) = times.at_most(COLUMNS_MAX);
     if spans.len() < 2 {
         return;
     }
 
     let top = round_up(spans.iter().map(|span| span.count).max().unwrap_or(1));
-    html.markup("<figure><svg height=\"").number(TOP + HEIGHT + BELOW);
+    html.markup("<figure><svg height=\"").number(TOP_MARGIN + PLOT_HEIGHT + BOTTOM_MARGIN);
     html.markup("\" role=\"img\" aria-labelledby=\"chart-title\"><title id=\"chart-title\">Records in each ");
     html.text(&span_name(seconds)).markup("</title>");
-    scale(html, top);
+    write_scale(html, top);
 
     for (index, span) in spans.iter().enumerate() {
-        column(html, &spans, index, *span, top);
+        write_column(html, &spans, index, *span, top);
     }
 
-    time_axis(html, &spans, seconds);
+    write_time_axis(html, &spans, seconds);
     html.markup("</svg><figcaption>Records in each ")
         .text(&span_name(seconds))
         .markup(", times in UTC</figcaption></figure>\n");
 }
 
 /// Draws lines at zero, at half of the highest number, and at the highest number.
-fn scale(html: &mut Html, top: u64) {
+fn write_scale(html: &mut Html, top: u64) {
     let halves: &[u64] = if top == 1 { &[0, 2] } else { &[0, 1, 2] };
     for half in halves {
-        let y = TOP + HEIGHT - HEIGHT * as_float(*half) / 2.0;
+        let y = TOP_MARGIN + PLOT_HEIGHT - PLOT_HEIGHT * as_float(*half) / 2.0;
         html.markup("<line class=\"line\" x2=\"100%\" y1=\"").number(y).markup("\" y2=\"").number(y);
         html.markup("\"/><text class=\"amount\" x=\"-8\" y=\"").number(y + 4.0);
         html.markup("\">").count(top * half / 2).markup("</text>");
     }
 }
 
-fn column(html: &mut Html, spans: &[Span], index: usize, span: Span, top: u64) {
+fn write_column(html: &mut Html, spans: &[Span], index: usize, span: Span, top: u64) {
     let width = (80.0 / as_float(spans.len() as u64)).min(COLUMN_WIDTH_MAX);
-    let height = HEIGHT * as_float(span.count) / as_float(top);
+    let height = PLOT_HEIGHT * as_float(span.count) / as_float(top);
 
     // Keep a single record among thousands visible.
     let height = if span.count > 0 { height.max(1.5) } else { 0.0 };
-    html.markup("<rect class=\"column\" x=\"").number(hundredths(middle(spans, index) - width / 2.0));
-    html.markup("%\" y=\"").number(hundredths(TOP + HEIGHT - height));
+    html.markup("<rect class=\"column\" x=\"").number(hundredths(column_middle(spans, index) - width / 2.0));
+    html.markup("%\" y=\"").number(hundredths(TOP_MARGIN + PLOT_HEIGHT - height));
     html.markup("\" width=\"").number(hundredths(width)).markup("%\" height=\"").number(hundredths(height));
     html.markup("\"><title>").text(&span.start.to_string());
     html.markup(": ").count(span.count).markup("</title></rect>");
 }
 
-fn time_axis(html: &mut Html, spans: &[Span], seconds: i64) {
+fn write_time_axis(html: &mut Html, spans: &[Span], seconds: i64) {
     let mut labels: Vec<(usize, String)> =
         spans.iter().enumerate().map(|(index, span)| (index, span.start.to_string())).collect();
     let is_midnight = |(_, time): &(usize, String)| time.ends_with("T00:00:00Z");
-    let are_days = seconds >= DAY || labels.iter().filter(|label| is_midnight(label)).count() > 1;
-    if are_days && seconds < DAY {
+    let are_days = seconds >= DAY_SECONDS || labels.iter().filter(|label| is_midnight(label)).count() > 1;
+    if are_days && seconds < DAY_SECONDS {
         labels.retain(is_midnight);
     }
 
     // From the right, so that the newest label is never left out.
-    for (number, (index, text)) in labels.iter().rev().step_by(labels.len().div_ceil(TIMES_MAX)).enumerate() {
-        let x = hundredths(middle(spans, *index));
+    for (number, (index, text)) in
+        labels.iter().rev().step_by(labels.len().div_ceil(TIME_LABELS_MAX)).enumerate()
+    {
+        let x = hundredths(column_middle(spans, *index));
         let (day, time) = text.split_once('T').unwrap_or((text, ""));
         html.markup(if number % 2 == 0 { "<g class=\"time\">" } else { "<g class=\"time minor\">" });
         html.markup("<rect class=\"tick\" width=\"1\" height=\"5\" x=\"").number(x);
-        html.markup("%\" y=\"").number(TOP + HEIGHT).markup("\"/>");
-        label(html, x, TOP + HEIGHT + 20.0, day);
+        html.markup("%\" y=\"").number(TOP_MARGIN + PLOT_HEIGHT).markup("\"/>");
+        write_label(html, x, TOP_MARGIN + PLOT_HEIGHT + 20.0, day);
 
         if !are_days {
-            label(html, x, TOP + HEIGHT + 36.0, time.get(..5).unwrap_or(time));
+            write_label(html, x, TOP_MARGIN + PLOT_HEIGHT + 36.0, time.get(..5).unwrap_or(time));
         }
         html.markup("</g>");
     }
 }
 
-fn label(html: &mut Html, x: f64, y: f64, text: &str) {
+fn write_label(html: &mut Html, x: f64, y: f64, text: &str) {
     html.markup("<text x=\"")
         .number(x)
         .markup("%\" y=\"")
@@ -104,11 +106,11 @@ fn label(html: &mut Html, x: f64, y: f64, text: &str) {
 }
 
 /// Returns the middle of a column, in percent.
-fn middle(spans: &[Span], index: usize) -> f64 {
+fn column_middle(spans: &[Span], index: usize) -> f64 {
     100.0 * (as_float(index as u64) + 0.5) / as_float(spans.len() as u64)
 }
 
-/// Rounds up to 1, 2, 4, 6, 8 or 10 times a power of ten, so that half of it is a round number, too.
+/// Rounds up to 1, 2, 4, 6, 8 or 10 times a power of ten, so that the half is a round number, too.
 fn round_up(number: u64) -> u64 {
     let mut power = 1u64;
     loop {
@@ -139,7 +141,7 @@ mod tests {
             timeline
         });
         let mut html = Html::default();
-        chart(&mut html, &timeline);
+        write_chart(&mut html, &timeline);
         html.take()
     }
 

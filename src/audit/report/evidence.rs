@@ -1,4 +1,4 @@
-//! Writes what a record's request contained: the manifest, and the values that it would have replaced.
+//! Writes what a record's request contained: the manifest, and the stored values that the request would have replaced.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -12,11 +12,10 @@ use crate::text::shortened;
 
 use super::html::Html;
 
-/// Maximum length of a manifest when shown, in bytes. A page with a thousand of them still opens at once.
+/// Maximum length of a manifest when shown, in bytes. A page with a thousand manifests still opens at once.
 pub(super) const MANIFEST_MAX: usize = 16 * 1024;
 
-/// Maximum length of the YAML in which wrong lines are marked, in bytes. Indentation can make YAML a hundred times as
-/// long as its JSON.
+/// Maximum length of the YAML in which wrong lines are marked, in bytes. Indentation can make YAML a hundred times as long as the JSON.
 const YAML_MAX: usize = 1024 * 1024;
 
 /// Number of violations whose lines are marked: as many as the server records.
@@ -25,8 +24,8 @@ const MARKS_MAX: usize = 1000;
 /// Maximum length of a previous value when shown, in characters.
 const BEFORE_MAX: usize = 400;
 
-/// Writes what was stored before an update, only for the fields that it would have changed.
-pub(super) fn before(html: &mut Html, before: &[Before]) {
+/// Writes what was stored before an update, only for the fields that the update would have changed.
+pub(super) fn write_before(html: &mut Html, before: &[Before]) {
     if before.is_empty() {
         return;
     }
@@ -44,7 +43,7 @@ pub(super) fn before(html: &mut Html, before: &[Before]) {
 }
 
 /// Writes the manifest as YAML, and marks the lines of the violations.
-pub(super) fn manifest(html: &mut Html, entry: &Entry, manifest: &Value) {
+pub(super) fn write_manifest(html: &mut Html, entry: &Entry, manifest: &Value) {
     let Yaml { text, bytes } = Yaml::from_manifest(manifest);
     let shown = beginning(&text, MANIFEST_MAX);
     let wrong = if text.len() == bytes { wrong_lines(&text, shown, entry) } else { BTreeSet::new() };
@@ -74,11 +73,11 @@ fn wrong_lines(yaml: &str, shown: &str, entry: &Entry) -> BTreeSet<usize> {
     let Some(root) = file.documents.first().map(|document| document.root(yaml)) else {
         return BTreeSet::new();
     };
-    let starts = entry.violations.iter().take(MARKS_MAX).map(|it| root.at_field(&it.field).span.start);
+    let starts = entry.violations.iter().take(MARKS_MAX).map(|found| root.at_field(&found.field).span.start);
     starts.filter_map(|start| Some(shown.get(..start)?.matches('\n').count())).collect()
 }
 
-/// The first [`YAML_MAX`] bytes of a manifest's YAML, and its whole length.
+/// The first [`YAML_MAX`] bytes of a manifest's YAML, and the length of the whole YAML.
 #[derive(Default)]
 struct Yaml {
     text: String,
@@ -109,7 +108,7 @@ impl fmt::Write for Yaml {
     }
 }
 
-/// Returns the first whole lines of a text, at most `most` bytes. If the first line is longer, returns its beginning.
+/// Returns the first whole lines of a text, at most `most` bytes. If the first line is longer, returns the beginning of that line.
 pub(super) fn beginning(text: &str, most: usize) -> &str {
     if text.len() <= most {
         return text;

@@ -1,15 +1,14 @@
-//! Writes HTML, and escapes text in it.
+//! Writes HTML, and escapes all text from a log in one place.
 
 use crate::text;
 
 /// Maximum length of a name or a message, in characters. The server records no longer ones.
 const TEXT_MAX: usize = 1024;
 
-/// Length of a list's HTML after which its further items are only counted, in bytes.
+/// Length of a list's HTML after which further items are only counted, in bytes.
 const LIST_MAX: usize = 32 * 1024;
 
-/// HTML that is being written. Markup is fixed text of this program. Text from a log goes through [`Html::text`], which
-/// escapes it; no other method accepts it.
+/// HTML that is being written. Markup is fixed text of this program. Text from a log goes through [`Html::text`], which escapes the text; no other method accepts such text.
 #[derive(Debug, Default)]
 pub(super) struct Html(String);
 
@@ -32,7 +31,7 @@ impl Html {
         self
     }
 
-    /// Appends a count, followed by `one` if it is 1, and otherwise by `several`.
+    /// Appends a count, followed by `one` if the count is 1, and otherwise by `several`.
     pub(super) fn counted(&mut self, count: u64, one: &'static str, several: &'static str) -> &mut Self {
         self.count(count).markup(if count == 1 { one } else { several })
     }
@@ -52,7 +51,7 @@ impl Html {
         self
     }
 
-    /// Appends text like [`Html::text`], but leaves out the middle of a long one.
+    /// Appends text like [`Html::text`], but leaves out the middle of a long text.
     pub(super) fn short_text(&mut self, text: &str) -> &mut Self {
         self.text(&text::shortened(text, TEXT_MAX))
     }

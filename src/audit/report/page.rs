@@ -7,11 +7,11 @@ use base64::engine::general_purpose::STANDARD;
 
 use crate::audit::query::{Newest, Recorded, Summary, Time};
 
-use super::chart::chart;
+use super::chart::write_chart;
 use super::html::Html;
 use super::records::{Options, Rendered};
 use super::repeats::Groups;
-use super::tables::{Table, sentence, table};
+use super::tables::{Table, write_sentence, write_table};
 
 pub(crate) const STYLE: &str = include_str!("page.css");
 pub(crate) const LIST_SCRIPT: &str = include_str!("list.js");
@@ -40,14 +40,14 @@ pub struct Report<'r> {
 /// Writes the page.
 pub fn page(report: &Report<'_>, out: &mut dyn Write) -> io::Result<()> {
     let mut html = Html::default();
-    head(&mut html);
-    opening(&mut html, report);
-    insight(&mut html, report);
+    write_head(&mut html);
+    write_header(&mut html, report);
+    write_insight(&mut html, report);
 
     if report.summary.records > 0 {
         let groups = group_repeats(report.newest);
         let options = Options { about_rule: report.about_rule, is_found_rejected: false };
-        list_heading(&mut html, report, groups.newest_first().len());
+        write_list_heading(&mut html, report, groups.newest_first().len());
         out.write_all(html.markup("<div class=\"records\">\n").take().as_bytes())?;
 
         for (_, group) in groups.newest_first() {
@@ -55,8 +55,8 @@ pub fn page(report: &Report<'_>, out: &mut dyn Write) -> io::Result<()> {
         }
 
         html.markup("</div>\n");
-        left_out(&mut html, report);
-        statistics(&mut html, report);
+        write_left_out(&mut html, report);
+        write_statistics(&mut html, report);
     }
 
     html.markup("</main><script type=\"module\">").markup(SCRIPT).markup("</script></body></html>\n");
@@ -71,7 +71,7 @@ fn group_repeats(newest: &Newest) -> Groups<&Recorded> {
     groups
 }
 
-fn head(html: &mut Html) {
+fn write_head(html: &mut Html) {
     html.markup("<!DOCTYPE html>\n<html lang=\"en\"><head><meta charset=\"utf-8\">\n");
     html.markup(
         "<meta http-equiv=\"Content-Security-Policy\" content=\"default-src 'none'; base-uri 'none'; ",
@@ -84,37 +84,38 @@ fn head(html: &mut Html) {
         .markup("</style></head><body><main>\n");
 }
 
-fn day(time: &Time) -> String {
+fn format_day(time: &Time) -> String {
     time.at.strftime("%-d %B %Y").to_string()
 }
 
-/// Writes which rule was broken most, and what it requires, if several requests broke it.
-fn insight(html: &mut Html, Report { summary, about_rule, .. }: &Report<'_>) {
+/// Writes which rule was broken most, and what the rule requires, if several requests broke the rule.
+fn write_insight(html: &mut Html, Report { summary, about_rule, .. }: &Report<'_>) {
     let rows = summary.rules.rows();
-    let Some((row, about)) = rows.first().and_then(|row| Some((row, about_rule(&row.name)?))) else { return };
+    let Some(row) = rows.first() else { return };
+    let Some(about) = about_rule(&row.name) else { return };
     if row.count < 2 {
         return;
     }
 
     html.markup("<p class=\"insight\"><b>").count(row.count).markup(" of ").count(summary.records);
     html.markup(" requests break the same rule:</b> ");
-    sentence(html, about);
+    write_sentence(html, about);
     html.markup(" <code>etcd-warden explain ").text(&row.name).markup("</code> shows how to fix it.</p>\n");
 }
 
-/// Returns the digest of a text as a content security policy writes it.
+/// Returns the digest of a text for a content security policy.
 fn digest(text: &str) -> String {
     let digest = aws_lc_rs::digest::digest(&aws_lc_rs::digest::SHA256, text.as_bytes());
     STANDARD.encode(digest.as_ref())
 }
 
-fn opening(html: &mut Html, Report { made, version, selection, summary, skipped, .. }: &Report<'_>) {
+fn write_header(html: &mut Html, Report { made, version, selection, summary, skipped, .. }: &Report<'_>) {
     html.markup("<header><h1>etcd-warden: audit report</h1><p>");
     if let (Some(first), Some(last)) = (&summary.first, &summary.last) {
         html.markup("<b>").counted(summary.records, " request", " requests");
-        html.markup("</b>, ").text(&day(first));
-        if day(first) != day(last) {
-            html.markup(" to ").text(&day(last));
+        html.markup("</b>, ").text(&format_day(first));
+        if format_day(first) != format_day(last) {
+            html.markup(" to ").text(&format_day(last));
         }
     } else {
         html.markup("<b>No record fits</b>");
@@ -139,13 +140,13 @@ fn opening(html: &mut Html, Report { made, version, selection, summary, skipped,
     html.markup("Made ").text(made).markup(" by etcd-warden ").text(version).markup(".</p></header>\n");
 }
 
-fn statistics(html: &mut Html, Report { summary, about_rule, .. }: &Report<'_>) {
+fn write_statistics(html: &mut Html, Report { summary, about_rule, .. }: &Report<'_>) {
     html.markup("<h2 id=\"statistics\">Statistics</h2>\n");
-    chart(html, &summary.times);
+    write_chart(html, &summary.times);
     let nothing = |_: &str| None;
     html.markup("<div class=\"tables\">\n");
 
-    for one in [
+    for table in [
         Table { title: "By rule", tally: &summary.rules, filters: Some("rule"), about: about_rule },
         Table {
             title: "By namespace",
@@ -156,13 +157,13 @@ fn statistics(html: &mut Html, Report { summary, about_rule, .. }: &Report<'_>) 
         Table { title: "By user", tally: &summary.users, filters: None, about: &nothing },
         Table { title: "By object", tally: &summary.objects, filters: None, about: &nothing },
     ] {
-        table(html, &one);
+        write_table(html, &table);
     }
 
     html.markup("</div>\n");
 }
 
-fn list_heading(html: &mut Html, Report { newest, summary, .. }: &Report<'_>, entries: usize) {
+fn write_list_heading(html: &mut Html, Report { newest, summary, .. }: &Report<'_>, entries: usize) {
     html.markup("<h2 id=\"records\">Records, newest first</h2>\n");
     let shown = summary.records - newest.left_out();
     if newest.left_out() > 0 {
@@ -176,7 +177,7 @@ fn list_heading(html: &mut Html, Report { newest, summary, .. }: &Report<'_>, en
     }
 }
 
-fn left_out(html: &mut Html, Report { newest, command, .. }: &Report<'_>) {
+fn write_left_out(html: &mut Html, Report { newest, command, .. }: &Report<'_>) {
     if newest.left_out() > 0 {
         html.markup("<p class=\"note\">");
         html.counted(newest.left_out(), " older record is", " older records are");

@@ -1,14 +1,14 @@
-//! Writes one entry of the list of records, for the report and for the live page. The reader can expand it.
+//! Writes one entry of the list of records, for the report and for the live page. The reader can expand the entry.
 
 use crate::audit::Decision;
 use crate::audit::format::UNKNOWN_USER;
 use crate::audit::query::{Entry, Recorded};
 
-use super::evidence::{before, manifest};
+use super::evidence::{write_before, write_manifest};
 use super::html::Html;
-use super::violations::{brief, rule_ids, violations, warnings};
+use super::violations::{rule_ids, write_brief, write_violations, write_warnings};
 
-/// What a page knows about its records.
+/// What a page knows about the records.
 pub(crate) struct Options<'o> {
     /// Returns what a rule requires, if the rule is known.
     pub(crate) about_rule: &'o dyn Fn(&str) -> Option<&'static str>,
@@ -16,7 +16,7 @@ pub(crate) struct Options<'o> {
     pub(crate) is_found_rejected: bool,
 }
 
-/// A record as HTML, before and after the place for the number of its repeats. Its length is bounded, whatever the
+/// A record as HTML, before and after the place for the number of repeats. The length is bounded, whatever the
 /// record contains.
 #[derive(Debug)]
 pub(crate) struct Rendered {
@@ -28,35 +28,37 @@ impl Rendered {
     /// Renders a record.
     pub(crate) fn new(recorded: &Recorded, options: &Options<'_>) -> Self {
         let recorded = recorded.without_credentials();
-        let (entry, evidence) = (&recorded.entry, recorded.evidence());
+        let entry = &recorded.entry;
+        let evidence = recorded.evidence();
+
         let mut html = Html::default();
         html.markup("<details class=\"record\" data-namespace=\"").short_text(&entry.object.namespace);
         html.markup("\" data-rules=\"").text(&rule_ids(entry).join(" ")).markup("\"><summary>");
         html.markup("<b>").short_text(&entry.object()).markup("</b> ");
 
         let explained = recorded.explain_violations();
-        brief(&mut html, entry, &explained);
+        write_brief(&mut html, entry, &explained);
         html.markup("<span class=\"request\">");
-        request(&mut html, entry, options);
+        write_request(&mut html, entry, options);
 
         let head = html.take();
         html.markup("</span></summary>");
-        violations(&mut html, entry, explained, options.about_rule);
-        warnings(&mut html, entry);
+        write_violations(&mut html, entry, explained, options.about_rule);
+        write_warnings(&mut html, entry);
         html.markup("<div class=\"evidence\">");
 
         if let Some(value) = &evidence.manifest {
-            manifest(html.markup("<div>"), entry, value);
+            write_manifest(html.markup("<div>"), entry, value);
             html.markup("</div>");
         }
 
         html.markup("<div>");
-        before(&mut html, evidence.before.as_deref().unwrap_or_default());
-        facts(&mut html, entry, &recorded.describe_levels());
+        write_before(&mut html, evidence.before.as_deref().unwrap_or_default());
+        write_facts(&mut html, entry, &recorded.describe_levels());
         Self { head, rest: html.markup("</div></div></details>\n").take() }
     }
 
-    /// Returns the entry of a request that was sent so many times.
+    /// Returns the entry of a request that was sent `times` times.
     pub(crate) fn to_html(&self, times: u64) -> String {
         let mut repeats = Html::default();
         if times > 1 {
@@ -67,7 +69,7 @@ impl Rendered {
 }
 
 /// Writes when and by whom the request was made, and what was decided.
-fn request(html: &mut Html, entry: &Entry, options: &Options<'_>) {
+fn write_request(html: &mut Html, entry: &Entry, options: &Options<'_>) {
     let is_by_crd =
         entry.is_crd_rejection() || (entry.decision == Decision::Found && options.is_found_rejected);
     let time = entry.time.to_the_second();
@@ -100,7 +102,7 @@ fn request(html: &mut Html, entry: &Entry, options: &Options<'_>) {
     html.markup("</span> ");
 }
 
-fn facts(html: &mut Html, entry: &Entry, levels: &str) {
+fn write_facts(html: &mut Html, entry: &Entry, levels: &str) {
     let groups = entry.user.groups.join(", ");
     let code = entry.code.map(|code| code.to_string()).unwrap_or_default();
     let dry_run = if entry.dry_run { "yes: nothing would have been stored" } else { "" };

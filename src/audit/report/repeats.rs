@@ -8,8 +8,8 @@ use serde_json::Value;
 
 use crate::audit::query::Recorded;
 
-/// The fields of `metadata` that the API server fills in. They differ between two attempts with one manifest.
-const FILLED_IN: [&str; 4] = ["uid", "creationTimestamp", "resourceVersion", "generation"];
+/// The fields of `metadata` that the API server fills in, which differ between two attempts with one manifest.
+const SERVER_SET_FIELDS: [&str; 4] = ["uid", "creationTimestamp", "resourceVersion", "generation"];
 
 /// The time of a record and its number, which orders records with the same time.
 pub(crate) type Rank = (Timestamp, u64);
@@ -17,7 +17,7 @@ pub(crate) type Rank = (Timestamp, u64);
 /// The records of one request.
 #[derive(Debug)]
 pub(crate) struct Group<T> {
-    /// The number of the record that was added first. It identifies the group.
+    /// The number of the record that was added first, which identifies the group.
     pub(crate) first: u64,
     /// The number of the record that was added last.
     pub(crate) last: u64,
@@ -47,15 +47,18 @@ impl<T> Groups<T> {
     /// Counts a record, and keeps `kept` if the record is the newest of its group.
     pub(crate) fn add(&mut self, recorded: &Recorded, kept: T) {
         self.added += 1;
-        let (request, number) = (self.hash_request(recorded), self.added);
+        let number = self.added;
+        let request = self.hash_request(recorded);
         let mut rank = (recorded.entry.time.at, number);
         let mut group = Group { first: number, last: number, times: 1, newest: kept, request };
 
         let known = self.ranks.get(&request).and_then(|rank| self.by_rank.remove_entry(rank));
         if let Some((known_rank, known)) = known {
-            (group.first, group.times) = (known.first, known.times + 1);
+            group.first = known.first;
+            group.times = known.times + 1;
             if known_rank > rank {
-                (rank, group.newest) = (known_rank, known.newest);
+                rank = known_rank;
+                group.newest = known.newest;
             }
         }
 
@@ -73,7 +76,7 @@ impl<T> Groups<T> {
         self.by_rank.iter().rev()
     }
 
-    /// Returns the number of all records, including those of dropped groups.
+    /// Returns the number of all records, including the records of dropped groups.
     pub(crate) fn added(&self) -> u64 {
         self.added
     }
@@ -85,7 +88,7 @@ impl<T> Groups<T> {
         let what = (&entry.object.namespace, &entry.object.name, manifest.as_ref().ok_or(&entry.object.hash));
         let how = (&entry.operation, &entry.subresource, entry.dry_run, &entry.user.name);
         let violations: Vec<_> =
-            entry.violations.iter().map(|it| (&it.rule, &it.field, &it.message)).collect();
+            entry.violations.iter().map(|found| (&found.rule, &found.field, &found.message)).collect();
         self.hasher.hash_one((what, how, entry.decision, &entry.message, violations))
     }
 }
@@ -94,7 +97,7 @@ impl<T> Groups<T> {
 fn manifest_as_sent(recorded: &Recorded) -> Option<Value> {
     let mut manifest = recorded.evidence().manifest?;
     if let Some(metadata) = manifest.get_mut("metadata").and_then(Value::as_object_mut) {
-        metadata.retain(|name, _| !FILLED_IN.contains(&name.as_str()));
+        metadata.retain(|name, _| !SERVER_SET_FIELDS.contains(&name.as_str()));
     }
 
     if recorded.entry.subresource.as_deref() != Some("status")

@@ -9,7 +9,7 @@ const ROWS_MAX: usize = 10;
 
 /// One table.
 pub(super) struct Table<'t> {
-    /// Its heading.
+    /// The table's heading.
     pub(super) title: &'static str,
     /// What the table counts.
     pub(super) tally: &'t Tally,
@@ -19,25 +19,25 @@ pub(super) struct Table<'t> {
     pub(super) about: &'t dyn Fn(&str) -> Option<&'static str>,
 }
 
-/// Writes a table, or nothing if it has no rows.
-pub(super) fn table(html: &mut Html, Table { title, tally, filters, about }: &Table<'_>) {
+/// Writes a table, or nothing if there are no rows.
+pub(super) fn write_table(html: &mut Html, Table { title, tally, filters, about }: &Table<'_>) {
     let rows = tally.rows();
     let Some(most) = rows.first().map(|row| row.count) else { return };
     html.markup("<section class=\"table\"><h3>").markup(title).markup("</h3><table><tbody>\n");
 
-    // A single further name takes no more space than the row that would sum it up.
+    // A single further name takes no more space than the row for the others.
     let shown = if tally.folded() == 0 && rows.len() == ROWS_MAX + 1 { ROWS_MAX + 1 } else { ROWS_MAX };
     for row in rows.iter().take(shown) {
         html.markup("<tr><th scope=\"row\">");
-        name(html, row, *filters);
+        write_name(html, row, *filters);
         if let Some(about) = about(&row.name) {
             html.markup("<small>");
-            sentence(html, about);
+            write_sentence(html, about);
             html.markup("</small>");
         }
 
         html.markup("</th>");
-        amount(html, row.count, most);
+        write_amount(html, row.count, most);
     }
 
     let more = rows.get(shown..).unwrap_or_default();
@@ -46,14 +46,14 @@ pub(super) fn table(html: &mut Html, Table { title, tally, filters, about }: &Ta
         html.markup("<tr class=\"others\"><th scope=\"row\">");
         let at_least = if tally.folded() > 0 { "more than " } else { "" };
         html.markup(at_least).counted(more.len() as u64, " other", " others").markup("</th>");
-        amount(html, others, most.max(others));
+        write_amount(html, others, most.max(others));
     }
 
     html.markup("</tbody></table></section>\n");
 }
 
 /// Writes a sentence. Text between backticks becomes code.
-pub(super) fn sentence(html: &mut Html, text: &str) {
+pub(super) fn write_sentence(html: &mut Html, text: &str) {
     for (index, piece) in text.split('`').enumerate() {
         if index % 2 == 0 {
             html.text(piece);
@@ -63,8 +63,8 @@ pub(super) fn sentence(html: &mut Html, text: &str) {
     }
 }
 
-/// Writes a name. The script turns it into a button if `filters` is set.
-fn name(html: &mut Html, row: &Row, filters: Option<&'static str>) {
+/// Writes a name. The script turns the name into a button if `filters` is set.
+fn write_name(html: &mut Html, row: &Row, filters: Option<&'static str>) {
     let shown = if row.name.is_empty() { "(none)" } else { &row.name };
     html.markup("<span");
     if let Some(filter) = filters {
@@ -73,7 +73,7 @@ fn name(html: &mut Html, row: &Row, filters: Option<&'static str>) {
     html.markup(">").text(shown).markup("</span>");
 }
 
-fn amount(html: &mut Html, count: u64, most: u64) {
+fn write_amount(html: &mut Html, count: u64, most: u64) {
     #[allow(clippy::cast_precision_loss, reason = "for pixels")]
     let width = (count as f64 * 1000.0 / most.max(1) as f64).round() / 10.0;
     html.markup("<td class=\"count\">")
@@ -90,7 +90,7 @@ mod tests {
     fn table_of(tally: &Tally) -> String {
         let about = |name: &str| (name == "ports").then_some("`ports` differ.");
         let mut html = Html::default();
-        table(&mut html, &Table { title: "By rule", tally, filters: Some("rule"), about: &about });
+        write_table(&mut html, &Table { title: "By rule", tally, filters: Some("rule"), about: &about });
         html.take()
     }
 

@@ -5,19 +5,19 @@
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
-/// What couldn't be read. The default is that of an intact database.
+/// What couldn't be read. The default describes an intact database.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[allow(clippy::struct_excessive_bools, reason = "they are independent findings")]
 pub(crate) struct Loss {
     /// The pages that are damaged, or beyond the end of the file.
     pub(crate) pages: Vec<u64>,
-    /// The revisions whose changes can be missing, in their order. If the end is lost, the last range ends with `i64::MAX`.
+    /// The revisions whose changes can be missing, in ascending order. If the end is lost, the last range ends with `i64::MAX`.
     pub(crate) gaps: Vec<RangeInclusive<i64>>,
     /// Number of changes that were found in pages that no tree leads to.
     pub(crate) found: usize,
     /// The other buckets that are incomplete or outdated, such as `lease`.
     pub(crate) buckets: Vec<&'static str>,
-    /// Whether only a checksum shows the damage, so that it can be in any value.
+    /// Whether only a checksum shows the damage, so that any value may be damaged.
     pub(crate) is_unlocated: bool,
     /// Whether the alarm CORRUPT may be about this database, so that any value can be wrong.
     pub(crate) is_corrupt: bool,
@@ -25,9 +25,9 @@ pub(crate) struct Loss {
     pub(crate) is_behind_older_root: bool,
     /// The key and the revision of each value that seems overwritten.
     pub(crate) suspects: BTreeSet<(Vec<u8>, i64)>,
-    /// Whether the result has those values.
+    /// Whether the salvaged database keeps the suspect values.
     pub(crate) keeps_suspects: bool,
-    /// The revision of the last finished compaction. Up to it, no key has two versions.
+    /// The revision of the last finished compaction. Up to that revision, no key has two versions.
     pub(super) compacted: i64,
     /// The revision of the last compaction that has begun.
     pub(super) scheduled: i64,
@@ -53,7 +53,7 @@ impl Loss {
         self.pages.is_empty() && self.gaps.is_empty() && self.buckets.is_empty()
     }
 
-    /// Adds all revisions from one on.
+    /// Marks all revisions from `first` on as lost.
     pub(crate) fn lose_end(&mut self, mut first: i64) {
         while let Some(gap) = self.gaps.pop_if(|gap| *gap.end() >= first - 1) {
             first = first.min(*gap.start());
@@ -61,19 +61,19 @@ impl Loss {
         self.gaps.push(first..=i64::MAX);
     }
 
-    /// Returns the revision up to which the keys are exact, if only later ones are lost.
+    /// Returns the revision up to which the keys are exact, if only later revisions are lost.
     pub(crate) fn exact_until(&self) -> Option<i64> {
         let [gap] = self.gaps.as_slice() else { return None };
         let is_sure = self.has_right_values() && !self.may_have_leftovers();
         (is_sure && self.lacks_end() && *gap.start() > self.scheduled).then(|| gap.start() - 1)
     }
 
-    /// Whether the database went further than its last readable revision, or may have.
+    /// Whether the database may have had revisions after the last readable one.
     pub(crate) fn lacks_end(&self) -> bool {
         self.touches(i64::MAX..=i64::MAX)
     }
 
-    /// Whether a change that was found can be one that a compaction has removed, together with the deletion of its key.
+    /// Whether a change that was found in a detached page may be one that a compaction has removed, together with the key's tombstone.
     pub(crate) fn may_have_leftovers(&self) -> bool {
         self.found > 0 && (self.buckets.contains(&"meta") || self.touches(0..=self.scheduled))
     }
@@ -84,7 +84,7 @@ impl Loss {
         gap.is_some_and(|gap| gap.start() <= revisions.end()) && !revisions.is_empty()
     }
 
-    /// Whether a key may have had another value at a revision, or none, although its last readable write is `written`.
+    /// Whether a key may have had another value at a revision, or none, although the key's last readable write is `written`.
     pub(crate) fn may_be_outdated(&self, written: i64, revision: i64) -> bool {
         let until = if revision < self.last { revision } else { i64::MAX };
         // What was found in a gap may be a leftover of a compaction.

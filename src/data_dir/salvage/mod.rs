@@ -1,12 +1,4 @@
-//! Reads what is left of a damaged database, and writes it to a new one. It keeps where the changes are, and none of their values.
-//!
-//! | file | contents |
-//! |---|---|
-//! | `pages` | reads a page as far as it can be trusted |
-//! | `tree` | follows a root, and notes the gaps |
-//! | `detached` | searches all other pages for the changes in those gaps |
-//! | `loss` | what is missing, and which keys that can affect |
-//! | `write` | writes a new database |
+//! Reads what is left of a damaged database, and writes that to a new database. A salvage keeps only the positions of the changes in memory, not the values.
 
 mod detached;
 mod loss;
@@ -25,17 +17,17 @@ pub(crate) use self::loss::Loss;
 pub(crate) use self::pages::Suspects;
 use self::pages::{Pages, Run};
 pub(crate) use self::tree::Buckets;
-use self::tree::{BUCKETS, Survey};
+use self::tree::{BUCKETS, DamagedPage, Survey};
 pub(crate) use self::write::{Alarms, LEASE_SECONDS, Repairs, mark_as_salvaged, write_empty};
 use super::database::{self, Change, Position, Revisions};
 use super::leaf::{self, Fields, Revision};
-use super::page::{self, Buffer, Entry, PAGE_SIZES, Root, SEARCHED};
+use super::page::{self, Entry, MetaPage, PAGE_SIZES, PageBuffer, SEARCHED_BYTES};
 
 /// The readable part of a database.
 #[derive(Debug)]
 pub(crate) struct Salvage {
     pages: Pages,
-    /// In their order.
+    /// The readable changes, sorted by revision.
     runs: Vec<Run>,
     pub(super) buckets: Arc<Buckets>,
     pub(super) revisions: Revisions,
@@ -46,16 +38,17 @@ impl Salvage {
     pub(crate) fn read(path: &Path, suspects: Suspects) -> io::Result<Self> {
         let (pages, roots) = open(path, suspects)?;
         let is_behind_older_root = database::is_behind_older_root(path);
-        let survey = survey(&pages, &roots, is_behind_older_root);
+        let survey = survey_best_root(&pages, &roots, is_behind_older_root);
         let mut salvage = Self::complete(pages, survey)?;
         Arc::make_mut(&mut salvage.loss).is_behind_older_root = is_behind_older_root;
         Ok(salvage)
     }
 
-    /// Reads the intact tree of each meta page by itself. Only the WAL can tell whether such a tree is a state that the member had.
+    /// Reads the intact tree of each meta page separately. Only the WAL can tell whether the member ever had the state of such a tree.
     pub(super) fn read_each_root(path: &Path, suspects: Suspects) -> io::Result<Vec<Self>> {
         let mut found = Vec::new();
-        for root in open(path, suspects)?.1 {
+        let (_, roots) = open(path, suspects)?;
+        for root in roots {
             let (pages, _) = open(path, suspects)?;
             let survey = Survey::from_pages(&pages, Some(root));
             if survey.is_intact() {
@@ -81,7 +74,9 @@ impl Salvage {
             survey.runs.extend(found.runs);
             survey.runs.sort_by_key(|run| run.first);
 
-            if let Some(copy) = found.buckets.filter(|_| loss.buckets.len() == BUCKETS.len()) {
+            if loss.buckets.len() == BUCKETS.len()
+                && let Some(copy) = found.buckets
+            {
                 survey.buckets = copy;
             }
 
@@ -91,7 +86,9 @@ impl Salvage {
             if lacks_end || !loss.buckets.contains(&"meta") {
                 let after = Revision::begin(survey.buckets.compacted().unwrap_or_default() + 1);
                 survey.gaps.retain(|gap| gap.start < after);
-                survey.gaps.iter_mut().for_each(|gap| gap.end = gap.end.min(after));
+                for gap in &mut survey.gaps {
+                    gap.end = gap.end.min(after);
+                }
                 survey.gaps.extend(found.holes);
             }
         }
@@ -100,48 +97,54 @@ impl Salvage {
         let compacted = buckets.compacted().unwrap_or_default();
         let revisions = Revisions { compacted, last: compacted.max(1) };
         let mut salvage = Self { pages, runs, buckets: buckets.into(), revisions, loss: Arc::default() };
+
         let mut last = revisions.last;
         salvage.visit_runs(salvage.runs.last(), |_, revision| {
             last = last.max(revision.main);
             Ok(())
         })?;
-        lost.sort_unstable();
-        lost.dedup();
         salvage.revisions.last = last;
 
-        let loss = Loss { pages: lost, gaps: join(gaps), scheduled: compacted, last, ..loss };
+        lost.sort_unstable();
+        lost.dedup();
+        let loss = Loss { pages: lost, gaps: join_gaps(gaps), scheduled: compacted, last, ..loss };
         salvage.loss = Arc::new(Loss { suspects: salvage.find_suspects(&loss)?, ..loss });
         Ok(salvage)
     }
 
-    /// Returns the values that seem overwritten: those that were kept, or else those that were dropped.
+    /// Returns the values that seem overwritten: among the kept changes if suspects are kept, and otherwise among the dropped changes.
     fn find_suspects(&self, loss: &Loss) -> io::Result<BTreeSet<(Vec<u8>, i64)>> {
         let mut found = BTreeSet::new();
-        let mut inspect = |page: &[u8], number: usize| {
-            let (entry, revision) = entry_again(page, number)?;
-            if self.pages.is_suspect(&entry, page) {
-                found.insert((Fields::decode(entry.value).unwrap_or_default().key.to_vec(), revision.main));
-            }
-            io::Result::Ok(())
-        };
-
         if loss.keeps_suspects {
-            let mut page = Buffer::default();
+            let mut page = PageBuffer::default();
             for run in &self.runs {
                 self.pages.read_again(run.leaf, &mut page)?;
-                run.entries.clone().try_for_each(|number| inspect(&page, number))?;
+                for number in run.entries.clone() {
+                    found.extend(self.suspect_at(&page, number)?);
+                }
             }
             return Ok(found);
         }
 
         for (_, page) in loss.pages.iter().filter_map(|number| self.pages.read(*number)) {
             for (number, revision) in leaf::check(&page, |_| false).into_iter().enumerate() {
-                if revision.is_some_and(|it| loss.touches(it.main..=it.main)) {
-                    inspect(&page, number)?;
+                if revision.is_some_and(|revision| loss.touches(revision.main..=revision.main)) {
+                    found.extend(self.suspect_at(&page, number)?);
                 }
             }
         }
         Ok(found)
+    }
+
+    /// Returns the key and the revision of a leaf's entry, if the value seems overwritten.
+    fn suspect_at(&self, page: &[u8], number: usize) -> io::Result<Option<(Vec<u8>, i64)>> {
+        let (entry, revision) = reread_entry(page, number)?;
+        if !self.pages.is_suspect(&entry, page) {
+            return Ok(None);
+        }
+
+        let key = Fields::decode(entry.value).unwrap_or_default().key;
+        Ok(Some((key.to_vec(), revision.main)))
     }
 
     pub(super) const fn suspects(&self) -> Suspects {
@@ -164,11 +167,11 @@ impl Salvage {
         after: i64,
         mut visit: impl FnMut(Change<'_>) -> io::Result<()>,
     ) -> io::Result<()> {
-        let mut page = Buffer::default();
+        let mut page = PageBuffer::default();
         for run in self.runs.iter().rev() {
             self.pages.read_again(run.leaf, &mut page)?;
             for number in run.entries.clone().rev() {
-                let (entry, Revision { main: revision, .. }) = entry_again(&page, number)?;
+                let (entry, Revision { main: revision, .. }) = reread_entry(&page, number)?;
                 if revision <= after {
                     return Ok(());
                 }
@@ -189,11 +192,11 @@ impl Salvage {
         runs: impl IntoIterator<Item = &'r Run>,
         mut visit: impl FnMut(&Entry<'_>, Revision) -> io::Result<()>,
     ) -> io::Result<()> {
-        let mut page = Buffer::default();
+        let mut page = PageBuffer::default();
         for run in runs {
             self.pages.read_again(run.leaf, &mut page)?;
             for number in run.entries.clone() {
-                let (entry, revision) = entry_again(&page, number)?;
+                let (entry, revision) = reread_entry(&page, number)?;
                 visit(&entry, revision)?;
             }
         }
@@ -202,33 +205,37 @@ impl Salvage {
     }
 }
 
-/// Reads the buckets apart from `key`. The inner error is the number of a damaged page.
-pub(super) fn read_buckets(path: &Path, suspects: Suspects) -> io::Result<Result<Buckets, u64>> {
+/// Reads all buckets except `key`.
+pub(super) fn read_buckets(path: &Path, suspects: Suspects) -> io::Result<Result<Buckets, DamagedPage>> {
     let (pages, roots) = open(path, suspects)?;
-    Ok(roots.first().map_or(Err(0), |root| Buckets::read(&pages, *root)))
+    Ok(roots.first().map_or(Err(DamagedPage(0)), |root| Buckets::read(&pages, *root)))
 }
 
-fn open(path: &Path, suspects: Suspects) -> io::Result<(Pages, Vec<Root>)> {
+fn open(path: &Path, suspects: Suspects) -> io::Result<(Pages, Vec<MetaPage>)> {
     let file = File::open(path)?;
-    let roots = Root::read(&file);
+    let roots = MetaPage::read(&file);
     let size = roots.first().map_or_else(|| guess_page_size(&file), |root| root.page_size);
     Ok((Pages { length: file.metadata()?.len(), size, file, suspects }, roots))
 }
 
-fn entry_again(page: &[u8], number: usize) -> io::Result<(Entry<'_>, Revision)> {
-    let found = page::entry(page, number).and_then(|entry| Revision::parse(entry.key).map(|it| (entry, it)));
-    found.ok_or_else(|| io::Error::other("it has changed while it was read"))
+fn reread_entry(page: &[u8], number: usize) -> io::Result<(Entry<'_>, Revision)> {
+    if let Some(entry) = page::entry(page, number)
+        && let Some(revision) = Revision::parse(entry.key)
+    {
+        return Ok((entry, revision));
+    }
+    Err(io::Error::other("it has changed while it was read"))
 }
 
 fn guess_page_size(file: &File) -> usize {
     let mut start = Vec::new();
     // What a failing disk has returned is enough for a guess.
-    let _ = file.take(SEARCHED).read_to_end(&mut start);
+    let _ = file.take(SEARCHED_BYTES).read_to_end(&mut start);
     page::guess_size(&start).unwrap_or(PAGE_SIZES[0])
 }
 
-/// Follows the newer root. If that leads nowhere, it follows the older one, which lacks only the last transaction.
-fn survey(pages: &Pages, roots: &[Root], is_behind_older_root: bool) -> Survey {
+/// Follows the newer root. If that root leads nowhere, follows the older root, which lacks only the last transaction.
+fn survey_best_root(pages: &Pages, roots: &[MetaPage], is_behind_older_root: bool) -> Survey {
     let mut survey = Survey::from_pages(pages, roots.first().copied());
     let mut is_newest = roots.len() == 2 && !is_behind_older_root;
     if let [newer, older] = roots
@@ -238,7 +245,8 @@ fn survey(pages: &Pages, roots: &[Root], is_behind_older_root: bool) -> Survey {
         && !earlier.is_rootless()
     {
         earlier.lost.append(&mut survey.lost);
-        (survey, is_newest) = (earlier, false);
+        survey = earlier;
+        is_newest = false;
     }
 
     if !is_newest && survey.gaps.last().is_none_or(|gap| gap.end != Revision::MAX) {
@@ -247,15 +255,18 @@ fn survey(pages: &Pages, roots: &[Root], is_behind_older_root: bool) -> Survey {
     }
 
     if roots.len() < 2 {
-        let is_intact =
-            |number: &u64| pages.read(*number).is_some_and(|(_, page)| Root::decode(&page).is_some());
-        survey.lost.extend([0, 1].into_iter().filter(|number| !is_intact(number)));
+        for number in [0, 1] {
+            let is_intact = pages.read(number).is_some_and(|(_, page)| MetaPage::decode(&page).is_some());
+            if !is_intact {
+                survey.lost.push(number);
+            }
+        }
     }
     survey
 }
 
 /// Returns the revisions that the gaps touch, with neighbours joined.
-fn join(mut gaps: Vec<Range<Revision>>) -> Vec<RangeInclusive<i64>> {
+fn join_gaps(mut gaps: Vec<Range<Revision>>) -> Vec<RangeInclusive<i64>> {
     gaps.sort_by_key(|gap| gap.start);
     let mut joined: Vec<RangeInclusive<i64>> = Vec::new();
     for Range { start, end } in gaps {

@@ -6,15 +6,16 @@ use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 
 use crate::data_dir::leaf::{self, Revision};
-use crate::data_dir::page::{self, Buffer, Entry, PAGE_MAX};
+use crate::data_dir::page::{self, Entry, PAGE_MAX, PageBuffer};
 
-/// What becomes of a value that seems overwritten. A client may have written it so.
+/// What becomes of a value that seems overwritten. A client may have written such a value, though.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Suspects {
+    /// The change counts as lost.
     Dropped,
-    /// It is kept, and listed.
+    /// The value is kept, and listed.
     Kept,
-    /// A checksum shows that the file is as etcd has served it, so no value is suspect.
+    /// A checksum shows that the file is unchanged since etcd sent the snapshot, so no value is suspect.
     Proven,
 }
 
@@ -48,15 +49,18 @@ impl Pages {
         self.length.div_ceil(self.size as u64)
     }
 
-    /// Reads the page at a position, as far as it can be trusted. Returns `None` if no page begins there, or the disk fails.
-    pub(super) fn read(&self, position: u64) -> Option<(Extent, Buffer)> {
+    /// Reads the page at a position, as far as the content can be trusted. Returns `None` if no page begins there, or the disk fails.
+    pub(super) fn read(&self, position: u64) -> Option<(Extent, PageBuffer)> {
         let at = position.checked_mul(self.size as u64)?;
         let left = usize::try_from(self.length.checked_sub(at)?.min(PAGE_MAX)).ok()?;
-        let mut page = Buffer::default();
+        let mut page = PageBuffer::default();
         page.resize(self.size.min(left));
-        self.file.read_exact_at(&mut page, at).ok().filter(|()| page::is_start(&page))?;
+        self.file.read_exact_at(&mut page, at).ok()?;
+        if !page::is_start(&page) {
+            return None;
+        }
 
-        // What follows a misplaced page isn't its continuation.
+        // A misplaced page isn't followed by its overflow pages.
         let stated = if page::number(&page) == Some(position) { page::length(&page, self.size) } else { 0 };
         let length = usize::try_from(stated).map_or(left, |stated| stated.min(left));
         while let read = page.len()
@@ -65,16 +69,8 @@ impl Pages {
             // In steps, since the stated length may be damaged.
             page.resize(length.min(read.saturating_mul(8)));
             let rest = page.get_mut(read..)?;
-            let is_other_page = |(piece, number): (&[u8], u64)| {
-                page::is_start(piece)
-                    && (self.suspects == Suspects::Dropped || page::number(piece) == Some(number))
-            };
-
             let own = match self.file.read_exact_at(rest, at + read as u64) {
-                // bbolt reuses the parts of a free page one by one.
-                Ok(()) => {
-                    rest.chunks(self.size).zip(position + (read / self.size) as u64..).position(is_other_page)
-                }
+                Ok(()) => self.find_other_page(rest, position + (read / self.size) as u64),
                 Err(_) => Some(0),
             };
 
@@ -87,16 +83,25 @@ impl Pages {
         Some((Extent { at, length: page.len() }, page))
     }
 
+    /// Returns the index of the first overflow page that is in fact another page: bbolt reuses the parts of a free page one by one.
+    /// `overflow` begins at the page number `first`.
+    fn find_other_page(&self, overflow: &[u8], first: u64) -> Option<usize> {
+        overflow.chunks(self.size).zip(first..).position(|(piece, number)| {
+            page::is_start(piece)
+                && (self.suspects == Suspects::Dropped || page::number(piece) == Some(number))
+        })
+    }
+
     pub(super) fn is_suspect(&self, entry: &Entry<'_>, page: &[u8]) -> bool {
         self.suspects != Suspects::Proven && entry.seems_overwritten(page, self.size)
     }
 
-    /// Returns the revision of each change in a leaf, or `None` for one that is damaged or dropped.
+    /// Returns the revision of each change in a leaf, or `None` for a change that is damaged or dropped.
     pub(super) fn check_leaf(&self, page: &[u8]) -> Vec<Option<Revision>> {
         leaf::check(page, |entry| self.suspects == Suspects::Dropped && self.is_suspect(entry, page))
     }
 
-    pub(super) fn read_again(&self, extent: Extent, page: &mut Buffer) -> io::Result<()> {
+    pub(super) fn read_again(&self, extent: Extent, page: &mut PageBuffer) -> io::Result<()> {
         page.resize(extent.length);
         self.file.read_exact_at(page, extent.at)
     }

@@ -1,12 +1,12 @@
-//! Compares a database with the entries that it claims to have applied. If a disk drops a write, each page is still well-formed.
+//! Compares a database with the WAL entries up to the database's consistent index. If a disk drops a write, each page is still well-formed.
 //!
-//! The WAL has requests, and not their results. So only a request that can't have failed counts against the database.
+//! The WAL has requests, and no results. So only a request that can't have failed counts against the database.
 
 use std::collections::{BTreeMap, HashSet, VecDeque};
 use std::hash::{BuildHasher as _, RandomState};
 
-use super::puts::{Print, Puts};
-use super::request::{Compare, DISARM, Kind, Operation, Request, Txn};
+use super::puts::{PutFingerprint, PutMatcher};
+use super::request::{Compare, DISARM, Operation, Request, RequestKind, Txn};
 use crate::data_dir::database::DatabaseError;
 use crate::data_dir::doubt::Content;
 use crate::data_dir::leaf::Fields;
@@ -16,8 +16,8 @@ use crate::pb::walpb::{DeleteRange, UserHeader};
 /// Number of requests after the newest put that are checked. Each is held against every key.
 const ATTEMPTS_MAX: usize = 64;
 /// etcd rejects a lease with a longer time to live, in seconds.
-const TTL_MAX: i64 = 9_000_000_000;
-const ROOT: &str = "root";
+const TTL_SECONDS_MAX: i64 = 9_000_000_000;
+const ROOT_USER: &str = "root";
 
 /// How a database and a WAL relate.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -27,18 +27,18 @@ pub(crate) enum Agreement {
     /// The WAL has the database's newest put, and nothing that contradicts the database.
     Confirmed,
     Differs(Content),
-    /// They have different histories.
+    /// The database and the WAL have different histories.
     Foreign,
 }
 
 /// What the requests so far demand of the database.
 pub(super) struct Comparison<'a> {
     file: &'a SnapshotFile,
-    puts: Puts,
+    puts: PutMatcher,
     /// Whether the WAL has the request of the anchor, after which the database has only deletions.
     is_anchored: bool,
-    /// The requests since the anchor. None of them may have anything left to change.
-    attempts: VecDeque<Attempt>,
+    /// The requests since the anchor. The database must already have the effect of each.
+    attempts: VecDeque<KeyRequest>,
     /// Whether each lease and user must exist.
     leases: BTreeMap<i64, bool>,
     users: BTreeMap<Vec<u8>, bool>,
@@ -46,25 +46,25 @@ pub(super) struct Comparison<'a> {
 
 /// A request about keys.
 #[derive(Default)]
-struct Attempt {
-    /// Each with whether it held, if that is known.
+struct KeyRequest {
+    /// The transaction's conditions, each with the result, if known.
     conditions: Vec<(Compare, Option<bool>)>,
-    success: Effect,
-    failure: Effect,
+    success: BranchEffect,
+    failure: BranchEffect,
 }
 
 /// What a branch of a transaction surely does.
 #[derive(Default)]
-struct Effect {
+struct BranchEffect {
     deleted: Vec<DeleteRange>,
     revoked: Option<i64>,
-    /// Whether it puts a key, or deletes one that the database has.
+    /// Whether the database lacks the effect: the branch puts a key, or deletes a key that the database has.
     is_missing: bool,
 }
 
 impl<'a> Comparison<'a> {
     pub(super) fn begin(file: &'a SnapshotFile) -> Result<Self, DatabaseError> {
-        let puts = Puts::read(file)?;
+        let puts = PutMatcher::read(file)?;
         Ok(Self {
             file,
             is_anchored: puts.anchor() == 0,
@@ -75,52 +75,56 @@ impl<'a> Comparison<'a> {
         })
     }
 
-    /// Adds a request, whether or not the database has applied it.
+    /// Notes the puts of any request, applied or not, to find out whether the WAL belongs to the database.
     pub(super) fn relate(&mut self, request: &Request, is_applied: bool) {
-        let Kind::Txn(txn) = &request.kind else { return };
+        let RequestKind::Txn(txn) = &request.kind else { return };
         for put in txn.puts() {
-            // Without its index, the database may have applied any of them.
-            self.puts.relate(Print::from_put(put), is_applied || self.file.position.index == 0);
+            // A database without a consistent index may have applied any request.
+            self.puts.relate(PutFingerprint::from_put(put), is_applied || self.file.position.index == 0);
         }
     }
 
     pub(super) fn is_unrelated(&self) -> bool {
-        self.puts.are_unrelated()
+        self.puts.is_unrelated()
     }
 
     /// Adds a request that the database has applied.
     pub(super) fn expect(&mut self, Request { header, kind }: Request) {
         let is_permitted = self.is_permitted(&header);
         match kind {
-            Kind::Txn(txn) => self.add_transaction(txn, is_permitted),
-            Kind::Compact(_) if self.puts.is_anchored_by_compaction() => self.set_anchor(),
-            Kind::GrantLease(lease) => {
-                note(&mut self.leases, lease.id, (is_permitted && lease.ttl <= TTL_MAX).then_some(true));
+            RequestKind::Txn(txn) => self.add_transaction(txn, is_permitted),
+            RequestKind::Compact(_) if self.puts.is_anchored_by_compaction() => self.set_anchor(),
+            RequestKind::GrantLease(lease) => {
+                set_expectation(
+                    &mut self.leases,
+                    lease.id,
+                    (is_permitted && lease.ttl <= TTL_SECONDS_MAX).then_some(true),
+                );
             }
-            Kind::RevokeLease(lease) => {
-                note(&mut self.leases, lease.id, is_permitted.then_some(false));
+            RequestKind::RevokeLease(lease) => {
+                set_expectation(&mut self.leases, lease.id, is_permitted.then_some(false));
                 if is_permitted && lease.id != 0 {
-                    let success = Effect { revoked: Some(lease.id), ..Effect::default() };
-                    self.add_attempt(Attempt { success, ..Attempt::default() });
+                    let success = BranchEffect { revoked: Some(lease.id), ..BranchEffect::default() };
+                    self.add_attempt(KeyRequest { success, ..KeyRequest::default() });
                 }
             }
-            Kind::AddUser(user) => {
+            RequestKind::AddUser(user) => {
                 let is_sure = self.is_administrator(&header) && !user.name.is_empty();
-                note(&mut self.users, user.name, is_sure.then_some(true));
+                set_expectation(&mut self.users, user.name, is_sure.then_some(true));
             }
-            Kind::DeleteUser(user) => {
-                let is_sure = self.is_administrator(&header) && user.name != ROOT.as_bytes();
-                note(&mut self.users, user.name, is_sure.then_some(false));
+            RequestKind::DeleteUser(user) => {
+                let is_sure = self.is_administrator(&header) && user.name != ROOT_USER.as_bytes();
+                set_expectation(&mut self.users, user.name, is_sure.then_some(false));
             }
             // Until here, etcd may have rejected any request.
-            Kind::DisableAuthentication(_) => self.forget(),
-            Kind::Alarm(alarm) if alarm.action == DISARM => self.forget(),
+            RequestKind::DisableAuthentication(_) => self.forget(),
+            RequestKind::Alarm(alarm) if alarm.action == DISARM => self.forget(),
             _ => {}
         }
     }
 
     fn is_administrator(&self, header: &UserHeader) -> bool {
-        !self.file.buckets.has_authentication() || header.username == ROOT
+        !self.file.buckets.has_authentication() || header.username == ROOT_USER
     }
 
     /// Whether neither authentication nor an alarm can have stopped a request.
@@ -128,7 +132,7 @@ impl<'a> Comparison<'a> {
         let buckets = &self.file.buckets;
         let is_current = || buckets.get("auth", b"authRevision") == Some(&header.auth_revision.to_be_bytes());
         buckets.keys("alarm").next().is_none()
-            && (!buckets.has_authentication() || (header.username == ROOT && is_current()))
+            && (!buckets.has_authentication() || (header.username == ROOT_USER && is_current()))
     }
 
     fn set_anchor(&mut self) {
@@ -144,7 +148,7 @@ impl<'a> Comparison<'a> {
     }
 
     fn add_transaction(&mut self, txn: Txn, is_permitted: bool) {
-        let puts: Vec<Print> = txn.puts().map(Print::from_put).collect();
+        let puts: Vec<PutFingerprint> = txn.puts().map(PutFingerprint::from_put).collect();
         let is_unconditional = txn.compare.is_empty() && txn.failure.is_empty();
         let success = self.effect(txn.success);
         for put in &puts {
@@ -154,16 +158,12 @@ impl<'a> Comparison<'a> {
         if puts.iter().any(|put| self.puts.may_be_newest(*put)) {
             self.set_anchor();
         } else if is_permitted {
-            let without_key = |condition| {
-                let held = holds(&condition, &Fields::default());
-                (condition, held)
-            };
-            let conditions = txn.compare.into_iter().map(without_key).collect();
-            self.add_attempt(Attempt { conditions, success, failure: self.effect(txn.failure) });
+            let conditions = txn.compare.into_iter().map(evaluate_for_absent_key).collect();
+            self.add_attempt(KeyRequest { conditions, success, failure: self.effect(txn.failure) });
         }
     }
 
-    fn add_attempt(&mut self, attempt: Attempt) {
+    fn add_attempt(&mut self, attempt: KeyRequest) {
         if self.attempts.len() == ATTEMPTS_MAX {
             self.attempts.pop_front();
         }
@@ -171,8 +171,8 @@ impl<'a> Comparison<'a> {
     }
 
     /// One operation that can fail makes the whole branch unsure.
-    fn effect(&self, branch: Vec<Operation>) -> Effect {
-        let mut effect = Effect::default();
+    fn effect(&self, branch: Vec<Operation>) -> BranchEffect {
+        let mut effect = BranchEffect::default();
         let has_lease = |id: i64| id == 0 || self.leases.get(&id) == Some(&true);
         for operation in branch {
             match operation {
@@ -183,7 +183,7 @@ impl<'a> Comparison<'a> {
                 }
                 Operation { delete: Some(range), .. } => effect.deleted.push(range),
                 Operation { read: Some(read), .. } if read.revision == 0 => {}
-                _ => return Effect::default(),
+                _ => return BranchEffect::default(),
             }
         }
 
@@ -191,7 +191,7 @@ impl<'a> Comparison<'a> {
     }
 
     pub(super) fn finish(mut self) -> Result<Agreement, DatabaseError> {
-        if self.puts.lack_a_sure_one() || self.lacks_change()? {
+        if self.puts.lacks_certain_put() || self.lacks_change()? {
             return Ok(Agreement::Differs(Content::Keys { since: self.puts.oldest_compared() }));
         }
 
@@ -222,10 +222,13 @@ impl<'a> Comparison<'a> {
                 return Ok(());
             }
 
-            for Attempt { conditions, success, failure } in &mut self.attempts {
-                for (condition, held) in conditions.iter_mut().filter(|it| it.0.key == fields.key) {
+            for KeyRequest { conditions, success, failure } in &mut self.attempts {
+                for (condition, held) in
+                    conditions.iter_mut().filter(|(condition, _)| condition.key == fields.key)
+                {
                     // A key that was deleted since the anchor may have existed at the time of the request.
-                    *held = if change.revision > anchor { None } else { holds(condition, &fields) };
+                    *held =
+                        if change.revision > anchor { None } else { evaluate_condition(condition, &fields) };
                 }
                 for effect in [success, failure] {
                     effect.is_missing |= !change.is_deletion && effect.deletes(&fields);
@@ -235,25 +238,35 @@ impl<'a> Comparison<'a> {
             Ok(())
         })?;
 
-        Ok(self.attempts.iter().any(|Attempt { conditions, success, failure }| {
+        Ok(self.attempts.iter().any(|KeyRequest { conditions, success, failure }| {
             (success.is_missing && conditions.iter().all(|(_, held)| *held == Some(true)))
                 || (failure.is_missing && conditions.iter().any(|(_, held)| *held == Some(false)))
         }))
     }
 }
 
-impl Effect {
+impl BranchEffect {
     fn deletes(&self, fields: &Fields<'_>) -> bool {
-        let contains = |range: &DeleteRange| match range.range_end.as_slice() {
-            [] => range.key == fields.key,
-            end => range.key.as_slice() <= fields.key && (end == [0] || fields.key < end),
-        };
-        self.revoked == Some(fields.lease.cast_signed()) || self.deleted.iter().any(contains)
+        self.revoked == Some(fields.lease.cast_signed())
+            || self.deleted.iter().any(|range| range_contains(range, fields.key))
     }
 }
 
+fn range_contains(range: &DeleteRange, key: &[u8]) -> bool {
+    match range.range_end.as_slice() {
+        [] => range.key == key,
+        end => range.key.as_slice() <= key && (end == [0] || key < end),
+    }
+}
+
+/// Pairs a condition with the result for a key that doesn't exist.
+fn evaluate_for_absent_key(condition: Compare) -> (Compare, Option<bool>) {
+    let held = evaluate_condition(&condition, &Fields::default());
+    (condition, held)
+}
+
 /// Evaluates the kinds of conditions that Kubernetes and locks use.
-fn holds(condition: &Compare, fields: &Fields<'_>) -> Option<bool> {
+fn evaluate_condition(condition: &Compare, fields: &Fields<'_>) -> Option<bool> {
     let is_equal = match condition.target {
         0 => condition.version == fields.version,
         1 => condition.created == fields.created,
@@ -263,7 +276,7 @@ fn holds(condition: &Compare, fields: &Fields<'_>) -> Option<bool> {
     (condition.result == 0 && condition.range_end.is_empty()).then_some(is_equal)
 }
 
-fn note<K: Ord>(expected: &mut BTreeMap<K, bool>, key: K, exists: Option<bool>) {
+fn set_expectation<K: Ord>(expected: &mut BTreeMap<K, bool>, key: K, exists: Option<bool>) {
     match exists {
         Some(exists) => expected.insert(key, exists),
         None => expected.remove(&key),

@@ -1,12 +1,4 @@
-//! Holds a database against the rest of its member's directory: the WAL, the `.snap` files, other databases and the alarms.
-//!
-//! | file | contents |
-//! |---|---|
-//! | `records` | reads WAL files that may be damaged |
-//! | `reach` | how far their entries continue a database |
-//! | `request` | decodes an entry |
-//! | `snap` | reads `.snap` files |
-//! | `comparison`, `puts` | whether a database has what the entries up to its own index have written |
+//! Checks a database against the rest of the member's directory: the WAL, the `.snap` files, other databases and the alarms.
 
 mod comparison;
 mod puts;
@@ -24,9 +16,9 @@ use prost::Message as _;
 pub(crate) use self::comparison::Agreement;
 use self::comparison::Comparison;
 pub(crate) use self::reach::Reach;
-use self::request::{Kind, RAISE, Request, changed_member};
+use self::request::{RAISE, Request, RequestKind, changed_member};
 use super::database::{self, DatabaseError};
-use super::doubt::{Corrupt, Doubt};
+use super::doubt::{CorruptMember, Doubt};
 use super::search::snap_directory_of;
 use super::snapshot::{Changes as _, SnapshotFile};
 use super::wal::{self, WalError};
@@ -41,35 +33,35 @@ pub(crate) struct Witnesses {
     pub(crate) wal: Option<PathBuf>,
     /// The other databases that etcd has written: received snapshots, and the copies of a defragmentation.
     pub(crate) databases: Vec<PathBuf>,
-    /// The highest index that one of those or a `.snap` file shows, with that file.
+    /// The highest index that one of `databases` or a `.snap` file shows, with that file.
     latest: Option<(u64, PathBuf)>,
-    /// Whether only the person says that the WAL belongs to the database.
+    /// Whether only the user's `--wal-dir` says that the WAL belongs to the database.
     is_wal_elsewhere: bool,
-    /// In that case, the members in the `.snap` files.
+    /// The members in the `.snap` files. Only read if `is_wal_elsewhere` is set.
     members: Vec<u64>,
     doubts: Vec<Doubt>,
 }
 
-/// What they say about one database.
+/// What the [`Witnesses`] show about one database.
 #[derive(Debug, Default)]
 pub(crate) struct Testimony {
     applied: u64,
-    /// The WAL, if it can be replayed on that database.
+    /// The part of the WAL that can be replayed on the database, if any.
     pub(crate) reach: Option<Reach>,
     pub(crate) agreement: Agreement,
-    /// Whether the database has nothing in common with its member's WAL, as after a person has replaced one of them.
+    /// Whether the database has nothing in common with the member's WAL, as after a person has replaced one of the two.
     pub(crate) has_two_histories: bool,
-    /// Number of requests in it that the database lacks.
+    /// Number of requests in the WAL that the database lacks.
     pub(crate) later: usize,
     /// The members with the alarm CORRUPT.
     corrupt: BTreeSet<u64>,
-    /// Those that a replay doesn't remove.
+    /// The doubts that a replay doesn't remove.
     doubts: Vec<Doubt>,
     latest: Option<(u64, PathBuf)>,
 }
 
 impl Witnesses {
-    /// Finds those of a database, which need not exist. `wal` is what etcd got as `--wal-dir`.
+    /// Finds the files around a database, which need not exist. `wal` is what etcd got as `--wal-dir`.
     pub(crate) fn find(database: &Path, wal: Option<PathBuf>) -> Self {
         let mut witnesses =
             Self { database: database.to_owned(), is_wal_elsewhere: wal.is_some(), wal, ..Self::default() };
@@ -93,7 +85,7 @@ impl Witnesses {
         for file in files.into_iter().filter(|file| file.file_name() != database.file_name()) {
             let name = file.file_name().unwrap_or_default().to_string_lossy();
             let mut index = snap::index_in_name(&name);
-            if witnesses.is_wal_elsewhere && file.extension().is_some_and(|it| it == "snap") {
+            if witnesses.is_wal_elsewhere && file.extension().is_some_and(|extension| extension == "snap") {
                 witnesses.members.extend(snap::read_members(&file).unwrap_or_default());
             }
 
@@ -107,7 +99,7 @@ impl Witnesses {
         witnesses
     }
 
-    /// Whether the WAL has never outgrown its first file.
+    /// Whether the WAL has never outgrown the first file.
     pub(crate) fn has_only_first_wal_file(&self) -> bool {
         let files = self.wal.as_deref().and_then(|directory| wal::files_in(directory).ok()?);
         matches!(files.as_deref(), Some([file]) if wal::first_index(file) == 0)
@@ -118,7 +110,10 @@ impl Witnesses {
         let alarms = file.iter().flat_map(|file| file.buckets.keys("alarm")).flat_map(AlarmMember::decode);
         let mut testimony = Testimony {
             applied: file.map_or(0, |file| file.position.index),
-            corrupt: alarms.filter(|it| it.alarm() == AlarmType::Corrupt).map(|it| it.member_id).collect(),
+            corrupt: alarms
+                .filter(|alarm| alarm.alarm() == AlarmType::Corrupt)
+                .map(|alarm| alarm.member_id)
+                .collect(),
             doubts: self.doubts.clone(),
             latest: self.latest.clone(),
             ..Testimony::default()
@@ -126,10 +121,10 @@ impl Witnesses {
 
         if let Some(directory) = &self.wal {
             match Reach::read(directory, testimony.applied) {
-                Ok(reach) if reach.member.is_some_and(|it| self.excludes(it)) => {
+                Ok(reach) if reach.member.is_some_and(|member| self.excludes(member)) => {
                     testimony.agreement = Agreement::Foreign;
                 }
-                Ok(reach) => testimony.hear(reach, file, self.is_wal_elsewhere)?,
+                Ok(reach) => testimony.add_wal_evidence(reach, file, self.is_wal_elsewhere)?,
                 Err(WalError::NoFile(_)) => testimony.doubts.push(Doubt::NoWal(directory.clone())),
                 Err(error) => testimony.doubts.push(Doubt::Unreadable(error.to_string())),
             }
@@ -144,7 +139,7 @@ impl Witnesses {
         for id in testimony.corrupt.iter().copied().map(MemberId) {
             let is_own = if is_members && id.0 != 0 { own.map(|own| own == id) } else { None };
             let name = self.name_of(id, file);
-            testimony.doubts.push(Doubt::Corrupt(Corrupt { id, name, is_own }));
+            testimony.doubts.push(Doubt::Corrupt(CorruptMember { id, name, is_own }));
         }
 
         Ok(testimony)
@@ -154,42 +149,45 @@ impl Witnesses {
         !self.members.is_empty() && !self.members.contains(&member.0)
     }
 
-    /// Whether a directory is that of the member's databases, or of its WAL.
+    /// Whether a directory is the member's `snap` directory or WAL directory.
     pub(crate) fn contain(&self, directory: &Path) -> bool {
         let own = [snap_directory_of(&self.database), self.wal.clone()];
         own.iter()
             .flatten()
-            .flat_map(|it| it.canonicalize())
-            .any(|own| directory.canonicalize().is_ok_and(|it| it == own))
+            .flat_map(|own| own.canonicalize())
+            .any(|own| directory.canonicalize().is_ok_and(|directory| directory == own))
     }
 
     fn name_of(&self, member: MemberId, file: Option<&SnapshotFile>) -> Option<String> {
         #[derive(serde::Deserialize)]
-        struct Listed {
+        struct StoredMember {
             id: u64,
             name: String,
         }
 
         let members = database::members(file.map_or(&self.database, |file| &file.database)).ok()?;
-        let mut members = members.iter().flat_map(|json| serde_json::from_slice::<Listed>(json));
+        let mut members = members.iter().flat_map(|json| serde_json::from_slice::<StoredMember>(json));
         members.find(|listed| listed.id == member.0).map(|listed| listed.name)
     }
 }
 
 impl Testimony {
-    /// Adds what the WAL says.
-    fn hear(
+    /// Compares the database with the WAL, and notes the agreement and the doubts.
+    fn add_wal_evidence(
         &mut self,
         reach: Reach,
         file: Option<&SnapshotFile>,
         is_elsewhere: bool,
     ) -> Result<(), DatabaseError> {
-        // etcd 3.4 stores no term, and its index can be behind its leases and users.
-        let term = file.and_then(|file| file.buckets.number("term")).map(i64::unsigned_abs);
-        let terms = term.zip(reach.term_of(self.applied));
-        let is_comparable = terms.is_some() && file.is_some_and(|file| file.loss().has_all_changes());
+        // etcd 3.4 stores no term, and that version's consistent index can lag behind the leases and users.
+        let stored_term = file.and_then(|file| file.buckets.number("term")).map(i64::unsigned_abs);
+        let logged_term = reach.term_of(self.applied);
+        let has_both_terms = stored_term.is_some() && logged_term.is_some();
+        let is_comparable = has_both_terms && file.is_some_and(|file| file.loss().has_all_changes());
+
         let mut comparison = file.map(Comparison::begin).transpose()?;
-        let mut stranger = reach.member.filter(|member| file.is_some_and(|file| !knows(file, *member)));
+        let mut unknown_member =
+            reach.member.filter(|member| file.is_some_and(|file| !knows_member(file, *member)));
         let mut corrupt = self.corrupt.clone();
 
         let mut later = 0;
@@ -203,10 +201,10 @@ impl Testimony {
             };
 
             let is_later = entry.index > self.applied;
-            stranger.take_if(|member| is_later && changed_member(&entry) == Some(member.0));
+            unknown_member.take_if(|member| is_later && changed_member(&entry) == Some(member.0));
             let Some(request) = Request::from_entry(entry) else { continue };
 
-            if let Kind::Alarm(alarm) = &request.kind
+            if let RequestKind::Alarm(alarm) = &request.kind
                 && alarm.alarm == AlarmType::Corrupt as i32
             {
                 if alarm.action == RAISE {
@@ -226,9 +224,9 @@ impl Testimony {
         }
 
         // An old database doesn't know a member that has joined in the missing part.
-        let is_stranger = stranger.is_some() && reach.highest <= reach.end();
+        let has_unknown_member = unknown_member.is_some() && reach.highest <= reach.end();
         let is_unrelated = is_elsewhere && comparison.as_ref().is_some_and(Comparison::is_unrelated);
-        if is_stranger || is_unrelated || terms.is_some_and(|(stored, logged)| stored != logged) {
+        if has_unknown_member || is_unrelated || (has_both_terms && stored_term != logged_term) {
             self.agreement = Agreement::Foreign;
             return Ok(());
         }
@@ -258,7 +256,7 @@ impl Testimony {
         }
     }
 
-    /// Returns what speaks against the database, with or without a replay.
+    /// Returns the reasons to doubt the database, with or without a replay.
     pub(crate) fn doubts(&self, is_replayed: bool) -> Vec<Doubt> {
         let mut doubts = self.doubts.clone();
         if self.later > 0 && !is_replayed {
@@ -275,7 +273,7 @@ impl Testimony {
 }
 
 /// Whether a member is or was in the database's cluster, or the database lists no members.
-fn knows(file: &SnapshotFile, member: MemberId) -> bool {
+fn knows_member(file: &SnapshotFile, member: MemberId) -> bool {
     let key = format!("{:x}", member.0);
     file.buckets.keys("members").next().is_none()
         || ["members", "members_removed"].iter().any(|name| file.buckets.get(name, key.as_bytes()).is_some())

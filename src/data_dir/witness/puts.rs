@@ -1,4 +1,4 @@
-//! Matches the newest puts of a database with the last ones that a WAL requests. It keeps only their hashes.
+//! Matches the newest puts of a database with the last puts that a WAL requests. Keeps only hashes of keys and values.
 
 use std::collections::VecDeque;
 use std::hash::BuildHasher as _;
@@ -9,20 +9,20 @@ use super::request::Put;
 use crate::data_dir::database::DatabaseError;
 use crate::data_dir::snapshot::{Changes as _, SnapshotFile};
 
-/// Number of the database's puts that are matched, and of the revisions that are read for them.
+/// Number of the database's puts that are matched, and of the revisions that are read to find those puts.
 const STORED_MAX: u8 = 64;
-/// Number of the WAL's puts that they are matched with. Many of them can have failed.
+/// Number of the WAL's puts that are kept for the match. Many requested puts can have failed.
 const REQUESTED_MAX: usize = 4096;
 
 /// The hashes of a put.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) struct Print {
+pub(super) struct PutFingerprint {
     key: u64,
     /// `None` if the request keeps the present value.
     value: Option<u64>,
 }
 
-impl Print {
+impl PutFingerprint {
     pub(super) fn from_put(put: &Put) -> Self {
         Self { key: hash(&put.key), value: (!put.ignore_value).then(|| hash(&put.value)) }
     }
@@ -36,19 +36,19 @@ fn hash(bytes: &[u8]) -> u64 {
     FixedState::default().hash_one(bytes)
 }
 
-pub(super) struct Puts {
-    /// Each with its revision, the newest first.
-    stored: Vec<(i64, Print)>,
-    /// Those that the WAL doesn't have so far.
-    unmatched: Vec<Print>,
+pub(super) struct PutMatcher {
+    /// The database's newest puts with their revisions, the newest first.
+    stored: Vec<(i64, PutFingerprint)>,
+    /// The stored puts that the WAL doesn't have so far.
+    unmatched: Vec<PutFingerprint>,
     /// Number of the WAL's puts that the database should know of.
     applied: usize,
     compacted: i64,
-    /// Each with whether it can't have failed, the newest first.
-    requested: VecDeque<(Print, bool)>,
+    /// The WAL's puts, the newest first. The flag is set for a put that can't have failed.
+    requested: VecDeque<(PutFingerprint, bool)>,
 }
 
-impl Puts {
+impl PutMatcher {
     pub(super) fn read(file: &SnapshotFile) -> Result<Self, DatabaseError> {
         let mut stored = Vec::new();
         for after in [file.position.revision.saturating_sub(STORED_MAX.into()), 0] {
@@ -57,7 +57,7 @@ impl Puts {
                     let fields = change.decode()?;
                     stored.push((
                         change.revision,
-                        Print { key: hash(fields.key), value: Some(hash(fields.value)) },
+                        PutFingerprint { key: hash(fields.key), value: Some(hash(fields.value)) },
                     ));
                 }
                 Ok(())
@@ -76,8 +76,8 @@ impl Puts {
         })
     }
 
-    /// Returns the stored puts among which no compaction has removed any.
-    fn uncompacted(&self) -> impl Iterator<Item = Print> {
+    /// Returns the stored puts after the last compaction.
+    fn uncompacted(&self) -> impl Iterator<Item = PutFingerprint> {
         self.stored.iter().take_while(|(revision, _)| *revision > self.compacted).map(|(_, print)| *print)
     }
 
@@ -95,23 +95,23 @@ impl Puts {
         self.uncompacted().next().is_none()
     }
 
-    pub(super) fn may_be_newest(&self, put: Print) -> bool {
+    pub(super) fn may_be_newest(&self, put: PutFingerprint) -> bool {
         self.uncompacted().next().is_some_and(|newest| put.may_write(newest))
     }
 
     /// Notes a put from anywhere in the WAL.
-    pub(super) fn relate(&mut self, put: Print, is_applied: bool) {
+    pub(super) fn relate(&mut self, put: PutFingerprint, is_applied: bool) {
         self.applied += usize::from(is_applied);
         self.unmatched.retain(|stored| !put.may_write(*stored));
     }
 
-    /// Whether the WAL has far too few of the stored puts. Clients of two clusters can make a few equal ones.
-    pub(super) fn are_unrelated(&self) -> bool {
+    /// Whether the WAL has far too few of the stored puts. Clients of two clusters can make a few equal puts.
+    pub(super) fn is_unrelated(&self) -> bool {
         let matched = self.stored.len() - self.unmatched.len();
         matched * 4 < self.stored.len().min(self.applied)
     }
 
-    pub(super) fn request(&mut self, put: Print, is_sure: bool) {
+    pub(super) fn request(&mut self, put: PutFingerprint, is_sure: bool) {
         self.requested.push_front((put, is_sure));
         self.requested.truncate(REQUESTED_MAX);
     }
@@ -122,10 +122,10 @@ impl Puts {
 
     /// Whether a put that can't have failed is missing.
     ///
-    /// Each stored put is matched with the latest request that can have made it. Its real request is that one or an earlier one. So each
+    /// Each stored put is matched with the latest request that can have caused the put. The real request is that request or an earlier one. So each
     /// successful request from the oldest match on must be among the stored puts.
-    pub(super) fn lack_a_sure_one(&self) -> bool {
-        let mut stored: Vec<Print> = self.uncompacted().collect();
+    pub(super) fn lacks_certain_put(&self) -> bool {
+        let mut stored: Vec<PutFingerprint> = self.uncompacted().collect();
         let mut earlier = self.requested.iter();
         for put in &stored {
             earlier.find(|(requested, _)| requested.may_write(*put));

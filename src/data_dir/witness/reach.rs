@@ -1,6 +1,6 @@
 //! Finds how far the WAL of a stopped member continues a database.
 //!
-//! A later record can replace an entry. So a first pass notes which records count, and a second one returns them. Neither keeps an entry.
+//! A later record can replace an entry. So a first pass notes which records count, and a second pass returns those entries. Neither pass keeps an entry in memory.
 
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -8,50 +8,50 @@ use std::path::{Path, PathBuf};
 use prost::Message as _;
 
 use super::records::Records;
-use crate::data_dir::doubt::{Break, Doubt};
+use crate::data_dir::doubt::{Doubt, WalBreak};
 use crate::data_dir::wal::{self, ENTRY, METADATA, SNAPSHOT, STATE, WalError};
 use crate::member::MemberId;
 use crate::pb::walpb::{Entry, HardState, Metadata, Record, Snapshot};
 
-/// The term of the snapshot that `etcdutl snapshot restore` writes. Its keys were never in this WAL.
-const RESTORED: u64 = 1;
+/// The term of the snapshot that `etcdutl snapshot restore` writes. That snapshot's keys were never in this WAL.
+const RESTORED_TERM: u64 = 1;
 /// Number of a database's last entries that a comparison needs.
-const RECENT: u64 = 50;
+const RECENT_ENTRIES: u64 = 50;
 
-/// The part of a WAL that leads up to a database and on from it, without a gap.
+/// The usable part of a WAL: the entries before and after a database's last entry, without a gap.
 #[derive(Debug, Default)]
 pub(crate) struct Reach {
-    /// From the one with the database's last entry on.
+    /// The WAL files, beginning with the file that has the database's last entry.
     files: Vec<PathBuf>,
-    runs: Vec<Run>,
+    runs: Vec<TermRun>,
     /// Index of the database's last entry.
     applied: u64,
-    /// Index of the last entry of that part.
+    /// Index of the last entry of the usable part.
     last: u64,
     /// Index of the last entry that the member knew to be committed.
     pub(crate) committed: u64,
-    /// The highest index that the WAL mentions outside of its runs.
+    /// The highest index that the WAL mentions outside of the runs.
     pub(crate) highest: u64,
     pub(super) member: Option<MemberId>,
-    /// The break at which that part ends.
-    broken: Option<Break>,
-    /// A break before that part.
-    passed: Option<Break>,
+    /// The break at which the usable part ends.
+    broken: Option<WalBreak>,
+    /// A break before the usable part.
+    passed: Option<WalBreak>,
     has_ended: bool,
 }
 
 /// Entries of one term that follow each other in the files.
 #[derive(Debug)]
-struct Run {
-    /// How many records precede the first one.
+struct TermRun {
+    /// How many records precede the run's first entry.
     place: usize,
     term: u64,
     indexes: Range<u64>,
 }
 
-/// An entry without its data.
+/// An entry without the data.
 #[derive(Clone, Copy, prost::Message)]
-struct Head {
+struct EntryHead {
     #[prost(uint64, tag = "2")]
     term: u64,
     #[prost(uint64, tag = "3")]
@@ -82,7 +82,7 @@ impl Reach {
             METADATA if let Ok(metadata) = Metadata::decode(data) => {
                 self.member = Some(MemberId(metadata.node_id));
             }
-            ENTRY if let Ok(head) = Head::decode(data) => self.add_entry(place, head),
+            ENTRY if let Ok(head) = EntryHead::decode(data) => self.add_entry(place, head),
             SNAPSHOT if let Ok(snapshot) = Snapshot::decode(data) => self.add_snapshot(snapshot),
             STATE if let Ok(HardState { commit, .. }) = HardState::decode(data) => {
                 self.highest = self.highest.max(commit);
@@ -98,7 +98,7 @@ impl Reach {
         !self.has_ended && self.broken.is_none()
     }
 
-    fn add_entry(&mut self, place: usize, Head { term, index }: Head) {
+    fn add_entry(&mut self, place: usize, EntryHead { term, index }: EntryHead) {
         let before = index.saturating_sub(1);
         if !self.has_ended && (self.broken.is_some() || before > self.last) {
             if before <= self.applied {
@@ -122,21 +122,21 @@ impl Reach {
             Some(run) if run.indexes.end == index && run.term == term => run.indexes.end = end,
             _ => {
                 self.drop_after(before);
-                self.runs.push(Run { place, term, indexes: index..end });
+                self.runs.push(TermRun { place, term, indexes: index..end });
             }
         }
 
         self.last = index;
     }
 
-    /// A snapshot that the member didn't take itself replaces its entries, which may never have been committed.
+    /// A snapshot that the member didn't take itself replaces the member's entries, which may never have been committed.
     fn add_snapshot(&mut self, Snapshot { index, term }: Snapshot) {
         self.highest = self.highest.max(index);
         let is_own = index <= self.last && self.term_of(index).is_none_or(|own| own == term);
-        if term == RESTORED && index > self.applied {
+        if term == RESTORED_TERM && index > self.applied {
             self.end_at(self.applied);
         } else if is_own || !self.is_unbroken() {
-            // It changes nothing about the runs.
+            // Such a snapshot doesn't affect the runs.
         } else if index <= self.applied {
             self.runs.clear();
             self.last = index;
@@ -171,14 +171,15 @@ impl Reach {
         self.files.len() == 1
     }
 
-    /// Returns the entries of that part in their order, also those that the database has.
+    /// Returns the entries of the usable part by index, including the entries that the database has.
     pub(super) fn entries(&self) -> impl Iterator<Item = Result<Entry, WalError>> {
         let mut records = Records::from_files(&self.files).enumerate();
         let wanted =
             self.runs.iter().flat_map(|run| run.indexes.clone().map(move |index| (run.place, index)));
         wanted.map(move |(first, index)| {
-            let record =
-                records.find_map(|(place, it)| it.ok().filter(|it| place >= first && it.r#type == ENTRY));
+            let record = records.find_map(|(place, record)| {
+                record.ok().filter(|record| place >= first && record.r#type == ENTRY)
+            });
             let entry = record.and_then(|record| Entry::decode(record.data.as_slice()).ok());
             entry.filter(|entry| entry.index == index).ok_or_else(|| WalError::Unreadable {
                 path: self.files.first().cloned().unwrap_or_default(),
@@ -192,9 +193,9 @@ impl Reach {
         self.entries().filter(|entry| !entry.as_ref().is_ok_and(|entry| entry.index <= self.applied))
     }
 
-    /// Returns why the member may have had more than that part.
+    /// Returns why the member may have had more than the usable part.
     pub(super) fn doubts(&self) -> Vec<Doubt> {
-        let is_recent = self.term_of(self.applied.saturating_sub(RECENT)).is_none();
+        let is_recent = self.term_of(self.applied.saturating_sub(RECENT_ENTRIES)).is_none();
         let passed = if is_recent { Doubt::RecentBreak } else { Doubt::EarlierBreak };
         let mut doubts = Vec::from_iter(self.passed.clone().map(passed));
         doubts.extend(self.broken.clone().map(Doubt::BrokenWal));

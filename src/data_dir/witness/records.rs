@@ -5,24 +5,24 @@ use std::io::{self, BufReader, Read as _, Seek as _, SeekFrom, Take};
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
-use crate::data_dir::doubt::{Break, Fault};
+use crate::data_dir::doubt::{WalBreak, WalFault};
 use crate::data_dir::page::is_zero;
 use crate::data_dir::wal::{self, CHECKSUM, ENTRY_MAX};
 use crate::pb::walpb::Record;
 
-/// etcd fills a new file with this many zeros, and begins the next file when they are used up.
-const RESERVED: u64 = 64_000_000;
-/// Length of a record's frame, in bytes. Each record begins at a multiple of it.
-const FRAME: usize = 8;
+/// etcd fills a new file with this many zeros, and begins the next file when that space is used up.
+const PREALLOCATED_BYTES: u64 = 64_000_000;
+/// Length of a record's frame, in bytes. Each record begins at a multiple of this length.
+const FRAME_BYTES: usize = 8;
 /// How much is read at once, in bytes.
-const AT_ONCE: usize = 128 * 1024;
+const READ_BYTES: usize = 128 * 1024;
 
-/// The records whose checksum is right, and the breaks between them.
+/// The records whose checksum is right, and the breaks in between.
 pub(super) struct Records<'a> {
-    /// Those that aren't opened yet.
+    /// The files that aren't opened yet.
     files: &'a [PathBuf],
     segment: Option<Segment<'a>>,
-    /// That of all records so far, unless a break hides it.
+    /// The checksum of all records so far. `None` at the start, and if a break has left the checksum unknown.
     checksum: Option<u32>,
 }
 
@@ -34,10 +34,10 @@ struct Segment<'a> {
 }
 
 /// What follows the last good record of a file.
-enum Rest {
+enum SegmentTail {
     Zeros,
     Garbage,
-    /// With the checksum that the next one continues.
+    /// More good records, with the checksum that the first of them continues.
     Records(u32),
 }
 
@@ -46,26 +46,26 @@ impl<'a> Records<'a> {
         Self { files, segment: None, checksum: None }
     }
 
-    /// Reads on in a file, and keeps it open if it has more. Returns `None` at its beginning and at its proper end.
-    fn read(&mut self, mut segment: Segment<'a>) -> Result<Option<Record>, Fault> {
+    /// Reads the next record of a file, and keeps the file open if more can follow. Returns `None` for the file's initial checksum record, and at a proper end.
+    fn read(&mut self, mut segment: Segment<'a>) -> Result<Option<Record>, WalFault> {
         let offset = segment.offset();
         let before = self.checksum.take();
         let (checksum, found) = match segment.read() {
             Some(record) if offset == 0 && record.r#type == CHECKSUM => {
                 let continues = before.is_none_or(|before| before == record.crc);
-                (record.crc, if continues { Ok(None) } else { Err(Fault::Detached) })
+                (record.crc, if continues { Ok(None) } else { Err(WalFault::Detached) })
             }
             Some(record) if before.is_some_and(|before| continues(before, &record)) => {
                 (record.crc, Ok(Some(record)))
             }
             _ => match segment.search(offset) {
-                Rest::Records(checksum) => (checksum, Err(Fault::Hole(offset))),
-                Rest::Garbage => return Err(Fault::Torn(offset)),
-                Rest::Zeros if offset == 0 => return Err(Fault::Empty),
-                Rest::Zeros if self.files.is_empty() && segment.is_cut_at(offset) => {
-                    return Err(Fault::Cut(offset));
+                SegmentTail::Records(checksum) => (checksum, Err(WalFault::Hole(offset))),
+                SegmentTail::Garbage => return Err(WalFault::Torn(offset)),
+                SegmentTail::Zeros if offset == 0 => return Err(WalFault::Empty),
+                SegmentTail::Zeros if self.files.is_empty() && segment.is_cut_at(offset) => {
+                    return Err(WalFault::Cut(offset));
                 }
-                Rest::Zeros => {
+                SegmentTail::Zeros => {
                     self.checksum = before;
                     return Ok(None);
                 }
@@ -79,7 +79,7 @@ impl<'a> Records<'a> {
 }
 
 impl Iterator for Records<'_> {
-    type Item = Result<Record, Break>;
+    type Item = Result<Record, WalBreak>;
 
     fn next(&mut self) -> Option<Self::Item> {
         loop {
@@ -87,10 +87,10 @@ impl Iterator for Records<'_> {
                 (segment.path, Ok(segment))
             } else {
                 let path = self.files.split_off_first()?.as_path();
-                (path, Segment::open(path).map_err(|error| Fault::Unreadable(error.to_string())))
+                (path, Segment::open(path).map_err(|error| WalFault::Unreadable(error.to_string())))
             };
             if let Some(found) = segment.and_then(|segment| self.read(segment)).transpose() {
-                return Some(found.map_err(|fault| Break { file: path.to_owned(), fault }));
+                return Some(found.map_err(|fault| WalBreak { file: path.to_owned(), fault }));
             }
         }
     }
@@ -106,7 +106,7 @@ impl<'a> Segment<'a> {
     fn open(path: &'a Path) -> io::Result<Self> {
         let file = File::open(path)?;
         let length = file.metadata()?.len();
-        Ok(Self { path, length, reader: BufReader::with_capacity(AT_ONCE, file).take(length) })
+        Ok(Self { path, length, reader: BufReader::with_capacity(READ_BYTES, file).take(length) })
     }
 
     fn offset(&self) -> u64 {
@@ -123,33 +123,36 @@ impl<'a> Segment<'a> {
         wal::record(&mut self.reader, longest).ok()
     }
 
-    /// Whether the newest file lacks the zeros that follow its last record. etcd drops them itself when it repairs a torn record.
+    /// Whether the newest file lacks the zeros after the last record. etcd itself drops those zeros when repairing a torn record.
     fn is_cut_at(&self, offset: u64) -> bool {
-        let is_repaired = offset < RESERVED && self.path.with_extension("wal.broken").exists();
+        let is_repaired = offset < PREALLOCATED_BYTES && self.path.with_extension("wal.broken").exists();
         // In a shorter file, few zeros may be the beginning of a hole.
-        let needed = if self.length < RESERVED { AT_ONCE } else { FRAME };
+        let needed = if self.length < PREALLOCATED_BYTES { READ_BYTES } else { FRAME_BYTES };
         self.length - offset < needed as u64 && !is_repaired
     }
 
     /// Searches the rest of the file for a record that can be trusted, and goes there.
-    fn search(&mut self, from: u64) -> Rest {
-        let mut rest = Rest::Zeros;
+    fn search(&mut self, from: u64) -> SegmentTail {
+        let mut rest = SegmentTail::Zeros;
         let mut piece = Vec::new();
-        for start in (from..self.length).step_by(AT_ONCE) {
-            piece.resize(usize::try_from(self.length - start).map_or(AT_ONCE, |left| left.min(AT_ONCE)), 0);
+        for start in (from..self.length).step_by(READ_BYTES) {
+            piece.resize(
+                usize::try_from(self.length - start).map_or(READ_BYTES, |left| left.min(READ_BYTES)),
+                0,
+            );
             let is_read = self.reader.get_ref().get_ref().read_exact_at(&mut piece, start).is_ok();
             if is_read && is_zero(&piece) {
                 continue;
             }
 
-            rest = Rest::Garbage;
-            for (offset, word) in (start..).step_by(FRAME).zip(piece.chunks(FRAME)) {
-                // After its frame, a record has its type and the tag of its checksum.
+            rest = SegmentTail::Garbage;
+            for (offset, word) in (start..).step_by(FRAME_BYTES).zip(piece.chunks(FRAME_BYTES)) {
+                // After the frame, a record has the type and the tag of the checksum.
                 if matches!(word, [0x08, 1..=5, 0x10, ..])
                     && offset > from
-                    && let Some(checksum) = self.resume_after(offset - FRAME as u64)
+                    && let Some(checksum) = self.resume_after(offset - FRAME_BYTES as u64)
                 {
-                    return Rest::Records(checksum);
+                    return SegmentTail::Records(checksum);
                 }
             }
         }
@@ -157,12 +160,17 @@ impl<'a> Segment<'a> {
         rest
     }
 
-    /// Skips the record at an offset, which nothing proves, if the next one continues its checksum. Returns that checksum.
+    /// Skips the record at an offset, which can't be verified, if the next record continues the skipped record's checksum. Returns that checksum.
     fn resume_after(&mut self, offset: u64) -> Option<u32> {
         self.seek(offset)?;
         let checksum = self.read()?.crc;
         let next = self.offset();
-        self.read().filter(|record| !record.data.is_empty() && continues(checksum, record))?;
-        self.seek(next).map(|()| checksum)
+        let record = self.read()?;
+        if record.data.is_empty() || !continues(checksum, &record) {
+            return None;
+        }
+
+        self.seek(next)?;
+        Some(checksum)
     }
 }

@@ -1,4 +1,4 @@
-//! The parts of etcd's `InternalRaftRequest` that tell whether it must have changed the database.
+//! The parts of etcd's `InternalRaftRequest` that tell whether a request must have changed the database.
 
 use bytes::Bytes;
 use prost::{Message, Oneof};
@@ -12,22 +12,22 @@ pub(super) const DISARM: i32 = 2;
 /// A client's request that can change the database.
 pub(super) struct Request {
     pub(super) header: UserHeader,
-    pub(super) kind: Kind,
+    pub(super) kind: RequestKind,
 }
 
 #[derive(Message)]
-struct Encoded {
+struct InternalRaftRequest {
     #[prost(message, optional, tag = "100")]
     header: Option<UserHeader>,
     #[prost(
-        oneof = "Kind",
+        oneof = "RequestKind",
         tags = "4, 5, 6, 7, 8, 9, 10, 1000, 1011, 1100, 1101, 1103, 1104, 1105, 1200, 1201, 1203, 1204"
     )]
-    kind: Option<Kind>,
+    kind: Option<RequestKind>,
 }
 
 #[derive(Oneof)]
-pub(super) enum Kind {
+pub(super) enum RequestKind {
     #[prost(message, tag = "4")]
     Put(Put),
     #[prost(message, tag = "5")]
@@ -101,7 +101,7 @@ pub(super) struct Compare {
     /// 0 is "equal".
     #[prost(int32, tag = "1")]
     pub(super) result: i32,
-    /// 0 is the version, 1 the revision of the creation, and 2 that of the last write.
+    /// 0 is the version, 1 the create revision, and 2 the mod revision.
     #[prost(int32, tag = "2")]
     pub(super) target: i32,
     #[prost(bytes = "vec", tag = "3")]
@@ -116,11 +116,11 @@ pub(super) struct Compare {
     pub(super) range_end: Vec<u8>,
 }
 
-/// It has one of its fields.
+/// An operation in a transaction. Exactly one field is set.
 #[derive(Message)]
 pub(super) struct Operation {
     #[prost(message, optional, tag = "1")]
-    pub(super) read: Option<Read>,
+    pub(super) read: Option<RangeRequest>,
     #[prost(message, optional, tag = "2")]
     pub(super) put: Option<Put>,
     #[prost(message, optional, tag = "3")]
@@ -130,7 +130,7 @@ pub(super) struct Operation {
 }
 
 #[derive(Message)]
-pub(super) struct Read {
+pub(super) struct RangeRequest {
     #[prost(int64, tag = "4")]
     pub(super) revision: i64,
 }
@@ -142,12 +142,13 @@ impl Request {
             return None;
         }
 
-        let Encoded { header, kind } = Encoded::decode(Bytes::from(entry.data)).ok()?;
-        let alone = |operation| Kind::Txn(Txn { success: vec![operation], ..Txn::default() });
+        let InternalRaftRequest { header, kind } =
+            InternalRaftRequest::decode(Bytes::from(entry.data)).ok()?;
+        let alone = |operation| RequestKind::Txn(Txn { success: vec![operation], ..Txn::default() });
         let kind = match kind? {
-            Kind::Alarm(alarm) if ![RAISE, DISARM].contains(&alarm.action) => return None,
-            Kind::Put(put) => alone(Operation { put: Some(put), ..Operation::default() }),
-            Kind::Delete(range) => alone(Operation { delete: Some(range), ..Operation::default() }),
+            RequestKind::Alarm(alarm) if ![RAISE, DISARM].contains(&alarm.action) => return None,
+            RequestKind::Put(put) => alone(Operation { put: Some(put), ..Operation::default() }),
+            RequestKind::Delete(range) => alone(Operation { delete: Some(range), ..Operation::default() }),
             other => other,
         };
         Some(Self { header: header?, kind })
@@ -155,7 +156,7 @@ impl Request {
 }
 
 impl Operation {
-    /// Returns its puts in their order, also those of both branches of a nested transaction.
+    /// Returns the operation's puts in order, including the puts in both branches of a nested transaction.
     fn puts(&self) -> Vec<&Put> {
         self.put.iter().chain(self.txn.iter().flat_map(Txn::puts)).collect()
     }
@@ -174,5 +175,9 @@ pub(super) fn changed_member(entry: &Entry) -> Option<u64> {
         #[prost(uint64, tag = "3")]
         node_id: u64,
     }
-    (entry.r#type == 1).then(|| ConfChange::decode(entry.data.as_slice()).ok())?.map(|change| change.node_id)
+
+    if entry.r#type != 1 {
+        return None;
+    }
+    ConfChange::decode(entry.data.as_slice()).ok().map(|change| change.node_id)
 }

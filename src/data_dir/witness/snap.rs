@@ -5,7 +5,7 @@ use std::path::Path;
 
 use prost::Message;
 
-/// Both `snappb.Snapshot` and the `raftpb.Snapshot` in it have the part that matters as their second field.
+/// Decodes both `snappb.Snapshot` and the nested `raftpb.Snapshot`: in each, the second field is the one that matters.
 #[derive(Message)]
 struct Envelope {
     #[prost(bytes = "vec", tag = "2")]
