@@ -1,4 +1,4 @@
-//! The names that earlier releases had for flags, variables, JSON keys, metrics and annotations. Each former name still works. `CHANGELOG.md` lists the names.
+//! The names that earlier releases had for flags, variables, JSON keys, metrics and annotations. Each former name still works. `docs/upgrade-steps.md` lists the names.
 
 use std::collections::BTreeMap;
 

@@ -63,7 +63,7 @@ pub(super) const RULES: &[Rule] = &[
         &[Object(urls::bootstrap_peer_url_syntax)],
         "A peer URL must consist of scheme, host and port.",
     )
-    .beyond_crd("the CRD allows an underscore in a host with any operator"),
+    .beyond_crd("the CRD accepts an underscore in a host even for etcd-druid"),
     rule!(
         "bootstrap-peer-url-scheme",
         &[Object(urls::bootstrap_peer_url_scheme)],
@@ -74,9 +74,7 @@ pub(super) const RULES: &[Rule] = &[
         &[Object(urls::bootstrap_peer_url_unique)],
         "All peer URLs must be different.",
     )
-    .beyond_crd(
-        "two spellings of one IPv6 address are not compared: the cost of 50 URLs with each other is bounded",
-    ),
+    .beyond_crd("CEL misses two spellings of one IPv6 address, since the API server limits a rule's cost"),
     rule!(
         "bootstrap-peer-url-host",
         &[Object(urls::bootstrap_peer_url_host)],
@@ -87,7 +85,7 @@ pub(super) const RULES: &[Rule] = &[
         &[Object(urls::bootstrap_peer_url_own)],
         "A source member's peer URL can't be an address of this Etcd.",
     )
-    .beyond_crd("CEL sees no namespace: own names followed by one are not recognized"),
+    .beyond_crd("CEL can't read the Etcd's namespace, so it misses host names that include the namespace"),
     rule!(
         "bootstrap-client-endpoints",
         &[Object(counts::bootstrap_client_endpoints)],
@@ -98,7 +96,7 @@ pub(super) const RULES: &[Rule] = &[
         &[Object(urls::bootstrap_client_endpoint_syntax)],
         "A client endpoint must consist of scheme, host and optionally a port.",
     )
-    .beyond_crd("the CRD allows an underscore in a host with any operator"),
+    .beyond_crd("the CRD accepts an underscore in a host even for etcd-druid"),
     rule!(
         "bootstrap-client-endpoint-scheme",
         &[Object(urls::bootstrap_client_endpoint_scheme)],
@@ -119,7 +117,7 @@ pub(super) const RULES: &[Rule] = &[
         &[Object(urls::bootstrap_client_endpoint_own)],
         "A client endpoint can't be an address of this Etcd.",
     )
-    .beyond_crd("CEL sees no namespace: own names followed by one are not recognized"),
+    .beyond_crd("CEL can't read the Etcd's namespace, so it misses host names that include the namespace"),
     rule!(
         "bootstrap-replicas-frozen",
         &[Frozen(frozen::bootstrap_replicas_frozen)],
@@ -135,7 +133,7 @@ pub(super) const RULES: &[Rule] = &[
         &[Changed(after_join::bootstrap_member_renamed)],
         "After the join, a source member's peer URL can't get another name.",
     )
-    .beyond_crd("the cost of comparing all stored URLs with all new ones is bounded"),
+    .beyond_crd("comparing all stored URLs with all new ones would exceed CEL's cost limit"),
 ];
 
 pub(super) const WARNINGS: &[WarningRule] = &[
