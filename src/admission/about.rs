@@ -1,4 +1,4 @@
-//! What a review is about, apart from what the rules find.
+//! The facts of a review that don't depend on the rules: the request, the object's identity, and the user.
 
 use std::cell::OnceCell;
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use json_patch::PatchOperation;
 
 use super::complete::complete;
 use super::manifest::Manifests;
-use super::review::{NoReview, Request};
+use super::review::{Body, NoReview, Request};
 use super::target::Target;
 use crate::audit::{Stage, User};
 use crate::etcd::{Field, Metadata, Text};
@@ -15,6 +15,8 @@ use crate::etcd::{Field, Metadata, Text};
 /// The object of a review, and the user who sent the request.
 pub(super) struct About<'a> {
     pub(super) body: &'a str,
+    /// The text that the request was parsed from. See [`Body`].
+    pub(super) parsed_text: &'a str,
     /// The whole objects, which most reviews don't need.
     pub(super) manifests: OnceCell<Manifests<'a>>,
     pub(super) stage: Stage,
@@ -26,7 +28,7 @@ pub(super) struct About<'a> {
     pub(super) name: String,
     pub(super) user: User,
     pub(super) dry_run: bool,
-    /// Whether a patch can write into `metadata`. If it can't, the API server fails the request.
+    /// Whether a patch can write into `metadata`. Without `metadata`, the API server fails a patched request.
     pub(super) has_metadata: bool,
     pub(super) object_uid: Option<String>,
     pub(super) generation: Option<i64>,
@@ -37,15 +39,17 @@ pub(super) struct About<'a> {
 }
 
 impl<'a> About<'a> {
-    pub(super) fn read(stage: Stage, body: &'a [u8]) -> Result<(Request<'a>, Self), NoReview> {
-        let (mut request, body) = Request::read(body)?;
+    pub(super) fn read(stage: Stage, body: &'a Body<'_>) -> Result<(Request<'a>, Self), NoReview> {
+        let mut request = Request::read(body)?;
         let has_metadata = request.object.get().is_some_and(|object| object.metadata.is_set());
         complete(&mut request);
+
         let object = request.object.get().or_else(|| request.old_object.get());
         let no_metadata = Metadata::default();
         let metadata = object.and_then(|object| object.metadata.get()).unwrap_or(&no_metadata);
         let about = Self {
-            body,
+            body: body.text,
+            parsed_text: &body.without_managed_fields,
             manifests: OnceCell::new(),
             stage,
             target: Target::from_request(&request),
@@ -65,9 +69,9 @@ impl<'a> About<'a> {
         Ok((request, about))
     }
 
-    /// Whether an update leaves `spec` as it is.
+    /// Whether an update leaves `spec` unchanged.
     pub(super) fn keeps_spec(&self) -> bool {
-        self.manifests.get_or_init(|| Manifests::from_body(self.body)).same_spec()
+        self.manifests.get_or_init(|| Manifests::from_body(self.parsed_text)).same_spec()
     }
 }
 

@@ -1,4 +1,4 @@
-//! The manifest as it is stored in the audit log: without its managed fields and without kubectl's copy of it.
+//! The manifest as it is stored in the audit log: without managed fields, and without kubectl's last-applied annotation.
 
 use serde::de::DeserializeSeed;
 use serde::{Deserialize, Deserializer};
@@ -36,7 +36,7 @@ impl<'a> Manifests<'a> {
     }
 }
 
-/// Parses an object. What the audit log doesn't store is skipped, since it is most of many manifests.
+/// Parses an object. Skips the fields that the audit log doesn't store.
 fn parse_object<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Tree<'de>>, D::Error> {
     const ANNOTATIONS: Without = Without(&[(LAST_APPLIED, None)]);
     const METADATA: Without =

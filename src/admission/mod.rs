@@ -15,6 +15,7 @@ mod complete;
 mod compose;
 mod hibernation;
 mod hint;
+mod managed_fields;
 mod manifest;
 mod mutate;
 mod outcome;

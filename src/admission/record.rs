@@ -18,6 +18,10 @@ const RECORDED_WARNINGS_MAX: usize = 100;
 /// Maximum size of the manifest in a record, in bytes of JSON. The stored values and the violations have the same limit
 /// each. This is many times what an Etcd needs, but too little for a few untrusted users to fill the log with.
 const RECORDED_BYTES: usize = 256 * 1024;
+/// JSON writes one byte of a string as at most this many: `\u001f`.
+const ESCAPE_BYTES_MAX: usize = 6;
+/// Upper bound for the keys and the punctuation of one violation in JSON.
+const VIOLATION_SYNTAX_BYTES: usize = 128;
 /// Maximum length of a name in a record, in characters. Kubernetes' own names are shorter.
 const RECORDED_NAME_MAX: usize = 1024;
 /// Maximum number of a user's groups in a record.
@@ -57,7 +61,7 @@ pub(super) fn record(mut about: About<'_>, decided: DecidedReview<'_>, levels: &
         as_warnings,
         warnings,
     } = decided;
-    let manifests = about.manifests.take().unwrap_or_else(|| Manifests::from_body(about.body));
+    let manifests = about.manifests.take().unwrap_or_else(|| Manifests::from_body(about.parsed_text));
     let objects = Objects::clean(manifests, &about.patch, about.scaled.as_deref());
 
     let found = violations.len() + left_out;
@@ -118,7 +122,7 @@ pub(super) fn record(mut about: About<'_>, decided: DecidedReview<'_>, levels: &
 struct Objects<'a> {
     /// The validated manifest.
     manifest: Option<Tree<'a>>,
-    /// The stored values that differ from it.
+    /// The stored values that differ from the manifest.
     before: Option<Vec<Before>>,
     /// The Etcd of a Scale, which the messages about the Scale can quote.
     scaled: Option<Tree<'a>>,
@@ -156,7 +160,7 @@ impl<'a> Objects<'a> {
         Self { manifest, before, scaled, removed }
     }
 
-    /// Returns a finding without the credentials that it quotes, or `None` if it can't have any. Our own words have none.
+    /// Returns a copy of a finding without quoted credentials, or `None` if the finding can't quote any.
     fn clean_quotes(&self, finding: &Finding) -> Option<Finding> {
         if self.removed.is_empty() || !finding.has_quotes() {
             return None;
@@ -183,8 +187,7 @@ fn apply_patch<'a>(manifest: Tree<'a>, patch: &[PatchOperation]) -> Tree<'a> {
 
 /// Whether the stored values that differ from the new ones are too large for a record.
 fn exceeds_record_size(before: &[Before], body: &str) -> bool {
-    // They are never much longer than the body. Checking its length first avoids serializing them for nearly every
-    // record.
+    // The stored values are never much longer than the body, so nearly no record needs to serialize them here.
     body.len() > RECORDED_BYTES && serde_json::to_vec(before).is_ok_and(|text| text.len() > RECORDED_BYTES)
 }
 
@@ -205,21 +208,34 @@ fn record_warnings(
 
 fn record_violations(violations: Vec<PrintedViolation<'_>>, objects: &Objects<'_>) -> Vec<FullFinding> {
     let mut recorded = Vec::new();
-    let mut bytes = "[".len();
+    let mut text_bytes = 0;
     for PrintedViolation { finding, message } in violations.into_iter().take(RECORDED_MAX) {
         let violation = match objects.clean_quotes(finding) {
             Some(clean) => record_violation(&clean, clean.message()),
             None => record_violation(finding, message),
         };
-        bytes += serde_json::to_vec(&violation).map_or(0, |json| json.len() + ",".len());
-
-        if bytes > RECORDED_BYTES {
+        text_bytes += violation.text_bytes();
+        if text_bytes > RECORDED_BYTES {
             break;
         }
         recorded.push(violation);
     }
 
+    // Only a list that may be too long is serialized to measure it.
+    if text_bytes * ESCAPE_BYTES_MAX + recorded.len() * VIOLATION_SYNTAX_BYTES > RECORDED_BYTES {
+        recorded.truncate(count_fitting(&recorded));
+    }
     recorded
+}
+
+/// Counts the first violations that fit into a record as JSON.
+fn count_fitting(violations: &[FullFinding]) -> usize {
+    let mut bytes = "[".len();
+    let fitting = violations.iter().take_while(|violation| {
+        bytes += serde_json::to_vec(violation).map_or(0, |json| json.len() + ",".len());
+        bytes <= RECORDED_BYTES
+    });
+    fitting.count()
 }
 
 fn record_violation(finding: &Finding, message: String) -> FullFinding {

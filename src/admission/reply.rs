@@ -7,7 +7,7 @@ use super::answer::{Answer, PrintedViolation, Rejection, distinct, rejecting_rul
 use super::hint::hint;
 use super::record::{DecidedReview, PrefixedFinding, record};
 use super::reinvocation::{AuditAction, AuditStep};
-use super::review::NoReview;
+use super::review::{Body, NoReview};
 use super::settings::{Audited, Enforcement, ReviewSettings};
 use super::stored::Stored;
 use super::validate::validate;
@@ -65,7 +65,8 @@ pub(crate) fn reply(
     settings: &ReviewSettings,
     stored: Option<&dyn Stored>,
 ) -> Result<Reply, NoReview> {
-    let (request, mut about) = About::read(stage, body)?;
+    let body = Body::read(body)?;
+    let (request, mut about) = About::read(stage, &body)?;
     let result = validate(request, &mut about, settings, stored);
     Ok(build_reply(result, about, settings))
 }
@@ -77,7 +78,8 @@ pub(crate) fn reply_too_late(
     limit: Duration,
     settings: &ReviewSettings,
 ) -> Result<Reply, NoReview> {
-    let (_, about) = About::read(stage, body)?;
+    let body = Body::read(body)?;
+    let (_, about) = About::read(stage, &body)?;
     Ok(build_reply(Err(Rejection::timed_out(limit)), about, settings))
 }
 
@@ -90,6 +92,7 @@ fn build_reply(result: Result<Findings, Rejection>, about: About<'_>, settings: 
         Err(_) if about.stage == Stage::Mutate => {}
         Err(error) => rejection = Some(error),
     }
+
     let is_invalid = rejection.is_some() || found.rejects();
     let decision = decide(about.stage, is_invalid, &found, settings.enforcement);
     let not_validated = rejection.as_ref().map(not_validated_warning);
@@ -159,8 +162,8 @@ fn not_validated_warning(rejection: &Rejection) -> Finding {
     warning("", "").explain(rejection.why.clone()).with_id(NOT_VALIDATED)
 }
 
-/// Lists what the user gets as warnings, each with its prefix. Those that replace a rejection come first, because the
-/// last ones are omitted first.
+/// Lists what the user gets as warnings, each with its prefix. Warnings that replace a rejection come first, because the
+/// last warnings are omitted first.
 fn list_warnings<'f>(
     found: &'f Findings,
     not_validated: Option<&'f Finding>,

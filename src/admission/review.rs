@@ -3,7 +3,9 @@
 //! We define our own types because the common ones copy each object several times, silently accept v1beta1, and lose
 //! the uid of an unusual body. The contract is defined in `k8s.io/apiserver`, `pkg/admission/plugin/webhook/request`.
 
+use std::borrow::Cow;
 use std::fmt;
+use std::ops::Range;
 
 use super::shape::shape;
 use crate::etcd::fields::{Walk, read};
@@ -14,8 +16,7 @@ use crate::text::phrase::{Mistake, phrase, plain};
 pub(super) const API_VERSION: &str = "admission.k8s.io/v1";
 /// `kind` of accepted reviews and of responses.
 pub(super) const KIND: &str = "AdmissionReview";
-/// Maximum nesting depth of arrays and objects in a body. A recursive JSON parser accepts no more. An Etcd needs only a
-/// fraction of it.
+/// Maximum nesting depth of arrays and objects in a body. A recursive JSON parser accepts no more, and an Etcd needs far less.
 pub(super) const DEPTH_MAX: usize = 128;
 /// Maximum number of values in a body. Each takes up to 340 bytes during validation, so 7 MiB of zeros would take 1.2
 /// GB. An Etcd with its labels, managed fields and status has a few thousand.
@@ -133,7 +134,7 @@ read! {
     }
 }
 
-/// An object of a request. A parsed Etcd has kilobytes, which every function on its way would otherwise copy.
+/// An object of a request. A parsed Etcd has kilobytes, which each move would otherwise copy.
 pub(super) type Boxed<'a> = Box<Etcd<'a>>;
 
 impl<'de> Decode<'de> for Boxed<'de> {
@@ -184,8 +185,52 @@ read! {
     }
 }
 
+/// The body of a webhook call, within the limits of nesting depth and number of values.
+pub(super) struct Body<'a> {
+    /// The text that the client sent.
+    pub(super) text: &'a str,
+    /// The text to parse. Each `metadata.managedFields` that is known to be valid JSON is an empty list here.
+    pub(super) without_managed_fields: Cow<'a, str>,
+}
+
+impl<'a> Body<'a> {
+    pub(super) fn read(bytes: &'a [u8]) -> Result<Self, NoReview> {
+        if bytes.iter().all(u8::is_ascii_whitespace) {
+            return Err(NoReview::Empty);
+        }
+
+        let text = std::str::from_utf8(bytes).map_err(|error| NoReview::NotUtf8(error.valid_up_to()))?;
+        let shape = shape(bytes);
+        if shape.depth > DEPTH_MAX {
+            return Err(NoReview::Deep);
+        }
+        if shape.values > VALUES_MAX {
+            return Err(NoReview::Crowded);
+        }
+
+        Ok(Self { text, without_managed_fields: without_ranges(text, &shape.managed_fields) })
+    }
+}
+
+/// Removes ranges from a text. The ranges are sorted, and don't overlap.
+fn without_ranges<'a>(text: &'a str, ranges: &[Range<usize>]) -> Cow<'a, str> {
+    if ranges.is_empty() {
+        return Cow::Borrowed(text);
+    }
+
+    let removed_bytes: usize = ranges.iter().map(Range::len).sum();
+    let mut kept = String::with_capacity(text.len() - removed_bytes);
+    let mut from = 0;
+    for range in ranges {
+        kept.extend(text.get(from..range.start));
+        from = range.end;
+    }
+    kept.extend(text.get(from..));
+    Cow::Owned(kept)
+}
+
 impl<'a> Request<'a> {
-    /// Returns the kind that the request names, or else one of its objects.
+    /// Returns the kind that the request names, or else the kind of one of the objects.
     pub(super) fn named_kind(&self) -> Option<&str> {
         let own = match &self.kind {
             Field::Set(kind) => kind.kind.text(),
@@ -201,22 +246,14 @@ impl<'a> Request<'a> {
         self.object.get_mut().into_iter().chain(self.old_object.get_mut())
     }
 
-    /// Parses the request in a body. Also returns the body as text.
-    pub(super) fn read(body: &'a [u8]) -> Result<(Self, &'a str), NoReview> {
-        if body.iter().all(u8::is_ascii_whitespace) {
-            return Err(NoReview::Empty);
-        }
-
-        let text = std::str::from_utf8(body).map_err(|error| NoReview::NotUtf8(error.valid_up_to()))?;
-        let shape = shape(body);
-        if shape.depth > DEPTH_MAX {
-            return Err(NoReview::Deep);
-        }
-        if shape.values > VALUES_MAX {
-            return Err(NoReview::Crowded);
-        }
-
-        let review = match serde_json::from_str::<Field<Review<'a>>>(text)? {
+    /// Parses the request in a body.
+    pub(super) fn read(body: &'a Body<'_>) -> Result<Self, NoReview> {
+        let parsed: Field<Review<'a>> = match serde_json::from_str(&body.without_managed_fields) {
+            Ok(parsed) => parsed,
+            // An error's line and column must be those of the text that the client sent.
+            Err(_) => serde_json::from_str(body.text)?,
+        };
+        let review = match parsed {
             Field::Set(review) => review,
             Field::Absent => return Err(NoReview::NotObject("null")),
             Field::Wrong(wrong) => return Err(NoReview::NotObject(wrong.found)),
@@ -232,12 +269,12 @@ impl<'a> Request<'a> {
         match request.uid.text() {
             None | Some("") => Err(NoReview::NoUid),
             Some(uid) if uid.len() > UID_MAX => Err(NoReview::LongUid(uid.len())),
-            Some(_) => Ok((request, text)),
+            Some(_) => Ok(request),
         }
     }
 }
 
-/// Whether a body that is no review looks like a manifest, in JSON or in YAML. `curl -d` removes its line breaks.
+/// Whether a body that is no review looks like a manifest, in JSON or in YAML. `curl -d` removes line breaks.
 pub(crate) fn is_manifest(body: &[u8]) -> bool {
     let has = |word: &str| memchr::memmem::find(body, word.as_bytes()).is_some();
     has("spec") && has("metadata") && !has(KIND) && !has("\"request\"")
@@ -259,7 +296,7 @@ mod tests {
     fn read(managed: &str) -> Result<(), NoReview> {
         let request = format!(r#"{{"uid":"u","object":{{"metadata":{{"managedFields":{managed}}}}}}}"#);
         let body = format!(r#"{{"apiVersion":"{API_VERSION}","kind":"{KIND}","request":{request}}}"#);
-        Request::read(body.as_bytes()).map(drop)
+        Request::read(&Body::read(body.as_bytes())?).map(drop)
     }
 
     #[test]
@@ -269,5 +306,29 @@ mod tests {
         assert!(matches!(read(&nested(DEPTH_MAX - 3)), Err(NoReview::Deep)));
         assert!(matches!(read(&format!("[{}0]", "0,".repeat(VALUES_MAX))), Err(NoReview::Crowded)));
         assert!(matches!(read("[{},]"), Err(NoReview::NotJson(_))));
+        assert!(matches!(read(&format!("[{}{{}}]", "{},".repeat(VALUES_MAX / 2))), Err(NoReview::Crowded)));
+    }
+
+    #[test]
+    fn only_the_managed_fields_of_metadata_are_left_out() {
+        let review = |in_metadata: &str| {
+            let fields = r#"{"managedFields":[{"a":"b"}]}"#;
+            let object = format!(r#"{{"metadata":{{"managedFields":{in_metadata}}},"spec":{fields}}}"#);
+            let old_object = format!(r#"{{"x\"metadata":{fields},"spec":{{"metadata":{fields}}}}}"#);
+            format!(r#"{{"request":{{"object":{object},"oldObject":{old_object}}}}}"#)
+        };
+        let text = review(r#"[{"manager":"kubectl"}]"#);
+
+        assert_eq!(Body::read(text.as_bytes()).unwrap().without_managed_fields, review("[]"));
+    }
+
+    #[test]
+    fn syntax_error_after_managed_fields_keeps_its_column() {
+        let text = r#"{"request":{"object":{"metadata":{"managedFields":[{"a":"b"}]}},}}"#;
+        let expected = serde_json::from_str::<serde_json::Value>(text).unwrap_err().column();
+
+        let error = Request::read(&Body::read(text.as_bytes()).unwrap()).map(drop).unwrap_err();
+
+        assert!(matches!(error, NoReview::NotJson(error) if error.column() == expected));
     }
 }

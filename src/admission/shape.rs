@@ -1,6 +1,11 @@
 //! Measures the depth and the size of unparsed JSON.
 
-use memchr::memchr2;
+use std::ops::Range;
+
+use super::managed_fields::{skip_list, skip_plain_bytes};
+
+/// Nesting depth of an object's `metadata` in a review: within the review, `request` and the object.
+const METADATA_DEPTH: usize = 4;
 
 /// The properties that make a text expensive to parse.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -9,21 +14,38 @@ pub(super) struct Shape {
     pub(super) depth: usize,
     /// Minimum number of values: one for each comma, array and object.
     pub(super) values: usize,
+    /// For a review: the items of each `metadata.managedFields` that a parser needn't check again.
+    pub(super) managed_fields: Vec<Range<usize>>,
 }
 
 /// Measures a text, which needn't be valid JSON.
 pub(super) fn shape(json: &[u8]) -> Shape {
     let mut shape = Shape::default();
     let mut depth = 0_usize;
-    let mut at = 0;
-    while let Some(byte) = json.get(at) {
-        at += 1;
+    let mut is_in_metadata = false;
+    let mut rest = json;
+    while let Some((byte, after)) = rest.split_first() {
+        let start = json.len() - rest.len();
+        rest = after;
         match byte {
-            b'"' => at = end_of_string(json, at),
+            b'"' => rest = after_string(rest),
+            b'[' if depth == METADATA_DEPTH
+                && is_in_metadata
+                && ends_with_key(json.split_at(start).0, br#""managedFields":"#)
+                && let Some(list) = skip_list(json.split_at(start).1) =>
+            {
+                shape.depth = shape.depth.max(depth + list.depth);
+                shape.values += list.values;
+                shape.managed_fields.push(start + 1..start + list.bytes - 1);
+                rest = json.split_at(start + list.bytes).1;
+            }
             b'{' | b'[' => {
                 depth += 1;
                 shape.depth = shape.depth.max(depth);
                 shape.values += 1;
+                if depth == METADATA_DEPTH {
+                    is_in_metadata = ends_with_key(json.split_at(start).0, br#""metadata":"#);
+                }
             }
             b'}' | b']' => depth = depth.saturating_sub(1),
             b',' => shape.values += 1,
@@ -34,18 +56,20 @@ pub(super) fn shape(json: &[u8]) -> Shape {
     shape
 }
 
-/// Returns the index after the closing quote of the string whose content begins at `from`.
-fn end_of_string(json: &[u8], from: usize) -> usize {
-    let mut at = from;
-    while let Some(found) = json.get(at..).and_then(|rest| memchr2(b'"', b'\\', rest)) {
-        at += found;
-        if json.get(at) == Some(&b'"') {
-            return at + 1;
-        }
-        at += 2; // skips the backslash and the escaped character
-    }
+/// Whether JSON ends with this key and its colon. A key that only ends alike has a backslash before the quote.
+fn ends_with_key(json: &[u8], key: &[u8]) -> bool {
+    matches!(json.strip_suffix(key), Some([.., b'{' | b',']))
+}
 
-    json.len()
+/// Returns what follows a string, which needn't be valid. `json` begins after the opening quote.
+fn after_string(mut json: &[u8]) -> &[u8] {
+    loop {
+        json = match skip_plain_bytes(json) {
+            [] => return &[],
+            [b'"', after @ ..] => return after,
+            [b'\\', _, rest @ ..] | [_, rest @ ..] => rest,
+        };
+    }
 }
 
 #[cfg(test)]
@@ -62,7 +86,19 @@ mod tests {
             (r#"["\\\"[[", [1]]"#, 2, 3),
             (r#"["open [[,,"#, 1, 1),
         ] {
-            assert_eq!(shape(json.as_bytes()), Shape { depth, values }, "{json}");
+            let expected = Shape { depth, values, managed_fields: Vec::new() };
+            assert_eq!(shape(json.as_bytes()), expected, "{json}");
         }
+    }
+
+    #[test]
+    fn skipped_managed_fields_count_as_others_do() {
+        let list = r#"[{"a":"[,","b":{"c":{},"d":{}}},{}]"#;
+        let review = |key| format!(r#"{{"request":{{"object":{{"metadata":{{"{key}":{list},"e":[]}}}}}}}}"#);
+
+        let skipped = shape(review("managedFields").as_bytes());
+
+        assert_eq!(skipped.managed_fields.len(), 1);
+        assert_eq!(Shape { managed_fields: Vec::new(), ..skipped }, shape(review("other").as_bytes()));
     }
 }

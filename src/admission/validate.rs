@@ -5,7 +5,7 @@ use super::answer::Rejection;
 use super::bare::bare_keys;
 use super::case::{Case, Change};
 use super::mutate::{Rewrite, rewrite};
-use super::review::{NoReview, Request};
+use super::review::{Body, NoReview, Request};
 use super::settings::{Enforcement, ReviewSettings};
 use super::stored::{Stored, look_up, validate_scale};
 use super::typed;
@@ -26,7 +26,8 @@ pub(crate) fn check_review(
     settings: &ReviewSettings,
     stored: Option<&dyn Stored>,
 ) -> Result<Findings, Unchecked> {
-    let (request, mut about) = About::read(Stage::Validate, body).map_err(Unchecked::NoReview)?;
+    let body = Body::read(body).map_err(Unchecked::NoReview)?;
+    let (request, mut about) = About::read(Stage::Validate, &body).map_err(Unchecked::NoReview)?;
     validate(request, &mut about, settings, stored).map_err(Unchecked::Rejected)
 }
 
@@ -114,7 +115,7 @@ fn check_write(
     stored: Option<&dyn Stored>,
 ) -> Findings {
     let overlap = stored.and_then(|stored| find_other_backups(&mut new, old, stored, settings));
-    let more_warnings = overlap.into_iter().chain(bare_keys(about.body)).collect();
+    let more_warnings = overlap.into_iter().chain(bare_keys(about.parsed_text)).collect();
     validate_write(&new, old, &about.user.name, settings, more_warnings)
 }
 

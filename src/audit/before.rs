@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::util::tree::{Tree, present};
 
-/// Maximum number of recorded differences. Beyond it, the whole stored object is recorded instead.
+/// Maximum number of recorded differences. Beyond that number, the whole stored object is recorded instead.
 const PLACES_MAX: usize = 256;
 
 /// Maximum total length of the recorded paths, in bytes. A field name can be as long as the manifest, and each
@@ -30,7 +30,7 @@ pub fn before(manifest: &Value, old: Value) -> Vec<Before> {
     differences(&Tree::from_value(manifest), &Tree::from_value(&old))
 }
 
-/// Does the same for trees.
+/// Like [`before`], for trees.
 pub(crate) fn differences(manifest: &Tree<'_>, old: &Tree<'_>) -> Vec<Before> {
     let mut found = Differences::default();
     found.compare(&mut PointerBuf::default(), Some(manifest), Some(old));
@@ -63,26 +63,35 @@ impl Differences {
         self.places.len() > PLACES_MAX || self.path_bytes > PATH_BYTES_MAX
     }
 
+    fn compare_child(
+        &mut self,
+        at: &mut PointerBuf,
+        token: Token<'_>,
+        new: Option<&Tree<'_>>,
+        old: Option<&Tree<'_>>,
+    ) {
+        if self.are_too_many() {
+            return;
+        }
+
+        at.push_back(token);
+        self.compare(at, new, old);
+        at.pop_back();
+    }
+
     fn compare(&mut self, at: &mut PointerBuf, new: Option<&Tree<'_>>, old: Option<&Tree<'_>>) {
-        let mut compare_child = |token, new, old| {
-            if !self.are_too_many() {
-                at.push_back(token);
-                self.compare(at, new, old);
-                at.pop_back();
-            }
-        };
         match (new, old) {
             (Some(new @ Tree::Object(fields)), Some(old @ Tree::Object(stored))) => {
                 for (name, field) in fields {
-                    compare_child(Token::new(&**name), Some(field), old.get(name));
+                    self.compare_child(at, Token::new(&**name), Some(field), old.get(name));
                 }
                 for (name, field) in stored.iter().filter(|(name, _)| new.get(name).is_none()) {
-                    compare_child(Token::new(&**name), None, Some(field));
+                    self.compare_child(at, Token::new(&**name), None, Some(field));
                 }
             }
             (Some(Tree::List(new)), Some(Tree::List(old))) if new.len() == old.len() => {
                 for (index, (new, old)) in new.iter().zip(old).enumerate() {
-                    compare_child(Token::from(index), Some(new), Some(old));
+                    self.compare_child(at, Token::from(index), Some(new), Some(old));
                 }
             }
             _ if new == old => {}

@@ -12,7 +12,7 @@ use super::before::Before;
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct FullRecord {
-    /// When the answer was ready: RFC 3339, UTC, with milliseconds. The server fills it in.
+    /// When the answer was ready: RFC 3339, UTC, with milliseconds. The server sets this field.
     pub(crate) time: String,
     /// The webhook that the API server called.
     pub(crate) stage: Stage,
@@ -54,7 +54,7 @@ pub(crate) struct FullRecord {
     /// The validated manifest, without managed fields and the last-applied annotation.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) manifest: Option<Manifest>,
-    /// Length of the manifest in bytes of JSON, if it was too long for the record. `object.hash` identifies it.
+    /// Length of the manifest in bytes of JSON, if the manifest was too long for the record. `object.hash` identifies the manifest.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) manifest_bytes: Option<usize>,
     /// For an update: the places where the stored object differs from the manifest. Managed fields and the last-applied
@@ -62,17 +62,16 @@ pub(crate) struct FullRecord {
     /// the two was too long for a record.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) before: Option<Vec<Before>>,
-    /// Time from receiving the request's head to the decision. The server fills it in.
+    /// Time from receiving the request's head to the decision. The server sets this field.
     pub(crate) duration_micros: u64,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) levels: RecordedLevels,
 }
 
-/// The field `levels` of a record: each of its rules whose level the administrator has changed, and each that was switched
-/// off, with that level.
+/// The field `levels` of a record: the level of each violated rule whose level the administrator has changed, and of each rule that is off.
 pub(crate) type RecordedLevels = BTreeMap<String, String>;
 
-/// A manifest as JSON without white space. Records contain it unchanged.
+/// A manifest as JSON without white space. Records contain this text unchanged.
 #[derive(Clone, Debug, Serialize)]
 #[serde(transparent)]
 pub struct Manifest(Box<RawValue>);
@@ -122,18 +121,27 @@ pub(crate) struct FullFinding {
     pub(crate) at_key: bool,
 }
 
+impl FullFinding {
+    /// Returns the total length of the strings, before JSON escapes them.
+    pub(crate) fn text_bytes(&self) -> usize {
+        let Self { rule, field, cause, message, problem, fix, at_key: _ } = self;
+        let parts: usize = problem.iter().chain(fix).map(String::len).sum();
+        rule.len() + field.len() + cause.len() + message.len() + parts
+    }
+}
+
 /// The object that a record is about.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, expecting = "an object with namespace and name")]
 pub struct Object {
-    /// Its namespace.
+    /// The namespace.
     pub namespace: String,
-    /// Its name, or its `generateName` if it has no name yet.
+    /// The name, or `generateName` if the object has no name yet.
     pub name: String,
-    /// `metadata.uid`, if it has one yet.
+    /// `metadata.uid`, if the API server has set one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub uid: Option<String>,
-    /// `metadata.generation`, if it has one yet.
+    /// `metadata.generation`, if the API server has set one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub generation: Option<i64>,
     /// SHA-256 of the manifest, truncated to 32 hexadecimal digits. Equal manifests have equal hashes.
@@ -158,7 +166,7 @@ pub struct User {
 pub enum Stage {
     /// `/validate`, whose decision is final.
     Validate,
-    /// `/mutate`, which allows every request. It records what `/validate` or the CRD's schema will reject later.
+    /// `/mutate`, which allows every request. This stage records what `/validate` or the CRD's schema will reject later.
     Mutate,
 }
 

@@ -30,7 +30,21 @@ pub fn is_dns1035_label(name: &str) -> bool {
 /// Whether a name is an RFC 1123 subdomain: labels joined with dots, 253 characters at most. A label may be longer than
 /// 63 characters, as in Kubernetes' own check.
 pub fn is_rfc1123_subdomain(name: &str) -> bool {
-    name.len() <= SUBDOMAIN_MAX && name.as_bytes().split(|byte| *byte == b'.').all(is_label_text)
+    // One pass, since each URL of a review is checked.
+    let mut previous = b'.';
+    for byte in name.bytes() {
+        let fits = match byte {
+            b'a'..=b'z' | b'0'..=b'9' => true,
+            b'-' => previous != b'.',
+            b'.' => !matches!(previous, b'.' | b'-'),
+            _ => false,
+        };
+        if !fits {
+            return false;
+        }
+        previous = byte;
+    }
+    name.len() <= SUBDOMAIN_MAX && !matches!(previous, b'.' | b'-')
 }
 
 /// Whether a text is a valid key of a label or an annotation: a name of at most 63 characters of `A-Z a-z 0-9 - _ .`,
@@ -117,6 +131,20 @@ mod tests {
 
         assert!(is_dns1035_label("a0"));
         assert!(!is_dns1035_label("0a"));
+    }
+
+    #[test]
+    fn subdomain_is_labels_with_dots_between() {
+        let mut names = vec![String::new()];
+        for _ in 0..5 {
+            let longer =
+                names.iter().flat_map(|name| ["a", "0", "-", ".", "A"].map(|end| name.clone() + end));
+            names = longer.chain([String::new()]).collect();
+        }
+
+        for name in names {
+            assert_eq!(is_rfc1123_subdomain(&name), name.split('.').all(is_rfc1123_label), "{name}");
+        }
     }
 
     #[test]

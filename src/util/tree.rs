@@ -1,4 +1,4 @@
-//! JSON that borrows its strings from the text. It compares and is written like a [`Value`], which copies each of them.
+//! JSON that borrows its strings from the text. A tree is compared and serialized like a [`Value`], which copies each string.
 
 use std::borrow::Cow;
 use std::{fmt, mem};
@@ -43,11 +43,11 @@ impl<'a> Tree<'a> {
     }
 }
 
-/// Begins the key for which a [`Value`] replaces an object by the JSON in that key's string, or fails. Anybody can write it
-/// into a map of a manifest.
+/// Prefix of a key that `serde_json` reserves: a [`Value`] replaces an object with such a key by the JSON in the key's string, or
+/// fails. Anybody can write such a key into a map of a manifest.
 const RESERVED: &str = "$serde_json::private";
 
-/// Parses a [`Value`] in which that key is like any other. Returns `null` if the text isn't JSON.
+/// Parses a [`Value`] in which a reserved key is like any other. Returns `null` if the text isn't JSON.
 pub(crate) fn parse_value(json: &str) -> Value {
     if json.contains(RESERVED) {
         return serde_json::from_str(json).as_ref().map(Tree::to_value).unwrap_or_default();
@@ -55,7 +55,7 @@ pub(crate) fn parse_value(json: &str) -> Value {
     serde_json::from_str(json).unwrap_or_default()
 }
 
-/// Deserializes a field likewise. It is `Some` even if it is `null`.
+/// Deserializes a field like [`parse_value`]. A field that is `null` gives `Some`.
 pub(crate) fn present<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Value>, D::Error> {
     Tree::deserialize(deserializer).map(|tree| Some(tree.to_value()))
 }
@@ -66,7 +66,7 @@ impl<'de> Deserialize<'de> for Tree<'de> {
     }
 }
 
-/// Parses a tree without some fields. Each name comes with what to skip within its field, or with `None` to skip all of it.
+/// Parses a tree without some fields. Each name comes with what to skip within its field, or with `None` to skip the whole field.
 #[derive(Clone, Copy)]
 pub(crate) struct Without(pub(crate) &'static [(&'static str, Option<Self>)]);
 
@@ -86,13 +86,18 @@ impl<'de> Visitor<'de> for Without {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut object: A) -> Result<Tree<'de>, A::Error> {
-        let mut fields = Vec::new();
+        let mut fields: Vec<(Cow<'de, str>, Tree<'de>)> = Vec::new();
         while let Some(Tree::Text(name)) = object.next_key()? {
             match self.0.iter().find(|(skipped, _)| *skipped == name) {
                 None => fields.push((name, object.next_value()?)),
                 Some((_, Some(within))) => fields.push((name, object.next_value_seed(*within)?)),
                 Some((_, None)) => drop(object.next_value::<IgnoredAny>()?),
             }
+        }
+
+        // The API server sends the fields sorted.
+        if fields.is_sorted_by(|(one, _), (next, _)| one < next) {
+            return Ok(Tree::Object(fields));
         }
 
         fields.sort_by(|(one, _), (other, _)| one.cmp(other));

@@ -7,26 +7,6 @@ use crate::text::phrase::{Mistake, Phrase, phrase, quote, string, value};
 use serde_json::Value;
 use std::cmp::Ordering;
 
-/// Decimal and binary suffixes with their factors, as (base, exponent).
-const SUFFIXES: [(&str, u32, i32); 16] = [
-    ("Ki", 2, 10),
-    ("Mi", 2, 20),
-    ("Gi", 2, 30),
-    ("Ti", 2, 40),
-    ("Pi", 2, 50),
-    ("Ei", 2, 60),
-    ("n", 10, -9),
-    ("u", 10, -6),
-    ("m", 10, -3),
-    ("", 10, 0),
-    ("k", 10, 3),
-    ("M", 10, 6),
-    ("G", 10, 9),
-    ("T", 10, 12),
-    ("P", 10, 15),
-    ("E", 10, 18),
-];
-
 /// Maximum number of digits in a decimal exponent.
 const EXPONENT_DIGITS: usize = 2;
 
@@ -106,9 +86,32 @@ fn split_sign(text: &str) -> (bool, &str) {
     }
 }
 
+/// Returns the factor of a decimal or binary unit, as (base, exponent).
+fn read_unit(suffix: &str) -> Option<(u32, i32)> {
+    Some(match suffix {
+        "Ki" => (2, 10),
+        "Mi" => (2, 20),
+        "Gi" => (2, 30),
+        "Ti" => (2, 40),
+        "Pi" => (2, 50),
+        "Ei" => (2, 60),
+        "n" => (10, -9),
+        "u" => (10, -6),
+        "m" => (10, -3),
+        "" => (10, 0),
+        "k" => (10, 3),
+        "M" => (10, 6),
+        "G" => (10, 9),
+        "T" => (10, 12),
+        "P" => (10, 15),
+        "E" => (10, 18),
+        _ => return None,
+    })
+}
+
 fn parse_suffix(suffix: &str) -> Option<(u32, i32)> {
-    if let Some((_, base, exponent)) = SUFFIXES.iter().find(|(name, ..)| name.bytes().eq(suffix.bytes())) {
-        return Some((*base, *exponent));
+    if let Some(factor) = read_unit(suffix) {
+        return Some(factor);
     }
 
     let exponent = suffix.strip_prefix(['e', 'E'])?;
@@ -148,7 +151,9 @@ fn magnitude(number: &str, base: u32, exponent: i32) -> Option<i128> {
 }
 
 fn shift_decimal(value: i128, tens: i32) -> i128 {
-    let power = 10_i128.checked_pow(tens.unsigned_abs());
+    // Nearly all powers fit 64 bits, where they are much cheaper.
+    let digits = tens.unsigned_abs();
+    let power = 10_u64.checked_pow(digits).map(i128::from).or_else(|| 10_i128.checked_pow(digits));
     match (power, tens >= 0) {
         (Some(power), true) => value.saturating_mul(power),
         (None, true) => i128::MAX,

@@ -1,6 +1,7 @@
 //! The scalar and collection types of the resource.
 
 use super::field::{Decode, Field, Json, Wrong};
+use foldhash::fast::RandomState;
 use serde::de::{Error, MapAccess, SeqAccess};
 use serde::{Deserialize, Deserializer, Serialize};
 use std::borrow::Cow;
@@ -178,7 +179,7 @@ impl<'de> Decode<'de> for StringMap<'de> {
 
     fn object<A: MapAccess<'de>>(mut object: A) -> Result<Field<Self>, A::Error> {
         let mut entries: Vec<(Cow<'de, str>, Field<Text<'de>>)> = Vec::new();
-        let mut places: HashMap<Cow<'de, str>, usize> = HashMap::new();
+        let mut places: HashMap<Cow<'de, str>, usize, RandomState> = HashMap::default();
         while let Some(Key(key)) = object.next_key()? {
             let value = object.next_value()?;
             match places.entry(key.clone()) {

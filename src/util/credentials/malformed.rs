@@ -1,4 +1,4 @@
-//! Finds what may be a credential in a malformed URL. Its syntax says nothing, so a value is only kept up to the first part
+//! Finds what may be a credential in a malformed URL. The syntax of such a URL says nothing, so a value is only kept up to the first part
 //! that isn't plainly harmless.
 
 use super::place::names_credential;
@@ -7,8 +7,8 @@ use super::{REMOVED, REMOVED_OLD};
 /// What stands around a URL in a sentence or in a list.
 const PUNCTUATION: [char; 11] = ['"', '\'', '`', '(', ')', '<', '>', '[', ']', '.', '!'];
 
-/// Returns where the suspect part of a value begins. The credentials of its well-formed URLs must be removed already.
-/// `is_url_field` is whether its field takes only a URL.
+/// Returns where the suspect part of a value begins. The credentials of well-formed URLs must be removed already.
+/// `is_url_field` is whether the value's field takes only a URL.
 pub(super) fn find_suspect_end(text: &str, is_url_field: bool) -> Option<usize> {
     if !is_url_field && !may_have_url(text) || is_plain_url(text) {
         return None;
@@ -32,7 +32,7 @@ pub(super) fn find_suspect_end(text: &str, is_url_field: bool) -> Option<usize> 
 }
 
 fn may_have_url(text: &str) -> bool {
-    text.contains([':', '%'])
+    memchr::memchr2(b':', b'%', text.as_bytes()).is_some()
         && [":/", "//", "%40", " -u", "--user", "--pass"].iter().any(|sign| text.contains(sign))
 }
 
@@ -41,7 +41,9 @@ fn is_plain_url(text: &str) -> bool {
     let Some(rest) = text.strip_prefix("https://").or_else(|| text.strip_prefix("http://")) else {
         return false;
     };
-    let port = rest.trim_start_matches(is_of_host);
+
+    let host_bytes = rest.bytes().take_while(|byte| is_of_host(char::from(*byte))).count();
+    let (_, port) = rest.split_at(host_bytes);
     port.is_empty() || port.strip_prefix(':').is_some_and(is_port)
 }
 
@@ -109,7 +111,7 @@ fn is_port(text: &str) -> bool {
     text.len() <= "65535".len() && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
-/// Returns how much of a suspect word can stay: its scheme, and a host with a domain that only has a wrong port.
+/// Returns how much of a suspect word can stay: the scheme, and a host with a domain that only has a wrong port.
 fn harmless_bytes(word: &str) -> usize {
     let Some((scheme, rest)) = word.split_once("://") else { return 0 };
     if !scheme.bytes().all(|byte| byte.is_ascii_alphanumeric()) {

@@ -30,9 +30,9 @@ const REMOVED_OLD: &str = "(removed-old)";
 pub(crate) struct Credentials {
     /// Each secret, with the topic of its place.
     secrets: Vec<(&'static str, String)>,
-    /// What was removed from malformed URLs. It may well be ordinary words.
+    /// What was removed from malformed URLs. These parts may well be ordinary words.
     suspects: Vec<String>,
-    /// The values with credentials in a URL, as messages quote them: from the original to what is left of it.
+    /// The values with credentials in a URL, as messages quote them: from the original to the cleaned value.
     urls: HashMap<String, String>,
 }
 
@@ -110,8 +110,8 @@ impl Credentials {
 
     /// Returns what a record shows instead of a quote in a message, or `None` if the quote can stay.
     ///
-    /// A message quotes whole values of any field, and parts of values only of its own. So all its quotes are suspect if
-    /// it is about a field with a credential, and otherwise only those that are a value with one.
+    /// A message quotes whole values of any field, but parts of values only of its own field. So all quotes are suspect in a
+    /// message about a field with a credential. In other messages, only a whole value with a credential is suspect.
     pub(crate) fn replace_quote(&self, quote: &str, is_at_credential: bool) -> Option<&str> {
         match self.urls.get(quote) {
             Some(clean) => Some(clean),

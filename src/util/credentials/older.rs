@@ -1,5 +1,5 @@
-//! Removes credentials from the messages in an audit log that was written with them. Such a message is only text, so each
-//! of its words is suspect.
+//! Removes credentials from the messages in an audit log of an earlier release. Such a message is only text, so each
+//! word is suspect.
 
 use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
@@ -11,7 +11,7 @@ use crate::text::escaped;
 /// such common words as `true`.
 pub(crate) struct SecretWords {
     by_topic: HashMap<&'static str, HashSet<String>>,
-    /// Those that only count between quotation marks.
+    /// The words that only count between quotation marks.
     if_quoted: HashSet<String>,
 }
 
@@ -39,7 +39,7 @@ impl SecretWords {
         clean
     }
 
-    /// Removes them from a message about a field.
+    /// Removes the secret words from a message about a field.
     pub(crate) fn remove_from_message(&self, field: &str, message: &mut String) {
         if let Cow::Owned(clean) = without_credentials(message) {
             *message = clean;
@@ -66,7 +66,7 @@ fn words_in(secret: &str) -> Vec<String> {
 }
 
 /// Replaces each run of secret words. Messages escape values, quote parts of them, and shorten them with an ellipsis. The
-/// words next to one are incomplete, so they count as secret.
+/// words next to an ellipsis are incomplete, so they count as secret.
 fn without_words(text: &str, is_secret: impl Fn(&str) -> bool) -> String {
     let mut clean = String::new();
     let mut rest = text;
@@ -81,7 +81,8 @@ fn without_words(text: &str, is_secret: impl Fn(&str) -> bool) -> String {
             (false, _) => clean.extend([gap, word]),
         }
 
-        (rest, follows_secret) = (after, is_removed);
+        rest = after;
+        follows_secret = is_removed;
     }
 
     clean + rest

@@ -1,4 +1,4 @@
-//! Decides by its place in a manifest whether a value may be a credential. A rejected manifest can have any form, so the
+//! Decides whether a value may be a credential, by where the value is in a manifest. A rejected manifest can have any form, so the
 //! names of fields count wherever they are, and an unexpected value in such a place is removed.
 
 /// Length from which a text in Base64 can hold a manifest. A checksum in Base64 is shorter.
@@ -9,23 +9,23 @@ const ENCODED_MIN: usize = 100;
 pub(super) enum Place {
     /// A list of environment variables.
     Variables,
-    /// One of them.
+    /// An environment variable.
     Variable,
-    /// Its name.
+    /// A variable's name.
     Name,
-    /// Its `valueFrom`.
+    /// A variable's `valueFrom`.
     Source,
     /// What a field of `valueFrom` refers to.
     Reference,
-    /// Its literal value, or anything else that it has.
+    /// A variable's literal value, or any other field of a variable.
     Literal,
     /// The settings of a volume's driver.
     Driver,
     /// A map of annotations.
     Annotations,
-    /// One of them.
+    /// An annotation.
     Annotation,
-    /// One whose key speaks of a credential.
+    /// An annotation whose key names a credential.
     SecretAnnotation,
     /// A URL or an address, or a list of them.
     Url,
@@ -71,7 +71,7 @@ impl Place {
         }
     }
 
-    /// Returns the end of a text here that is to be removed.
+    /// Returns the end of a text in this place, if that end must be removed.
     pub(super) fn secret(self, text: &str) -> Option<&str> {
         let secret = match self {
             Self::Name => text.split_once('=')?.1,
@@ -101,11 +101,18 @@ impl Place {
 }
 
 fn names_url(name: &str) -> bool {
-    let ends_with = |end: &&str| {
-        let start = name.len().saturating_sub(end.len());
-        name.get(start..).is_some_and(|own| own.eq_ignore_ascii_case(end))
-    };
-    ["url", "urls", "endpoint", "endpoints", "endpointOverride", "addresses"].iter().any(ends_with)
+    ends_with(name, b"url")
+        || ends_with(name, b"urls")
+        || ends_with(name, b"endpoint")
+        || ends_with(name, b"endpoints")
+        || ends_with(name, b"endpointoverride")
+        || ends_with(name, b"addresses")
+}
+
+/// Whether a name ends with these lower-case letters, in any case. A constant length makes this one comparison.
+fn ends_with<const N: usize>(name: &str, letters: &[u8; N]) -> bool {
+    const LOWER_CASE: u8 = 0x20;
+    name.as_bytes().last_chunk::<N>().is_some_and(|end| end.map(|byte| byte | LOWER_CASE) == *letters)
 }
 
 pub(super) fn names_credential(key: &str) -> bool {

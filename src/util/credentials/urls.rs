@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use super::{REMOVED, is_mark};
 
-/// Removes them from each URL in a text.
+/// Removes the credentials from each URL in a text.
 pub(crate) fn without_credentials(text: &str) -> Cow<'_, str> {
     if !may_have_credentials(text) {
         return Cow::Borrowed(text);
@@ -16,8 +16,8 @@ pub(crate) fn without_credentials(text: &str) -> Cow<'_, str> {
     }
 }
 
-/// Finds them in a value of a manifest. If that is one URL, it may be malformed: without a scheme, with spaces and
-/// quotation marks in its password, or with quotation marks in its query.
+/// Finds the credentials in a value of a manifest. A value that is one URL may be malformed: without a scheme, with spaces and
+/// quotation marks in the password, or with quotation marks in the query.
 pub(super) fn find_in_value(text: &str) -> Vec<Range<usize>> {
     if !may_have_credentials(text) {
         return Vec::new();
@@ -38,9 +38,10 @@ fn may_have_credentials(text: &str) -> bool {
     memchr::memchr3(b'@', b'?', b'#', text.as_bytes()).is_some()
 }
 
-/// Finds them in running text or JSON, where a URL ends at a space or a quotation mark.
+/// Finds the credentials in running text or JSON, where a URL ends at a space or a quotation mark.
 fn find_in_text(text: &str) -> Vec<Range<usize>> {
-    let (mut found, mut end) = (Vec::new(), 0);
+    let mut found = Vec::new();
+    let mut end = 0;
     for (at, separator) in text.match_indices("://") {
         let start = at + separator.len();
         let Some(rest) = text.get(start..).filter(|_| start > end) else { continue };
@@ -54,24 +55,31 @@ fn find_in_text(text: &str) -> Vec<Range<usize>> {
     found
 }
 
-/// Finds them in a URL without its scheme, which begins at `start` in its text. A password may contain any character.
+/// Finds the credentials in the part of a URL after the scheme. That part begins at `start` in the whole text. A password may contain any character.
 fn find_after_scheme(url: &str, start: usize) -> Vec<Range<usize>> {
-    // An image's digest follows an @, too.
-    let is_digest = |rest: &str| rest.starts_with("sha256:") || rest.starts_with("sha512:");
     let at = url.rmatch_indices('@').map(|(at, _)| at).find(|at| !url.get(at + 1..).is_some_and(is_digest));
     let parts = match (at, url.find(['?', '#'])) {
         (Some(at), Some(query)) if query < at => [Some(0..url.len()), None],
         (at, query) => [at.map(|at| 0..at), query.map(|query| query + 1..url.len())],
     };
 
-    let is_secret =
-        |part: &Range<usize>| url.get(part.clone()).is_some_and(|it| !it.is_empty() && !is_mark(it));
-    parts.into_iter().flatten().filter(is_secret).map(|part| start + part.start..start + part.end).collect()
+    let secrets = parts.into_iter().flatten().filter(|part| url.get(part.clone()).is_some_and(is_secret));
+    secrets.map(|part| start + part.start..start + part.end).collect()
 }
 
-/// Replaces parts of a text, which are in their order.
+fn is_secret(part: &str) -> bool {
+    !part.is_empty() && !is_mark(part)
+}
+
+/// Whether what follows an `@` is an image's digest, and not a host.
+fn is_digest(rest: &str) -> bool {
+    rest.starts_with("sha256:") || rest.starts_with("sha512:")
+}
+
+/// Replaces parts of a text by a mark. The parts must be sorted.
 pub(super) fn replaced(text: &str, parts: &[Range<usize>], mark: &str) -> String {
-    let (mut clean, mut from) = (String::new(), 0);
+    let mut clean = String::new();
+    let mut from = 0;
     for part in parts {
         clean.extend([text.get(from..part.start).unwrap_or_default(), mark]);
         from = part.end;
