@@ -12,9 +12,8 @@ use tonic::{Request, Response, Status};
 use tonic_prost::ProstCodec;
 
 use super::endpoint::{CHANGE, Client, bounded};
-use super::fault::NO_USER;
 use super::method::{Method, Needs};
-use super::{Endpoint, Fault, Kind};
+use super::{Cause, Endpoint, Fault, Kind};
 use crate::pb::etcdserverpb::{AuthenticateRequest, AuthenticateResponse};
 
 impl Endpoint {
@@ -50,11 +49,8 @@ impl Endpoint {
         let token = kept.map(|token| token.to_string()).or_else(signed);
         let has_token = token.is_some();
 
-        // Without a token, the unknown user is that of the certificate. With one, the request is about a user.
-        let needs_login =
-            |fault: &Fault| fault.kind == Kind::Authentication && !(has_token && fault.says(NO_USER));
         let login = match (attempt(token).await, &self.login) {
-            (Err(fault), Some(login)) if needs_login(&fault) => login,
+            (Err(fault), Some(login)) if needs_login(&fault, has_token) => login,
             (answer, _) => return answer,
         };
 
@@ -117,6 +113,11 @@ impl Endpoint {
         }
         Err(fault)
     }
+}
+
+/// Whether a login may cure a fault. Without a token, an unknown user is that of the client certificate. With a token, the request itself names the unknown user.
+fn needs_login(fault: &Fault, has_token: bool) -> bool {
+    fault.kind == Kind::Authentication && !(has_token && fault.says(Cause::UnknownUser))
 }
 
 async fn send_unary<M: Message + 'static, A: Message + Default + 'static>(

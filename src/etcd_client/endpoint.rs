@@ -124,10 +124,8 @@ impl Endpoint {
             Trust::Nobody => None,
             Trust::Authorities(files, name) => {
                 let named = name.into_iter().fold(plain, ClientTlsConfig::domain_name);
-                Some((
-                    with_identity(named, files),
-                    Arc::new(files.verifier().map_err(|error| fault(&error))?),
-                ))
+                let verifier = files.verifier().map_err(|error| Fault::from_tls_error(url, &error))?;
+                Some((with_identity(named, files), Arc::new(verifier)))
             }
             Trust::Unverified(files) => Some((with_identity(plain, files), Arc::new(Trusted::Any))),
             Trust::Anybody => Some((plain, Arc::new(Trusted::Any))),

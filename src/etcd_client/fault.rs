@@ -13,12 +13,15 @@ use crate::text::{causes, tail};
 
 /// Why a request failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{message}")]
+#[error("{message}{}", .advice.text())]
 pub struct Fault {
     /// The kind of fault.
     pub kind: Kind,
     /// The endpoint, and the error there.
     message: String,
+    /// What exactly happened, if a caller needs more than the kind.
+    cause: Option<Cause>,
+    advice: Advice,
 }
 
 /// Kinds of faults.
@@ -50,14 +53,48 @@ pub enum Kind {
     Unknown,
 }
 
-/// What etcd says of a user that doesn't exist.
-pub(super) const NO_USER: &str = "user name not found";
+/// The causes that callers tell apart within a [`Kind`]. `Kind` is released, and gets no variant.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Cause {
+    /// The request wasn't sent, since the cluster's version doesn't allow the method.
+    Withheld,
+    UnknownUser,
+    WrongPassword,
+    AuthenticationDisabled,
+    /// etcd has dropped the requested revision.
+    Compacted,
+    /// The member hasn't applied the requested revision yet.
+    FutureRevision,
+    /// The request exceeds etcd's `--max-request-bytes`.
+    RequestTooLarge,
+    /// The response exceeds this client's limit.
+    ResponseTooLarge,
+    /// The database has reached its quota.
+    NoSpace,
+    /// The alarm `CORRUPT` is raised.
+    Corrupt,
+    NoDowngrade,
+    AlreadyExists,
+}
 
-/// Part of the message for a request that the cluster's version doesn't allow. [`Kind`] is released, and gets no variant.
-const WITHHELD: &str = "wasn't sent";
+/// Parts of error messages from etcd and tonic, and the cause that each part shows. The first match counts.
+const CAUSE_BY_WORDS: &[(&str, Cause)] = &[
+    ("user name not found", Cause::UnknownUser),
+    ("authentication failed", Cause::WrongPassword),
+    ("authentication is not enabled", Cause::AuthenticationDisabled),
+    ("has been compacted", Cause::Compacted),
+    ("future revision", Cause::FutureRevision),
+    ("request is too large", Cause::RequestTooLarge),
+    ("message larger than max", Cause::RequestTooLarge),
+    ("message length too large", Cause::ResponseTooLarge),
+    ("database space exceeded", Cause::NoSpace),
+    ("corrupt cluster", Cause::Corrupt),
+    ("no inflight downgrade job", Cause::NoDowngrade),
+    ("already exists", Cause::AlreadyExists),
+];
 
 /// Parts of error messages from etcd and TLS, and the kind of fault that each one shows. The first match counts.
-const WORDS: &[(&str, Kind)] = &[
+const KIND_BY_WORDS: &[(&str, Kind)] = &[
     ("too many learner members", Kind::OtherLearner),
     ("in sync with leader", Kind::CatchingUp),
     ("can only promote a learner member", Kind::Promoted),
@@ -69,7 +106,7 @@ const WORDS: &[(&str, Kind)] = &[
     ("not supported for learner", Kind::Learner),
     ("not leader", Kind::NotLeader),
     ("user name is empty", Kind::Authentication),
-    (NO_USER, Kind::Authentication),
+    ("user name not found", Kind::Authentication),
     ("authentication failed", Kind::Authentication),
     ("invalid auth token", Kind::Authentication),
     ("permission denied", Kind::Authentication),
@@ -85,10 +122,15 @@ const WORDS: &[(&str, Kind)] = &[
 /// How a connection ends after the server rejected the client's certificate. With TLS 1.3, the client has finished its
 /// handshake by then, and it is chance how much of the alert it still receives. Compared in lower case: the system's own
 /// messages begin with a capital letter.
-const REJECTED: [&str; 4] =
+const REJECTED_CERTIFICATE_WORDS: [&str; 4] =
     ["received fatal alert", "connection closed", "broken pipe", "connection reset by peer"];
 
 impl Fault {
+    /// Creates a fault without a known cause, and without advice.
+    const fn new(kind: Kind, message: String) -> Self {
+        Self { kind, message, cause: None, advice: Advice::None }
+    }
+
     /// Creates the fault for an error status, which comes from etcd or from the connection.
     pub fn of_status(url: &str, status: &Status) -> Self {
         let text = status.source().map_or_else(|| status.message().to_owned(), innermost);
@@ -102,42 +144,51 @@ impl Fault {
         Self::classify(url, &innermost(error), Kind::Unreachable, "peer certificate")
     }
 
-    fn classify(url: &str, text: &str, otherwise: Kind, shown: &str) -> Self {
+    fn classify(url: &str, text: &str, otherwise: Kind, own_certificate: &str) -> Self {
         let lower = text.to_ascii_lowercase();
-        if url.starts_with("https:") && REJECTED.iter().any(|word| lower.contains(word)) {
-            // All of them get the same text. Otherwise the report would change with every attempt.
-            let text =
-                format!("closes the connection in the handshake: it rejects this member's {shown}, mostly");
-            return Self {
-                kind: Kind::Certificate,
-                message: format!("{url}: {text}{}", remedy(Kind::Certificate)),
-            };
+        if url.starts_with("https:") && REJECTED_CERTIFICATE_WORDS.iter().any(|word| lower.contains(word)) {
+            // All such errors get the same text. Otherwise the report would change with every attempt.
+            let message = format!(
+                "{url}: closes the connection in the handshake: it rejects this member's {own_certificate}, mostly"
+            );
+            return Self { advice: Advice::CompareCertificates, ..Self::new(Kind::Certificate, message) };
         }
 
-        let by_word = WORDS.iter().find(|(word, _)| text.contains(word)).map(|(_, kind)| *kind);
-        let kind = by_word.unwrap_or(otherwise);
-        let is_password = text.contains("authentication failed");
-        let remedy =
-            if is_password { " (the password isn't the one that the cluster has)" } else { remedy(kind) };
-        Self { kind, message: format!("{url}: {}{remedy}", tail(text)) }
+        let kind = first_match(KIND_BY_WORDS, text).unwrap_or(otherwise);
+        let cause = first_match(CAUSE_BY_WORDS, text);
+        let advice = match (kind, cause) {
+            (_, Some(Cause::WrongPassword)) => Advice::CorrectPassword,
+            (Kind::Certificate, _) => Advice::CompareCertificates,
+            (Kind::Authentication, _) => Advice::GiveUser,
+            _ => Advice::None,
+        };
+        Self { kind, message: format!("{url}: {}", tail(text)), cause, advice }
     }
 
     /// Creates the fault for an endpoint that can't even be connected to, because its URL or certificates are unusable.
     pub fn of_setup(url: &str, error: &dyn Error) -> Self {
         let text = causes(error);
-        if text.contains("UnsupportedCertVersion") {
-            let text = "the client certificate has X.509 version 1: issue it again, with extendedKeyUsage=clientAuth";
-            return Self { kind: Kind::Certificate, message: format!("{url}: {text}") };
+        if text.contains("UnsupportedCertVersion") || text.contains("ertificate") || text.contains("key") {
+            return Self::from_tls_error(url, error);
         }
+        Self::new(Kind::Unreachable, format!("{url}: {}", tail(&text)))
+    }
 
-        let certificate = text.contains("ertificate") || text.contains("key");
-        let kind = if certificate { Kind::Certificate } else { Kind::Unreachable };
-        Self { kind, message: format!("{url}: {}", tail(&text)) }
+    /// Creates the fault for certificates or keys that can't be read or used.
+    pub(crate) fn from_tls_error(url: &str, error: &dyn Error) -> Self {
+        let text = causes(error);
+        let why = if text.contains("UnsupportedCertVersion") {
+            "the client certificate has X.509 version 1: issue it again, with extendedKeyUsage=clientAuth"
+                .to_owned()
+        } else {
+            tail(&text)
+        };
+        Self::new(Kind::Certificate, format!("{url}: {why}"))
     }
 
     /// Creates the fault for credentials that can't be read.
     pub(super) fn of_login(url: &str, why: &str) -> Self {
-        Self { kind: Kind::Authentication, message: format!("{url}: can't log in: {why}") }
+        Self::new(Kind::Authentication, format!("{url}: can't log in: {why}"))
     }
 
     /// Creates the fault for a request that the cluster's version doesn't allow.
@@ -148,52 +199,58 @@ impl Fault {
                 .to_owned(),
         };
         let message =
-            format!("{url}: {method:?} {WITHHELD}, since it needs the cluster version {needed}, and {why}");
-        Self { kind: Kind::Unknown, message }
+            format!("{url}: {method:?} wasn't sent, since it needs the cluster version {needed}, and {why}");
+        Self { cause: Some(Cause::Withheld), ..Self::new(Kind::Unknown, message) }
     }
 
     pub(super) fn is_withheld(&self) -> bool {
-        self.says(WITHHELD)
+        self.says(Cause::Withheld)
     }
 
     /// Creates the fault for a request without an answer in time. It may have taken effect.
     pub fn late(url: &str, time: Duration) -> Self {
-        Self { kind: Kind::Unknown, message: format!("{url}: no answer within {} s", time.as_secs()) }
+        Self::new(Kind::Unknown, format!("{url}: no answer within {} s", time.as_secs()))
     }
 
     /// Creates the fault for an answer that makes no sense.
     pub fn odd(url: &str, what: &str) -> Self {
-        Self { kind: Kind::Unknown, message: format!("{url} answers what makes no sense: {what}") }
+        Self::new(Kind::Unknown, format!("{url} answers what makes no sense: {what}"))
     }
 
     /// Creates the fault for an answer that is of no use, for this reason.
     pub(crate) fn of_answer(url: &str, why: &str) -> Self {
-        Self { kind: Kind::Unknown, message: format!("{url}: {}", tail(why)) }
+        Self::new(Kind::Unknown, format!("{url}: {}", tail(why)))
     }
 
     /// Returns the message for a caller that gives its own advice about users.
     pub(crate) fn without_advice(&self) -> String {
-        self.message.replace(remedy(Kind::Authentication), "")
+        if self.advice == Advice::GiveUser { self.message.clone() } else { self.to_string() }
     }
 
     /// Returns the message for a command that takes etcdctl's flags.
     pub(crate) fn to_person(&self) -> String {
-        let flags = " (give a --user that has the permission, and its password in ETCDCTL_PASSWORD)";
-        self.message.replace(remedy(Kind::Authentication), flags)
+        if self.advice != Advice::GiveUser {
+            return self.to_string();
+        }
+        format!(
+            "{} (give a --user that has the permission, and its password in ETCDCTL_PASSWORD)",
+            self.message
+        )
     }
 
     /// Whether a request exceeds etcd's `--max-request-bytes`.
     pub(crate) fn is_too_large(&self) -> bool {
-        self.says("request is too large") || self.says("message larger than max")
+        self.says(Cause::RequestTooLarge)
     }
 
     /// Whether the database has reached its quota.
     pub(crate) fn is_out_of_space(&self) -> bool {
-        self.says("database space exceeded")
+        self.says(Cause::NoSpace)
     }
 
-    pub(crate) fn says(&self, words: &str) -> bool {
-        self.message.contains(words)
+    /// Whether the fault has this cause.
+    pub(crate) fn says(&self, cause: Cause) -> bool {
+        self.cause == Some(cause)
     }
 
     /// Whether etcd rejected the request, so that it had no effect.
@@ -228,14 +285,31 @@ fn innermost(error: &(dyn Error + 'static)) -> String {
     std::iter::successors(Some(error), |&error| error.source()).last().unwrap_or(error).to_string()
 }
 
-const fn remedy(kind: Kind) -> &'static str {
-    match kind {
-        Kind::Certificate => " (compare the CA and the names in the certificates of both sides)",
-        Kind::Authentication => {
-            " (the cluster demands a user with the role root: name root's password in spec.etcd.authSecretRef, or give \
-             backup run --user)"
+/// Returns the meaning of the first words in the table that the text contains.
+fn first_match<T: Copy>(table: &[(&str, T)], text: &str) -> Option<T> {
+    table.iter().find(|(words, _)| text.contains(words)).map(|(_, meaning)| *meaning)
+}
+
+/// What a person can do about a fault. The advice follows the message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Advice {
+    None,
+    CompareCertificates,
+    CorrectPassword,
+    GiveUser,
+}
+
+impl Advice {
+    const fn text(self) -> &'static str {
+        match self {
+            Self::None => "",
+            Self::CompareCertificates => " (compare the CA and the names in the certificates of both sides)",
+            Self::CorrectPassword => " (the password isn't the one that the cluster has)",
+            Self::GiveUser => {
+                " (the cluster demands a user with the role root: name root's password in spec.etcd.authSecretRef, or give \
+                 backup run --user)"
+            }
         }
-        _ => "",
     }
 }
 

@@ -5,15 +5,15 @@ use std::time::Duration;
 use prost::Message;
 
 use super::method::Method;
-use super::{Endpoint, Fault};
+use super::{Cause, Endpoint, Fault};
 use crate::member::ClusterId;
 use crate::pb::etcdserverpb::ResponseHeader;
 use crate::pb::walpb::{DeleteRange, Empty, LeaseGrant, Put};
 
 /// Number of keys in a page. With values of etcd's default maximum, that is 192 MiB.
 const PAGE: i64 = 128;
-/// Part of the error for a revision that etcd has dropped.
-pub(crate) const COMPACTED: &str = "has been compacted";
+/// The cause of the fault for a revision that etcd has dropped.
+pub(crate) const COMPACTED: Cause = Cause::Compacted;
 /// A page may come through a slow tunnel.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -159,7 +159,7 @@ impl Endpoint {
     pub(crate) async fn page_at(&self, prefix: &[u8], revision: i64) -> Result<Option<Page>, Fault> {
         let (key, range_end) = prefix_range(prefix, prefix);
         match self.range(RangeRequest { key, range_end, limit: PAGE, revision, serializable: false }).await {
-            Err(fault) if fault.says(COMPACTED) => Ok(None),
+            Err(fault) if fault.says(Cause::Compacted) => Ok(None),
             page => page.map(Some),
         }
     }

@@ -28,6 +28,7 @@ pub(crate) mod watch;
 
 pub(crate) use clients::Clients;
 pub use endpoint::{Endpoint, List};
+pub(crate) use fault::Cause;
 pub use fault::{Fault, Kind};
 pub(crate) use http::V2Keys;
 pub(crate) use login::User;

@@ -12,10 +12,7 @@ use super::{Endpoint, Fault};
 use crate::member::MemberId;
 use crate::pb::etcdserverpb::ResponseHeader;
 
-/// Part of the error for a revision that the member hasn't applied yet.
-pub(crate) const FUTURE_REVISION: &str = "future revision";
-/// Part of the error for a page of several keys that is longer than `PAGE_BYTES_MAX`.
-pub(crate) const TOO_LARGE: &str = "message length too large";
+/// A longer page of several keys fails with `Cause::ResponseTooLarge`.
 const PAGE_BYTES_MAX: usize = 16 << 20;
 
 /// The first `limit` keys of a range.

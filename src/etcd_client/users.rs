@@ -5,10 +5,9 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use super::endpoint::{CHANGE, READ};
-use super::fault::NO_USER;
 use super::kv::prefix_range;
 use super::method::Method;
-use super::{Endpoint, Fault, Kind};
+use super::{Cause, Endpoint, Fault, Kind};
 use crate::pb::etcdserverpb::{
     AuthNameRequest, AuthRequest, AuthRoleGrantPermissionRequest, AuthUserGrantRoleRequest,
     AuthenticateRequest, Permission, PermissionType,
@@ -68,7 +67,7 @@ impl Endpoint {
         }
 
         // The client certificate may name a user. A failed login tells the two cases apart, but etcd logs a warning for it.
-        unless(anonymous.accepts("", "").await, "authentication is not enabled")
+        tolerate(anonymous.accepts("", "").await, Cause::AuthenticationDisabled)
     }
 
     /// Waits until passwords can be set. The members of a new cluster take some seconds to agree on its version.
@@ -103,7 +102,7 @@ impl Endpoint {
     pub(crate) async fn add_role(&self, name: &str) -> Result<(), Fault> {
         let added: Result<(), _> =
             self.unary(Method::RoleAdd, CHANGE, AuthNameRequest { name: name.to_owned() }).await;
-        unless(added, "already exists").map(drop)
+        tolerate(added, Cause::AlreadyExists).map(drop)
     }
 
     /// Lets a role use the keys with a prefix. The empty one means all keys.
@@ -126,7 +125,7 @@ impl Endpoint {
             self.unary(Method::UserGet, READ, AuthNameRequest { name: name.to_owned() }).await;
 
         // Every change of a user invalidates the tokens of all clients.
-        if !unless(found, NO_USER)? {
+        if !tolerate(found, Cause::UnknownUser)? {
             self.unary(Method::UserAdd, CHANGE, user()).await.map(|()| true)
         } else if self.log_in(name, password).await.is_err() {
             self.unary(Method::UserChangePassword, CHANGE, user()).await.map(|()| true)
@@ -137,14 +136,14 @@ impl Endpoint {
 
     /// Whether a user can log in with a password.
     pub(crate) async fn accepts(&self, name: &str, password: &str) -> Result<bool, Fault> {
-        unless(self.log_in(name, password).await, "authentication failed")
+        tolerate(self.log_in(name, password).await, Cause::WrongPassword)
     }
 }
 
-/// Returns whether a request has succeeded. A fault with these words is no error.
-fn unless<T>(answer: Result<T, Fault>, words: &str) -> Result<bool, Fault> {
+/// Returns whether a request has succeeded. A fault with this cause is no error.
+fn tolerate<T>(answer: Result<T, Fault>, cause: Cause) -> Result<bool, Fault> {
     match answer {
-        Err(fault) if fault.says(words) => Ok(false),
+        Err(fault) if fault.says(cause) => Ok(false),
         answer => answer.map(|_| true),
     }
 }

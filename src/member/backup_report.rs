@@ -3,10 +3,8 @@
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use crate::member::compat::{self, OVERSHADOWS};
 use crate::member::{ClusterId, TaskResult};
-
-/// How a fault begins with which the backup goes on.
-const OVERSHADOWS: &str = "this cluster began empty, and the store has the backups of cluster ";
 
 /// How far the backup of a cluster is, as one member's backup process knows it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,18 +36,18 @@ impl BackupReport {
         )
     }
 
-    /// Whether it is that fault. Its first words are part of the format.
+    /// Whether a fault is the notice of [`Self::overshadows`], with which the backup goes on.
     pub(crate) fn is_notice(fault: &str) -> bool {
-        fault.starts_with(OVERSHADOWS)
+        compat::is_backup_notice(fault)
     }
 
-    /// Returns that fault, if it has it.
+    /// Returns the fault, if the backup goes on despite the fault.
     pub(crate) fn notice(&self) -> Option<&str> {
         self.fault.as_deref().filter(|fault| Self::is_notice(fault))
     }
 
-    /// Returns any other one.
+    /// Returns the fault, if the fault stops the backup.
     pub(crate) fn failure(&self) -> Option<&str> {
-        self.fault.as_deref().filter(|_| self.notice().is_none())
+        self.fault.as_deref().filter(|fault| !Self::is_notice(fault))
     }
 }

@@ -22,6 +22,7 @@
 mod backup_report;
 mod cluster_record;
 pub(crate) mod comparison;
+mod compat;
 mod config;
 pub mod format;
 mod id;

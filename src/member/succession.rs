@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::str::FromStr;
 
+use crate::member::compat::{BEFORE_INDEX, BEFORE_TERM};
 use crate::member::id::ClusterId;
 
 /// Key in the cluster's record, with the ids of the clusters that it has succeeded. Members set the data of these aside.
@@ -29,21 +29,8 @@ pub struct LastEntry {
     pub index: u64,
 }
 
-const BEFORE_INDEX: &str = "its log ends with entry ";
-const BEFORE_TERM: &str = " of term ";
-
 impl fmt::Display for LastEntry {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "{BEFORE_INDEX}{}{BEFORE_TERM}{}", self.index, self.term)
-    }
-}
-
-impl FromStr for LastEntry {
-    type Err = ();
-
-    fn from_str(text: &str) -> Result<Self, ()> {
-        let (index, term) =
-            text.strip_prefix(BEFORE_INDEX).and_then(|rest| rest.split_once(BEFORE_TERM)).ok_or(())?;
-        Ok(Self { term: term.parse().map_err(drop)?, index: index.parse().map_err(drop)? })
     }
 }

@@ -12,7 +12,7 @@ use crate::member::{Config, Role, Scheme};
 use crate::agent::etcd::peer;
 use crate::agent::etcd::tls::Mounted;
 use crate::etcd::METRICS_PORT;
-use crate::etcd_client::{Endpoint, Fault, Kind, List};
+use crate::etcd_client::{Cause, Endpoint, Fault, Kind, List};
 use crate::pb::etcdserverpb::{Member, StatusResponse};
 
 /// How the agent reaches this pod's etcd while it runs.
@@ -139,8 +139,8 @@ impl Local {
         match endpoint.write_nothing().await {
             // An agent without a user can't check writes.
             Err(fault) if fault.kind == Kind::Authentication => Ok(()),
-            // An alarm rejects the writes of all members. If none were ready, it couldn't be repaired.
-            Err(fault) if fault.says("corrupt cluster") => Ok(()),
+            // An alarm rejects the writes of all members. If no member were ready, the cluster couldn't be repaired.
+            Err(fault) if fault.says(Cause::Corrupt) => Ok(()),
             written => written.map_err(|fault| format!("the write check fails: {fault}")),
         }
     }

@@ -114,9 +114,9 @@ impl PeerPort {
         let tls = if mounted.modes.peers.is_automatic {
             Trusted::Any.client_config()
         } else {
-            mounted.read(&TlsFiles::PEER).map_err(|error| Fault::of_setup(url, &error))?.client_config()
+            mounted.read(&TlsFiles::PEER).map_err(|error| Fault::from_tls_error(url, &error))?.client_config()
         };
-        Ok(Self::new(url, Some(tls.map_err(|error| Fault::of_setup(url, &error))?)))
+        Ok(Self::new(url, Some(tls.map_err(|error| Fault::from_tls_error(url, &error))?)))
     }
 
     pub(super) async fn ask(&self) -> Result<Peer, Fault> {

@@ -113,7 +113,8 @@ impl Mounted {
                 self.clients.connect(url, Trust::Anybody, is_of_etcd)
             }
             Scheme::Https => {
-                let files = self.read(&TlsFiles::CLIENT).map_err(|error| Fault::of_setup(url, &error))?;
+                let files =
+                    self.read(&TlsFiles::CLIENT).map_err(|error| Fault::from_tls_error(url, &error))?;
                 self.clients.connect(url, Trust::Authorities(&files, own_host), is_of_etcd)
             }
         }

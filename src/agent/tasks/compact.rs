@@ -4,8 +4,7 @@ use std::num::NonZeroU64;
 use std::time::Duration;
 
 use super::Done;
-use crate::etcd_client::Endpoint;
-use crate::etcd_client::kv::COMPACTED;
+use crate::etcd_client::{Cause, Endpoint};
 
 const TIMEOUT: Duration = Duration::from_mins(15);
 const LEASE_SECONDS: i64 = 2;
@@ -30,7 +29,7 @@ pub(super) async fn compact(own: Endpoint, revision: Option<NonZeroU64>) -> Done
         Ok(()) => Ok(format!(
             "the history before revision {revision} is dropped; defragment to give the space back"
         )),
-        Err(fault) if fault.says(COMPACTED) => {
+        Err(fault) if fault.says(Cause::Compacted) => {
             Ok(format!("the history before revision {revision} was dropped already"))
         }
         Err(fault) => Err(fault.into()),

@@ -10,7 +10,7 @@ use crate::agent::etcd::peer::storage_minor;
 use crate::agent::etcd::tls::Mounted;
 use crate::agent::state::Agent;
 use crate::etcd::Minor;
-use crate::etcd_client::Endpoint;
+use crate::etcd_client::{Cause, Endpoint};
 use crate::pb::etcdserverpb::DowngradeAction;
 
 /// How long the members may take to convert their data.
@@ -77,7 +77,7 @@ async fn lagging(mounted: &Mounted, peers: &[Peer], minor: Minor) -> Option<Stri
 pub(super) async fn cancel(own: Endpoint) -> Done {
     match own.downgrade(DowngradeAction::Cancel, "").await {
         Ok(()) => Ok("the downgrade is cancelled".to_owned()),
-        Err(fault) if fault.says("no inflight downgrade job") => Ok("no downgrade is enabled".to_owned()),
+        Err(fault) if fault.says(Cause::NoDowngrade) => Ok("no downgrade is enabled".to_owned()),
         Err(fault) => Err(fault.into()),
     }
 }

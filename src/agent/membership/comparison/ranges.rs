@@ -11,9 +11,8 @@ use super::sample::{APPLIED_WITHIN, BETWEEN_POLLS, find_behind, highest_revision
 use super::verdict::Sample;
 use crate::agent::etcd::contact::Contact;
 use crate::etcd_client::endpoint::{Hashed, KeyHash};
-use crate::etcd_client::kv::COMPACTED;
-use crate::etcd_client::scan::{FUTURE_REVISION, Span, Summary, TOO_LARGE, checksum};
-use crate::etcd_client::{Endpoint, Fault, Kind};
+use crate::etcd_client::scan::{Span, Summary, checksum};
+use crate::etcd_client::{Cause, Endpoint, Fault, Kind};
 
 /// How often one page may fail. The pauses in between add up to a minute, for a defragmentation.
 const ATTEMPTS: u32 = 8;
@@ -95,7 +94,7 @@ async fn read_with_retries(
 ) -> Result<(Vec<Summary>, Duration), Fault> {
     for attempt in 0..ATTEMPTS {
         match read_from_each(readers, &cursor.span()).await {
-            Err(fault) if fault.says(COMPACTED) || fault.says(TOO_LARGE) => {}
+            Err(fault) if fault.says(Cause::Compacted) || fault.says(Cause::ResponseTooLarge) => {}
             Err(_) if is_patient => sleep(FIRST_PAUSE * (1 << attempt)).await,
             answer => return answer,
         }
@@ -114,7 +113,9 @@ async fn read_from_each(readers: &[Reader<'_>], span: &Span) -> Result<(Vec<Summ
         loop {
             let began = Instant::now();
             match reader.endpoint.summarize(reader.contact.id(), span.clone(), revision).await {
-                Err(fault) if fault.says(FUTURE_REVISION) && began < deadline => sleep(BETWEEN_POLLS).await,
+                Err(fault) if fault.says(Cause::FutureRevision) && began < deadline => {
+                    sleep(BETWEEN_POLLS).await
+                }
                 answer => {
                     pages.push(answer?);
                     slowest = slowest.max(began.elapsed());
