@@ -168,7 +168,8 @@ impl Agent {
 
         let closed_to = self.is_closed().then(|| self.context.local.address());
         let content = settings.file_for(mounted, closed_to).map_err(|error| unusable(error.to_string()))?;
-        let content = with_further(content, &self.settings, release.minor).map_err(unusable)?;
+        let entries = crate::etcd::settings::entries(&self.settings, release.minor).map_err(unusable)?;
+        let content = with_further(content, &self.settings, entries);
         Ok(format!("{content:#}\n"))
     }
 }

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use tokio::time::{Instant, timeout};
 
-use super::report::api::ApiServer;
-use crate::etcd_client::{Endpoint, UNKNOWN_AUTH_REVISION};
+use super::report::api::{ApiFault, ApiServer, PasswordError};
+use crate::etcd_client::{Endpoint, Fault, UNKNOWN_AUTH_REVISION};
 use crate::member::security::Logins;
 
 /// A rejected password is tried again after this time: its Secret may have been changed back before the controller noticed.
@@ -16,6 +16,19 @@ use crate::member::security::Logins;
 const RETRY: Duration = Duration::from_mins(1);
 /// An API server that doesn't answer must not delay the agent's other checks for longer.
 const API_SERVER: Duration = Duration::from_secs(3);
+
+/// Why the passwords couldn't be checked.
+#[derive(Debug, thiserror::Error)]
+enum LoginCheckError {
+    #[error("the API server doesn't answer")]
+    ApiServerTimeout,
+    #[error(transparent)]
+    Users(#[from] ApiFault),
+    #[error(transparent)]
+    Password(#[from] PasswordError),
+    #[error(transparent)]
+    Etcd(#[from] Fault),
+}
 
 /// A login costs etcd a bcrypt hash and an entry in the WAL, so it is repeated only after a change on either side.
 #[derive(Debug, Default)]
@@ -39,22 +52,27 @@ impl LoginCheck {
         if let Some(auth_revision) = auth_revision
             && let Err(fault) = self.update(api, own, auth_revision).await
         {
-            tracing::warn!(fault, "can't check the passwords");
+            tracing::warn!(fault = fault.to_string(), "can't check the passwords");
         }
         self.last.clone()
     }
 
-    async fn update(&mut self, api: &ApiServer, own: &Endpoint, auth_revision: u64) -> Result<(), String> {
-        let users = timeout(API_SERVER, api.users()).await.map_err(|_| "the API server doesn't answer")?;
-        let Some(users) = users.map_err(|fault| fault.to_string())? else { return Ok(()) };
+    async fn update(
+        &mut self,
+        api: &ApiServer,
+        own: &Endpoint,
+        auth_revision: u64,
+    ) -> Result<(), LoginCheckError> {
+        let users = timeout(API_SERVER, api.users()).await.map_err(|_| LoginCheckError::ApiServerTimeout)?;
+        let Some(users) = users? else { return Ok(()) };
         if users.revision == self.last.revision && self.retry.is_none_or(|due| Instant::now() < due) {
             return Ok(());
         }
 
         let mut rejected = None;
         for (user, password) in users.passwords() {
-            let password = api.password(password).await?;
-            let is_accepted = own.accepts(user, &password).await.map_err(|fault| fault.to_string())?;
+            let password = api.read_password(password).await?;
+            let is_accepted = own.accepts(user, &password).await?;
             if !is_accepted {
                 rejected = Some(user.to_owned());
                 break;

@@ -13,23 +13,47 @@ use tokio::time::timeout;
 const RESOLVER: &str = "/etc/resolv.conf";
 const ANSWER: Duration = Duration::from_secs(5);
 
-/// Returns the URLs in the records of a domain. `name` is the suffix of `--discovery-srv-name`.
+/// Why DNS gives no endpoints.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum DiscoveryError {
+    #[error("can't read {path}: {0}", path = RESOLVER)]
+    ResolverConfig(io::Error),
+    #[error(
+        "DNS has no SRV record _etcd-client{suffix}._tcp.{domain} or _etcd-client-ssl{suffix}._tcp.{domain}{}: correct the \
+         domain, or give --endpoints",
+        .last_error.as_ref().map(|error| format!(" ({error})")).unwrap_or_default()
+    )]
+    NoRecords { domain: String, suffix: String, last_error: Option<io::Error> },
+}
+
+/// Like [`discover_endpoints`], with the error as text.
 pub(crate) async fn discover(domain: &str, name: Option<&str>) -> Result<Vec<String>, String> {
-    let text = tokio::fs::read(RESOLVER).await.map_err(|error| format!("can't read {RESOLVER}: {error}"))?;
+    discover_endpoints(domain, name).await.map_err(|error| error.to_string())
+}
+
+/// Returns the URLs in the records of a domain. `name` is the suffix of `--discovery-srv-name`.
+pub(crate) async fn discover_endpoints(
+    domain: &str,
+    name: Option<&str>,
+) -> Result<Vec<String>, DiscoveryError> {
+    let text = tokio::fs::read(RESOLVER).await.map_err(DiscoveryError::ResolverConfig)?;
     let (config, _) = resolv_conf::Config::parse_with_errors(&text);
     let servers: Vec<SocketAddr> =
         config.get_nameservers_or_local().iter().map(|ip| (IpAddr::from(ip), 53).into()).collect();
-    let searched = config.get_last_search_or_domain().filter(|_| !domain.ends_with('.'));
-    let domains = [domain.to_owned()].into_iter().chain(searched.map(|suffix| format!("{domain}.{suffix}")));
+
+    let mut domains = vec![domain.to_owned()];
+    if !domain.ends_with('.') {
+        domains.extend(config.get_last_search_or_domain().map(|suffix| format!("{domain}.{suffix}")));
+    }
     let suffix = name.map(|name| format!("-{name}")).unwrap_or_default();
 
-    let mut fault = String::new();
+    let mut last_error = None;
     for domain in domains {
         let mut urls = Vec::new();
         for (service, scheme) in [("etcd-client-ssl", "https"), ("etcd-client", "http")] {
             match look_up(&servers, &format!("_{service}{suffix}._tcp.{domain}")).await {
                 Ok(found) => urls.extend(found.iter().map(|address| format!("{scheme}://{address}"))),
-                Err(error) => fault = format!(" ({error})"),
+                Err(error) => last_error = Some(error),
             }
         }
 
@@ -39,10 +63,7 @@ pub(crate) async fn discover(domain: &str, name: Option<&str>) -> Result<Vec<Str
         }
     }
 
-    Err(format!(
-        "DNS has no SRV record _etcd-client{suffix}._tcp.{domain} or _etcd-client-ssl{suffix}._tcp.{domain}{fault}: correct the \
-         domain, or give --endpoints"
-    ))
+    Err(DiscoveryError::NoRecords { domain: domain.to_owned(), suffix, last_error })
 }
 
 /// Returns host and port of each record, from the first server that answers.

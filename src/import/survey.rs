@@ -65,25 +65,48 @@ pub(super) enum Evidence {
     None,
 }
 
+/// Why a cluster can't be surveyed.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum SurveyError {
+    #[error("{}", explain_faults(.0))]
+    Requests(Vec<Fault>),
+    #[error("{url} is of cluster {cluster}, and {other_url} of {other_cluster}: give the endpoints of one")]
+    SeveralClusters { url: String, cluster: ClusterId, other_url: String, other_cluster: ClusterId },
+}
+
+impl From<Fault> for SurveyError {
+    fn from(fault: Fault) -> Self {
+        Self::Requests(vec![fault])
+    }
+}
+
 impl Survey {
-    /// Asks these endpoints. With `dial`, it also asks the members that none of them leads to, and compares all.
+    /// Like [`Self::collect`], with the error as text.
     pub(crate) async fn take(
         endpoints: &[Endpoint],
         dial: Option<(&dyn Dial, Options<'_>)>,
     ) -> Result<Self, String> {
+        Self::collect(endpoints, dial).await.map_err(|error| error.to_string())
+    }
+
+    /// Asks these endpoints. With `dial`, also asks the members that no endpoint leads to, and compares all members.
+    pub(crate) async fn collect(
+        endpoints: &[Endpoint],
+        dial: Option<(&dyn Dial, Options<'_>)>,
+    ) -> Result<Self, SurveyError> {
         let answers = join_all(endpoints.iter().map(ask)).await;
         let Some((AtClientPort { endpoint, .. }, list)) = answers.iter().flatten().next() else {
-            return Err(explain(&answers.into_iter().filter_map(Result::err).collect::<Vec<_>>()));
+            return Err(SurveyError::Requests(answers.into_iter().filter_map(Result::err).collect()));
         };
-        if let Some((other, its)) = answers.iter().flatten().find(|(_, other)| other.cluster != list.cluster)
+        if let Some((other, other_list)) =
+            answers.iter().flatten().find(|(_, other)| other.cluster != list.cluster)
         {
-            return Err(format!(
-                "{} is of cluster {}, and {} of {}: give the endpoints of one",
-                endpoint.url(),
-                list.cluster,
-                other.endpoint.url(),
-                its.cluster
-            ));
+            return Err(SurveyError::SeveralClusters {
+                url: endpoint.url().to_owned(),
+                cluster: list.cluster,
+                other_url: other.endpoint.url().to_owned(),
+                other_cluster: other_list.cluster,
+            });
         }
 
         let known: Vec<AtClientPort> = answers.iter().flatten().map(|(known, _)| known.clone()).collect();
@@ -96,14 +119,14 @@ impl Survey {
             statuses: known.iter().map(by_id).collect(),
             silent: BTreeMap::new(),
             v2_keys: V2Keys::find(&answering).await,
-            alarms: endpoint.alarms().await.map_err(|fault| explain(&[fault]))?,
-            has_authentication: endpoint.has_authentication().await.map_err(|fault| explain(&[fault]))?,
+            alarms: endpoint.alarms().await?,
+            has_authentication: endpoint.has_authentication().await?,
             has_kubernetes_keys: matches!(endpoint.get(KUBERNETES_KEY).await, Ok(Some(_))),
             comparison: None,
         };
 
         if survey.has_authentication {
-            endpoint.check_password().await.map_err(|fault| explain(&[fault]))?;
+            endpoint.check_password().await?;
         }
 
         survey.members.sort_by(|one, other| one.name.cmp(&other.name));
@@ -245,7 +268,7 @@ async fn is_disconnected(member: MemberId, contacts: &[Contact]) -> bool {
     answers.iter().any(Option::is_some) && answers.iter().flatten().all(|peers| !peers.contains(&member))
 }
 
-fn explain(faults: &[Fault]) -> String {
+fn explain_faults(faults: &[Fault]) -> String {
     let has = |kind| faults.iter().any(|fault| fault.kind == kind);
     let remedy = if has(Kind::Authentication) {
         "give root's password with --user and ETCDCTL_PASSWORD"

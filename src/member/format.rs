@@ -35,7 +35,7 @@ fn supported<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u32, D::Error
     if format <= CURRENT {
         return Ok(format);
     }
-    Err(D::Error::custom(too_new(format.into())))
+    Err(D::Error::custom(LaterFormat(format.into())))
 }
 
 /// Writes a value as JSON, with the version of its format.
@@ -54,16 +54,23 @@ pub fn decode<T: DeserializeOwned>(text: &str) -> Result<T, String> {
     serde_json::from_str::<Read<T>>(text).map(|read| read.content).map_err(|error| error.to_string())
 }
 
-/// Returns the error for a text that has a later format, and so must not be overwritten.
-pub(crate) fn refuse_later(text: &str) -> Result<(), String> {
-    let later = serde_json::from_str::<Value>(text).ok().and_then(|all| all.get("format")?.as_u64());
-    later.filter(|format| *format > CURRENT.into()).map_or(Ok(()), |format| Err(too_new(format)))
+/// A text has a format that only a later release can read.
+#[derive(Debug, thiserror::Error)]
+#[error("it has format {0}, and this release of etcd-warden reads up to format {max}: use a later release", max = CURRENT)]
+pub(crate) struct LaterFormat(u64);
+
+/// Fails for a text that has a later format, and so must not be overwritten.
+pub(crate) fn check_version(text: &str) -> Result<(), LaterFormat> {
+    let Ok(fields) = serde_json::from_str::<Value>(text) else { return Ok(()) };
+    match fields.get("format").and_then(Value::as_u64) {
+        Some(format) if format > u64::from(CURRENT) => Err(LaterFormat(format)),
+        _ => Ok(()),
+    }
 }
 
-fn too_new(format: u64) -> String {
-    format!(
-        "it has format {format}, and this release of etcd-warden reads up to format {CURRENT}: use a later release"
-    )
+/// Like [`check_version`], with the error as text.
+pub(crate) fn refuse_later(text: &str) -> Result<(), String> {
+    check_version(text).map_err(|error| error.to_string())
 }
 
 /// Reads a field that may have a value which only later releases know. Such a value counts as missing.

@@ -28,24 +28,41 @@ pub struct PasswordRef {
     pub key: String,
 }
 
+/// Why a Secret has no usable password. The message names the Secret, and never the value.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum UnusablePassword {
+    #[error("the Secret {} has no key {}", .0.secret, .0.key)]
+    Missing(PasswordRef),
+    #[error("the Secret {} has a password that isn't UTF-8 in its key {}", .0.secret, .0.key)]
+    NotUtf8(PasswordRef),
+    #[error("the Secret {} has an empty password in its key {}", .0.secret, .0.key)]
+    Empty(PasswordRef),
+    #[error("the Secret {} has a password of more than 72 bytes in its key {}", .0.secret, .0.key)]
+    TooLong(PasswordRef),
+}
+
 impl PasswordRef {
     pub(crate) fn new(secret: impl Into<String>, key: impl Into<String>) -> Self {
         Self { secret: secret.into(), key: key.into() }
     }
 
-    /// Reads the password from the value of its key. The error names the Secret, and never the value.
-    pub(crate) fn read(&self, value: Option<&[u8]>) -> Result<Zeroizing<String>, String> {
-        /// bcrypt's limit, in bytes.
-        const LONGEST: usize = 72;
+    /// Parses the value of the Secret's key as a password.
+    pub(crate) fn parse_password(&self, value: Option<&[u8]>) -> Result<Zeroizing<String>, UnusablePassword> {
+        /// bcrypt's limit.
+        const PASSWORD_BYTES_MAX: usize = 72;
 
-        let fault = |what: &str| format!("the Secret {} {what} {}", self.secret, self.key);
-        let value = value.ok_or_else(|| fault("has no key"))?;
+        let Some(value) = value else { return Err(UnusablePassword::Missing(self.clone())) };
         match str::from_utf8(value).map(without_line_end) {
-            Err(_) => Err(fault("has a password that isn't UTF-8 in its key")),
-            Ok("") => Err(fault("has an empty password in its key")),
-            Ok(text) if text.len() > LONGEST => Err(fault("has a password of more than 72 bytes in its key")),
+            Err(_) => Err(UnusablePassword::NotUtf8(self.clone())),
+            Ok("") => Err(UnusablePassword::Empty(self.clone())),
+            Ok(text) if text.len() > PASSWORD_BYTES_MAX => Err(UnusablePassword::TooLong(self.clone())),
             Ok(text) => Ok(Zeroizing::new(text.to_owned())),
         }
+    }
+
+    /// Like [`Self::parse_password`], with the error as text.
+    pub(crate) fn read(&self, value: Option<&[u8]>) -> Result<Zeroizing<String>, String> {
+        self.parse_password(value).map_err(|error| error.to_string())
     }
 }
 
@@ -123,13 +140,13 @@ mod tests {
 
     #[test]
     fn password_loses_its_line_end_and_is_in_no_error() {
-        let read = |value: &[u8]| PasswordRef::new("main-root", PASSWORD).read(Some(value));
+        let read = |value: &[u8]| PasswordRef::new("main-root", PASSWORD).parse_password(Some(value));
         for saved in ["s3 cret", "s3 cret\n", "\u{feff}s3 cret\r\n"] {
             assert_eq!(read(saved.as_bytes()).unwrap().as_str(), "s3 cret");
         }
 
         for unusable in [&b"\n"[..], b"s3cret\xff", "s3cret".repeat(13).as_bytes()] {
-            let error = read(unusable).unwrap_err();
+            let error = read(unusable).unwrap_err().to_string();
             assert!(error.contains("main-root"), "{error}");
             assert!(!error.contains("s3cret"), "{error}");
         }

@@ -154,11 +154,30 @@ pub(crate) async fn end_of_task(named: &Named, submitted: Option<&Submitted>) ->
     task.state().filter(|state| !state.is_active()).map(|state| (state, escaped(task.message())))
 }
 
-/// Removes the request. The inner error says why this operation has none that could be removed.
+/// Why an operation has no request that could be removed.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum NotWithdrawable {
+    #[error("it stops if you remove spec.etcd.defragmentationSchedule")]
+    Scheduled,
+    #[error("the spec asks for it: change that")]
+    InSpec,
+    #[error("the cluster rejects writes until its databases have room")]
+    QuotaAlarm,
+}
+
+/// Like [`withdraw_request`], with the inner error as text.
 pub(crate) async fn withdraw(
     named: &Named,
     operation: &Operation,
 ) -> Result<Result<(), String>, RemoteError> {
+    Ok(withdraw_request(named, operation).await?.map_err(|why| why.to_string()))
+}
+
+/// Removes the request for an operation.
+pub(crate) async fn withdraw_request(
+    named: &Named,
+    operation: &Operation,
+) -> Result<Result<(), NotWithdrawable>, RemoteError> {
     if let Some(task) = &operation.task {
         let preconditions = Some(Preconditions { uid: Some(operation.id.clone()), resource_version: None });
         let params = DeleteParams { preconditions, ..DeleteParams::default() };
@@ -172,11 +191,11 @@ pub(crate) async fn withdraw(
     {
         patch(named, &json!({"metadata": {"annotations": {annotation: null}}}), false).await?;
     } else if operation.is_from(Source::Schedule) {
-        return Ok(Err("it stops if you remove spec.etcd.defragmentationSchedule".to_owned()));
+        return Ok(Err(NotWithdrawable::Scheduled));
     } else if operation.is_from(Source::Spec) {
-        return Ok(Err("the spec asks for it: change that".to_owned()));
+        return Ok(Err(NotWithdrawable::InSpec));
     } else {
-        return Ok(Err("the cluster rejects writes until its databases have room".to_owned()));
+        return Ok(Err(NotWithdrawable::QuotaAlarm));
     }
     Ok(Ok(()))
 }

@@ -31,7 +31,8 @@ pub(crate) async fn survey(
     }
 
     let endpoints: Vec<_> = tunnels.iter().map(|tunnel| tunnel.endpoint.clone()).collect();
-    let survey = Survey::take(&endpoints, None).await.map_err(RemoteError::Member)?;
+    let survey =
+        Survey::collect(&endpoints, None).await.map_err(|error| RemoteError::Member(error.to_string()))?;
     match survey.members.iter().find(|member| !survey.statuses.contains_key(&member.id)) {
         Some(silent) => Err(RemoteError::Member(format!(
             "{:?} doesn't, or isn't in a pod of this Etcd: repair or remove it",

@@ -38,6 +38,25 @@ struct Running {
     peer_url: String,
 }
 
+/// Why the member in this pod doesn't serve clients.
+#[derive(Debug, thiserror::Error)]
+pub(in crate::agent) enum NotReady {
+    #[error("etcd does not run")]
+    Stopped,
+    #[error(transparent)]
+    Request(#[from] Fault),
+    #[error("it knows no leader")]
+    NoLeader,
+    #[error("a learner")]
+    Learner,
+    #[error("its peer URL gets another scheme")]
+    SwitchingScheme,
+    #[error("it sends its clients to the other members, to defragment or to leave")]
+    Withdrawn,
+    #[error("the write check fails: {0}")]
+    WriteCheck(Fault),
+}
+
 impl Local {
     /// Creates it for an etcd that doesn't run yet. `address` is the one that etcd will listen on, as written in a URL.
     pub fn new(mounted: Mounted, address: String) -> Self {
@@ -105,32 +124,38 @@ impl Local {
 
     /// Checks that the member is a voter and answers a linearizable read. The error says why not.
     pub async fn serves(&self) -> Result<(), String> {
-        let endpoint = self.endpoint().ok_or("etcd does not run")?.map_err(|fault| fault.to_string())?;
-        let is_learner = match endpoint.status().await {
-            Ok(status) if status.leader == 0 => return Err("it knows no leader".to_owned()),
-            Ok(status) => status.is_learner,
-            Err(fault) if fault.kind == Kind::Authentication => {
-                self.role_without_user().await.map_err(|fault| fault.to_string())? == Role::Learner
-            }
-            Err(fault) => return Err(fault.to_string()),
-        };
-
-        if is_learner {
-            return Err("a learner".to_owned());
-        }
-        if self.is_switching.load(Ordering::Relaxed) {
-            return Err("its peer URL gets another scheme".to_owned());
-        }
-        endpoint.confirm_quorum().await.map_err(|fault| fault.to_string())
+        self.check_serving().await.map_err(|why| why.to_string())
     }
 
-    /// Checks that it serves, and commits a write if that is wanted.
-    pub(in crate::agent) async fn is_healthy(&self) -> Result<(), String> {
-        if self.is_withdrawn.load(Ordering::Relaxed) {
-            return Err("it sends its clients to the other members, to defragment or to leave".to_owned());
+    async fn check_serving(&self) -> Result<(), NotReady> {
+        let Some(endpoint) = self.endpoint() else { return Err(NotReady::Stopped) };
+        let endpoint = endpoint?;
+
+        let is_learner = match endpoint.status().await {
+            Ok(status) if status.leader == 0 => return Err(NotReady::NoLeader),
+            Ok(status) => status.is_learner,
+            Err(fault) if fault.kind == Kind::Authentication => {
+                self.role_without_user().await? == Role::Learner
+            }
+            Err(fault) => return Err(fault.into()),
+        };
+        if is_learner {
+            return Err(NotReady::Learner);
+        }
+        if self.is_switching.load(Ordering::Relaxed) {
+            return Err(NotReady::SwitchingScheme);
         }
 
-        self.serves().await?;
+        Ok(endpoint.confirm_quorum().await?)
+    }
+
+    /// Checks that the member serves clients, and commits a write if the health check includes writes.
+    pub(in crate::agent) async fn check_ready(&self) -> Result<(), NotReady> {
+        if self.is_withdrawn.load(Ordering::Relaxed) {
+            return Err(NotReady::Withdrawn);
+        }
+
+        self.check_serving().await?;
         if !self.checks_writes {
             return Ok(());
         }
@@ -141,7 +166,7 @@ impl Local {
             Err(fault) if fault.kind == Kind::Authentication => Ok(()),
             // An alarm rejects the writes of all members. If no member were ready, the cluster couldn't be repaired.
             Err(fault) if fault.says(Cause::Corrupt) => Ok(()),
-            written => written.map_err(|fault| format!("the write check fails: {fault}")),
+            written => written.map_err(NotReady::WriteCheck),
         }
     }
 

@@ -10,8 +10,8 @@ use crate::member::{Config, Scheme};
 
 use crate::agent::decide::facts::Member;
 use crate::agent::etcd::tls::{Mounted, Paths};
+use crate::etcd::Release;
 use crate::etcd::settings::{self, LOG_LEVEL};
-use crate::etcd::{Minor, Release};
 use crate::member::MemberId;
 
 /// Port of etcd's metrics and health checks, over plain HTTP.
@@ -190,18 +190,17 @@ pub(in crate::agent) fn hidden_levels(further: &settings::Settings) -> &'static 
     }
 }
 
-/// Adds the further settings to the configuration file.
+/// Adds the entries of the further settings to the configuration file. A log level that hides lines is left out.
 pub(in crate::agent) fn with_further(
     mut file: Value,
     further: &settings::Settings,
-    minor: Minor,
-) -> Result<Value, String> {
-    let mut entries = settings::entries(further, minor)?;
+    mut entries: Map<String, Value>,
+) -> Value {
     entries.retain(|name, _| name != LOG_LEVEL || hidden_levels(further).is_empty());
     if let Some(file) = file.as_object_mut() {
         file.append(&mut entries);
     }
-    Ok(file)
+    file
 }
 
 fn transport(paths: &Paths, mut section: Map<String, Value>) -> Value {

@@ -7,6 +7,7 @@ use serde_json::json;
 use zeroize::Zeroizing;
 
 use crate::kubernetes::{CallError, Target};
+use crate::member::security::UnusablePassword;
 use crate::member::stamp::Stamp;
 use crate::member::succession::read_former;
 use crate::member::users::Users;
@@ -68,6 +69,24 @@ pub enum ApiFault {
     /// Another pod has this name by now.
     #[error("the pod {0} is another one by now: this one is about to end")]
     AnotherPod(String),
+}
+
+/// Why a password can't be read from its Secret.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum PasswordError {
+    #[error(transparent)]
+    Call(#[from] CallError),
+    #[error(transparent)]
+    Unusable(#[from] UnusablePassword),
+}
+
+/// Why an annotation of a pod can't be read.
+#[derive(Debug, thiserror::Error)]
+enum AnnotationError {
+    #[error("annotation {name} is too long")]
+    TooLong { name: &'static str },
+    #[error("annotation {name}: {cause}")]
+    Malformed { name: &'static str, cause: String },
 }
 
 /// What the agent uses of its own pod.
@@ -185,13 +204,21 @@ impl ApiServer {
         metadata.creation_timestamp.map(|time| time.0)
     }
 
-    /// Reads a password.
-    pub(crate) async fn password(&self, place: &PasswordRef) -> Result<Zeroizing<String>, String> {
-        let found = self.target("get", "secrets", &place.secret).call(self.secrets.get(&place.secret)).await;
-        let secret = found.map_err(|error| error.to_string())?;
+    /// Reads a password from its Secret.
+    pub(crate) async fn read_password(
+        &self,
+        place: &PasswordRef,
+    ) -> Result<Zeroizing<String>, PasswordError> {
+        let secret =
+            self.target("get", "secrets", &place.secret).call(self.secrets.get(&place.secret)).await?;
         let value = secret.data.and_then(|mut data| data.remove(&place.key));
         let value = value.map(|value| Zeroizing::new(value.0));
-        place.read(value.as_ref().map(|value| value.as_slice()))
+        Ok(place.parse_password(value.as_ref().map(|value| value.as_slice()))?)
+    }
+
+    /// Like [`Self::read_password`], with the error as text.
+    pub(crate) async fn password(&self, place: &PasswordRef) -> Result<Zeroizing<String>, String> {
+        self.read_password(place).await.map_err(|error| error.to_string())
     }
 
     /// Reads this agent's own pod.
@@ -202,7 +229,7 @@ impl ApiServer {
             return Err(ApiFault::AnotherPod(name.clone()));
         }
 
-        let unusable = |fault| content("pod", name, fault);
+        let unusable = |error: AnnotationError| content("pod", name, error.to_string());
         Ok(OwnPod {
             permit: annotation(&metadata, BOOTSTRAP_PERMIT).map_err(unusable)?,
             removal_request: annotation(&metadata, REMOVAL_REQUEST).map_err(unusable)?,
@@ -336,15 +363,15 @@ impl OwnPod {
 
 fn annotation<T: serde::de::DeserializeOwned>(
     metadata: &ObjectMeta,
-    name: &str,
-) -> Result<Option<T>, String> {
+    name: &'static str,
+) -> Result<Option<T>, AnnotationError> {
     let Some(text) = crate::util::renamed::annotation(metadata.annotations.as_ref(), name) else {
         return Ok(None);
     };
     if text.len() > Report::BYTES_MAX && name == MEMBER_REPORT {
-        return Err(format!("annotation {name} is too long"));
+        return Err(AnnotationError::TooLong { name });
     }
-    format::decode(text).map(Some).map_err(|error| format!("annotation {name}: {error}"))
+    format::decode(text).map(Some).map_err(|cause| AnnotationError::Malformed { name, cause })
 }
 
 fn content(kind: &str, name: &str, fault: String) -> ApiFault {

@@ -32,7 +32,7 @@ async fn alive() -> &'static str {
 }
 
 async fn ready(State(local): State<Arc<Local>>) -> (StatusCode, String) {
-    match local.is_healthy().await {
+    match local.check_ready().await {
         Ok(()) => (StatusCode::OK, "ok\n".to_owned()),
         Err(reason) => (StatusCode::SERVICE_UNAVAILABLE, format!("{reason}\n")),
     }

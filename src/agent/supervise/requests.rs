@@ -3,7 +3,7 @@
 use std::io;
 
 use crate::agent::decide::Blocked;
-use crate::agent::decide::facts::Facts;
+use crate::agent::decide::facts::{Facts, Unseen};
 use crate::agent::etcd::observe::Seen;
 use crate::agent::membership::comparison::{Comparer, Subject};
 use crate::agent::membership::leave;
@@ -20,6 +20,18 @@ pub(super) enum Departure {
     Left,
     /// There is no request, or it has to wait.
     Stays,
+}
+
+/// Why a member that the controller wants removed is still in the member list.
+#[derive(Debug, thiserror::Error)]
+enum EvictionError {
+    #[error("{}", .0.message)]
+    NoMemberList(Unseen),
+    /// The id belongs to another member than the request describes.
+    #[error("{0}")]
+    OtherMember(String),
+    #[error("{name} {}", .blocked.message)]
+    Blocked { name: String, blocked: Blocked },
 }
 
 impl Agent {
@@ -72,7 +84,7 @@ impl Agent {
         let eviction = match pod.eviction_request() {
             None => None,
             Some(request) => {
-                let waiting = self.evict(&facts.config, request).await.err();
+                let waiting = self.evict(&facts.config, request).await.err().map(|why| why.to_string());
                 Some(Eviction { member: request.member, waiting })
             }
         };
@@ -84,10 +96,12 @@ impl Agent {
         waits
     }
 
-    /// Removes another member while the others keep quorum. Returns `Ok` once the member list no longer has it.
-    async fn evict(&mut self, config: &Config, request: &EvictionRequest) -> Result<(), String> {
-        let seen = self.observer.observe().await.map_err(|unseen| unseen.message)?;
-        let Some(member) = leave::evicted(&seen.live, request)? else { return Ok(()) };
+    /// Removes another member while the others keep quorum. Returns `Ok` once the member is no longer listed.
+    async fn evict(&mut self, config: &Config, request: &EvictionRequest) -> Result<(), EvictionError> {
+        let seen = self.observer.observe().await.map_err(EvictionError::NoMemberList)?;
+        let member = leave::evicted(&seen.live, request).map_err(EvictionError::OtherMember)?;
+        let Some(member) = member else { return Ok(()) };
+
         if seen.leader() == Some(member.id)
             && let Some(transferee) = leave::transferee(&seen.live, member.id, config)
             && let Err(fault) = self.observer.move_leader(&seen, member.id, transferee).await
@@ -95,7 +109,8 @@ impl Agent {
             tracing::warn!(%fault, leader = member.title(), "is removed while it leads: writes wait for an election");
         }
 
-        leave::out(&seen, member.id).await.map_err(|blocked| format!("{} {}", member.name, blocked.message))
+        let removal = leave::out(&seen, member.id).await;
+        removal.map_err(|blocked| EvictionError::Blocked { name: member.name.clone(), blocked })
     }
 
     /// Compares all voters for as long as the controller requests it. The result is reported only for that long.

@@ -47,7 +47,7 @@ async fn apply(own: &Endpoint, api: &ApiServer, wanted: &Users, leftovers: Unwan
             Step::AddRole(role) => own.add_role(&role).await?,
             Step::Permit { role, prefix, kind } => own.permit(&role, prefix, kind).await?,
             Step::PutUser(user, password) => {
-                let password = api.password(password).await?;
+                let password = api.read_password(password).await?;
                 let has_changed = own.put_user(user, &password).await?;
                 if has_changed && user == ROOT {
                     result = "has changed the password of root";

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use futures_util::FutureExt as _;
 
-use super::{Done, Failure, Work};
+use super::{Done, Failure, NoMemberList, Work};
 use crate::agent::membership::comparison::Subject;
 use crate::agent::state::Agent;
 use crate::member::MemberId;
@@ -32,7 +32,7 @@ impl Agent {
         Ok(work.boxed())
     }
 
-    async fn voters(&mut self, without: Option<MemberId>) -> Result<Subject, String> {
+    async fn voters(&mut self, without: Option<MemberId>) -> Result<Subject, NoMemberList> {
         let seen = self.observe_cluster().await?;
         let voters = seen.live.voters().map(|voter| voter.id).filter(|id| Some(*id) != without);
         // The alarm has stopped all writes already, and etcd would raise it again for another hash.

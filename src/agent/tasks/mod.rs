@@ -14,7 +14,7 @@ use std::future::ready;
 use futures_util::FutureExt as _;
 
 use crate::agent::background::{Done, Failure, Running, Work};
-use crate::agent::decide::facts::Facts;
+use crate::agent::decide::facts::{Facts, Unseen};
 use crate::agent::etcd::observe::Seen;
 use crate::agent::state::Agent;
 use crate::etcd_client::Endpoint;
@@ -24,6 +24,11 @@ use crate::text::shortened;
 
 /// Longest result, in characters. A report has room for three.
 const RESULT_MAX: usize = 300;
+
+/// A task needs the member list, and no endpoint has returned one.
+#[derive(Debug, thiserror::Error)]
+#[error("{}", .0.message)]
+struct NoMemberList(Unseen);
 
 impl Agent {
     /// Begins a task. Returns `None` if it was done for this occasion already, or runs apart from the other tasks.
@@ -95,8 +100,8 @@ impl Agent {
         }
     }
 
-    async fn observe_cluster(&mut self) -> Result<Seen, String> {
-        self.observer.observe().await.map_err(|unseen| unseen.message)
+    async fn observe_cluster(&mut self) -> Result<Seen, NoMemberList> {
+        self.observer.observe().await.map_err(NoMemberList)
     }
 
     fn own_etcd(&self) -> Result<Endpoint, Failure> {

@@ -105,15 +105,23 @@ fn blocking(work: impl FnOnce() -> Done + Send + 'static) -> Work {
     tokio::task::spawn_blocking(work).map(|done| done.unwrap_or_else(|error| Err(error.into()))).boxed()
 }
 
+/// The volume has no WAL of a cluster, neither as its present data nor as former data.
+#[derive(Debug, thiserror::Error)]
+#[error("has no readable data of cluster {0}")]
+struct NoClusterData(ClusterId);
+
 /// Returns where a volume has the data of a cluster.
-fn data_of(volume: &Volume, cluster: ClusterId) -> Result<Volume, String> {
-    let has_it = |place: &Volume| matches!(place.observe(), Data::Log { cluster: of, .. } if of == cluster);
-    let found = [volume.clone(), volume.former(cluster)].into_iter().find(has_it);
-    found.ok_or_else(|| format!("has no readable data of cluster {cluster}"))
+fn find_cluster_data(volume: &Volume, cluster: ClusterId) -> Result<Volume, NoClusterData> {
+    let places = [volume.clone(), volume.former(cluster)];
+    places.into_iter().find(|place| has_wal_of(place, cluster)).ok_or(NoClusterData(cluster))
+}
+
+fn has_wal_of(volume: &Volume, wanted: ClusterId) -> bool {
+    matches!(volume.observe(), Data::Log { cluster, .. } if cluster == wanted)
 }
 
 fn inspect(volume: &Volume, cluster: ClusterId) -> Done {
-    let last = wal::last_entry(&data_of(volume, cluster)?.data())?;
+    let last = wal::last_entry(&find_cluster_data(volume, cluster)?.data())?;
     Ok(last.ok_or("its log is empty")?.to_string())
 }
 
@@ -145,7 +153,7 @@ async fn prepare(volume: &Volume, facts: &Facts, new: &Preparation) -> Done {
     let (outcome, origin) = match (&permit.restore, new.from) {
         (Some(backup), _) => recover_backup(&scratch, backup, &tools, &|_| ()).await?,
         (None, Some(from)) => (
-            salvage(&data_of(volume, from)?.data(), &tools, &scratch).await?,
+            salvage(&find_cluster_data(volume, from)?.data(), &tools, &scratch).await?,
             format!("its data of cluster {from}"),
         ),
         (None, None) => return Err("the request names no data".into()),

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 
 pub use crate::agent::decide::record::{MembershipState, Record, RecordState};
 use crate::data_dir::owner::RECORD;
-use crate::member::format::{decode, encode, refuse_later};
+use crate::member::format::{check_version, decode, encode};
 
 /// The file with a volume's record, next to the data directory.
 #[derive(Clone, Debug)]
@@ -44,7 +44,7 @@ impl RecordFile {
     /// Fails if a later release has written the record in a format of its own.
     pub(crate) fn check_format(&self) -> io::Result<()> {
         let text = fs::read_to_string(&self.path).unwrap_or_default();
-        refuse_later(&text).map_err(|why| io::Error::other(format!("{}: {why}", self.path.display())))
+        check_version(&text).map_err(|why| io::Error::other(format!("{}: {why}", self.path.display())))
     }
 
     /// Writes the record. After a power failure, either the old one or the new one is there, and complete.
