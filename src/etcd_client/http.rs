@@ -8,6 +8,7 @@ use http_body_util::{BodyExt as _, Full, Limited};
 use hyper::Request;
 use hyper_util::client::legacy::Client;
 use hyper_util::rt::TokioExecutor;
+use serde::Deserialize;
 use tokio::time::timeout;
 use tonic::body::Body;
 use tonic::codegen::Service as _;
@@ -18,6 +19,31 @@ use crate::member::MemberId;
 
 /// Longest answer, in bytes.
 const ANSWER_MAX: usize = 8 << 20;
+
+/// etcd's answer to `/version`, at the client port and at the peer port.
+#[derive(Debug, Deserialize)]
+pub(crate) struct Versions {
+    etcdserver: String,
+    etcdcluster: String,
+    storage: Option<String>,
+}
+
+impl Versions {
+    /// Returns the release of the member that has answered.
+    pub(crate) fn server(&self) -> Option<Release> {
+        self.etcdserver.parse().ok()
+    }
+
+    /// Returns the cluster's version, or `None` while etcd answers `not_decided`.
+    pub(crate) fn cluster(&self) -> Option<Release> {
+        self.etcdcluster.parse().ok()
+    }
+
+    /// Returns the minor that the member's data is for. Before 3.6, that is the minor that the member runs.
+    pub(crate) fn storage_minor(&self) -> Option<Minor> {
+        Minor::of_version(self.storage.as_ref().unwrap_or(&self.etcdserver))
+    }
+}
 
 /// What a cluster shows of the v2 API, from the least telling answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -41,8 +67,7 @@ impl Endpoint {
     /// Returns the version of the member's cluster. `None` if the port serves only gRPC, or the members haven't agreed yet.
     pub(super) async fn cluster_version(&self) -> Option<Minor> {
         let answer = self.fetch("/version").await?;
-        let versions: serde_json::Value = serde_json::from_str(&answer).ok()?;
-        let version: Release = versions.get("etcdcluster")?.as_str()?.parse().ok()?;
+        let version = serde_json::from_str::<Versions>(&answer).ok()?.cluster()?;
         (version != Release::UNDECIDED).then_some(version.minor)
     }
 

@@ -30,7 +30,7 @@ pub(crate) use clients::Clients;
 pub use endpoint::{Endpoint, List};
 pub(crate) use fault::Cause;
 pub use fault::{Fault, Kind};
-pub(crate) use http::V2Keys;
+pub(crate) use http::{V2Keys, Versions};
 pub(crate) use login::User;
 pub(crate) use tls::Trust;
 pub(crate) use users::UNKNOWN_AUTH_REVISION;

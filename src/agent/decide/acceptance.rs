@@ -114,17 +114,15 @@ fn too_few(
         number => number,
     };
 
-    let is_healthy = |voter: &Member| voter.healthy_for.is_some_and(|time| time >= healthy_for);
-    let healthy = voters.iter().filter(|voter| is_healthy(voter)).count();
+    let healthy = voters.iter().filter(|voter| voter.is_healthy_for(healthy_for)).count();
     if healthy >= needed {
         return None;
     }
 
-    let unhealthy: Vec<&Member> = voters.iter().copied().filter(|voter| !is_healthy(voter)).collect();
     let message = format!(
         "{healthy} of {} voters are well, and an add needs {needed}: waits for {}",
         voters.len(),
-        describe_awaited(&unhealthy)
+        describe_awaited(&voters, healthy_for)
     );
     Some(Blocked::new(WaitReason::Unhealthy, message))
 }

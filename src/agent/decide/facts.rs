@@ -146,6 +146,11 @@ impl Live {
 }
 
 impl Member {
+    /// Whether the member is healthy, and has been so for at least this long.
+    pub(in crate::agent) fn is_healthy_for(&self, time: Duration) -> bool {
+        self.healthy_for.is_some_and(|healthy_for| healthy_for >= time)
+    }
+
     /// Whether the member was added, but its etcd has never started.
     pub const fn never_started(&self) -> bool {
         self.learner && self.name.is_empty()
@@ -166,10 +171,12 @@ impl Member {
     }
 }
 
-/// Names the voters that a step waits for. This pod can't tell a member that is down from a broken link.
-pub(in crate::agent) fn describe_awaited(voters: &[&Member]) -> String {
-    let troubles: Vec<String> = voters.iter().map(|voter| voter.trouble()).collect();
-    let has_fault = voters.iter().any(|voter| voter.unhealthy.is_some());
+/// Names the voters that haven't been healthy for `time` yet. This pod can't tell a member that is down from a broken link.
+pub(in crate::agent) fn describe_awaited(voters: &[&Member], time: Duration) -> String {
+    let mut awaited = voters.iter().filter(|voter| !voter.is_healthy_for(time));
+    let troubles: Vec<String> = awaited.clone().map(|voter| voter.trouble()).collect();
+
+    let has_fault = awaited.any(|voter| voter.unhealthy.is_some());
     let advice =
         if has_fault { ". If a named member runs, check the network from this pod to it" } else { "" };
     troubles.join("; ") + advice

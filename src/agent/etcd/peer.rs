@@ -22,9 +22,9 @@ use crate::member::{ClusterId, TlsFiles};
 pub use crate::agent::decide::peer::{Peer, PeerMember};
 use crate::agent::etcd::tls::Mounted;
 use crate::etcd::Minor;
-use crate::etcd_client::Fault;
 use crate::etcd_client::endpoint::{HASH, Hashed, KeyHash};
 use crate::etcd_client::tls::Trusted;
+use crate::etcd_client::{Fault, Versions};
 
 /// Timeout for the connection, its handshake and an answer.
 const ANSWER: Duration = Duration::from_secs(3);
@@ -32,14 +32,6 @@ const ANSWER: Duration = Duration::from_secs(3);
 const ANSWER_MAX: usize = 256 << 10;
 /// The header with the cluster's id, in every answer about members.
 const CLUSTER: &str = "x-etcd-cluster-id";
-
-/// The answer to `/version`.
-#[derive(Debug, Deserialize)]
-struct Versions {
-    etcdserver: String,
-    etcdcluster: String,
-    storage: Option<String>,
-}
 
 /// The answer to `/members/hashkv`. etcd leaves out numbers that are 0.
 #[derive(Deserialize)]
@@ -73,8 +65,7 @@ pub async fn ask(mounted: &Mounted, url: &str) -> Result<Peer, Fault> {
 /// Asks the member at a peer URL which minor its data is for. Before 3.6, that is the minor that it runs.
 pub(in crate::agent) async fn storage_minor(mounted: &Mounted, url: &str) -> Result<Minor, Fault> {
     let versions = in_time(url, ANSWER, PeerPort::of_pod(mounted, url)?.versions()).await?;
-    let version = versions.storage.unwrap_or(versions.etcdserver);
-    Minor::of_version(&version).ok_or_else(|| Fault::odd(url, "no version of its data"))
+    versions.storage_minor().ok_or_else(|| Fault::odd(url, "no version of its data"))
 }
 
 /// A client of one peer URL.
@@ -129,8 +120,8 @@ impl PeerPort {
         Ok(Peer {
             url: self.url.clone(),
             cluster,
-            release: versions.as_ref().and_then(|versions| versions.etcdserver.parse().ok()),
-            cluster_version: versions.and_then(|versions| versions.etcdcluster.parse().ok()),
+            release: versions.as_ref().and_then(Versions::server),
+            cluster_version: versions.as_ref().and_then(Versions::cluster),
             members: self.parse(list.body())?,
         })
     }

@@ -1,5 +1,7 @@
 //! Removes a member from its cluster by id, only while the other members keep quorum, and chooses the next leader.
 
+use std::time::Duration;
+
 use crate::member::{Config, EvictionRequest, MemberId, WaitReason, quorum};
 
 use crate::agent::decide::facts::{Live, Member, describe_awaited};
@@ -68,11 +70,10 @@ pub fn blocker_of_leave(live: &Live, id: MemberId) -> Option<Blocked> {
         return None;
     }
 
-    let down: Vec<&Member> = rest.iter().copied().filter(|voter| voter.healthy_for.is_none()).collect();
     let message = format!(
         "is to leave; {healthy} of the {} other voters are well, and {needed} must be: waits for {}",
         rest.len(),
-        describe_awaited(&down)
+        describe_awaited(&rest, Duration::ZERO)
     );
     Some(Blocked::new(WaitReason::Unhealthy, message))
 }

@@ -143,11 +143,10 @@ fn enough_voters(view: &View<'_>) -> Option<Blocked> {
         return None;
     }
 
-    let rest: Vec<&Member> = voters.iter().copied().filter(|voter| voter.healthy_for.is_none()).collect();
     let message = format!(
         "{healthy} of {} voters are well, and its promotion needs {needed}: waits for {}",
         voters.len(),
-        describe_awaited(&rest)
+        describe_awaited(&voters, Duration::ZERO)
     );
     Some(Blocked::new(WaitReason::Unhealthy, message))
 }
