@@ -8,27 +8,27 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::member::ActionRequest;
 
-/// Why a task has failed. Only its message is reported.
+/// Why a task has failed. Only the message is reported.
 pub(super) type Failure = Box<dyn Error + Send + Sync>;
 
-/// What a task has done, or why it failed.
-pub(super) type Done = Result<String, Failure>;
+/// The message of a successful task, or the cause of its failure.
+pub(super) type TaskOutcome = Result<String, Failure>;
 
 /// The part of a task that needs nothing of the agent.
-pub(super) type Work = BoxFuture<'static, Done>;
+pub(super) type Work = BoxFuture<'static, TaskOutcome>;
 
-/// A task that has begun. It is abandoned when this is dropped, and begins again with the next etcd.
-pub(super) struct Running {
+/// A task that has begun. Dropping this value abandons the task, which begins again after etcd's next start.
+pub(super) struct RunningTask {
     request: ActionRequest,
-    work: AbortOnDropHandle<Done>,
+    work: AbortOnDropHandle<TaskOutcome>,
 }
 
-impl Running {
+impl RunningTask {
     pub(super) fn begin(request: ActionRequest, work: Work) -> Self {
         Self { request, work: AbortOnDropHandle::new(tokio::spawn(work)) }
     }
 
-    /// Abandons it, and returns once its programs are killed.
+    /// Abandons the task, and returns once its child processes are killed.
     pub(super) async fn abort(self) {
         self.work.abort();
         drop(self.work.await);
@@ -38,9 +38,10 @@ impl Running {
         self.request.task.kind()
     }
 
-    /// Waits for the end of a task, and takes it. Waits for ever if there is none.
-    pub(super) async fn end(task: &mut Option<Self>) -> (ActionRequest, Done) {
+    /// Waits until the task has finished, and takes the task out of the option. Never returns if there is no task.
+    pub(super) async fn end(task: &mut Option<Self>) -> (ActionRequest, TaskOutcome) {
         let Some(running) = task else { return pending().await };
+
         let done = (&mut running.work).await.unwrap_or_else(|error| Err(error.into()));
         let request = running.request.clone();
         *task = None;
@@ -48,11 +49,11 @@ impl Running {
     }
 }
 
-/// The request that the pod had last, and its work until that is done.
+/// The pod's last request for a task on the volume, and the work on that request until the work is done.
 #[derive(Default)]
 pub(super) struct VolumeTask {
     pub(super) request: Option<ActionRequest>,
-    pub(super) running: Option<Running>,
+    pub(super) running: Option<RunningTask>,
 }
 
 impl VolumeTask {

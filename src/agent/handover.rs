@@ -1,4 +1,4 @@
-//! Transfers leadership before a leader stops. Otherwise the cluster would have none until the other voters elect one.
+//! Transfers leadership before a leader stops. Otherwise the cluster would have no leader until the next election.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -14,14 +14,14 @@ use crate::agent::state::Agent;
 use crate::member::{Config, MemberId};
 
 /// Time limit for the whole transfer.
-const TIMEOUT: Duration = Duration::from_secs(8);
+const HANDOVER_TIMEOUT: Duration = Duration::from_secs(8);
 /// Time limit for the API server, which only improves the choice.
 const API_SERVER_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Agent {
     /// Transfers leadership to a healthy voter, if there is one. The newest pod is the least likely to be replaced next.
     pub(super) async fn hand_over(&mut self, own: MemberId, config: &Config) {
-        if let Ok(Some(transferee)) = timeout(TIMEOUT, self.transfer_leadership(own, config)).await {
+        if let Ok(Some(transferee)) = timeout(HANDOVER_TIMEOUT, self.transfer_leadership(own, config)).await {
             tracing::info!(to = %transferee, "handed leadership over");
         }
     }
@@ -38,6 +38,7 @@ impl Agent {
         let mut live = seen.ok()?.live;
         live.members.sort_by_key(|member| Reverse(pods.created.get(&member.name)));
         let transferee = leave::transferee(&live, own, &pods.config)?;
+
         let endpoint = self.context.local.endpoint()?.ok()?;
         if let Err(fault) = endpoint.move_leader(transferee).await {
             tracing::warn!(%fault, "keeps leading");
@@ -48,7 +49,7 @@ impl Agent {
     }
 }
 
-/// What the API server says about the pods now.
+/// The configuration and the pods, as just read from the API server.
 struct Pods {
     config: Config,
     /// When each pod was created, by the name of its member.

@@ -1,4 +1,4 @@
-//! Installs the agent in a volume of the member's pod, since etcd's image doesn't have it.
+//! Installs the agent in a volume of the member's pod, since etcd's image doesn't contain the agent.
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! Starts etcd with a configuration file, if its version is compatible with the cluster.
+//! Starts etcd with a configuration file, if the binary's version is compatible with the cluster.
 
 use std::io;
 use std::time::{Duration, Instant};
@@ -21,18 +21,17 @@ use crate::agent::process::child::Child;
 use crate::agent::process::settings::{Settings, StartMode, hidden_levels, with_further};
 use crate::agent::report::meter::Meter;
 use crate::agent::state::{Agent, Next};
-use crate::agent::supervise::{Applied, Join, Run};
+use crate::agent::supervise::{AppliedIndex, EtcdRun, PendingJoin};
 use crate::agent::volume::record::Record;
 use crate::agent::volume::v2_store::Watched;
 use crate::data_dir::database::cluster_version;
 use crate::etcd::{Minor, Release};
 
-/// How long etcd waits for each peer URL that doesn't answer, one after the other, before it knows the cluster that it
-/// joins.
-const PRIVATE_URL: Duration = Duration::from_secs(10);
+/// How long a joining etcd waits for each peer URL that doesn't answer, one after the other, before etcd knows the cluster.
+const PRIVATE_URL_DELAY: Duration = Duration::from_secs(10);
 
 impl Agent {
-    /// Runs etcd until it exits or must be stopped.
+    /// Runs etcd until etcd exits or must be stopped.
     pub(super) async fn run_etcd(
         &mut self,
         facts: &Facts,
@@ -71,7 +70,7 @@ impl Agent {
 
         self.context.local.set_switching(facts.config.endpoints.peer_scheme != self.wanted_peer_scheme);
         self.context.local.runs(Some((&facts.config, facts.ordinal)));
-        let run = Run {
+        let run = EtcdRun {
             child,
             join: self.pending_join(facts, &record),
             record,
@@ -81,7 +80,7 @@ impl Agent {
             comparer: Comparer::default(),
             promoted: None,
             v2: Watched::default(),
-            applied: Applied::default(),
+            applied: AppliedIndex::default(),
             meter: Meter::default(),
             task: None,
             is_unconfirmed: facts.controller_view.is_err(),
@@ -96,7 +95,7 @@ impl Agent {
         next
     }
 
-    /// Returns why the binary must not be started, or `None` if its version is compatible with the cluster.
+    /// Returns why the binary must not be started, or `None` if the binary's version is compatible with the cluster.
     async fn version_blocker(
         &self,
         facts: &Facts,
@@ -111,10 +110,9 @@ impl Agent {
             return Some(blocked);
         }
 
-        let before = record.release.as_ref().and_then(|text| text.parse().ok());
-        let is_downgraded =
-            |before: &Release| before.minor.can_go_back_to(own.minor) && self.has_data_of(own);
-        let before = before.filter(|before| !is_downgraded(before));
+        let mut before: Option<Release> = record.release.as_ref().and_then(|text| text.parse().ok());
+        before.take_if(|before| before.minor.can_go_back_to(own.minor) && self.has_data_of(own));
+
         let cluster = match record.membership.cluster() {
             Some(cluster) => reach::version_of(&self.context.mounted, facts, cluster).await,
             None => None,
@@ -128,7 +126,7 @@ impl Agent {
         version.ok().flatten().and_then(|version| Minor::of_version(&version)) == Some(release.minor)
     }
 
-    fn pending_join(&self, facts: &Facts, record: &Record) -> Option<Join> {
+    fn pending_join(&self, facts: &Facts, record: &Record) -> Option<PendingJoin> {
         let id = record.membership.id()?;
         let live = facts.live()?;
         if !live.is_learner(id) {
@@ -136,14 +134,14 @@ impl Agent {
         }
 
         let urls: usize = live.members.iter().map(|member| member.peer_urls.len()).sum();
-        let private = PRIVATE_URL.saturating_mul(u32::try_from(urls).unwrap_or(u32::MAX));
+        let private = PRIVATE_URL_DELAY.saturating_mul(u32::try_from(urls).unwrap_or(u32::MAX));
         let copy = CopyWatch::start(
             self.observer.clone(),
             self.context.volume.clone(),
             has_foreign_voter(facts, live),
         );
 
-        Some(Join {
+        Some(PendingJoin {
             id,
             copy: Some(copy),
             reported_at: None,

@@ -1,7 +1,6 @@
 //! Logs in with the password in each Secret, as applications do.
 //!
-//! Every agent does so when the revision of the wanted users changes, or etcd's own. `AuthenticationReady` follows from the
-//! latest result.
+//! Every agent logs in when the revision of the wanted users or etcd's auth revision changes. `AuthenticationReady` follows from the latest result.
 
 use std::time::Duration;
 
@@ -11,11 +10,10 @@ use super::report::api::{ApiFault, ApiServer, PasswordError};
 use crate::etcd_client::{Endpoint, Fault, UNKNOWN_AUTH_REVISION};
 use crate::member::security::Logins;
 
-/// A rejected password is tried again after this time: its Secret may have been changed back before the controller noticed.
-/// So is every password of a cluster that doesn't show when its users change.
-const RETRY: Duration = Duration::from_mins(1);
+/// A rejected password is tried again after this time: the Secret may have been changed back before the controller noticed. So is every password of a cluster that has no auth revision.
+const RETRY_INTERVAL: Duration = Duration::from_mins(1);
 /// An API server that doesn't answer must not delay the agent's other checks for longer.
-const API_SERVER: Duration = Duration::from_secs(3);
+const API_SERVER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Why the passwords couldn't be checked.
 #[derive(Debug, thiserror::Error)]
@@ -30,7 +28,7 @@ enum LoginCheckError {
     Etcd(#[from] Fault),
 }
 
-/// A login costs etcd a bcrypt hash and an entry in the WAL, so it is repeated only after a change on either side.
+/// The last check of the passwords. A login costs etcd a bcrypt hash and an entry in the WAL, so the check is repeated only after a change on either side.
 #[derive(Debug, Default)]
 pub(super) struct LoginCheck {
     last: Logins,
@@ -38,7 +36,7 @@ pub(super) struct LoginCheck {
 }
 
 impl LoginCheck {
-    /// Returns the result for this state of etcd's users, or an empty one if there is none yet.
+    /// Returns the result for this auth revision, or an empty result if there is none yet.
     pub(super) async fn run(
         &mut self,
         api: &ApiServer,
@@ -63,7 +61,8 @@ impl LoginCheck {
         own: &Endpoint,
         auth_revision: u64,
     ) -> Result<(), LoginCheckError> {
-        let users = timeout(API_SERVER, api.users()).await.map_err(|_| LoginCheckError::ApiServerTimeout)?;
+        let users =
+            timeout(API_SERVER_TIMEOUT, api.users()).await.map_err(|_| LoginCheckError::ApiServerTimeout)?;
         let Some(users) = users? else { return Ok(()) };
         if users.revision == self.last.revision && self.retry.is_none_or(|due| Instant::now() < due) {
             return Ok(());
@@ -80,7 +79,7 @@ impl LoginCheck {
         }
 
         let may_change_unnoticed = rejected.is_some() || auth_revision == UNKNOWN_AUTH_REVISION;
-        self.retry = may_change_unnoticed.then(|| Instant::now() + RETRY);
+        self.retry = may_change_unnoticed.then(|| Instant::now() + RETRY_INTERVAL);
         self.last = Logins { revision: users.revision, auth_revision, rejected };
         Ok(())
     }

@@ -10,7 +10,7 @@ use crate::member::stamp::RestoredVolume;
 use crate::member::{Config, WaitReason};
 
 impl Agent {
-    /// Returns what takes the place of a decided step, if that would start etcd on a restored volume.
+    /// Returns the step that replaces a decided start of etcd on a restored volume.
     pub(super) async fn check_restored(
         &mut self,
         facts: &Facts,
@@ -25,7 +25,7 @@ impl Agent {
             return Ok(None);
         }
 
-        // Without access to its PVC, the pod's name identifies the volume.
+        // Without access to the PVC, the pod's name identifies the volume.
         let claim = claim.unwrap_or_else(|| facts.pod());
         let members = self.read_members();
         let is_learner = members.iter().any(|member| member.learner && member.name == facts.name());
@@ -38,6 +38,7 @@ impl Agent {
             voters: count_voters(&members, &facts.config),
             siblings: self.context.api.siblings(&facts.config, facts.ordinal).await?,
         };
+
         let step = restored.decide(facts, self.reporter()?.stamp());
         if step == Step::Start {
             // The older volumes must find themselves in the stamp as soon as the cluster answers.
@@ -46,7 +47,7 @@ impl Agent {
         Ok(Some(step))
     }
 
-    /// Reports it if the stored data has other voters than the Etcd has pods, while no cluster answers.
+    /// Reports how many pods the voters in the stored data need, if the Etcd has another number and no cluster answers.
     pub(super) fn report_stored_replicas(&mut self, facts: &Facts) {
         let members = if facts.live().is_none() { self.read_members() } else { Vec::new() };
         let voters = members.iter().filter(|member| !member.learner);
@@ -65,14 +66,14 @@ impl Agent {
         Ok(RestoredVolume { term: last.term, index: last.index, claim, learner })
     }
 
-    /// Returns the members in the database, or none if it can't be read.
+    /// Returns the members in the database, or none if the database can't be read.
     fn read_members(&self) -> Vec<PeerMember> {
         let stored = database::members(&self.context.volume.database()).unwrap_or_default();
         stored.iter().filter_map(|json| serde_json::from_slice(json).ok()).collect()
     }
 }
 
-/// Counts the voters of a database. Without any, all pods of the Etcd count.
+/// Counts the voters of a database. If the database lists no members, all pods of the Etcd count.
 fn count_voters(members: &[PeerMember], config: &Config) -> Voters {
     let mut voters = Vec::new();
     for voter in members.iter().filter(|member| !member.learner) {

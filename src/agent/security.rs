@@ -1,10 +1,9 @@
 //! Checks changed certificates, and whether the cluster demands a user. The results go into the report.
 //!
-//! etcd reads copies of the certificates, which are checked first. The report also names the CAs that etcd has read, so that
-//! no member restarts with a certificate of another one.
+//! etcd reads copies of the certificates, which are checked first. The report also names the CAs that etcd has read, so that no member restarts with a certificate of another CA.
 
 use crate::agent::decide::facts::Facts;
-use crate::agent::etcd::checked::Checked;
+use crate::agent::etcd::checked::Adoption;
 use crate::agent::etcd::tls::Authorities;
 use crate::agent::logins::LoginCheck;
 use crate::agent::state::Agent;
@@ -14,35 +13,36 @@ use crate::member::{Authentication, Config, TlsFiles};
 
 /// What a running etcd needs after a check of the certificates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Need {
+pub(super) enum CertificateNeed {
     Nothing,
-    /// A restart when the cluster can bear it, to read other CAs.
+    /// A restart when the cluster can spare the member, to read other CAs.
     Rollout,
-    /// A restart at once: its former certificates didn't work any more.
+    /// A restart at once: the former certificates didn't work any more.
     Restart,
 }
 
 impl Agent {
-    /// Hands the mounted certificates to etcd, if they work. `running` has the CAs that etcd has read.
+    /// Hands the mounted certificates to etcd, if the certificates work. `running` has the CAs that etcd has read.
     pub(super) fn check_certificates(
         &mut self,
         config: &Config,
         ordinal: u32,
         running: Option<&Authorities>,
-    ) -> Need {
+    ) -> CertificateNeed {
         let mounted = &self.context.mounted;
         let hosts: Vec<String> =
             config.peer_urls(ordinal).iter().map(|url| MemberUrl::read(url).host()).collect();
         let peer = mounted.adopt(&TlsFiles::PEER, running, &hosts);
         let client = mounted.adopt(&TlsFiles::CLIENT, running, &[config.host(ordinal)]);
+
         let rejected = match (&peer, &client) {
-            (Some(Checked::Rejected(flaw)), _) => Some(format!("the Secret for peers {flaw}")),
-            (Some(Checked::OfAnotherCa), _) => Some(
+            (Some(Adoption::Rejected(flaw)), _) => Some(format!("the Secret for peers {flaw}")),
+            (Some(Adoption::OfAnotherCa), _) => Some(
                 "the Secret for peers has a certificate of a CA that the members don't trust yet. Put back the former one, and \
                  add the new CA first"
                     .to_owned(),
             ),
-            (_, Some(Checked::Rejected(flaw))) => Some(format!("a Secret for clients {flaw}")),
+            (_, Some(Adoption::Rejected(flaw))) => Some(format!("a Secret for clients {flaw}")),
             _ => None,
         };
 
@@ -53,19 +53,19 @@ impl Agent {
         }
 
         let have_cas_changed = running.is_some_and(Authorities::have_changed);
-        let is_repaired = peer == Some(Checked::Repaired) || client == Some(Checked::Repaired);
+        let is_repaired = peer == Some(Adoption::Repaired) || client == Some(Adoption::Repaired);
         if have_cas_changed && is_repaired {
-            Need::Restart
-        } else if have_cas_changed || client == Some(Checked::OfAnotherCa) {
-            Need::Rollout
+            CertificateNeed::Restart
+        } else if have_cas_changed || client == Some(Adoption::OfAnotherCa) {
+            CertificateNeed::Rollout
         } else {
-            Need::Nothing
+            CertificateNeed::Nothing
         }
     }
 
-    /// Finds out whether the cluster demands a user and accepts the passwords, by a voter with a quorum.
+    /// Finds out whether the cluster demands a user and accepts the passwords. `endpoint` is a voter with a quorum.
     pub(super) async fn check_authentication(&mut self, endpoint: &Endpoint, logins: &mut LoginCheck) {
-        // Each question about the status is an entry in the WAL, and a read is none.
+        // Each `AuthStatus` request is an entry in the WAL, and a read is not.
         let found = if self.context.mounted.token_key().is_some() {
             let revision = endpoint.auth_revision().await;
             if let Ok(revision) = &revision
@@ -82,6 +82,7 @@ impl Agent {
         } else {
             endpoint.read().await.map(|()| None)
         };
+
         match found {
             Ok(found) => self.report_authentication(found),
             Err(fault) if fault.kind == Kind::Authentication => {
@@ -91,7 +92,7 @@ impl Agent {
         }
     }
 
-    /// Whether it has the key for tokens, and the cluster demands none yet.
+    /// Whether the agent has the key for tokens, and the cluster demands no user yet.
     pub(super) fn awaits_authentication(&mut self) -> bool {
         self.reporter
             .as_mut()
@@ -104,14 +105,14 @@ impl Agent {
         }
     }
 
-    /// Reports what the certificates of a running etcd need. Returns whether it must restart at once.
+    /// Reports what the certificates of a running etcd need. Returns whether etcd must restart at once.
     pub(super) fn report_certificates(&mut self, facts: &Facts, running: &Authorities) -> bool {
         let need = self.check_certificates(&facts.config, facts.ordinal, Some(running));
         if let Some(reporter) = &mut self.reporter {
             let report = reporter.report();
-            report.ca_changed = need != Need::Nothing;
+            report.ca_changed = need != CertificateNeed::Nothing;
             report.expiring = self.context.mounted.expiring(&facts.config, jiff::Timestamp::now());
         }
-        need == Need::Restart
+        need == CertificateNeed::Restart
     }
 }

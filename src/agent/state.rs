@@ -1,4 +1,4 @@
-//! What an agent knows between its steps, and what each step returns.
+//! What an agent knows between steps, and what each step returns.
 
 use std::fs::File;
 use std::sync::{Arc, OnceLock};
@@ -23,7 +23,7 @@ use crate::kubernetes::Backoff;
 use crate::member::{MemberId, Scheme, WaitReason};
 
 /// Shortest time between two observations.
-pub(super) const SOONEST: Duration = Duration::from_millis(250);
+pub(super) const SHORTEST_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Longest time between two checks of an etcd that is not a settled voter.
 pub(super) const BUSY_INTERVAL: Duration = Duration::from_secs(1);
@@ -34,7 +34,7 @@ pub struct Context {
     pub api: ApiServer,
     /// Name of this pod.
     pub pod: String,
-    /// Client URLs of the cluster: those of the Etcd's own Service first, then those of the source cluster.
+    /// Client URLs of the cluster: first the Etcd's own Service, then the source cluster's endpoints.
     pub endpoints: Vec<String>,
     /// The volume with etcd's data.
     pub volume: Volume,
@@ -42,13 +42,13 @@ pub struct Context {
     pub mounted: Mounted,
     /// The etcd binary, or why there is none.
     pub binary: Result<Binary, String>,
-    /// Client of this pod's own etcd. The probes use it, too.
+    /// Client of this pod's own etcd, shared with the probes.
     pub local: Arc<Local>,
-    /// Address that etcd listens on, as it is written in a URL.
+    /// Address that etcd listens on, as written in a URL.
     pub listen: String,
-    /// How long a join may make no progress before it starts again.
+    /// How long a join may make no progress before the member joins again.
     pub patience: Duration,
-    /// Sends the port of the probes to their server, once the agent has read it from the configuration.
+    /// Sends the port of the probes to the probe server, once the agent has read the configuration.
     pub tell_port: Option<oneshot::Sender<u16>>,
 }
 
@@ -59,7 +59,7 @@ pub struct Agent {
     pub(super) reporter: Option<Reporter>,
     pub(super) backoff: Backoff,
     pub(super) first_start: Option<FirstStart>,
-    /// How many times in a row etcd has exited soon after its start.
+    /// How many times in a row etcd has exited soon after a start.
     pub(super) early_exits: u32,
     pub(super) last_decision: Option<Decision>,
     pub(super) waiting: Option<(Blocked, Instant)>,
@@ -67,26 +67,26 @@ pub struct Agent {
     pub(super) unanswered_since: Option<Instant>,
     /// Lock that keeps other agents from using the volume.
     pub(super) lock: Option<File>,
-    /// End of the log when etcd last exited. The agent reads it only once, since a log may have hundreds of megabytes.
+    /// End of the WAL when etcd last exited. The agent reads the WAL only once, since a WAL may have hundreds of megabytes.
     pub(super) log_end: Option<wal::End>,
     /// The UID of the PVC that the pod has mounted, if the API server can tell.
     pub(super) claim: OnceLock<Option<String>>,
     pub(super) volume_task: VolumeTask,
     /// The scheme that the member is to be registered with.
     pub(super) wanted_peer_scheme: Scheme,
-    /// The further settings of etcd. They come with the pod, so that a wrong one reaches one member only.
+    /// The further settings of etcd. The settings come with the pod, so that a wrong setting reaches one member only.
     pub(super) settings: Settings,
     pub(super) withdrawal: Option<Withdrawal>,
     pub(super) write_count: WriteCount,
 }
 
-/// What the agent observed before a decision, with the endpoints for its next step.
+/// What the agent observed before a decision, with the endpoints for the next step.
 pub(super) struct Observation {
     pub(super) facts: Facts,
     pub(super) seen: Option<Seen>,
 }
 
-/// A step, and the row of the table that has chosen it.
+/// A step, and the row of the table that has chosen the step.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct Decision {
     pub(super) row: &'static str,
@@ -99,7 +99,7 @@ pub(super) enum Next {
     Now,
     /// Report what the agent waits for, and observe again after a while.
     Wait(Blocked),
-    /// The same, but observe again after this time.
+    /// Report what the agent waits for, and observe again after this time.
     Pause(Blocked, Duration),
     /// etcd has exited: report why, and observe again after this time, even if the report gets no answer.
     Restart(Blocked, Duration),
@@ -114,10 +114,10 @@ impl From<Blocked> for Next {
 }
 
 /// Result of checking a running etcd.
-pub(super) enum Outcome {
+pub(super) enum CheckOutcome {
     /// Check again after this time.
     Again(Duration),
-    /// etcd must stop: the member has left the cluster, a new cluster succeeds that, or etcd needs other settings.
+    /// etcd must stop: the member has left the cluster, a new cluster succeeds the member's, or etcd needs other settings.
     Stop,
     /// The join has failed for this reason, and the member was removed again.
     Failed(Blocked),
@@ -126,21 +126,20 @@ pub(super) enum Outcome {
 /// How far a member has withdrawn from its clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Withdrawal {
-    /// Its readiness probe has failed since this time.
+    /// The readiness probe has failed since this time.
     Unready(Instant),
-    /// It is out of the Service, and all nodes know that at this time.
+    /// The pod is out of the Service, and all nodes have followed by this time.
     Draining(Instant),
     /// etcd accepts clients on loopback alone.
     Closed,
 }
 
-/// The first start of a member that was added. As long as etcd has written no log, it has acknowledged nothing to the
-/// cluster, and may be started in the same way again.
+/// The first start of a member that was added. As long as etcd has written no WAL, etcd has acknowledged nothing to the cluster, and may be started in the same way again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FirstStart {
     /// The member's id.
     pub id: MemberId,
-    /// How often it was tried.
+    /// How often the start was tried.
     pub tries: u32,
 }
 
@@ -174,8 +173,7 @@ impl Agent {
         Self { settings, ..self }
     }
 
-    /// Reports what the agent waits for, or that it waits for nothing. If the report can't be written, a later one
-    /// makes up for it.
+    /// Reports what the agent waits for, if anything. If the report can't be written, a later report makes up for the failure.
     pub(super) async fn report_wait(&mut self, blocked: Option<&Blocked>) {
         let Some(reporter) = &mut self.reporter else { return };
         reporter.waits(blocked);
@@ -222,8 +220,7 @@ impl Agent {
     }
 }
 
-/// Returns how long to wait before the next observation, given how long the agent has waited already. It observes often
-/// at first, so that it soon notices the end of a short wait.
+/// Returns how long to wait before the next observation, given how long the agent has waited already. The agent observes often at first, and so soon notices the end of a short wait.
 pub(super) fn pace(waited: Duration, longest: Duration) -> Duration {
-    (waited / 4).clamp(SOONEST, longest)
+    (waited / 4).clamp(SHORTEST_INTERVAL, longest)
 }

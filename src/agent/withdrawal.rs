@@ -1,6 +1,6 @@
-//! Sends a member's clients to the other members before it stops, leaves the cluster or defragments.
+//! Sends a member's clients to the other members before the member stops, leaves the cluster or defragments.
 //!
-//! Leaving the Service only redirects new connections, and etcd asks its clients to reconnect only when it stops. So a member
+//! Leaving the Service only redirects new connections, and etcd asks clients to reconnect only at shutdown. So a member
 //! that has to keep voting restarts, and then accepts clients on loopback alone.
 
 use std::time::{Duration, Instant};
@@ -10,21 +10,21 @@ use tokio::time::{sleep, timeout};
 use crate::agent::decide::entry::is_sibling;
 use crate::agent::decide::facts::{Facts, Live};
 use crate::agent::report::api::OwnPod;
-use crate::agent::state::{Agent, BUSY_INTERVAL, Outcome, Withdrawal};
+use crate::agent::state::{Agent, BUSY_INTERVAL, CheckOutcome, Withdrawal};
 use crate::member::{Action, ActionRequest, Config, DRAIN_SECONDS, MemberId, Task, quorum};
 use crate::pb::etcdserverpb::StatusResponse;
 
-/// How long a member waits for the kubelet to notice that it isn't ready.
+/// How long a member waits for the kubelet to notice that the pod isn't ready.
 const NOTICED_WITHIN: Duration = Duration::from_mins(1);
 
 impl Agent {
-    /// Takes the next step away from the clients, or back to them. Returns `None` if the pod's requests can be carried out now.
+    /// Takes the next step of a withdrawal from the clients, or ends the withdrawal. Returns `None` if the pod's requests can be carried out now.
     pub(super) async fn withdraw(
         &mut self,
         facts: &Facts,
         pod: &OwnPod,
         status: &StatusResponse,
-    ) -> Option<Outcome> {
+    ) -> Option<CheckOutcome> {
         let own = MemberId(status.header.as_ref()?.member_id);
         let leaves = pod.removal_request().is_some_and(|request| request.member == own)
             || pod.eviction_request().is_some_and(|request| request.member == own);
@@ -55,9 +55,9 @@ impl Agent {
 
         self.set_withdrawal(next);
         if restarts {
-            return Some(Outcome::Stop);
+            return Some(CheckOutcome::Stop);
         }
-        next.is_some().then_some(Outcome::Again(BUSY_INTERVAL))
+        next.is_some().then_some(CheckOutcome::Again(BUSY_INTERVAL))
     }
 
     /// Returns the next stage of a withdrawal, or `None` if the member has to keep its clients.
@@ -112,7 +112,7 @@ impl Agent {
     }
 }
 
-/// Whether a voter's restart keeps the quorum, and its Service has another member. The repair of an alarm doesn't wait.
+/// Whether a voter's restart keeps the quorum, and the Service has another member. The repair of an alarm doesn't wait.
 pub(crate) fn can_withdraw(live: &Live, config: &Config, own: MemberId) -> bool {
     let others = || live.voters().filter(|voter| voter.id != own);
     live.alarms.is_empty()
@@ -122,7 +122,7 @@ pub(crate) fn can_withdraw(live: &Live, config: &Config, own: MemberId) -> bool 
         && others().any(|voter| is_sibling(config, voter))
 }
 
-/// Whether the restart for its clients would cost the quorum, until a missing voter is back.
+/// Whether the restart that opens the client port would cost the quorum, until a missing voter is back.
 pub(crate) fn must_stay_closed(live: &Live, config: &Config, own: MemberId) -> bool {
     let voters = live.voters().count();
     let others = live.voters().filter(|voter| voter.id != own && voter.healthy_for.is_some()).count();

@@ -1,4 +1,4 @@
-//! Sends a request: only if the cluster's version allows it, with a timeout, and with the endpoint's credentials.
+//! Sends a request: only if the cluster's version allows the method, with a timeout, and with the endpoint's credentials.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,13 +11,13 @@ use tonic::client::Grpc;
 use tonic::{Request, Response, Status};
 use tonic_prost::ProstCodec;
 
-use super::endpoint::{CHANGE, Client, bounded};
-use super::method::{Method, Needs};
+use super::endpoint::{CHANGE_TIMEOUT, Client, request_with_timeout};
+use super::method::{Method, RequiredVersion};
 use super::{Cause, Endpoint, Fault, Kind};
 use crate::pb::etcdserverpb::{AuthenticateRequest, AuthenticateResponse};
 
 impl Endpoint {
-    /// Sends one message, and returns the answer. The type `()` ignores its content.
+    /// Sends one message, and returns the answer. The type `()` ignores the answer's content.
     pub(super) async fn unary<M: Message + Clone + 'static, A: Message + Default + 'static>(
         &self,
         method: Method,
@@ -25,10 +25,10 @@ impl Endpoint {
         message: M,
     ) -> Result<A, Fault> {
         let time = self.patience.max(time);
-        self.call(method, time, || bounded(message.clone(), time), send_unary).await
+        self.call(method, time, || request_with_timeout(message.clone(), time), send_unary).await
     }
 
-    /// Sends a request with the current token, if there is one. If etcd wants another, logs in and sends it again.
+    /// Sends a request with the current token, if there is one. If etcd wants another token, logs in and repeats the request.
     pub(super) async fn call<M, T, F: Future<Output = Result<Response<T>, Status>>>(
         &self,
         method: Method,
@@ -36,13 +36,7 @@ impl Endpoint {
         request: impl Fn() -> Request<M>,
         send: impl Fn(Client, PathAndQuery, Request<M>) -> F,
     ) -> Result<T, Fault> {
-        let attempt = |token: Option<String>| {
-            let mut request = request();
-            if let Some(token) = token.and_then(|token| token.parse().ok()) {
-                request.metadata_mut().insert("token", token);
-            }
-            Box::pin(self.send_once(method, time, request, &send))
-        };
+        let attempt = |token| Box::pin(self.send_once(method, time, with_token(request(), token), &send));
 
         let kept = self.login.as_ref().and_then(|login| login.token.load_full());
         let signed = || self.token_key.as_ref().map(|key| key.sign(Timestamp::now()));
@@ -60,7 +54,7 @@ impl Endpoint {
         attempt(Some(token)).await
     }
 
-    /// Checks the client's password, if it has one. Requests don't, if the client certificate names a user.
+    /// Checks the client's password, if there is one. Ordinary requests skip the password if the client certificate names a user.
     pub(crate) async fn check_password(&self) -> Result<(), Fault> {
         let Some(login) = &self.login else { return Ok(()) };
         let password = (login.user.password)().await.map_err(|why| Fault::of_login(self.url(), &why))?;
@@ -72,21 +66,20 @@ impl Endpoint {
         let request =
             Request::new(AuthenticateRequest { name: name.to_owned(), password: password.to_owned() });
         let answer: AuthenticateResponse =
-            Box::pin(self.send_once(Method::Authenticate, CHANGE, request, send_unary)).await?;
+            Box::pin(self.send_once(Method::Authenticate, CHANGE_TIMEOUT, request, send_unary)).await?;
         Ok(answer.token)
     }
 
     /// Fails unless the cluster is known to have the version that a method needs.
     pub(super) async fn check_version(&self, method: Method) -> Result<(), Fault> {
-        let Needs::AtLeast(needed) = method.needs() else { return Ok(()) };
+        let RequiredVersion::AtLeast(needed) = method.needs() else { return Ok(()) };
         match Box::pin(self.cluster_version()).await {
             Some(found) if found >= needed => Ok(()),
             found => Err(Fault::withheld(self.url(), method, needed, found)),
         }
     }
 
-    /// Sends a request, and waits at most `time` for its answer. The timeout in the request isn't enough: it doesn't count
-    /// during the handshake, and etcd accepts connections long before it answers them.
+    /// Sends a request, and waits at most `time` for the answer. The timeout in the request isn't enough: that timeout doesn't count during the handshake, and etcd accepts connections long before answering.
     async fn send_once<M, T, F: Future<Output = Result<Response<T>, Status>>>(
         &self,
         method: Method,
@@ -107,7 +100,7 @@ impl Endpoint {
             Err(_) => Fault::late(self.url(), time),
         };
 
-        // A token expires. With one from before a rewind, etcd doesn't answer until it has reached the token's index.
+        // A token expires. With a token from before a rewind, etcd doesn't answer before reaching the token's index.
         if let Some(login) = &self.login {
             login.token.store(None);
         }
@@ -126,6 +119,13 @@ async fn send_unary<M: Message + 'static, A: Message + Default + 'static>(
     request: Request<M>,
 ) -> Result<Response<A>, Status> {
     client.unary(request, path, ProstCodec::default()).await
+}
+
+fn with_token<M>(mut request: Request<M>, token: Option<String>) -> Request<M> {
+    if let Some(token) = token.and_then(|token| token.parse().ok()) {
+        request.metadata_mut().insert("token", token);
+    }
+    request
 }
 
 #[cfg(test)]
@@ -153,7 +153,7 @@ mod tests {
 
             let endpoint = Endpoint::new(&url, None, None).unwrap().with_patience(Duration::from_mins(1));
             // The server knows no gRPC, so a request that is sent fails in another way.
-            let fail = async |method| endpoint.unary::<(), ()>(method, CHANGE, ()).await.unwrap_err();
+            let fail = async |method| endpoint.unary::<(), ()>(method, CHANGE_TIMEOUT, ()).await.unwrap_err();
             for method in [Method::AuthStatus, Method::Downgrade, Method::UserAdd, Method::UserChangePassword]
             {
                 assert_eq!(fail(method).await.is_withheld(), is_withheld, "{method:?} with {versions}");

@@ -1,7 +1,7 @@
-//! The factory of all clients of etcd: it gives each its TLS settings and its credentials.
+//! The factory of all clients of etcd, which gives each client the TLS settings and the credentials.
 
 use std::collections::HashMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use arc_swap::ArcSwapOption;
@@ -11,7 +11,7 @@ use super::login::{Login, TokenKey, User};
 use super::tls::Trust;
 use super::{Endpoint, Fault};
 
-/// Creates clients. Its clones share their logins.
+/// Creates clients. Clones of a factory share the logins.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Clients {
     token_key: Option<PathBuf>,
@@ -28,23 +28,34 @@ impl Clients {
         Self { token_key, known_key: None, user: user.map(Arc::new), logins: Arc::default() }
     }
 
-    /// Lets its clients sign their tokens with a key that was read already.
+    /// Lets the clients sign tokens with a key that was read already.
     pub(crate) fn signing_with(self, key: Option<&[u8]>) -> Self {
         Self { known_key: key.map(TokenKey::new), ..self }
     }
 
-    /// Creates a client that connects with its first request. `shares_key` says whether the member has the same token key.
+    /// Creates a client that connects with the first request. `shares_key` says whether the member has the same token key.
     pub(crate) fn connect(&self, url: &str, trust: Trust<'_>, shares_key: bool) -> Result<Endpoint, Fault> {
-        let key = self.token_key.as_ref().filter(|_| shares_key).map(|path| {
-            let key = std::fs::read(path).map(Zeroizing::new);
-            key.map(|key| TokenKey::new(&key))
-                .map_err(|error| Fault::of_login(url, &format!("{}: {error}", path.display())))
-        });
-        let login = self.user.as_ref().map(|user| {
-            let mut logins = self.logins.lock().unwrap_or_else(PoisonError::into_inner);
-            let new = || Arc::new(Login { user: Arc::clone(user), token: ArcSwapOption::empty() });
-            Arc::clone(logins.entry(url.to_owned()).or_insert_with(new))
-        });
-        Endpoint::connect(url, trust, key.transpose()?.or_else(|| self.known_key.clone()), login)
+        let key = match &self.token_key {
+            Some(path) if shares_key => Some(read_token_key(url, path)?),
+            _ => self.known_key.clone(),
+        };
+        let login = self.user.as_ref().map(|user| self.shared_login(url, user));
+        Endpoint::connect(url, trust, key, login)
+    }
+
+    /// Returns the login that all clients of a URL share.
+    fn shared_login(&self, url: &str, user: &Arc<User>) -> Arc<Login> {
+        let mut logins = self.logins.lock().unwrap_or_else(PoisonError::into_inner);
+        let login = logins
+            .entry(url.to_owned())
+            .or_insert_with(|| Arc::new(Login { user: Arc::clone(user), token: ArcSwapOption::empty() }));
+        Arc::clone(login)
+    }
+}
+
+fn read_token_key(url: &str, path: &Path) -> Result<TokenKey, Fault> {
+    match std::fs::read(path).map(Zeroizing::new) {
+        Ok(key) => Ok(TokenKey::new(&key)),
+        Err(error) => Err(Fault::of_login(url, &format!("{}: {error}", path.display()))),
     }
 }

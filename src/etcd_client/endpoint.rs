@@ -29,17 +29,17 @@ use crate::pb::etcdserverpb::{
 use crate::util::crypto::with_any_version;
 
 /// Timeout for a connection and its handshake.
-const CONNECT: Duration = Duration::from_secs(3);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Timeout for requests that a member answers by itself.
-const ANSWER: Duration = Duration::from_secs(3);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 /// Timeout for reads that need a quorum.
-pub(super) const READ: Duration = Duration::from_secs(5);
+pub(super) const READ_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout for a hash, for which etcd reads the whole database.
-pub(crate) const HASH: Duration = Duration::from_mins(5);
+pub(crate) const HASH_TIMEOUT: Duration = Duration::from_mins(5);
 /// Timeout for the next piece of a snapshot.
-const PIECE: Duration = Duration::from_mins(1);
-/// Timeout for membership changes. It is longer than etcd's own (7 s), so that etcd's answer arrives.
-pub(super) const CHANGE: Duration = Duration::from_secs(10);
+const PIECE_TIMEOUT: Duration = Duration::from_mins(1);
+/// Timeout for membership changes. Longer than etcd's own timeout (7 s), so that etcd's answer arrives.
+pub(super) const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A connection that is ready for one request.
 pub(super) type Client = Grpc<Channel>;
@@ -51,7 +51,7 @@ pub struct Endpoint {
     pub(super) channel: Channel,
     pub(super) token_key: Option<TokenKey>,
     pub(super) login: Option<Arc<Login>>,
-    /// No timeout is shorter.
+    /// The minimum timeout of every request.
     pub(super) patience: Duration,
 }
 
@@ -60,7 +60,7 @@ pub struct Endpoint {
 pub struct List {
     /// The cluster's id.
     pub cluster: ClusterId,
-    /// Its members.
+    /// The cluster's members.
     pub members: Vec<Member>,
 }
 
@@ -68,7 +68,7 @@ pub struct List {
 /// history since then.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeyHash {
-    /// The revision up to which it covers the keys.
+    /// The revision up to which the hash covers the keys.
     pub revision: i64,
     /// The hash.
     pub hash: u32,
@@ -76,7 +76,7 @@ pub struct KeyHash {
     pub compacted: i64,
 }
 
-/// A member's answer to a request for its hash, in a form that compares between members.
+/// A member's answer to a request for a hash, in a form that compares between members.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Hashed {
     pub(crate) keys: KeyHash,
@@ -85,7 +85,7 @@ pub(crate) struct Hashed {
 }
 
 impl Hashed {
-    /// In a request, the revision that stands for the member's latest one.
+    /// In a request, the number that stands for the member's latest revision.
     pub(crate) const LATEST: i64 = 0;
 
     pub(crate) fn new(answer: KeyHash, latest: i64) -> Self {
@@ -95,7 +95,7 @@ impl Hashed {
     }
 }
 
-/// A member's database, while it is being read: the file, then 32 bytes with its SHA-256.
+/// A member's database as a stream: the file, then 32 bytes with the file's SHA-256.
 #[derive(Debug)]
 pub struct Snapshot {
     url: String,
@@ -103,7 +103,7 @@ pub struct Snapshot {
 }
 
 impl Endpoint {
-    /// Creates a client that connects with its first request. With `name`, the server's certificate must be valid for
+    /// Creates a client that connects with the first request. With `name`, the server's certificate must be valid for
     /// that name instead of the URL's host.
     pub fn new(url: &str, tls: Option<&Files>, name: Option<&str>) -> Result<Self, Fault> {
         Self::connect(url, tls.map_or(Trust::Nobody, |files| Trust::Authorities(files, name)), None, None)
@@ -117,7 +117,8 @@ impl Endpoint {
     ) -> Result<Self, Fault> {
         let fault = |error: &dyn std::error::Error| Fault::of_setup(url, error);
         let dialled = Dialled::from_shared(url.to_owned()).map_err(|error| fault(&error))?;
-        let dialled = dialled.connect_timeout(CONNECT);
+        let dialled = dialled.connect_timeout(CONNECT_TIMEOUT);
+
         let plain = ClientTlsConfig::new();
         let tls: Option<(_, Arc<dyn ServerCertVerifier>)> = match trust {
             _ if !url.starts_with("https:") => None,
@@ -146,7 +147,7 @@ impl Endpoint {
         Self { patience, ..self }
     }
 
-    /// Sets the revision of the users in signed tokens. Reading keys needs the exact one, and a
+    /// Sets the auth revision in signed tokens. Reading keys needs the exact revision, and a
     /// learner accepts no login instead.
     pub(crate) const fn set_auth_revision(&mut self, revision: u64) {
         if let Some(key) = &mut self.token_key {
@@ -166,7 +167,7 @@ impl Endpoint {
 
     /// Returns the status of the member behind the endpoint.
     pub async fn status(&self) -> Result<StatusResponse, Fault> {
-        self.unary(Method::Status, ANSWER, StatusRequest {}).await
+        self.unary(Method::Status, ANSWER_TIMEOUT, StatusRequest {}).await
     }
 
     /// Returns the member list, confirmed by a quorum. `release` is the release of the member behind the endpoint:
@@ -176,17 +177,18 @@ impl Endpoint {
             self.read().await?;
         }
         let answer: MemberListResponse =
-            self.unary(Method::MemberList, READ, MemberListRequest { linearizable: true }).await?;
+            self.unary(Method::MemberList, READ_TIMEOUT, MemberListRequest { linearizable: true }).await?;
         Ok(List { cluster: self.cluster(answer.header)?, members: answer.members })
     }
 
     /// Does a linearizable read, which succeeds only with a quorum.
     pub async fn read(&self) -> Result<(), Fault> {
-        let time = self.patience.max(READ);
-        let request = || bounded(RangeRequest { key: b"\0".to_vec(), limit: 1, keys_only: true }, time);
+        let time = self.patience.max(READ_TIMEOUT);
+        let request =
+            || request_with_timeout(RangeRequest { key: b"\0".to_vec(), limit: 1, keys_only: true }, time);
         let send = |mut client: Client, path, request| async move {
             match client.unary(request, path, ProstCodec::default()).await {
-                // A token that the client has signed names another revision. etcd compares them after the quorum has answered.
+                // A token that the client has signed names another auth revision. etcd compares the revisions after the quorum has answered.
                 Err(status) if status.message().contains("revision of auth store is old") => {
                     Ok(tonic::Response::new(()))
                 }
@@ -208,30 +210,25 @@ impl Endpoint {
     /// Deletes a key that doesn't exist. That is committed as any write, changes no revision, and also works in a full database.
     pub(crate) async fn write_nothing(&self) -> Result<(), Fault> {
         let key = b"\0etcd-warden/write-check";
-        self.unary(Method::DeleteRange, READ, DeleteRangeRequest { key: key.to_vec() }).await
+        self.unary(Method::DeleteRange, READ_TIMEOUT, DeleteRangeRequest { key: key.to_vec() }).await
     }
 
     /// Enables or cancels the downgrade to a minor.
     pub(crate) async fn downgrade(&self, action: DowngradeAction, minor: &str) -> Result<(), Fault> {
         let request = DowngradeRequest { action: action.into(), version: minor.to_owned() };
-        self.unary(Method::Downgrade, CHANGE, request).await
+        self.unary(Method::Downgrade, CHANGE_TIMEOUT, request).await
     }
 
     /// Returns the alarms that are raised in the cluster.
     pub async fn alarms(&self) -> Result<Vec<Alarm>, Fault> {
-        let answer: AlarmResponse = self.unary(Method::Alarm, READ, AlarmRequest::default()).await?;
+        let answer: AlarmResponse = self.unary(Method::Alarm, READ_TIMEOUT, AlarmRequest::default()).await?;
         let raised = answer.alarms.iter().filter(|alarm| alarm.alarm() != AlarmType::None);
-        let alarm = |raised: &AlarmMember| Alarm {
-            kind: raised.alarm().as_str_name().to_owned(),
-            member: MemberId(raised.member_id),
-        };
-
-        let mut alarms: Vec<Alarm> = raised.map(alarm).collect();
+        let mut alarms: Vec<Alarm> = raised.map(alarm_from_member).collect();
         alarms.sort();
         Ok(alarms)
     }
 
-    /// Ends a member's alarm that its database is full.
+    /// Clears a member's alarm `NOSPACE`.
     pub async fn disarm_no_space(&self, member: MemberId) -> Result<(), Fault> {
         self.disarm(AlarmType::Nospace, member).await
     }
@@ -241,23 +238,23 @@ impl Endpoint {
         let mut request = AlarmRequest { member_id: member.0, ..AlarmRequest::default() };
         request.set_action(AlarmAction::Deactivate);
         request.set_alarm(alarm);
-        self.unary(Method::Alarm, READ, request).await
+        self.unary(Method::Alarm, READ_TIMEOUT, request).await
     }
 
-    /// Rewrites the member's database without its gaps. The member answers nothing else meanwhile.
+    /// Rewrites the member's database without free pages. The member answers nothing else meanwhile.
     pub async fn defragment(&self, time: Duration) -> Result<(), Fault> {
         self.unary(Method::Defragment, time, DefragmentRequest {}).await
     }
 
-    /// Drops the history before a revision, in the whole cluster. Returns once this member has removed it from its database.
+    /// Drops the history before a revision, in the whole cluster. Returns once the history is gone from this member's database.
     pub(crate) async fn compact(&self, revision: i64, time: Duration) -> Result<(), Fault> {
         self.unary(Method::Compact, time, CompactionRequest { revision, physical: true }).await
     }
 
-    /// Adds a learner. Returns its id, and the member list that includes it.
+    /// Adds a learner. Returns the learner's id and the new member list.
     pub async fn add_learner(&self, peer_urls: Vec<String>) -> Result<(MemberId, List), Fault> {
         let request = MemberAddRequest { peer_urls, is_learner: true };
-        let answer: MemberAddResponse = self.unary(Method::MemberAdd, CHANGE, request).await?;
+        let answer: MemberAddResponse = self.unary(Method::MemberAdd, CHANGE_TIMEOUT, request).await?;
         let added = answer.member.ok_or_else(|| Fault::odd(&self.url, "an add without a member"))?;
         let list = List { cluster: self.cluster(answer.header)?, members: answer.members };
         Ok((MemberId(added.id), list))
@@ -265,46 +262,49 @@ impl Endpoint {
 
     /// Promotes a learner to a voter.
     pub async fn promote(&self, member: MemberId) -> Result<(), Fault> {
-        self.unary(Method::MemberPromote, CHANGE, MemberPromoteRequest { id: member.0 }).await
+        self.unary(Method::MemberPromote, CHANGE_TIMEOUT, MemberPromoteRequest { id: member.0 }).await
     }
 
     /// Replaces the peer URLs of a voter.
     pub(crate) async fn update(&self, member: MemberId, peer_urls: Vec<String>) -> Result<(), Fault> {
         let request = MemberUpdateRequest { id: member.0, peer_urls };
-        self.unary(Method::MemberUpdate, CHANGE, request).await
+        self.unary(Method::MemberUpdate, CHANGE_TIMEOUT, request).await
     }
 
     /// Removes a member.
     pub async fn remove(&self, member: MemberId) -> Result<(), Fault> {
-        self.unary(Method::MemberRemove, CHANGE, MemberRemoveRequest { id: member.0 }).await
+        self.unary(Method::MemberRemove, CHANGE_TIMEOUT, MemberRemoveRequest { id: member.0 }).await
     }
 
     /// Returns a hash of all keys at a revision. Only voters answer.
     pub async fn hash(&self, revision: i64) -> Result<KeyHash, Fault> {
-        let answer: HashKvResponse = self.unary(Method::HashKv, HASH, HashKvRequest { revision }).await?;
+        let answer: HashKvResponse =
+            self.unary(Method::HashKv, HASH_TIMEOUT, HashKvRequest { revision }).await?;
         Ok(KeyHash { revision, hash: answer.hash, compacted: answer.compact_revision })
     }
 
-    /// Returns the same for a comparison with other members.
+    /// Like [`Self::hash`], in a form that compares between members.
     pub(crate) async fn comparable_hash(&self, revision: i64) -> Result<Hashed, Fault> {
-        let answer: HashKvResponse = self.unary(Method::HashKv, HASH, HashKvRequest { revision }).await?;
+        let answer: HashKvResponse =
+            self.unary(Method::HashKv, HASH_TIMEOUT, HashKvRequest { revision }).await?;
         let keys = KeyHash { revision, hash: answer.hash, compacted: answer.compact_revision };
         Ok(Hashed::new(keys, answer.header.unwrap_or_default().revision))
     }
 
     /// Begins to read the member's database. If the cluster has authentication enabled, only root may do that.
     pub async fn snapshot(&self) -> Result<Snapshot, Fault> {
-        // It may take long, so that only the time between two pieces is limited.
+        // A snapshot may take long, so only the time between two pieces is limited.
         let send = |mut client: Client, path, request| async move {
             client.server_streaming(request, path, ProstCodec::default()).await
         };
-        let pieces = self.call(Method::Snapshot, ANSWER, || Request::new(SnapshotRequest {}), send).await?;
+        let pieces =
+            self.call(Method::Snapshot, ANSWER_TIMEOUT, || Request::new(SnapshotRequest {}), send).await?;
         Ok(Snapshot { url: self.url.clone(), pieces })
     }
 
     /// Transfers leadership. Only the leader accepts this request.
     pub async fn move_leader(&self, to: MemberId) -> Result<(), Fault> {
-        self.unary(Method::MoveLeader, READ, MoveLeaderRequest { target_id: to.0 }).await
+        self.unary(Method::MoveLeader, READ_TIMEOUT, MoveLeaderRequest { target_id: to.0 }).await
     }
 
     fn cluster(&self, header: Option<ResponseHeader>) -> Result<ClusterId, Fault> {
@@ -317,15 +317,19 @@ impl Endpoint {
 impl Snapshot {
     /// Returns the next piece, or `None` after the last one.
     pub async fn next(&mut self) -> Result<Option<Vec<u8>>, Fault> {
-        match timeout(PIECE, self.pieces.message()).await {
+        match timeout(PIECE_TIMEOUT, self.pieces.message()).await {
             Ok(Ok(piece)) => Ok(piece.map(|piece| piece.blob)),
             Ok(Err(status)) => Err(Fault::of_status(&self.url, &status)),
-            Err(_) => Err(Fault::late(&self.url, PIECE)),
+            Err(_) => Err(Fault::late(&self.url, PIECE_TIMEOUT)),
         }
     }
 }
 
-pub(super) fn bounded<T>(message: T, time: Duration) -> Request<T> {
+fn alarm_from_member(raised: &AlarmMember) -> Alarm {
+    Alarm { kind: raised.alarm().as_str_name().to_owned(), member: MemberId(raised.member_id) }
+}
+
+pub(super) fn request_with_timeout<T>(message: T, time: Duration) -> Request<T> {
     let mut request = Request::new(message);
     request.set_timeout(time);
     request

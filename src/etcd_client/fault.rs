@@ -1,4 +1,4 @@
-//! Why a request to etcd failed. Faults are recognised by etcd's messages, since its status codes changed between
+//! Why a request to etcd failed. Faults are recognised by etcd's messages, since etcd's status codes changed between
 //! releases.
 
 use std::error::Error;
@@ -49,7 +49,7 @@ pub enum Kind {
     Unhealthy,
     /// The member that was asked isn't the leader.
     NotLeader,
-    /// The request may have taken effect or not. Only a new member list shows it.
+    /// The request may have taken effect or not. Only a new member list shows the result.
     Unknown,
 }
 
@@ -93,7 +93,7 @@ const CAUSE_BY_WORDS: &[(&str, Cause)] = &[
     ("already exists", Cause::AlreadyExists),
 ];
 
-/// Parts of error messages from etcd and TLS, and the kind of fault that each one shows. The first match counts.
+/// Parts of error messages from etcd and TLS, and the kind of fault that each part shows. The first match counts.
 const KIND_BY_WORDS: &[(&str, Kind)] = &[
     ("too many learner members", Kind::OtherLearner),
     ("in sync with leader", Kind::CatchingUp),
@@ -120,7 +120,7 @@ const KIND_BY_WORDS: &[(&str, Kind)] = &[
 ];
 
 /// How a connection ends after the server rejected the client's certificate. With TLS 1.3, the client has finished its
-/// handshake by then, and it is chance how much of the alert it still receives. Compared in lower case: the system's own
+/// handshake by then, and receives a random part of the alert. Compared in lower case: the system's own
 /// messages begin with a capital letter.
 const REJECTED_CERTIFICATE_WORDS: [&str; 4] =
     ["received fatal alert", "connection closed", "broken pipe", "connection reset by peer"];
@@ -165,7 +165,7 @@ impl Fault {
         Self { kind, message: format!("{url}: {}", tail(text)), cause, advice }
     }
 
-    /// Creates the fault for an endpoint that can't even be connected to, because its URL or certificates are unusable.
+    /// Creates the fault for an endpoint that can't even be connected to, because the URL or the certificates are unusable.
     pub fn of_setup(url: &str, error: &dyn Error) -> Self {
         let text = causes(error);
         if text.contains("UnsupportedCertVersion") || text.contains("ertificate") || text.contains("key") {
@@ -207,7 +207,7 @@ impl Fault {
         self.says(Cause::Withheld)
     }
 
-    /// Creates the fault for a request without an answer in time. It may have taken effect.
+    /// Creates the fault for a request without an answer in time. The request may have taken effect.
     pub fn late(url: &str, time: Duration) -> Self {
         Self::new(Kind::Unknown, format!("{url}: no answer within {} s", time.as_secs()))
     }
@@ -253,7 +253,7 @@ impl Fault {
         self.cause == Some(cause)
     }
 
-    /// Whether etcd rejected the request, so that it had no effect.
+    /// Whether etcd rejected the request, so that the request had no effect.
     pub const fn is_rejection(&self) -> bool {
         matches!(
             self.kind,
@@ -280,7 +280,7 @@ impl Fault {
     }
 }
 
-/// Returns the innermost cause of an error. The errors around it only say "transport error" in several ways.
+/// Returns the innermost cause of an error. The outer errors only say "transport error" in several ways.
 fn innermost(error: &(dyn Error + 'static)) -> String {
     std::iter::successors(Some(error), |&error| error.source()).last().unwrap_or(error).to_string()
 }

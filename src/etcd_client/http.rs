@@ -1,4 +1,4 @@
-//! Reads what etcd serves on its client port without gRPC.
+//! Reads what etcd serves on the client port without gRPC.
 
 use std::future::poll_fn;
 
@@ -13,12 +13,12 @@ use tokio::time::timeout;
 use tonic::body::Body;
 use tonic::codegen::Service as _;
 
-use super::endpoint::{Endpoint, READ};
+use super::endpoint::{Endpoint, READ_TIMEOUT};
 use crate::etcd::{Minor, Release};
 use crate::member::MemberId;
 
 /// Longest answer, in bytes.
-const ANSWER_MAX: usize = 8 << 20;
+const ANSWER_BYTES_MAX: usize = 8 << 20;
 
 /// etcd's answer to `/version`, at the client port and at the peer port.
 #[derive(Debug, Deserialize)]
@@ -52,7 +52,7 @@ pub(crate) enum V2Keys {
     Unknown,
     /// The API is off, or has no keys.
     NoneServed,
-    /// It has keys, or demands a user for them.
+    /// The API has keys, or demands a user.
     Present,
 }
 
@@ -98,6 +98,7 @@ impl Endpoint {
         let answer = self.fetch("/v2/keys/").await;
         let text = answer.unwrap_or_default();
         let answer: serde_json::Value = serde_json::from_str(&text).unwrap_or_default();
+
         if answer.pointer("/node/nodes/0").is_some()
             || answer.get("errorCode").is_some_and(|code| code == UNAUTHORIZED)
         {
@@ -110,7 +111,7 @@ impl Endpoint {
     }
 
     async fn fetch(&self, path: &str) -> Option<String> {
-        timeout(self.patience.max(READ), self.fetch_without_timeout(path)).await.ok()?
+        timeout(self.patience.max(READ_TIMEOUT), self.fetch_without_timeout(path)).await.ok()?
     }
 
     async fn fetch_without_timeout(&self, path: &str) -> Option<String> {
@@ -127,6 +128,6 @@ impl Endpoint {
                 Client::builder(TokioExecutor::new()).build_http().request(request).await.ok()?.into_body(),
             )
         };
-        String::from_utf8(Limited::new(body, ANSWER_MAX).collect().await.ok()?.to_bytes().into()).ok()
+        String::from_utf8(Limited::new(body, ANSWER_BYTES_MAX).collect().await.ok()?.to_bytes().into()).ok()
     }
 }

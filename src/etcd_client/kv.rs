@@ -1,4 +1,4 @@
-//! Reads keys, and writes them on conditions. The generated messages are public, and so can't get the fields that this needs.
+//! Reads keys, and writes keys on conditions. The generated messages are public, and so can't get the fields that this module needs.
 
 use std::time::Duration;
 
@@ -11,13 +11,13 @@ use crate::pb::etcdserverpb::ResponseHeader;
 use crate::pb::walpb::{DeleteRange, Empty, LeaseGrant, Put};
 
 /// Number of keys in a page. With values of etcd's default maximum, that is 192 MiB.
-const PAGE: i64 = 128;
+const PAGE_KEYS: i64 = 128;
 /// The cause of the fault for a revision that etcd has dropped.
 pub(crate) const COMPACTED: Cause = Cause::Compacted;
 /// A page may come through a slow tunnel.
-pub(super) const TIMEOUT: Duration = Duration::from_secs(30);
+pub(super) const KV_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// `mvccpb.KeyValue`, as the API and the database have it.
+/// `mvccpb.KeyValue`, as both the API and the database encode a key.
 #[derive(Clone, Message)]
 pub(crate) struct KeyValue {
     #[prost(bytes = "vec", tag = "1")]
@@ -55,7 +55,7 @@ pub(crate) struct Page {
     pub(crate) pairs: Vec<KeyValue>,
     #[prost(bool, tag = "3")]
     pub(crate) more: bool,
-    /// Number of keys in this page and the later ones.
+    /// Number of keys in this page and the later pages.
     #[prost(int64, tag = "4")]
     pub(crate) count: i64,
 }
@@ -132,9 +132,9 @@ pub(crate) fn prefix_range(from: &[u8], prefix: &[u8]) -> (Vec<u8>, Vec<u8>) {
 }
 
 impl Endpoint {
-    /// Returns the id of the member's cluster, if that has a quorum. It needs no permission for a key.
+    /// Returns the id of the member's cluster, if the cluster has a quorum. The request needs no permission for a key.
     pub(crate) async fn cluster_with_quorum(&self) -> Result<ClusterId, Fault> {
-        let answer: TxnResponse = self.unary(Method::Txn, TIMEOUT, TxnRequest::default()).await?;
+        let answer: TxnResponse = self.unary(Method::Txn, KV_TIMEOUT, TxnRequest::default()).await?;
         Ok(ClusterId(answer.header.cluster_id))
     }
 
@@ -143,7 +143,7 @@ impl Endpoint {
         self.get_at(key, 0).await
     }
 
-    /// Reads a key at a revision. 0 is the present one.
+    /// Reads a key at a revision. 0 is the current revision.
     pub(crate) async fn get_at(&self, key: &[u8], revision: i64) -> Result<Option<KeyValue>, Fault> {
         let request = RangeRequest { key: key.to_vec(), revision, ..RangeRequest::default() };
         Ok(self.range(request).await?.pairs.pop())
@@ -152,13 +152,16 @@ impl Endpoint {
     /// Reads the first keys with a prefix, from a key on.
     pub(crate) async fn page(&self, from: &[u8], prefix: &[u8]) -> Result<Page, Fault> {
         let (key, range_end) = prefix_range(from, prefix);
-        self.range(RangeRequest { key, range_end, limit: PAGE, revision: 0, serializable: false }).await
+        self.range(RangeRequest { key, range_end, limit: PAGE_KEYS, revision: 0, serializable: false }).await
     }
 
-    /// Reads the first keys with a prefix at an earlier revision. `None` if that is compacted.
+    /// Reads the first keys with a prefix at an earlier revision. `None` if that revision is compacted.
     pub(crate) async fn page_at(&self, prefix: &[u8], revision: i64) -> Result<Option<Page>, Fault> {
         let (key, range_end) = prefix_range(prefix, prefix);
-        match self.range(RangeRequest { key, range_end, limit: PAGE, revision, serializable: false }).await {
+        match self
+            .range(RangeRequest { key, range_end, limit: PAGE_KEYS, revision, serializable: false })
+            .await
+        {
             Err(fault) if fault.says(Cause::Compacted) => Ok(None),
             page => page.map(Some),
         }
@@ -172,16 +175,18 @@ impl Endpoint {
     /// Returns the revision of the write, or `None` if a condition isn't met.
     pub(crate) async fn write_if(&self, compare: Vec<Condition>, write: Write) -> Result<Option<i64>, Fault> {
         let answer: TxnResponse =
-            self.unary(Method::Txn, TIMEOUT, TxnRequest { compare, success: vec![write] }).await?;
+            self.unary(Method::Txn, KV_TIMEOUT, TxnRequest { compare, success: vec![write] }).await?;
         Ok(answer.succeeded.then_some(answer.header.revision))
     }
 
     /// Creates a lease without keys.
     pub(crate) async fn grant_lease(&self, seconds: i64) -> Result<(), Fault> {
-        self.unary(Method::LeaseGrant, TIMEOUT, LeaseGrant { ttl: seconds, id: 0 }).await.map(|Empty {}| ())
+        self.unary(Method::LeaseGrant, KV_TIMEOUT, LeaseGrant { ttl: seconds, id: 0 })
+            .await
+            .map(|Empty {}| ())
     }
 
     async fn range(&self, request: RangeRequest) -> Result<Page, Fault> {
-        self.unary(Method::Range, TIMEOUT, request).await
+        self.unary(Method::Range, KV_TIMEOUT, request).await
     }
 }

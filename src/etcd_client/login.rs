@@ -1,8 +1,6 @@
-//! How a client proves who it is: by a user's password, or by a token that it signs itself.
+//! How a client authenticates: by a user's password, or by a self-signed token.
 //!
-//! Members share a key for JSON Web Tokens. Agents and backups sign their own tokens for root with it, which needs no
-//! password and no quorum, and works at a learner. So no password change, restore or `etcdctl auth enable` can lock them
-//! out. They use a password only at members of others.
+//! Members share a key for JSON Web Tokens. Agents and backups sign their own tokens for root with that key, which needs no password and no quorum, and works at a learner. So no password change, restore or `etcdctl auth enable` can lock agents and backups out. A password is used only at members outside of the Etcd.
 
 use std::fmt;
 use std::future::ready;
@@ -19,7 +17,7 @@ use zeroize::Zeroizing;
 
 use crate::member::security::ROOT;
 
-/// Reads a password as it is now. The error says why there is none.
+/// Reads the current password. The error says why there is none.
 pub(crate) type ReadPassword =
     Box<dyn Fn() -> BoxFuture<'static, Result<Zeroizing<String>, String>> + Send + Sync>;
 
@@ -43,7 +41,7 @@ impl fmt::Debug for User {
     }
 }
 
-/// A user at one endpoint. Each login is an entry in the WAL, so its token is kept until a request fails.
+/// A user at one endpoint. Each login is an entry in the WAL, so the token is kept until a request fails.
 pub(super) struct Login {
     pub(super) user: Arc<User>,
     pub(super) token: ArcSwapOption<String>,
@@ -55,7 +53,7 @@ impl fmt::Debug for Login {
     }
 }
 
-/// The key by which members sign and verify tokens. With it, a client is root without a password and without a quorum.
+/// The key by which members sign and verify tokens. A client with this key is root without a password and without a quorum.
 #[derive(Clone, Debug)]
 pub(super) struct TokenKey {
     key: hmac::Key,
@@ -73,8 +71,8 @@ impl TokenKey {
     /// Returns a JSON Web Token for root, with the claims of etcd's own.
     pub(super) fn sign(&self, now: Timestamp) -> String {
         /// Long enough for a member whose clock is ahead.
-        const SECONDS: i64 = 3600;
-        let claims = json!({"username": ROOT, "revision": self.revision, "exp": now.as_second() + SECONDS});
+        const TOKEN_LIFETIME_SECONDS: i64 = 3600;
+        let claims = json!({"username": ROOT, "revision": self.revision, "exp": now.as_second() + TOKEN_LIFETIME_SECONDS});
         let parts = [json!({"alg": "HS256", "typ": "JWT"}), claims];
         let signed = parts.map(|part| BASE64_URL_SAFE_NO_PAD.encode(part.to_string())).join(".");
         format!("{signed}.{}", BASE64_URL_SAFE_NO_PAD.encode(hmac::sign(&self.key, signed.as_bytes())))

@@ -1,7 +1,6 @@
-//! Every request of this client, with the cluster version that it needs.
+//! Every request of this client, with the cluster version that the request needs.
 //!
-//! A member accepts whatever its own release knows, and writes it to the Raft log. An older member that applies an unknown
-//! entry panics, and does so again at each start. So the version of the cluster counts, which is that of its oldest member.
+//! A member accepts whatever its own release knows, and writes the request to the Raft log. An older member that applies an unknown entry panics, and does so again at each start. So the cluster version counts, which is the oldest member's.
 
 use hyper::http::uri::PathAndQuery;
 
@@ -46,10 +45,10 @@ pub(super) enum Method {
 
 /// The cluster version that a method needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Needs {
-    /// Any supported one: 3.4 or later. A join rejects older clusters before it changes them.
+pub(super) enum RequiredVersion {
+    /// Any supported version: 3.4 or later. A join rejects older clusters before changing anything.
     AnyVersion,
-    /// This one or a later one. The cluster is asked before each request.
+    /// This version or a later one. The cluster is asked before each request.
     AtLeast(Minor),
 }
 
@@ -58,13 +57,13 @@ impl Method {
         PathAndQuery::from_static(self.declaration().0)
     }
 
-    pub(super) const fn needs(self) -> Needs {
+    pub(super) const fn needs(self) -> RequiredVersion {
         self.declaration().1
     }
 
-    const fn declaration(self) -> (&'static str, Needs) {
-        const ANY: Needs = Needs::AnyVersion;
-        const SINCE_3_5: Needs = Needs::AtLeast(Minor::new(3, 5));
+    const fn declaration(self) -> (&'static str, RequiredVersion) {
+        const ANY: RequiredVersion = RequiredVersion::AnyVersion;
+        const SINCE_3_5: RequiredVersion = RequiredVersion::AtLeast(Minor::new(3, 5));
 
         match self {
             Self::Range => ("/etcdserverpb.KV/Range", ANY),
@@ -95,7 +94,7 @@ impl Method {
             Self::RoleAdd => ("/etcdserverpb.Auth/RoleAdd", ANY),
             Self::RoleGrantPermission => ("/etcdserverpb.Auth/RoleGrantPermission", ANY),
             Self::RoleDelete => ("/etcdserverpb.Auth/RoleDelete", ANY),
-            // A member of 3.4 panics at their entries.
+            // A member of 3.4 panics at the entries of these two methods.
             Self::AuthStatus => ("/etcdserverpb.Auth/AuthStatus", SINCE_3_5),
             Self::Downgrade => ("/etcdserverpb.Maintenance/Downgrade", SINCE_3_5),
             // 3.5 logs the password's hash in a field that 3.4 lacks, so a member of 3.4 would store an empty password.

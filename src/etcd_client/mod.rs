@@ -1,17 +1,4 @@
 //! A client of etcd's API, for agents and backups.
-//!
-//! | file | what is in it |
-//! |---|---|
-//! | `clients` | the factory of clients |
-//! | `endpoint` | requests to one member |
-//! | `method`, `call` | the cluster version that each request needs, and how it is sent |
-//! | `fault` | what a failed request means |
-//! | `kv`, `watch` | keys, and their past changes |
-//! | `http` | what the client port serves without gRPC |
-//! | `login` | passwords and tokens |
-//! | `scan` | checksums of one member's keys |
-//! | `users` | requests about users and roles |
-//! | `tls` | certificates |
 
 mod call;
 mod clients;

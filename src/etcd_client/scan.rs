@@ -1,12 +1,12 @@
-//! Reads a page of one member's own keys, and keeps only its checksum. A learner answers, too.
+//! Reads a page of one member's own keys, and keeps only the page's checksum. A learner answers, too.
 
 use aws_lc_rs::digest::{Context, SHA256};
 use bytes::Bytes;
 use prost::Message;
 use tonic_prost::ProstCodec;
 
-use super::endpoint::{Client, bounded};
-use super::kv::{KeyValue, RangeRequest, TIMEOUT};
+use super::endpoint::{Client, request_with_timeout};
+use super::kv::{KV_TIMEOUT, KeyValue, RangeRequest};
 use super::method::Method;
 use super::{Endpoint, Fault};
 use crate::member::MemberId;
@@ -24,7 +24,7 @@ pub(crate) struct Span {
 }
 
 impl Span {
-    /// Returns the span that needs the permission for all keys, and counts them.
+    /// Returns the span that needs the permission for all keys, and counts all keys.
     pub(crate) fn first_key() -> Self {
         Self { key: vec![0], range_end: vec![0], limit: 1 }
     }
@@ -60,7 +60,7 @@ struct EncodedPage {
 }
 
 impl Endpoint {
-    /// Reads a page at a revision. Fails if a load balancer leads to another member than this one.
+    /// Reads a page at a revision. Fails if a load balancer leads to another member than `member`.
     pub(crate) async fn summarize(
         &self,
         member: MemberId,
@@ -73,8 +73,10 @@ impl Endpoint {
         let send = |client: Client, path, request| async move {
             client.max_decoding_message_size(longest).unary(request, path, ProstCodec::default()).await
         };
-        let page: EncodedPage =
-            self.call(Method::Range, TIMEOUT, || bounded(request.clone(), TIMEOUT), send).await?;
+
+        let page: EncodedPage = self
+            .call(Method::Range, KV_TIMEOUT, || request_with_timeout(request.clone(), KV_TIMEOUT), send)
+            .await?;
         if page.header.member_id != member.0 {
             return Err(Fault::of_answer(self.url(), "another member answers"));
         }

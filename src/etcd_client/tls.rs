@@ -10,7 +10,7 @@ use rustls::crypto::{verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
-use x509_parser::prelude::{X509Certificate, parse_x509_certificate};
+use x509_parser::prelude::parse_x509_certificate;
 use zeroize::Zeroizing;
 
 /// The TLS files of a client that has a certificate.
@@ -20,7 +20,7 @@ pub struct Files {
     pub ca: Vec<u8>,
     /// The client's certificate.
     pub certificate: Vec<u8>,
-    /// Its private key.
+    /// The client's private key.
     pub key: Zeroizing<Vec<u8>>,
 }
 
@@ -48,8 +48,7 @@ impl Files {
         builder.with_client_auth_cert(self.chain()?, key).map_err(|error| Unusable(error.to_string()))
     }
 
-    /// Returns why other members would reject the certificate for a server at these hosts, or `None` if it is valid for
-    /// one of them.
+    /// Returns why other members would reject the certificate for a server at these hosts, or `None` if the certificate is valid for at least one host.
     pub fn rejected_as_server(&self, hosts: &[String]) -> Option<String> {
         let faults: Result<Vec<String>, Unusable> =
             hosts.iter().filter_map(|host| self.checked_for(host).transpose()).collect();
@@ -90,20 +89,20 @@ impl Files {
 /// Which certificate a client accepts at an `https` URL.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Trust<'a> {
-    /// None.
+    /// No certificate.
     Nobody,
-    /// One of these CAs. With a name, it must be valid for that instead of the URL's host.
+    /// A certificate of these CAs. With a name, the certificate must be valid for that name instead of the URL's host.
     Authorities(&'a Files, Option<&'a str>),
-    /// Any: members with etcd's automatic TLS sign their own.
+    /// Any certificate: members with etcd's automatic TLS sign their own.
     Anybody,
-    /// Any, and the client shows its own certificate.
+    /// Any certificate, and the client presents a client certificate.
     Unverified(&'a Files),
 }
 
-/// Checks a server's certificate, and that the server has its key.
+/// Checks a server's certificate, and that the server has the private key.
 #[derive(Debug)]
 pub(crate) enum Trusted {
-    /// What a CA has signed and, as Go does, a certificate that is itself among the CAs. `openssl req -x509` writes such a one.
+    /// What a CA has signed and, as Go does, a certificate that is itself among the CAs. `openssl req -x509` writes such a certificate.
     Signed { chains: Arc<WebPkiServerVerifier>, own: Vec<CertificateDer<'static>> },
     /// Every certificate. etcd's automatic TLS allows no more.
     Any,
@@ -115,7 +114,7 @@ impl Trusted {
         Ok(Self::Signed { chains: chain_verifier(roots)?, own })
     }
 
-    /// Returns the TLS configuration of a client without a certificate of its own.
+    /// Returns the TLS configuration of a client without a client certificate.
     pub(crate) fn client_config(self) -> Result<ClientConfig, Unusable> {
         let builder = ClientConfig::builder_with_provider(Arc::new(default_provider()))
             .with_safe_default_protocol_versions()
@@ -129,6 +128,14 @@ fn chain_verifier(roots: RootCertStore) -> Result<Arc<WebPkiServerVerifier>, Unu
     builder.build().map_err(|error| Unusable(error.to_string()))
 }
 
+/// Whether a certificate is within its validity period, and may be used by a server.
+fn is_valid_for_servers(certificate: &CertificateDer<'_>) -> bool {
+    let Ok((_, parsed)) = parse_x509_certificate(certificate) else { return false };
+    let serves =
+        parsed.extended_key_usage().is_ok_and(|usage| usage.is_none_or(|usage| usage.value.server_auth));
+    serves && parsed.validity().is_valid()
+}
+
 impl ServerCertVerifier for Trusted {
     fn verify_server_cert(
         &self,
@@ -139,14 +146,8 @@ impl ServerCertVerifier for Trusted {
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
         let Self::Signed { chains, own } = self else { return Ok(ServerCertVerified::assertion()) };
-        let is_valid = |(_, parsed): (_, X509Certificate<'_>)| {
-            let serves =
-                parsed.extended_key_usage().is_ok_and(|usage| usage.is_none_or(|it| it.value.server_auth));
-            serves && parsed.validity().is_valid()
-        };
 
-        if own.iter().any(|own| own == certificate) && parse_x509_certificate(certificate).is_ok_and(is_valid)
-        {
+        if own.iter().any(|own| own == certificate) && is_valid_for_servers(certificate) {
             return verify_server_name(&certificate.try_into()?, name)
                 .map(|()| ServerCertVerified::assertion());
         }

@@ -1,10 +1,10 @@
-//! Requests about etcd's users, its roles, and whether it demands a user.
+//! Requests about etcd's users and roles, and about whether authentication is enabled.
 
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use super::endpoint::{CHANGE, READ};
+use super::endpoint::{CHANGE_TIMEOUT, READ_TIMEOUT};
 use super::kv::prefix_range;
 use super::method::Method;
 use super::{Cause, Endpoint, Fault, Kind};
@@ -13,7 +13,7 @@ use crate::pb::etcdserverpb::{
     AuthenticateRequest, Permission, PermissionType,
 };
 
-/// Stands for a revision of users and roles that the cluster can't be asked for. etcd's own begin at 1.
+/// Stands for an auth revision that the cluster can't be asked for. etcd's own revisions begin at 1.
 pub(crate) const UNKNOWN_AUTH_REVISION: u64 = 0;
 
 #[derive(prost::Message)]
@@ -40,16 +40,16 @@ impl Endpoint {
     /// Enables or disables authentication.
     pub(crate) async fn set_authentication(&self, is_enabled: bool) -> Result<(), Fault> {
         if is_enabled {
-            self.unary(Method::AuthEnable, CHANGE, AuthRequest {}).await
+            self.unary(Method::AuthEnable, CHANGE_TIMEOUT, AuthRequest {}).await
         } else {
-            self.unary(Method::AuthDisable, CHANGE, AuthRequest {}).await
+            self.unary(Method::AuthDisable, CHANGE_TIMEOUT, AuthRequest {}).await
         }
     }
 
     /// Returns how often users and roles have changed, or `None` if authentication is disabled. A cluster whose version is
     /// below 3.5 or unknown has [`UNKNOWN_AUTH_REVISION`].
     pub(crate) async fn auth_revision(&self) -> Result<Option<u64>, Fault> {
-        match self.unary(Method::AuthStatus, READ, AuthRequest {}).await {
+        match self.unary(Method::AuthStatus, READ_TIMEOUT, AuthRequest {}).await {
             Ok(AuthStatus { enabled, auth_revision }) => Ok(enabled.then_some(auth_revision)),
             Err(fault) if fault.is_withheld() => {
                 Ok(self.demands_user().await?.then_some(UNKNOWN_AUTH_REVISION))
@@ -66,11 +66,11 @@ impl Endpoint {
             read => read?,
         }
 
-        // The client certificate may name a user. A failed login tells the two cases apart, but etcd logs a warning for it.
+        // The client certificate may name a user. A failed login tells the two cases apart, but makes etcd log a warning.
         tolerate(anonymous.accepts("", "").await, Cause::AuthenticationDisabled)
     }
 
-    /// Waits until passwords can be set. The members of a new cluster take some seconds to agree on its version.
+    /// Waits until passwords can be set. The members of a new cluster take some seconds to agree on the cluster version.
     pub(crate) async fn wait_until_passwords_can_be_set(&self) -> Result<(), Fault> {
         let deadline = Instant::now() + Duration::from_secs(30);
         loop {
@@ -82,53 +82,53 @@ impl Endpoint {
     }
 
     pub(crate) async fn list_users(&self) -> Result<Vec<String>, Fault> {
-        self.unary(Method::UserList, READ, AuthRequest {}).await.map(|Names { names }| names)
+        self.unary(Method::UserList, READ_TIMEOUT, AuthRequest {}).await.map(|Names { names }| names)
     }
 
     pub(crate) async fn list_roles(&self) -> Result<Vec<String>, Fault> {
-        self.unary(Method::RoleList, READ, AuthRequest {}).await.map(|Names { names }| names)
+        self.unary(Method::RoleList, READ_TIMEOUT, AuthRequest {}).await.map(|Names { names }| names)
     }
 
     pub(crate) async fn delete_user(&self, name: &str) -> Result<(), Fault> {
-        self.unary(Method::UserDelete, CHANGE, AuthNameRequest { name: name.to_owned() }).await
+        self.unary(Method::UserDelete, CHANGE_TIMEOUT, AuthNameRequest { name: name.to_owned() }).await
     }
 
-    /// Deletes a role, which takes it from its users.
+    /// Deletes a role, which revokes the role from all users.
     pub(crate) async fn delete_role(&self, name: &str) -> Result<(), Fault> {
-        self.unary(Method::RoleDelete, CHANGE, AuthNameRequest { name: name.to_owned() }).await
+        self.unary(Method::RoleDelete, CHANGE_TIMEOUT, AuthNameRequest { name: name.to_owned() }).await
     }
 
-    /// Creates a role, unless it exists.
+    /// Creates a role, unless the role exists.
     pub(crate) async fn add_role(&self, name: &str) -> Result<(), Fault> {
         let added: Result<(), _> =
-            self.unary(Method::RoleAdd, CHANGE, AuthNameRequest { name: name.to_owned() }).await;
+            self.unary(Method::RoleAdd, CHANGE_TIMEOUT, AuthNameRequest { name: name.to_owned() }).await;
         tolerate(added, Cause::AlreadyExists).map(drop)
     }
 
-    /// Lets a role use the keys with a prefix. The empty one means all keys.
+    /// Lets a role use the keys with a prefix. The empty prefix means all keys.
     pub(crate) async fn permit(&self, role: &str, prefix: &str, kind: PermissionType) -> Result<(), Fault> {
         let (key, range_end) = prefix_range(prefix.as_bytes(), prefix.as_bytes());
         let perm = Some(Permission { perm_type: kind.into(), key, range_end });
         let request = AuthRoleGrantPermissionRequest { name: role.to_owned(), perm };
-        self.unary(Method::RoleGrantPermission, CHANGE, request).await
+        self.unary(Method::RoleGrantPermission, CHANGE_TIMEOUT, request).await
     }
 
     pub(crate) async fn grant_role(&self, user: &str, role: &str) -> Result<(), Fault> {
         let grant = AuthUserGrantRoleRequest { user: user.to_owned(), role: role.to_owned() };
-        self.unary(Method::UserGrantRole, CHANGE, grant).await
+        self.unary(Method::UserGrantRole, CHANGE_TIMEOUT, grant).await
     }
 
-    /// Gives a user this password, and creates it if needed. Returns whether the password is new.
+    /// Gives a user this password, and creates the user if needed. Returns whether the password is new.
     pub(crate) async fn put_user(&self, name: &str, password: &str) -> Result<bool, Fault> {
         let user = || AuthenticateRequest { name: name.to_owned(), password: password.to_owned() };
         let found: Result<(), _> =
-            self.unary(Method::UserGet, READ, AuthNameRequest { name: name.to_owned() }).await;
+            self.unary(Method::UserGet, READ_TIMEOUT, AuthNameRequest { name: name.to_owned() }).await;
 
         // Every change of a user invalidates the tokens of all clients.
         if !tolerate(found, Cause::UnknownUser)? {
-            self.unary(Method::UserAdd, CHANGE, user()).await.map(|()| true)
+            self.unary(Method::UserAdd, CHANGE_TIMEOUT, user()).await.map(|()| true)
         } else if self.log_in(name, password).await.is_err() {
-            self.unary(Method::UserChangePassword, CHANGE, user()).await.map(|()| true)
+            self.unary(Method::UserChangePassword, CHANGE_TIMEOUT, user()).await.map(|()| true)
         } else {
             Ok(false)
         }

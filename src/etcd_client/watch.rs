@@ -7,7 +7,7 @@ use tonic::{Request, Streaming};
 use tonic_prost::ProstCodec;
 
 use super::endpoint::Client;
-use super::kv::{KeyValue, TIMEOUT, prefix_range};
+use super::kv::{KV_TIMEOUT, KeyValue, prefix_range};
 use super::method::Method;
 use super::{Endpoint, Fault};
 
@@ -29,7 +29,7 @@ struct CreateRequest {
     prev_kv: bool,
 }
 
-/// `WatchResponse`. It has all events of its revisions.
+/// `WatchResponse`. A response has all events of each revision that it covers.
 #[derive(Message)]
 pub(crate) struct Events {
     /// Whether the revision is compacted, or the user may not read all keys.
@@ -61,7 +61,7 @@ pub(crate) struct Watch<'e> {
 }
 
 impl Endpoint {
-    /// Watches all keys from a revision on. With `prev_kv`, each event has the version before it.
+    /// Watches all keys from a revision on. With `prev_kv`, each event has the key's previous version.
     pub(crate) async fn watch_all(&self, start_revision: i64, prev_kv: bool) -> Result<Watch<'_>, Fault> {
         let (key, range_end) = prefix_range(&[], &[]);
         let first =
@@ -73,17 +73,21 @@ impl Endpoint {
 
         Ok(Watch {
             endpoint: self,
-            answers: self.call(Method::Watch, self.patience.max(TIMEOUT), request, send).await?,
+            answers: self.call(Method::Watch, self.patience.max(KV_TIMEOUT), request, send).await?,
         })
     }
 }
 
 impl Watch<'_> {
     pub(crate) async fn next(&mut self) -> Result<Events, Fault> {
-        let (url, time) = (self.endpoint.url(), self.endpoint.patience.max(TIMEOUT));
-        let answer = timeout(time, self.answers.message()).await.map_err(|_| Fault::late(url, time))?;
-        answer
-            .map_err(|status| Fault::of_status(url, &status))?
-            .ok_or_else(|| Fault::odd(url, "the end of a watch"))
+        let url = self.endpoint.url();
+        let time = self.endpoint.patience.max(KV_TIMEOUT);
+
+        match timeout(time, self.answers.message()).await {
+            Ok(Ok(Some(events))) => Ok(events),
+            Ok(Ok(None)) => Err(Fault::odd(url, "the end of a watch")),
+            Ok(Err(status)) => Err(Fault::of_status(url, &status)),
+            Err(_) => Err(Fault::late(url, time)),
+        }
     }
 }

@@ -30,7 +30,7 @@ impl Dialler {
 /// Dials the URLs that members advertise.
 impl Dial for Dialler {
     fn client(&self, url: &str) -> Result<Endpoint, Fault> {
-        self.dial(of_other_machine(url)?)
+        self.dial(reject_local_url(url)?)
     }
 
     fn peer(&self, url: &str) -> Result<PeerPort, Fault> {
@@ -39,11 +39,11 @@ impl Dial for Dialler {
             Ok(tls) if !self.skips_verification => tls,
             _ => Trusted::Any.client_config().map_err(|error| Fault::from_tls_error(url, &error))?,
         };
-        Ok(PeerPort::new(of_other_machine(url)?, Some(tls)))
+        Ok(PeerPort::new(reject_local_url(url)?, Some(tls)))
     }
 }
 
-fn of_other_machine(url: &str) -> Result<&str, Fault> {
+fn reject_local_url(url: &str) -> Result<&str, Fault> {
     if is_local_url(url) {
         return Err(Fault::of_answer(url, "only the member's own machine reaches this URL"));
     }

@@ -1,13 +1,4 @@
-//! Asks a running cluster what it is, and derives the Etcd that joins it. Nothing here writes to the cluster.
-//!
-//! | file | what is in it |
-//! |---|---|
-//! | `srv` | finds endpoints in DNS |
-//! | `dialler` | creates clients with a person's certificates and password |
-//! | `survey` | the members, and how each is |
-//! | `wish` | what a person has asked for |
-//! | `plan` | the manifest, and what would stop its join: a pure function, with the agent's preflight |
-//! | `notes` | what a person must prepare or know |
+//! Surveys a running cluster, and derives the Etcd that joins the cluster. Nothing here writes to the cluster.
 
 mod dialler;
 mod notes;

@@ -1,8 +1,8 @@
-//! What a person must prepare or know before the join, although nothing stops it.
+//! What a person must prepare or know before the join, although the join isn't blocked.
 
 use serde_json::Value;
 
-use super::survey::{Evidence, Survey};
+use super::survey::{Evidence, Silent, Survey};
 use super::wish::{Wish, names_in_spec};
 use crate::etcd::raw::{at, items_of};
 use crate::etcd::{MemberUrl, Minor};
@@ -11,7 +11,7 @@ use crate::member::comparison::Verdict;
 use crate::text::size;
 
 /// The notes, the most important first.
-const NOTES: &[fn(&Join<'_>) -> Option<String>] = &[
+const NOTES: &[fn(&PlannedJoin<'_>) -> Option<String>] = &[
     control_plane,
     no_replicas,
     unhealthy_members,
@@ -30,17 +30,17 @@ const NOTES: &[fn(&Join<'_>) -> Option<String>] = &[
     guessed_quota,
 ];
 
-struct Join<'a> {
+struct PlannedJoin<'a> {
     survey: &'a Survey,
     wish: &'a Wish,
     manifest: &'a Value,
 }
 
 pub(super) fn notes(survey: &Survey, wish: &Wish, manifest: &Value) -> Vec<String> {
-    NOTES.iter().filter_map(|note| note(&Join { survey, wish, manifest })).collect()
+    NOTES.iter().filter_map(|note| note(&PlannedJoin { survey, wish, manifest })).collect()
 }
 
-impl Join<'_> {
+impl PlannedJoin<'_> {
     fn secret(&self, path: &str) -> Option<&str> {
         at(self.manifest, &format!("spec.etcd.{path}.name")).as_str()
     }
@@ -62,11 +62,11 @@ impl Join<'_> {
 }
 
 /// Joins the items with commas. `None` if there are none.
-fn listed(items: impl Iterator<Item = String>) -> Option<String> {
+fn comma_separated(items: impl Iterator<Item = String>) -> Option<String> {
     items.reduce(|all, item| format!("{all}, {item}"))
 }
 
-fn control_plane(join: &Join<'_>) -> Option<String> {
+fn control_plane(join: &PlannedJoin<'_>) -> Option<String> {
     join.survey.has_kubernetes_keys.then(|| {
         "this etcd stores a Kubernetes control plane. Never move it into pods of that same Kubernetes cluster: after an outage, \
          neither could start. If Cluster API manages it, that removes members which it doesn't know"
@@ -74,48 +74,51 @@ fn control_plane(join: &Join<'_>) -> Option<String> {
     })
 }
 
-fn no_replicas(join: &Join<'_>) -> Option<String> {
+fn no_replicas(join: &PlannedJoin<'_>) -> Option<String> {
     (at(join.manifest, "spec.replicas") == 0).then(|| "with 0 replicas, no member joins".to_owned())
 }
 
-fn unhealthy_members(join: &Join<'_>) -> Option<String> {
+fn unhealthy_members(join: &PlannedJoin<'_>) -> Option<String> {
     let unhealthy = join.survey.live().members.into_iter().filter(|member| member.unhealthy.is_some());
-    Some(format!("the join can go on without {}", listed(unhealthy.map(|member| member.trouble()))?))
+    Some(format!("the join can go on without {}", comma_separated(unhealthy.map(|member| member.trouble()))?))
 }
 
-fn silent_members(join: &Join<'_>) -> Option<String> {
-    let silent = join.survey.members.iter().filter_map(|member| {
-        let silent = join.survey.silent.get(&member.id)?;
-        match silent.evidence {
-            Evidence::Runs(_) => {
-                Some(format!("{} answers only at its peer port ({})", member.name, silent.why))
-            }
-            Evidence::None => Some(format!(
-                "{} can't be reached from here, and wasn't compared ({})",
-                member.name, silent.why
-            )),
-            Evidence::Down => None,
-        }
-    });
+fn silent_members(join: &PlannedJoin<'_>) -> Option<String> {
+    let silent = join
+        .survey
+        .members
+        .iter()
+        .filter_map(|member| describe_silence(&member.name, join.survey.silent.get(&member.id)?));
 
     let purpose = if join.survey.has_authentication {
         "with authentication, the new pods must reach the leader's client port, so"
     } else {
         "to check every member,"
     };
-    Some(format!("{}: {purpose} give a working URL of each in --endpoints", listed(silent)?))
+    Some(format!("{}: {purpose} give a working URL of each in --endpoints", comma_separated(silent)?))
 }
 
-fn not_compared(join: &Join<'_>) -> Option<String> {
-    let comparison = join.survey.comparison.as_ref().filter(|it| it.verdict == Verdict::NoHash)?;
+/// Describes a member that doesn't answer at a client URL, unless the member is known to be down.
+fn describe_silence(name: &str, silent: &Silent) -> Option<String> {
+    let why = &silent.why;
+    match silent.evidence {
+        Evidence::Runs(_) => Some(format!("{name} answers only at its peer port ({why})")),
+        Evidence::None => Some(format!("{name} can't be reached from here, and wasn't compared ({why})")),
+        Evidence::Down => None,
+    }
+}
+
+fn not_compared(join: &PlannedJoin<'_>) -> Option<String> {
+    let comparison =
+        join.survey.comparison.as_ref().filter(|comparison| comparison.verdict == Verdict::NoHash)?;
     Some(format!(
         "{}. --allow-pause accepts a pause; otherwise the new members try again",
         comparison.message
     ))
 }
 
-/// A leader can't reuse the pages of its database while it sends a snapshot.
-fn little_room(join: &Join<'_>) -> Option<String> {
+/// Warns of a database that is more than half full. A leader can't reuse the pages of the database while sending a snapshot.
+fn little_room(join: &PlannedJoin<'_>) -> Option<String> {
     let known = join.survey.statuses.values().filter(|status| status.db_size_quota > 0);
     let Some(fullest) = known.min_by_key(|status| status.db_size_quota - status.db_size_in_use) else {
         return Some(
@@ -134,7 +137,7 @@ fn little_room(join: &Join<'_>) -> Option<String> {
     })
 }
 
-fn v2_unchecked(join: &Join<'_>) -> Option<String> {
+fn v2_unchecked(join: &PlannedJoin<'_>) -> Option<String> {
     (join.may_have_v2() && join.survey.v2_keys == V2Keys::Unknown).then(|| {
         "keys of the v2 API couldn't be checked, since the endpoints serve only gRPC. New members don't serve such keys: check \
          /v2/keys/ at the source's --listen-client-http-urls"
@@ -142,31 +145,31 @@ fn v2_unchecked(join: &Join<'_>) -> Option<String> {
     })
 }
 
-fn v2_history(join: &Join<'_>) -> Option<String> {
+fn v2_history(join: &PlannedJoin<'_>) -> Option<String> {
     let image = Minor::of_image(at(join.manifest, "spec.etcd.image").as_str()?)?;
     (join.may_have_v2() && image >= Minor::new(3, 6)).then(|| {
         format!("etcd {image} can't join if the source ever had keys of the v2 API, even deleted ones: if it had, use an image of 3.5")
     })
 }
 
-fn old_image(join: &Join<'_>) -> Option<String> {
+fn old_image(join: &PlannedJoin<'_>) -> Option<String> {
     let image = Minor::of_image(at(join.manifest, "spec.etcd.image").as_str()?)?;
     (image < Minor::new(3, 5))
         .then(|| format!("etcd {image} isn't supported for new members: use an image of 3.5"))
 }
 
-fn aliases(join: &Join<'_>) -> Option<String> {
+fn aliases(join: &PlannedJoin<'_>) -> Option<String> {
     let named = join.survey.members.iter().zip(names_in_spec(join.survey, join.wish));
     let renamed = named.filter(|(member, name)| member.name != *name);
-    let pairs = listed(renamed.map(|(member, name)| format!("{} as {name}", member.name)))?;
+    let pairs = comma_separated(renamed.map(|(member, name)| format!("{} as {name}", member.name)))?;
     Some(format!("the manifest lists {pairs}. In etcd, the names stay"))
 }
 
-fn peer_secret(join: &Join<'_>) -> Option<String> {
+fn peer_secret(join: &PlannedJoin<'_>) -> Option<String> {
     let secret = join.secret("peerUrlTls.serverTLSSecretRef")?;
     let replicas = at(join.manifest, "spec.replicas").as_u64()?.clamp(1, 99);
     let pods = (0..replicas).map(|ordinal| format!("{}-{ordinal}.{}", join.wish.name, join.service("peer")));
-    let hosts = listed(pods.chain(join.additional_hosts()))?;
+    let hosts = comma_separated(pods.chain(join.additional_hosts()))?;
     let automatic = match join.wish.peer_auto_tls {
         None => ". If the source has --peer-auto-tls, give that flag instead",
         Some(_) => "",
@@ -179,7 +182,7 @@ fn peer_secret(join: &Join<'_>) -> Option<String> {
     ))
 }
 
-fn client_secrets(join: &Join<'_>) -> Option<String> {
+fn client_secrets(join: &PlannedJoin<'_>) -> Option<String> {
     let server = join.secret("clientUrlTls.serverTLSSecretRef")?;
     let client = join.secret("clientUrlTls.clientTLSSecretRef")?;
     let json_clients = if join.survey.has_authentication {
@@ -198,14 +201,14 @@ fn client_secrets(join: &Join<'_>) -> Option<String> {
     ))
 }
 
-fn password_secret(join: &Join<'_>) -> Option<String> {
+fn password_secret(join: &PlannedJoin<'_>) -> Option<String> {
     Some(format!(
         "create the Secret {} with the password of root in the key password",
         join.secret("authSecretRef")?
     ))
 }
 
-fn network(join: &Join<'_>) -> Option<String> {
+fn network(join: &PlannedJoin<'_>) -> Option<String> {
     let is_inside =
         join.survey.members.iter().all(|member| member.peer_urls.iter().any(|url| url.contains(".svc")));
     (!is_inside && join.additional_hosts().is_empty()).then(|| {
@@ -216,7 +219,7 @@ fn network(join: &Join<'_>) -> Option<String> {
     })
 }
 
-fn compaction(join: &Join<'_>) -> Option<String> {
+fn compaction(join: &PlannedJoin<'_>) -> Option<String> {
     at(join.manifest, "spec.sharedConfig.autoCompactionRetention").is_null().then(|| {
         "a new member that leads compacts the history of the whole cluster, by default to 30 minutes: see spec.sharedConfig. New \
          members accept requests of up to 1.5 MiB, unless you set max-request-bytes in spec.etcd.settings"
@@ -224,7 +227,7 @@ fn compaction(join: &Join<'_>) -> Option<String> {
     })
 }
 
-fn guessed_quota(join: &Join<'_>) -> Option<String> {
+fn guessed_quota(join: &PlannedJoin<'_>) -> Option<String> {
     let is_chosen = join.wish.patch.as_ref().is_some_and(|patch| !at(patch, "spec.etcd.quota").is_null());
     let is_known = join.survey.statuses.values().any(|status| status.db_size_quota > 0);
     (!is_chosen && !is_known)

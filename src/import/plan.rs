@@ -1,4 +1,4 @@
-//! Derives the Etcd that joins a cluster, and names what would stop the join.
+//! Derives the Etcd that joins a cluster, and names what would stop the join. The plan is a pure function, and uses the agent's preflight.
 
 use serde_json::{Value, json};
 
@@ -18,9 +18,9 @@ use crate::rules::{self, BOOTSTRAP, Request, Settings, View};
 
 const GIBIBYTE: u64 = 1 << 30;
 /// The quota of an etcd that sets none.
-const DEFAULT_QUOTA: u64 = 2 * GIBIBYTE;
+const DEFAULT_QUOTA_BYTES: u64 = 2 * GIBIBYTE;
 /// The releases that the tests run.
-const TESTED: [Release; 3] = [Release::new(3, 5, 35), Release::new(3, 6, 16), Release::new(3, 7, 3)];
+const TESTED_RELEASES: [Release; 3] = [Release::new(3, 5, 35), Release::new(3, 6, 16), Release::new(3, 7, 3)];
 
 /// The Etcd that joins a cluster.
 #[derive(Clone, Debug)]
@@ -32,13 +32,13 @@ pub(crate) struct Import {
     pub(crate) notes: Vec<String>,
 }
 
-/// Returns etcd's own image for members next to those of a release: of the same minor, or else of the oldest supported one.
+/// Returns etcd's own image for new members of a cluster that runs this release: of the same minor, or else of the oldest supported minor.
 pub(crate) fn image_for(running: Release) -> String {
-    let tested = TESTED.into_iter().find(|tested| tested.minor >= running.minor);
+    let tested = TESTED_RELEASES.into_iter().find(|tested| tested.minor >= running.minor);
     format!("gcr.io/etcd-development/etcd:v{}", tested.unwrap_or(running).max(running))
 }
 
-/// Lists what keeps a cluster from being taken over in place. Unlike a join, that needs every member.
+/// Lists what keeps a cluster from being taken over in place. Unlike a join, a takeover needs every member.
 pub(crate) fn faults(survey: &Survey) -> Vec<String> {
     let live = survey.live();
     let unhealthy = live.members.iter().filter(|member| member.unhealthy.is_some());
@@ -49,7 +49,7 @@ pub(crate) fn faults(survey: &Survey) -> Vec<String> {
 fn obstacles(survey: &Survey, manifest: &Value) -> impl Iterator<Item = String> + use<> {
     let bytes = |path| Quantity::read(at(manifest, path).as_str()?)?.rounded_up();
     let candidate = Candidate {
-        release: at(manifest, "spec.etcd.image").as_str().and_then(release_of),
+        release: at(manifest, "spec.etcd.image").as_str().and_then(release_of_image),
         quota_bytes: bytes("spec.etcd.quota").unwrap_or(u64::MAX),
         room: Room { database: survey.size(), free: bytes("spec.storageCapacity").unwrap_or(u64::MAX) },
         begins_join: true,
@@ -58,13 +58,13 @@ fn obstacles(survey: &Survey, manifest: &Value) -> impl Iterator<Item = String> 
     preflight::obstacles(&survey.live(), &candidate).into_iter().map(|blocked| blocked.message)
 }
 
-/// Returns the release of an image. A tag such as `3.5` stands for a recent one.
-fn release_of(image: &str) -> Option<Release> {
+/// Returns the release of an image. A tag such as `3.5` stands for a recent release.
+fn release_of_image(image: &str) -> Option<Release> {
     Release::of_image(image)
-        .or_else(|| TESTED.into_iter().find(|tested| Some(tested.minor) == Minor::of_image(image)))
+        .or_else(|| TESTED_RELEASES.into_iter().find(|tested| Some(tested.minor) == Minor::of_image(image)))
 }
 
-/// Says why the comparison of the source's members would keep a learner from its vote.
+/// Says why the comparison of the source's members would prevent a learner's promotion.
 fn disagreement(comparison: &Comparison) -> Option<String> {
     match comparison.verdict {
         Verdict::Equal | Verdict::NoHash => None,
@@ -75,7 +75,7 @@ fn disagreement(comparison: &Comparison) -> Option<String> {
     }
 }
 
-/// Makes the plan.
+/// Derives the manifest, with the faults that would stop the join, and the notes.
 pub(crate) fn plan(survey: &Survey, wish: &Wish) -> Import {
     let mut manifest = manifest(survey, wish);
     if let Some(patch) = &wish.patch {
@@ -96,27 +96,37 @@ pub(crate) fn plan(survey: &Survey, wish: &Wish) -> Import {
         )];
     }
 
-    let text = import.manifest.to_string();
-    let settings = Settings { controller_user: Some(String::new()), ..Settings::default() };
-
-    // A member without a name breaks rules, too.
-    if let Some(etcd) = Etcd::parse(&text).filter(|_| import.faults.is_empty()) {
-        let view = View::new(&etcd, namespace);
-        let verdict = rules::validate(&Request::Create(&view), &settings, "");
-        import.faults.extend(verdict.violations.iter().map(|violation| {
-            let is_in = |(index, _): &(usize, _)| {
-                is_within(&violation.field, &format!("{BOOTSTRAP}.members[{index}].peerUrls"))
-            };
-            let remedy = if view.members.iter().any(is_in) {
-                " (in the source: etcdctl member update ID --peer-urls=URL)"
-            } else {
-                ""
-            };
-            format!("{}: {}{remedy}", violation.field, violation.message)
-        }));
+    // A member without a name breaks rules, too, so the rules are only asked if there is no other fault.
+    if import.faults.is_empty() {
+        import.faults = rule_violations(&import.manifest, namespace);
     }
 
     import
+}
+
+/// Lists the violations for which the webhook would reject the manifest.
+fn rule_violations(manifest: &Value, namespace: &str) -> Vec<String> {
+    let text = manifest.to_string();
+    let Some(etcd) = Etcd::parse(&text) else { return Vec::new() };
+
+    let settings = Settings { controller_user: Some(String::new()), ..Settings::default() };
+    let view = View::new(&etcd, namespace);
+    let verdict = rules::validate(&Request::Create(&view), &settings, "");
+
+    let mut faults = Vec::new();
+    for violation in &verdict.violations {
+        let is_about_peer_urls = view
+            .members
+            .iter()
+            .any(|(index, _)| is_within(&violation.field, &format!("{BOOTSTRAP}.members[{index}].peerUrls")));
+        let remedy = if is_about_peer_urls {
+            " (in the source: etcdctl member update ID --peer-urls=URL)"
+        } else {
+            ""
+        };
+        faults.push(format!("{}: {}{remedy}", violation.field, violation.message));
+    }
+    faults
 }
 
 fn is_https(url: &str) -> bool {
@@ -135,28 +145,38 @@ fn advertised_urls(survey: &Survey) -> impl Iterator<Item = &String> {
     survey.members.iter().flat_map(|member| &member.client_urls).filter(|url| is_reachable(url))
 }
 
-/// Returns the endpoints for the new pods: the given ones, unless they are of a tunnel from this machine.
+/// Returns the endpoints for the new pods: the given endpoints, unless these belong to a tunnel from this machine.
 fn client_endpoints(survey: &Survey, wish: &Wish) -> Vec<String> {
-    const MOST: usize = 10;
+    const ENDPOINTS_MAX: usize = 10;
 
     let has_tls = wish.endpoints.iter().any(|url| is_https(url));
     let given: Vec<&String> = wish.endpoints.iter().filter(|url| is_reachable(url)).collect();
     let advertised: Vec<&String> = advertised_urls(survey).collect();
+    let candidates = if !given.is_empty() {
+        given
+    } else if !advertised.is_empty() {
+        advertised
+    } else {
+        wish.endpoints.iter().collect()
+    };
+
     let mut urls: Vec<String> = Vec::new();
-    for url in [given, advertised, wish.endpoints.iter().collect()]
-        .into_iter()
-        .find(|urls| !urls.is_empty())
-        .unwrap_or_default()
-    {
-        urls.extend(Some(url.clone()).filter(|url| is_https(url) == has_tls && !urls.contains(url)));
+    for url in candidates {
+        if is_https(url) == has_tls && !urls.contains(url) {
+            urls.push(url.clone());
+        }
     }
-    urls.truncate(MOST);
+    urls.truncate(ENDPOINTS_MAX);
     urls
 }
 
-/// Names the scheme that the new pods need, if the cluster was reached through a local port with the other one.
+/// Names the scheme that the new pods need, if the cluster was reached through a local port with the other scheme.
 fn other_scheme(survey: &Survey, wish: &Wish) -> Option<String> {
-    let url = advertised_urls(survey).next().filter(|_| client_endpoints(survey, wish).is_empty())?;
+    let url = advertised_urls(survey).next()?;
+    if !client_endpoints(survey, wish).is_empty() {
+        return None;
+    }
+
     Some(if is_https(url) {
         format!(
             "the members advertise only TLS, which the new pods have to use: give --endpoints {url} with --cacert, --cert and --key"
@@ -169,7 +189,8 @@ fn other_scheme(survey: &Survey, wish: &Wish) -> Option<String> {
 fn manifest(survey: &Survey, wish: &Wish) -> Value {
     let of_source =
         survey.statuses.values().map(|status| status.db_size_quota.unsigned_abs()).max().unwrap_or_default();
-    let quota = DEFAULT_QUOTA.max(of_source).max(survey.size().saturating_mul(2)).div_ceil(GIBIBYTE);
+    let quota = DEFAULT_QUOTA_BYTES.max(of_source).max(survey.size().saturating_mul(2)).div_ceil(GIBIBYTE);
+
     let members = survey.members.iter().zip(names_in_spec(survey, wish));
     let members = members
         .map(|(member, name)| json!({"name": name, "peerUrls": peer_urls(member, has_peer_tls(survey))}));
@@ -181,7 +202,7 @@ fn manifest(survey: &Survey, wish: &Wish) -> Value {
             "storageCapacity": format!("{}Gi", 2 * quota + 2),
             "etcd": {
                 "quota": format!("{quota}Gi"),
-                // etcd has it unless it is switched off, and APISIX needs it.
+                // The gateway is on in a plain etcd, and APISIX needs the gateway.
                 "enableGRPCGateway": true,
                 "bootstrapWithExistingCluster": {"members": members.collect::<Vec<_>>(), "clientEndpoints": client_endpoints(survey, wish)},
             },
@@ -213,12 +234,12 @@ fn manifest(survey: &Survey, wish: &Wish) -> Value {
     manifest
 }
 
-/// Chooses the peer URLs that the rules accept. If a member has none, the rules say what is wrong with its URLs.
+/// Chooses the peer URLs that the rules accept. If a member has no such URL, the rules say what is wrong with the member's URLs.
 fn peer_urls(member: &Member, has_tls: bool) -> Vec<&String> {
-    const MOST: usize = 5;
+    const PEER_URLS_MAX: usize = 5;
 
     let usable = member.peer_urls.iter().filter(|url| is_reachable(url) && is_https(url) == has_tls);
-    let usable: Vec<&String> = usable.take(MOST).collect();
+    let usable: Vec<&String> = usable.take(PEER_URLS_MAX).collect();
     if usable.is_empty() { member.peer_urls.iter().collect() } else { usable }
 }
 

@@ -10,13 +10,13 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpStream, UdpSocket};
 use tokio::time::timeout;
 
-const RESOLVER: &str = "/etc/resolv.conf";
-const ANSWER: Duration = Duration::from_secs(5);
+const RESOLVER_CONFIG: &str = "/etc/resolv.conf";
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Why DNS gives no endpoints.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum DiscoveryError {
-    #[error("can't read {path}: {0}", path = RESOLVER)]
+    #[error("can't read {path}: {0}", path = RESOLVER_CONFIG)]
     ResolverConfig(io::Error),
     #[error(
         "DNS has no SRV record _etcd-client{suffix}._tcp.{domain} or _etcd-client-ssl{suffix}._tcp.{domain}{}: correct the \
@@ -36,7 +36,7 @@ pub(crate) async fn discover_endpoints(
     domain: &str,
     name: Option<&str>,
 ) -> Result<Vec<String>, DiscoveryError> {
-    let text = tokio::fs::read(RESOLVER).await.map_err(DiscoveryError::ResolverConfig)?;
+    let text = tokio::fs::read(RESOLVER_CONFIG).await.map_err(DiscoveryError::ResolverConfig)?;
     let (config, _) = resolv_conf::Config::parse_with_errors(&text);
     let servers: Vec<SocketAddr> =
         config.get_nameservers_or_local().iter().map(|ip| (IpAddr::from(ip), 53).into()).collect();
@@ -79,7 +79,7 @@ async fn look_up(servers: &[SocketAddr], name: &str) -> io::Result<Vec<String>> 
 
     let mut answer = Err(io::Error::other("no name server"));
     for server in servers {
-        answer = timeout(ANSWER, ask(*server, &query))
+        answer = timeout(ANSWER_TIMEOUT, ask(*server, &query))
             .await
             .unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
         answer = answer.map_err(|error| io::Error::other(format!("{server}: {error}")));
@@ -93,11 +93,12 @@ async fn look_up(servers: &[SocketAddr], name: &str) -> io::Result<Vec<String>> 
 }
 
 async fn ask(server: SocketAddr, query: &Packet<'_>) -> io::Result<Vec<String>> {
-    let (bytes, mut buffer) = (query.build_bytes_vec().map_err(io::Error::other)?, vec![0; 4096]);
+    let bytes = query.build_bytes_vec().map_err(io::Error::other)?;
     let socket = UdpSocket::bind(if server.is_ipv4() { "0.0.0.0:0" } else { "[::]:0" }).await?;
     socket.connect(server).await?;
     socket.send(&bytes).await?;
 
+    let mut buffer = vec![0; 4096];
     let length = socket.recv(&mut buffer).await?;
     buffer.truncate(length);
     if Packet::parse(&buffer).map_or(true, |answer| answer.has_flags(PacketFlag::TRUNCATION)) {
@@ -113,9 +114,11 @@ async fn ask(server: SocketAddr, query: &Packet<'_>) -> io::Result<Vec<String>> 
         return Err(io::Error::other(format!("the answer is {:?}, or about another query", answer.rcode())));
     }
 
-    let address = |data: &RData<'_>| match data {
-        RData::SRV(record) => Some(format!("{}:{}", record.target, record.port)),
-        _ => None,
-    };
-    Ok(answer.answers.iter().filter_map(|record| address(&record.rdata)).collect())
+    Ok(answer.answers.iter().filter_map(|record| srv_address(&record.rdata)).collect())
+}
+
+/// Returns the host and the port of an SRV record.
+fn srv_address(data: &RData<'_>) -> Option<String> {
+    let RData::SRV(record) = data else { return None };
+    Some(format!("{}:{}", record.target, record.port))
 }

@@ -1,4 +1,4 @@
-//! Reads the member list of a cluster, asks each member how it is, and compares their keys.
+//! Reads the member list of a cluster, asks each member for its status, and compares the members' keys.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,20 +23,20 @@ use crate::member::{Alarm, ClusterId, MemberId};
 use crate::pb::etcdserverpb::{Member, StatusResponse};
 use crate::pki::is_automatic;
 
-/// Every Kubernetes API server writes this key, unless it has another `--etcd-prefix`.
+/// Every Kubernetes API server writes this key, unless `--etcd-prefix` is changed.
 const KUBERNETES_KEY: &[u8] = b"/registry/namespaces/kube-system";
 /// How often a comparison may decide nothing. The pause in between doubles.
-const ATTEMPTS: u32 = 4;
+const COMPARISON_ATTEMPTS: u32 = 4;
 
 /// A running cluster.
 #[derive(Clone, Debug)]
 pub(crate) struct Survey {
     pub(crate) cluster: ClusterId,
-    /// By name.
+    /// The members, sorted by name.
     pub(crate) members: Vec<Member>,
     /// The status of each member that has answered at a client URL, by id.
     pub(crate) statuses: BTreeMap<u64, StatusResponse>,
-    /// What is known about the others, by id.
+    /// What is known about the other members, by id.
     pub(super) silent: BTreeMap<u64, Silent>,
     pub(super) alarms: Vec<Alarm>,
     pub(crate) has_authentication: bool,
@@ -54,14 +54,14 @@ pub(super) struct Silent {
     pub(super) evidence: Evidence,
 }
 
-/// What shows whether such a member runs.
+/// What shows whether a silent member runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Evidence {
-    /// It answers at a peer URL.
+    /// The member answers at a peer URL.
     Runs(Option<Release>),
-    /// It doesn't, and the members that answer have no connection to it either.
+    /// The member answers nowhere, and the members that answer have no connection to the member either.
     Down,
-    /// It may only be out of reach from here.
+    /// The member may only be out of reach from here.
     None,
 }
 
@@ -111,12 +111,13 @@ impl Survey {
 
         let known: Vec<AtClientPort> = answers.iter().flatten().map(|(known, _)| known.clone()).collect();
         let answering: Vec<Endpoint> = known.iter().map(|known| known.endpoint.clone()).collect();
-        let by_id =
-            |known: &AtClientPort| (known.status.header.unwrap_or_default().member_id, known.status.clone());
         let mut survey = Self {
             cluster: list.cluster,
             members: list.members.clone(),
-            statuses: known.iter().map(by_id).collect(),
+            statuses: known
+                .iter()
+                .map(|known| (known.status.header.unwrap_or_default().member_id, known.status.clone()))
+                .collect(),
             silent: BTreeMap::new(),
             v2_keys: V2Keys::find(&answering).await,
             alarms: endpoint.alarms().await?,
@@ -175,7 +176,7 @@ impl Survey {
         }
 
         let mut pause = Duration::ZERO;
-        for attempt in 0..ATTEMPTS {
+        for attempt in 0..COMPARISON_ATTEMPTS {
             sleep(pause).await;
             let began = Instant::now();
             if self.comparison.insert(compare(&contacts, options).await).verdict != Verdict::Undecided {
@@ -185,31 +186,26 @@ impl Survey {
         }
     }
 
-    /// Returns the cluster as an agent would see it, if the network lets that reach every member.
+    /// Returns the cluster as an agent would see it, if the agent could reach every member.
     pub(super) fn live(&self) -> Live {
-        let member = |member: &Member| {
-            let unhealthy = self.why_unhealthy(member.id);
-            facts::Member {
-                id: MemberId(member.id),
-                name: member.name.clone(),
-                peer_urls: member.peer_urls.clone(),
-                learner: member.is_learner,
-                healthy_for: unhealthy.is_none().then_some(Duration::ZERO),
-                unhealthy,
-                release: self.release_of(member.id),
-                listed_for: Duration::ZERO,
-            }
-        };
-
-        let alarm = |alarm: &Alarm| {
-            let remedy =
-                if alarm.kind == "NOSPACE" { "compact and defragment" } else { "replace that member" };
-            format!("{} at member {} ({remedy})", alarm.kind, alarm.member)
-        };
         Live {
             cluster: self.cluster,
-            members: self.members.iter().map(member).collect(),
-            alarms: self.alarms.iter().map(alarm).collect(),
+            members: self.members.iter().map(|member| self.member_facts(member)).collect(),
+            alarms: self.alarms.iter().map(describe_alarm).collect(),
+        }
+    }
+
+    fn member_facts(&self, member: &Member) -> facts::Member {
+        let unhealthy = self.why_unhealthy(member.id);
+        facts::Member {
+            id: MemberId(member.id),
+            name: member.name.clone(),
+            peer_urls: member.peer_urls.clone(),
+            learner: member.is_learner,
+            healthy_for: unhealthy.is_none().then_some(Duration::ZERO),
+            unhealthy,
+            release: self.release_of(member.id),
+            listed_for: Duration::ZERO,
         }
     }
 
@@ -254,6 +250,11 @@ impl Survey {
     }
 }
 
+fn describe_alarm(alarm: &Alarm) -> String {
+    let remedy = if alarm.kind == "NOSPACE" { "compact and defragment" } else { "replace that member" };
+    format!("{} at member {} ({remedy})", alarm.kind, alarm.member)
+}
+
 async fn ask(endpoint: &Endpoint) -> Result<(AtClientPort, List), Fault> {
     let mut answer = AtClientPort::ask(endpoint.clone()).await?;
     answer.status.db_size_quota = answer.quota().await.unwrap_or_default();
@@ -261,7 +262,7 @@ async fn ask(endpoint: &Endpoint) -> Result<(AtClientPort, List), Fault> {
     Ok((answer, list))
 }
 
-/// Whether the metrics of the other members show that none of them is connected to this one.
+/// Whether the metrics of the other members show that no member is connected to `member`.
 async fn is_disconnected(member: MemberId, contacts: &[Contact]) -> bool {
     let witnesses = contacts.iter().flat_map(|contact| &contact.client);
     let answers = join_all(witnesses.map(|witness| witness.endpoint.active_peers())).await;
@@ -280,11 +281,12 @@ fn explain_faults(faults: &[Fault]) -> String {
     format!("{}: {remedy}", faults.iter().map(Fault::without_advice).collect::<Vec<_>>().join("; "))
 }
 
-/// Whether the server at an `https` URL has a certificate of etcd's automatic TLS. `None` if it can't be reached.
+/// Whether the server at an `https` URL has a certificate of etcd's automatic TLS. `None` if the server can't be reached.
 pub(crate) async fn has_automatic_tls(url: &str) -> Option<bool> {
     let url = Url::parse(url).ok()?;
     let host = url.host_str()?.trim_matches(['[', ']']).to_owned();
     let connector = TlsConnector::from(Arc::new(Trusted::Any.client_config().ok()?));
+
     let handshake = async {
         let stream = TcpStream::connect((host.as_str(), url.port_or_known_default()?)).await.ok()?;
         // With TLS 1.2, a server that demands a certificate ends the handshake.

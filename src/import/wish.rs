@@ -1,4 +1,4 @@
-//! The Etcd that a person wants, and the names that the source's members get in it.
+//! The Etcd that a person wants, and the names that the source's members get in the spec.
 
 use serde_json::Value;
 
@@ -17,26 +17,28 @@ pub(crate) struct Wish {
     /// A merge patch of the manifest.
     pub(crate) patch: Option<Value>,
     pub(crate) endpoints: Vec<String>,
-    /// Whether peers have etcd's automatic TLS. `None` if none could be reached.
+    /// Whether peers have etcd's automatic TLS. `None` if no peer could be reached.
     pub(crate) peer_auto_tls: Option<bool>,
     pub(crate) client_auto_tls: bool,
 }
 
-/// Returns the name of each member in the spec: its real one, if the rules accept that.
+/// Returns the name of each member in the spec: the real name, if the rules accept that name, and otherwise an alias.
 pub(super) fn names_in_spec(survey: &Survey, wish: &Wish) -> Vec<String> {
     let prefix = wish.patch.as_ref().and_then(|patch| at(patch, "spec.memberNamePrefix").as_str());
     let own = MemberNames { prefix, name: &wish.name };
+
     let mut names: Vec<String> = Vec::new();
     for member in &survey.members {
-        let is_taken = |label: &str| {
-            let mut others = survey.members.iter().map(|other| &other.name).chain(&names);
-            others.any(|name| name == label) || own.ordinal(label).is_some()
-        };
-        names.push(if needs_alias(&member.name) {
-            alias(&member.name, member.id, is_taken)
-        } else {
-            member.name.clone()
+        if !needs_alias(&member.name) {
+            names.push(member.name.clone());
+            continue;
+        }
+
+        let taken = || survey.members.iter().map(|other| &other.name).chain(&names);
+        let name = alias(&member.name, member.id, |label: &str| {
+            taken().any(|name| name == label) || own.ordinal(label).is_some()
         });
+        names.push(name);
     }
 
     names

@@ -6,17 +6,17 @@ use serde::{Deserialize, Serialize};
 use crate::member::compat::{self, OVERSHADOWS};
 use crate::member::{ClusterId, TaskResult};
 
-/// How far the backup of a cluster is, as one member's backup process knows it.
+/// How far the backup of a cluster is, according to one member's backup process.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct BackupReport {
     /// Since when every second can be recovered, in UTC (RFC 3339). `None` before the first full snapshot.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from: Option<String>,
-    /// Until when. The process reports it every few minutes, so that the backup may be newer.
+    /// Until when every second can be recovered. The process reports this time every few minutes, so the backup may be newer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<String>,
-    /// When it was last proved that the backup can be recovered.
+    /// When the backup was last verified.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verified: Option<String>,
     /// What keeps the backup from going on.
@@ -28,7 +28,7 @@ pub struct BackupReport {
 }
 
 impl BackupReport {
-    /// Returns the fault of a cluster that began empty over another one's backups.
+    /// Returns the fault of a cluster that began empty over another cluster's backups.
     pub(crate) fn overshadows(other: ClusterId, until: Timestamp) -> String {
         format!(
             "{OVERSHADOWS}{other}, until {until:.0}. They stay. To go on with them, restore with --cluster {other}. If they \

@@ -1,5 +1,4 @@
-//! Records that a cluster was formed or joined, in the ConfigMap `<name>-cluster`. It is immutable. The controller
-//! replaces it only when a new cluster succeeds this one, while no member runs.
+//! Records that a cluster was formed or joined, in the immutable ConfigMap `<name>-cluster`. The controller replaces the ConfigMap only when a new cluster succeeds the recorded cluster, while no member runs.
 
 use crate::member::id::ClusterId;
 use std::collections::BTreeMap;
@@ -28,8 +27,7 @@ impl ClusterRecord {
         ])
     }
 
-    /// Reads the record from a ConfigMap's data. A record that can't be read is an error: it proves that a cluster was
-    /// formed, but not which one.
+    /// Reads the record from a ConfigMap's data. An unreadable record is an error: such a record proves that a cluster was formed, but not which cluster.
     pub fn read(data: Option<&BTreeMap<String, String>>) -> Result<Self, String> {
         let text =
             data.and_then(|data| data.get(Self::KEY)).ok_or_else(|| format!("has no {}", Self::KEY))?;

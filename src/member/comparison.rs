@@ -1,4 +1,4 @@
-//! Defines the result of comparing the members' keys, as an agent reports it.
+//! Defines the result of comparing the members' keys, in the format of an agent's report.
 
 use serde::{Deserialize, Serialize};
 

@@ -5,19 +5,19 @@ use serde::{Deserialize, Serialize};
 
 use crate::member::{MemberId, format};
 
-/// A member's configuration. All members of an Etcd have the same.
+/// A member's configuration. All members of an Etcd share one configuration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Config {
     /// The Etcd that the members belong to.
     pub owner: Owner,
-    /// Number of members, without those of the source cluster.
+    /// Number of members, without the source cluster's members.
     pub replicas: u32,
-    /// Where members listen, and where others reach them.
+    /// Where members listen, and the URLs that members advertise.
     pub endpoints: Endpoints,
     /// Settings of etcd.
     pub etcd: EtcdSettings,
-    /// The existing cluster that the members join. `None` if they form a new one. Stays set until the join is complete.
+    /// The existing cluster that the members join. `None` if the members form a new cluster. Stays set until the join is complete.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub source: Option<Source>,
     /// Whether the Etcd is being deleted. No member joins a cluster then.
@@ -27,7 +27,7 @@ pub struct Config {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub remaining: Option<u32>,
     /// The last id of each member that leaves or has left since fewer were wanted, by pod. If the pod is wanted again and the
-    /// cluster doesn't list that member, the data on its volume is of no use any more.
+    /// cluster doesn't list that member, the data on the pod's volume is of no use any more.
     #[serde(default, skip_serializing_if = "std::collections::BTreeMap::is_empty")]
     pub departed: std::collections::BTreeMap<String, MemberId>,
 }
@@ -36,18 +36,18 @@ pub struct Config {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Owner {
-    /// Its name. Pods are named `<name>-<ordinal>`.
+    /// Name of the Etcd. Pods are named `<name>-<ordinal>`.
     pub name: String,
-    /// Its namespace.
+    /// Namespace of the Etcd.
     pub namespace: String,
-    /// Its UID, which distinguishes it from an earlier or later Etcd of the same name.
+    /// The UID, which distinguishes the Etcd from an earlier or later Etcd of the same name.
     pub uid: String,
-    /// `spec.memberNamePrefix`: members are named `<prefix>-<pod>` if it is set, and `<pod>` otherwise.
+    /// `spec.memberNamePrefix`: members are named `<prefix>-<pod>` with a prefix, and `<pod>` without.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub member_name_prefix: Option<String>,
 }
 
-/// Where members listen, and where others reach them.
+/// Where members listen, and the URLs that members advertise.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Endpoints {
@@ -64,8 +64,7 @@ pub struct Endpoints {
     /// Further peer URLs, by member name.
     #[serde(default, skip_serializing_if = "std::collections::BTreeMap::is_empty")]
     pub additional_peer_urls: std::collections::BTreeMap<String, Vec<String>>,
-    /// Whether members accept a peer's certificate without comparing its names with the address that the peer connects
-    /// from.
+    /// Whether members accept a peer's certificate without comparing the certificate's names with the address that the peer connects from.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub skip_client_san_verification: bool,
 }
@@ -81,7 +80,7 @@ pub enum Scheme {
 }
 
 impl Scheme {
-    /// Returns the scheme as it is written in a URL.
+    /// Returns the scheme as written in a URL.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Http => "http",
@@ -108,7 +107,7 @@ impl Scheme {
     }
 }
 
-/// Settings of etcd, as its configuration file expects them.
+/// Settings of etcd, in the form of etcd's configuration file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct EtcdSettings {
@@ -132,9 +131,9 @@ pub struct EtcdSettings {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Source {
-    /// Its members with their peer URLs, as the spec lists them.
+    /// The source's members with their peer URLs, as listed in the spec.
     pub members: std::collections::BTreeMap<String, Vec<String>>,
-    /// Its client URLs.
+    /// The source's client URLs.
     pub client_endpoints: Vec<String>,
 }
 
@@ -145,8 +144,7 @@ pub struct TlsFiles {
     pub ca: &'static str,
     /// Directory of the serving certificate's Secret (`tls.crt`, `tls.key`).
     pub server: &'static str,
-    /// Directory of the client certificate's Secret. If the endpoint has none of its own, that of the serving
-    /// certificate.
+    /// Directory of the client certificate's Secret. For an endpoint without a separate client certificate, the directory of the serving certificate.
     pub client: &'static str,
 }
 
@@ -181,8 +179,7 @@ impl Config {
         format::encode_pretty(self)
     }
 
-    /// Whether the member with this ordinal is wanted. Any other has to leave its cluster, and never joins one again. Its pod
-    /// may run for a while after it has left.
+    /// Whether the member with this ordinal is wanted. Any other member has to leave its cluster, and never joins again. The pod may run for a while after the member has left.
     pub fn wants(&self, ordinal: u32) -> bool {
         // The members of an Etcd that hibernates stay in their cluster.
         let hibernates = self.replicas == 0;
@@ -205,7 +202,7 @@ impl Config {
         (self.member(ordinal) == member).then_some(ordinal)
     }
 
-    /// Returns the name of the member with this ordinal, as etcd knows it.
+    /// Returns the name that the member with this ordinal has in etcd.
     pub fn member(&self, ordinal: u32) -> String {
         match &self.owner.member_name_prefix {
             Some(prefix) => format!("{prefix}-{}", self.pod(ordinal)),
@@ -213,13 +210,13 @@ impl Config {
         }
     }
 
-    /// Returns the host name of a pod, as etcd-druid's certificates contain it.
+    /// Returns the host name of a pod, in the form that etcd-druid's certificates contain.
     pub fn host(&self, ordinal: u32) -> String {
         let Owner { name, namespace, .. } = &self.owner;
         format!("{}.{name}-peer.{namespace}.svc", self.pod(ordinal))
     }
 
-    /// Returns every peer URL of a member: its own first, then the additional ones.
+    /// Returns every peer URL of a member: the pod's own URL first, then the additional URLs.
     pub fn peer_urls(&self, ordinal: u32) -> Vec<String> {
         let Endpoints { peer_scheme, peer_port, additional_peer_urls, .. } = &self.endpoints;
         let own = format!("{}://{}:{peer_port}", peer_scheme.name(), self.host(ordinal));
@@ -247,12 +244,12 @@ impl Config {
         self.initial_cluster_of(self.replicas)
     }
 
-    /// Returns the same for a cluster that only the first members form.
+    /// Returns `initial-cluster` for a cluster that only the first `members` members form.
     pub fn initial_cluster_of(&self, members: u32) -> String {
         (0..members).map(|ordinal| self.initial_entries(ordinal)).collect::<Vec<_>>().join(",")
     }
 
-    /// Returns the part of it for one member.
+    /// Returns one member's part of `initial-cluster`.
     pub(crate) fn initial_entries(&self, ordinal: u32) -> String {
         let name = self.member(ordinal);
         self.peer_urls(ordinal).iter().map(|url| format!("{name}={url}")).collect::<Vec<_>>().join(",")

@@ -1,4 +1,4 @@
-//! Defines the ids of members and clusters: 64 bits, written in hexadecimal as etcd and etcdctl write them.
+//! Defines the ids of members and clusters: 64 bits, written in hexadecimal, as by etcd and etcdctl.
 
 use std::fmt;
 use std::str::FromStr;
@@ -48,12 +48,12 @@ macro_rules! id {
 }
 
 id! {
-    /// Id of a member. A member that is removed and joins again gets another one.
+    /// Id of a member. A member that is removed and joins again gets a new id.
     MemberId
 }
 
 id! {
-    /// Id of a cluster. It never changes.
+    /// Id of a cluster, which never changes.
     ClusterId
 }
 

@@ -59,25 +59,24 @@ pub const fn quorum(voters: usize) -> usize {
     voters / 2 + 1
 }
 
-/// Annotation with a bootstrap permit. Only the controller writes it.
+/// Annotation with a bootstrap permit. Written only by the controller.
 pub const BOOTSTRAP_PERMIT: &str = "etcd-warden.dev/bootstrap-permit";
-/// Annotation with a removal request. Only the controller writes it.
+/// Annotation with a removal request. Written only by the controller.
 pub const REMOVAL_REQUEST: &str = "etcd-warden.dev/removal-request";
-/// Annotation with an eviction request. Only the controller writes it.
+/// Annotation with an eviction request. Written only by the controller.
 pub const EVICTION_REQUEST: &str = "etcd-warden.dev/eviction-request";
-/// Annotation with a task. Only the controller writes it.
+/// Annotation with a task. Written only by the controller.
 pub const TASK_REQUEST: &str = "etcd-warden.dev/task-request";
-/// Annotation with a request for a snapshot. Only the controller writes it, and the kubelet hands it to the backup process as a
-/// file.
+/// Annotation with a request for a snapshot. Written only by the controller. The kubelet hands the annotation to the backup process as a file.
 pub const SNAPSHOT_REQUEST: &str = "etcd-warden.dev/snapshot-request";
-/// Annotation with a member's report. Only the pod's own token writes it.
+/// Annotation with a member's report. Written only with the pod's own token.
 pub const MEMBER_REPORT: &str = "etcd-warden.dev/member-report";
-/// Annotation with the report of a member's backup. Only the pod's own token writes it.
+/// Annotation with the report of a member's backup. Written only with the pod's own token.
 pub const BACKUP_REPORT: &str = "etcd-warden.dev/backup-report";
 
-/// Key in the members' ConfigMap: how long a member keeps serving after it has left the Service.
+/// Key in the members' ConfigMap: how long a member keeps serving after leaving the Service.
 pub(crate) const DRAIN_KEY: &str = "drain-seconds";
-/// The default of that. kube-proxy takes about a second to follow.
+/// The default drain time. kube-proxy takes about a second to follow.
 pub(crate) const DRAIN_SECONDS: u64 = 5;
-/// Key in the members' ConfigMap: the name of the volume claim template, with which the names of their PVCs begin.
+/// Key in the members' ConfigMap: the name of the volume claim template, with which the names of the PVCs begin.
 pub(crate) const CLAIM_TEMPLATE_KEY: &str = "claim-template";

@@ -1,5 +1,4 @@
-//! Defines what a member reports about itself, in one annotation on its own pod. The agent writes it when it changes,
-//! and renews it every five minutes.
+//! Defines what a member reports about itself, in one annotation on the member's pod. The agent writes the report after each change, and renews the report every five minutes.
 
 use crate::member::format::{decode, encode, known};
 use crate::member::id::{ClusterId, MemberId};
@@ -26,11 +25,11 @@ pub struct Report {
     /// Content of the volume.
     #[serde(deserialize_with = "volume")]
     pub volume: Volume,
-    /// Index of a raft entry that the member is known to have committed. If a volume's log ends before it, the volume
+    /// Index of a raft entry that the member is known to have committed. If a volume's WAL ends before this index, the volume
     /// was rolled back to an older state.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub committed: Option<u64>,
-    /// The member's id, once it has one.
+    /// The member's id, once the member has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub id: Option<MemberId>,
     /// The cluster that the member belongs to, or is about to.
@@ -49,30 +48,28 @@ pub struct Report {
     #[serde(default, rename = "took", skip_serializing_if = "Option::is_none")]
     pub used_permit: Option<String>,
     /// Whether a CA file has changed since etcd started. etcd reads these files only once, and must restart to trust
-    /// what they hold now.
+    /// the new content.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ca_changed: bool,
-    /// The certificate of the member that expires first, once two thirds of its time are over. It should have been renewed by
-    /// then.
+    /// The member's certificate that expires first, once two thirds of the lifetime are over. The certificate should have been renewed by then.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expiring: Option<Expiring>,
-    /// How much of its quota the database uses, in percent: from 80 on, in steps of 5. `None` below that.
+    /// How much of the quota the database uses, in percent: from 80 on, in steps of 5. `None` below 80.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub quota_used: Option<u8>,
-    /// Whether the log holds requests of the v2 API, which etcd 3.5 wrote, 3.6 reads and 3.7 can't read. `None` if that
-    /// isn't known, and for all minor versions but 3.6.
+    /// Whether the WAL holds requests of the v2 API, which etcd 3.5 wrote, 3.6 reads and 3.7 can't read. `None` if unknown, and for all minor versions but 3.6.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub holds_v2: Option<bool>,
     /// Whether the member has left the cluster at the controller's request.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub left: bool,
-    /// How far this member is with the removal of another one. `None` if the controller hasn't requested any.
+    /// How far this member is with the removal of another member. `None` if the controller hasn't requested a removal.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub eviction: Option<Eviction>,
     /// The result of the last task of each kind.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tasks: Vec<TaskResult>,
-    /// What the member waits for. `None` if it waits for nothing.
+    /// What the member waits for, if anything.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waiting: Option<Waiting>,
     /// How far a learner has caught up. `None` for a voter, and if the leader's status isn't known.
@@ -84,9 +81,9 @@ pub struct Report {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Expiring {
-    /// Its file in the member's container.
+    /// The certificate's file in the member's container.
     pub file: String,
-    /// When it expires, in UTC (RFC 3339).
+    /// When the certificate expires, in UTC (RFC 3339).
     pub at: String,
 }
 
@@ -98,13 +95,13 @@ fn volume<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Volume, D::Error
     Ok(serde_json::from_value(found).unwrap_or_else(unknown))
 }
 
-/// An alarm of etcd. The cluster rejects writes until a person disarms it.
+/// An alarm of etcd. The cluster rejects writes until the alarm is disarmed.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Alarm {
-    /// Kind of the alarm, as etcd names it: `NOSPACE` or `CORRUPT`.
+    /// etcd's name for the kind of alarm: `NOSPACE` or `CORRUPT`.
     pub kind: String,
-    /// The member that raised it.
+    /// The member that raised the alarm.
     pub member: MemberId,
 }
 
@@ -114,7 +111,7 @@ pub struct Alarm {
 pub struct Eviction {
     /// The member to remove.
     pub member: MemberId,
-    /// Message for a person: why it isn't removed yet. `None` once the cluster's list doesn't have it any more.
+    /// Message for a person: why the member isn't removed yet. `None` once the member is no longer listed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waiting: Option<String>,
 }
@@ -127,9 +124,9 @@ pub struct TaskResult {
     pub kind: String,
     /// The occasion in the request.
     pub occasion: String,
-    /// What was done, or why it failed. For a person.
+    /// What was done, or why the task failed. For a person.
     pub message: String,
-    /// Whether it failed.
+    /// Whether the task failed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub failed: bool,
 }
@@ -157,9 +154,9 @@ pub enum Volume {
     Empty,
     /// There is a member's data.
     Data {
-        /// Id of the member, from the log.
+        /// Id of the member, from the WAL.
         member: MemberId,
-        /// Id of its cluster, from the log.
+        /// Id of the cluster, from the WAL.
         cluster: ClusterId,
         /// How often etcd was started on this volume.
         starts: u64,
@@ -172,11 +169,11 @@ pub enum Volume {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Role {
-    /// It receives the log, but has no vote.
+    /// The member replicates the Raft log, but has no vote.
     Learner,
-    /// It votes.
+    /// The member votes.
     Voter,
-    /// It votes, and leads the cluster.
+    /// The member votes, and leads the cluster.
     Leader,
 }
 
@@ -186,13 +183,12 @@ pub enum Role {
 pub struct Listed {
     /// Id of the member.
     pub id: MemberId,
-    /// Its name. Empty if its etcd has never started.
+    /// Name of the member. Empty if the member's etcd has never started.
     pub name: String,
-    /// Whether it is a learner, which has no vote.
+    /// Whether the member is a learner, which has no vote.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub learner: bool,
-    /// Whether the reporting member can't reach it, or finds it unhealthy. It is written under its first name, since the
-    /// controller of an earlier release would ignore another one, and take the member for healthy.
+    /// Whether the reporting member finds this member unreachable or unhealthy. The field is stored as `unwell`, since the controller of an earlier release would ignore another name, and take the member for healthy.
     #[serde(default, rename = "unwell", skip_serializing_if = "std::ops::Not::not")]
     pub unhealthy: bool,
 }
@@ -203,7 +199,7 @@ pub struct Listed {
 pub struct Waiting {
     /// Kind of the reason.
     pub why: WaitReason,
-    /// Message for a person: the address or the member that this one waits for, what is wrong there, and how to fix it.
+    /// Message for a person: the address or the member that this member waits for, what is wrong there, and the remedy.
     pub message: String,
     /// Since when the member has waited, in UTC (RFC 3339).
     pub since: String,
@@ -217,11 +213,11 @@ pub enum WaitReason {
     /// The controller has not started the bootstrap yet.
     #[serde(alias = "NoWord")]
     AwaitingBootstrap,
-    /// The API server doesn't answer, or its answer lacks what the agent needs.
+    /// The API server doesn't answer, or the answer lacks what the agent needs.
     ApiServer,
     /// No endpoint answers of the cluster that the member belongs to or joins.
     Unreachable,
-    /// This member or another one rejects a certificate.
+    /// This member or a peer rejects a certificate.
     Certificate,
     /// The cluster requires a user with a password, and the agent has none.
     Authentication,
@@ -236,12 +232,12 @@ pub enum WaitReason {
     Version,
     /// The volume or the quota is too small for the cluster's database.
     Space,
-    /// The volume holds data of another cluster or another member. A person must decide what happens to it.
+    /// The volume holds data of another cluster or another member. A person must decide what happens to the data.
     ForeignData,
     /// The volume was rolled back, emptied or damaged.
     #[serde(alias = "LostData")]
     DataLost,
-    /// Another member has this member's name or one of its URLs.
+    /// Another member has this member's name or one of this member's URLs.
     Collision,
     /// The member was removed from the cluster.
     Removed,
@@ -255,13 +251,13 @@ pub enum WaitReason {
     /// The Etcd is being deleted. This pod has no member yet, and doesn't join any more.
     #[serde(alias = "Ending")]
     Terminating,
-    /// The volume was rolled back to an older state, so the member has forgotten what it acknowledged.
+    /// The volume was rolled back to an older state, so the member has forgotten acknowledged entries.
     RolledBack,
-    /// The cluster begins with a backup, which is being recovered.
+    /// The cluster is restored from a backup, which is being recovered.
     Restoring,
-    /// The backup that the cluster begins with can't be recovered.
+    /// The backup that the cluster is restored from can't be recovered.
     RestoreFailed,
-    /// A reason that only a later release knows. The message explains it.
+    /// A reason that only a later release knows. The message has the explanation.
     #[serde(other)]
     Other,
 }
@@ -293,7 +289,7 @@ impl WaitReason {
         Self::Other,
     ];
 
-    /// Whether etcd can't run in the pod for this reason. A restart of the pod then costs its cluster nothing more.
+    /// Whether etcd can't run in the pod for this reason. A restart of the pod then costs the cluster nothing more.
     pub const fn prevents_etcd(self) -> bool {
         match self {
             Self::Configuration | Self::EtcdCrashLooping | Self::Version | Self::Space => true,
@@ -346,7 +342,7 @@ impl WaitReason {
     }
 }
 
-/// Error for a report that is longer than its annotation may be.
+/// Error for a report that is too long for the annotation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the report has {0} bytes; at most {max} are read", max = Report::BYTES_MAX)]
 pub struct TooLong(usize);
@@ -355,8 +351,7 @@ impl Report {
     /// Longest report that is read, in bytes.
     pub const BYTES_MAX: usize = 4096;
 
-    /// Creates the report of a member that has just started. Nothing is known about it yet, and its volume counts as
-    /// empty.
+    /// Creates the report of a member that has just started. Nothing is known about the member yet, and the volume counts as empty.
     pub const fn new(etcd: String, started: String, name: String) -> Self {
         Self {
             etcd,
@@ -383,9 +378,7 @@ impl Report {
         }
     }
 
-    /// Returns what the report shows of the member's past, which later starts on its volume are compared with. Another
-    /// member's data shows nothing about this one. An id that was removed never comes back, and must not take the place of the
-    /// one that the member has now.
+    /// Returns what the report shows of the member's past, which later starts on the volume are compared with. Another member's data shows nothing about this member. An id that was removed never comes back, and must not replace the member's present id.
     pub fn seen(&self) -> Option<SeenStarts> {
         let is_out = !self.members.is_empty() && self.members.iter().all(|listed| Some(listed.id) != self.id);
         if is_out || self.waiting.as_ref().is_some_and(|waiting| waiting.why == WaitReason::ForeignData) {
@@ -402,7 +395,7 @@ impl Report {
         }
     }
 
-    /// Returns the id that its volume holds, which is another member's if the volumes of two pods were exchanged.
+    /// Returns the id that the volume holds, which is another member's if the volumes of two pods were exchanged.
     pub fn held_id(&self) -> Option<MemberId> {
         match self.volume {
             Volume::Data { member, .. } => Some(member),
@@ -410,12 +403,12 @@ impl Report {
         }
     }
 
-    /// Returns the result of a task, if the member has carried it out.
+    /// Returns the result of a task that the member has carried out.
     pub fn result_of(&self, occasion: &str) -> Option<&TaskResult> {
         self.tasks.iter().find(|result| result.occasion == occasion)
     }
 
-    /// Reads an annotation. The error explains what is wrong with it.
+    /// Reads an annotation. The error explains what is wrong with the text.
     pub fn read(annotation: &str) -> Result<Self, String> {
         if annotation.len() > Self::BYTES_MAX {
             return Err(TooLong(annotation.len()).to_string());
@@ -423,13 +416,13 @@ impl Report {
         decode(annotation)
     }
 
-    /// Returns the annotation's text. If it is too long, cuts the message at its beginning, since the end of a
+    /// Returns the annotation's text. If the text is too long, cuts the beginning of the message, since the end of a
     /// program's output explains most. If that isn't enough, leaves out the member list.
     pub fn annotation(&self) -> Result<String, TooLong> {
         self.annotation_with(&SecurityReport::default(), &Usage::default(), &Stamp::default())
     }
 
-    /// Returns the same with the parts about security and usage, and the stamp.
+    /// Like [`Self::annotation`], with the parts about security and usage, and the stamp.
     pub(crate) fn annotation_with(
         &self,
         security: &SecurityReport,
@@ -451,7 +444,7 @@ impl Report {
 
     fn written(&self, security: &SecurityReport, usage: &Usage, stamp: &Stamp) -> String {
         #[derive(Serialize)]
-        struct Whole<'a> {
+        struct ReportWithParts<'a> {
             #[serde(flatten)]
             report: &'a Report,
             #[serde(skip_serializing_if = "SecurityReport::is_empty")]
@@ -461,7 +454,7 @@ impl Report {
             #[serde(skip_serializing_if = "Stamp::is_empty")]
             stamp: &'a Stamp,
         }
-        encode(&Whole { report: self, security, usage, stamp })
+        encode(&ReportWithParts { report: self, security, usage, stamp })
     }
 
     /// Cuts the beginning of the message, given that the report has `excess` bytes too many. Returns whether there was
@@ -469,7 +462,7 @@ impl Report {
     fn cut_message(&mut self, excess: usize) -> bool {
         const MARK: char = '…';
         // One byte becomes at most six in JSON.
-        const ESCAPED: usize = 6;
+        const ESCAPED_BYTES_MAX: usize = 6;
 
         let Some(waiting) = &mut self.waiting else { return false };
         let kept = waiting.message.trim_start_matches(MARK);
@@ -477,21 +470,22 @@ impl Report {
             return false;
         }
 
-        let from = kept.ceil_char_boundary(excess.div_ceil(ESCAPED));
+        let from = kept.ceil_char_boundary(excess.div_ceil(ESCAPED_BYTES_MAX));
         waiting.message = format!("{MARK}{}", kept.get(from..).unwrap_or_default());
         true
     }
 
     /// Whether two reports have the same content. Since when a member has waited makes no difference.
     pub fn says_the_same_as(&self, other: &Self) -> bool {
-        let timeless = |report: &Self| {
-            let mut report = report.clone();
-            if let Some(waiting) = &mut report.waiting {
-                waiting.since.clear();
-            }
-            report
-        };
-        timeless(self) == timeless(other)
+        self.without_wait_time() == other.without_wait_time()
+    }
+
+    fn without_wait_time(&self) -> Self {
+        let mut report = self.clone();
+        if let Some(waiting) = &mut report.waiting {
+            waiting.since.clear();
+        }
+        report
     }
 }
 

@@ -10,8 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::member::id::{ClusterId, MemberId};
 use crate::member::security::PasswordRef;
 
-/// Allows a pod to bootstrap a cluster. Each attempt has one permit. The controller grants it to all pods, and each pod
-/// uses it once.
+/// Allows a pod to bootstrap a cluster. Each attempt has one permit. The controller grants the permit to all pods, and each pod uses the permit once.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct BootstrapPermit {
@@ -20,24 +19,24 @@ pub struct BootstrapPermit {
     pub token: String,
     /// etcd's complete `initial-cluster`: `name=url,…`.
     pub initial_cluster: String,
-    /// The backup that the cluster begins with. `None` if it begins empty.
+    /// The backup that the cluster is restored from. `None` for an empty cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restore: Option<RestoreRequest>,
 }
 
-/// Asks a member to begin with a backup. It does so alone, and the others join it.
+/// Asks a member to restore a backup. The member does so alone, and the other members join afterwards.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct RestoreRequest {
-    /// URL of the store, as `etcd-warden backup` takes it.
+    /// URL of the store, in the form that `etcd-warden backup` takes.
     pub store: String,
-    /// URL of its server, if it isn't the provider's own.
+    /// URL of the store's server. `None` for the provider's own server.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub endpoint_url: Option<String>,
     /// Directory with the mounted credentials. `None` if the store needs none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub credentials: Option<String>,
-    /// The moment: `latest`, a time, or the request before which it is.
+    /// The moment to recover: `latest`, a time, or the request before which the recovery stops.
     pub moment: String,
 }
 
@@ -52,10 +51,10 @@ impl BootstrapPermit {
         let mut ids = self.members()?.into_values().collect::<Vec<_>>();
         ids.sort_unstable();
         let bytes: Vec<u8> = ids.into_iter().flat_map(|MemberId(id)| id.to_be_bytes()).collect();
-        hashed(&bytes).map(ClusterId)
+        sha1_prefix(&bytes).map(ClusterId)
     }
 
-    /// Returns the id that etcd gives to a member of that cluster, or `None` if the cluster has no such member.
+    /// Returns the id that etcd gives to a member of this permit's cluster, or `None` if the cluster has no such member.
     pub fn member(&self, name: &str) -> Option<MemberId> {
         self.members()?.get(name).copied()
     }
@@ -68,16 +67,17 @@ impl BootstrapPermit {
             urls.entry(name).or_default().push(url);
         }
 
-        let id = |mut urls: Vec<&str>| {
-            urls.sort_unstable();
-            hashed((urls.concat() + &self.token).as_bytes()).map(MemberId)
-        };
-        urls.into_iter().map(|(name, urls)| Some((name, id(urls)?))).collect()
+        urls.into_iter().map(|(name, urls)| Some((name, self.member_id(urls)?))).collect()
+    }
+
+    fn member_id(&self, mut urls: Vec<&str>) -> Option<MemberId> {
+        urls.sort_unstable();
+        sha1_prefix((urls.concat() + &self.token).as_bytes()).map(MemberId)
     }
 }
 
 /// Returns the first eight bytes of the SHA-1.
-fn hashed(bytes: &[u8]) -> Option<u64> {
+fn sha1_prefix(bytes: &[u8]) -> Option<u64> {
     let hash = digest::digest(&digest::SHA1_FOR_LEGACY_USE_ONLY, bytes);
     hash.as_ref().first_chunk().copied().map(u64::from_be_bytes)
 }
@@ -90,15 +90,15 @@ pub struct RemovalRequest {
     pub member: MemberId,
 }
 
-/// Asks a member to remove another one, which can't do so itself: it belongs to the source cluster, or doesn't run.
+/// Asks a member to remove another member, which can't remove itself: that member belongs to the source cluster, or doesn't run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct EvictionRequest {
     /// The member to remove.
     pub member: MemberId,
-    /// Its name in the spec. A member of another name isn't removed, unless a spec can't have that name.
+    /// The member's name in the spec. A member of another name isn't removed, unless a spec can't have that name.
     pub name: String,
-    /// Its peer URLs, as the controller knows them. A member that has none of them isn't removed.
+    /// The peer URLs that the controller knows. A member that has none of these URLs isn't removed.
     pub peer_urls: Vec<String>,
 }
 
@@ -107,7 +107,7 @@ pub struct EvictionRequest {
 #[serde(rename_all = "camelCase")]
 #[deprecated = "use `ActionRequest`, which has all tasks"]
 pub struct TaskRequest {
-    /// Names the occasion, such as the time of a schedule. The member does nothing twice for the same one.
+    /// Names the occasion, such as the time of a schedule. The member does nothing twice for the same occasion.
     pub occasion: String,
     /// What to do.
     pub task: Task,
@@ -117,7 +117,7 @@ pub struct TaskRequest {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", rename_all_fields = "camelCase")]
 pub enum Task {
-    /// Defragment its database, if there is something to gain.
+    /// Defragment the member's database, if there is something to gain.
     Defragment {
         /// Time limit in seconds.
         seconds: u64,
@@ -136,11 +136,11 @@ impl Task {
     }
 }
 
-/// Asks a member for any task. It extends the format of [`TaskRequest`]: an agent ignores a task that it doesn't know.
+/// Asks a member for any task. Extends the format of [`TaskRequest`]: an agent ignores an unknown task.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct ActionRequest {
-    /// Names the occasion. The member does nothing twice for the same one.
+    /// Names the occasion. The member does nothing twice for the same occasion.
     pub occasion: String,
     /// What to do.
     pub task: Action,
@@ -153,7 +153,7 @@ pub struct ActionRequest {
 pub enum Action {
     /// Drop the history of the cluster's keys.
     Compact {
-        /// The oldest revision that stays. `None` for the current one.
+        /// The oldest revision that stays. `None` for the current revision.
         revision: Option<NonZeroU64>,
     },
     /// Check that the voters have the same keys.
@@ -163,11 +163,11 @@ pub enum Action {
     },
     /// Compare the keys of all voters while clients write, and report the result for as long as the request stands.
     CompareMembers,
-    /// The same, also by etcd's hash if that stops each member for a while.
+    /// Like `CompareMembers`, but also by etcd's hash, even if the hash stops each member for a while.
     HashMembers,
     /// Clear the alarm `CORRUPT`, if all voters have the same keys.
     ClearCorruption,
-    /// Say where the log of a cluster ends in the volume.
+    /// Say where the WAL of a cluster ends in the volume.
     Inspect {
         /// The present cluster, or a former one.
         cluster: ClusterId,
@@ -176,17 +176,17 @@ pub enum Action {
     Prepare(Box<Preparation>),
     /// Delete what the volume has of a former cluster.
     Discard {
-        /// That cluster.
+        /// The former cluster.
         cluster: ClusterId,
     },
     /// Give root and the user for applications these passwords, and enable authentication.
     EnableAuthentication {
-        /// Where root's is.
+        /// Where root's password is.
         root: PasswordRef,
-        /// Where that for applications is.
+        /// Where the password for applications is.
         application: PasswordRef,
     },
-    /// Do the same with the users in the members' ConfigMap, and delete those that are no longer declared.
+    /// Like `EnableAuthentication`, for the users in the members' ConfigMap. Also delete the users that are no longer declared.
     SyncUsers {
         /// The revision that the ConfigMap must have.
         revision: String,
@@ -195,7 +195,7 @@ pub enum Action {
     DisableAuthentication,
     /// Enable etcd's downgrade, and wait until the data of every member can be read by the earlier minor.
     EnableDowngrade {
-        /// That minor, such as `3.5`.
+        /// The earlier minor, such as `3.5`.
         minor: String,
     },
     /// Cancel etcd's downgrade, if one is enabled.
@@ -206,7 +206,7 @@ pub enum Action {
 }
 
 impl Action {
-    /// Whether its result is in the report's stamp, for as long as the request stands.
+    /// Whether the result is in the report's stamp, for as long as the request stands.
     pub(crate) const fn is_comparison(&self) -> bool {
         matches!(self, Self::CompareMembers | Self::HashMembers)
     }
@@ -231,7 +231,7 @@ impl Action {
         }
     }
 
-    /// Whether it only needs the volume, and is also carried out while etcd doesn't run.
+    /// Whether the task only needs the volume, and is also carried out while etcd doesn't run.
     pub const fn is_about_volume(&self) -> bool {
         matches!(self, Self::Inspect { .. } | Self::Prepare(_) | Self::Discard { .. })
     }
@@ -241,19 +241,19 @@ impl Action {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct SnapshotRequest {
-    /// Names the occasion. The process takes no second snapshot for the same one.
+    /// Names the occasion. The process takes no second snapshot for the same occasion.
     pub occasion: String,
-    /// Whether it is a full one. Otherwise, the process uploads the changes that the store doesn't contain yet.
+    /// Whether a full snapshot is wanted. Otherwise, the process uploads the changes that the store doesn't contain yet.
     pub full: bool,
 }
 
-/// Asks a member to create the data of a new cluster, next to its own. It runs on them once that cluster is recorded.
+/// Asks a member to create the data of a new cluster, next to the present data. The member runs on the new data once that cluster is recorded.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Preparation {
-    /// The new cluster, which has this member alone. Its keys come from the backup in it, if there is one.
+    /// The new cluster, which has this member alone. The keys come from the permit's backup, if the permit has one.
     pub permit: BootstrapPermit,
-    /// Otherwise they come from what the volume has of this cluster.
+    /// Without a backup, the keys come from the volume's data of this cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from: Option<ClusterId>,
 }

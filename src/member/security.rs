@@ -15,16 +15,16 @@ pub(crate) const PASSWORD: &str = "password";
 pub(crate) const CHECKED: &str = "/var/etcd/ssl-checked";
 /// Directory of the Secret with the key that signs tokens.
 pub(crate) const TOKEN_DIRECTORY: &str = "/var/etcd/token";
-/// Name of that key.
+/// Name of the signing key in that Secret.
 pub(crate) const TOKEN_KEY: &str = "key";
 
-/// Where a password is. An agent reads it from the API server, and stores it nowhere.
+/// Where a password is. An agent reads the password from the API server, and never stores a copy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct PasswordRef {
     /// Name of the Secret.
     pub secret: String,
-    /// Key in it.
+    /// Key in the Secret.
     pub key: String,
 }
 
@@ -76,7 +76,7 @@ pub(crate) fn without_line_end(password: &str) -> &str {
 #[serde(default, rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct SecurityReport {
-    /// Why the member keeps its former certificates instead of the mounted ones.
+    /// Why the member keeps the former certificates instead of the mounted certificates.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rejected: Option<String>,
     /// Whether the cluster demands a user. `None` if the agent doesn't know, or needs none.
@@ -85,7 +85,7 @@ pub struct SecurityReport {
     /// With which voter a peer handshake has yet to succeed in both directions, since etcd has started with TLS for peers.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) handshake: Option<String>,
-    /// The fingerprints of the CAs for peers that its etcd has read when it started. Releases before 0.3.0 report none.
+    /// The fingerprints of the peer CAs that etcd has read at its start. Releases before 0.3.0 report none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) peer_cas: Vec<String>,
     /// `None` without the key that signs tokens, and from a release without declared users.
@@ -98,16 +98,16 @@ pub struct SecurityReport {
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub enum Authentication {
-    /// It doesn't.
+    /// The cluster demands no user.
     Disabled,
-    /// It does, and the agent is root.
+    /// The cluster demands a user, and the agent is root.
     Enabled,
-    /// It does, and rejects the agent.
+    /// The cluster demands a user, and rejects the agent.
     Denied,
 }
 
 impl SecurityReport {
-    /// Reads it from the annotation with a member's report.
+    /// Reads the part `security` from the annotation with a member's report.
     pub(crate) fn read(annotation: &str) -> Self {
         #[derive(Deserialize)]
         struct Part {
@@ -121,11 +121,11 @@ impl SecurityReport {
     }
 }
 
-/// What an agent has found when it logged in with each password.
+/// The result of an agent's login with each password.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct Logins {
-    /// That of the wanted users. It is empty before the first check.
+    /// The revision of the wanted users. Empty before the first check.
     pub(crate) revision: String,
     /// etcd's count of the changes to users and roles.
     pub(crate) auth_revision: u64,

@@ -1,4 +1,4 @@
-//! Defines the part `stamp` of a member's report: when and where its agent has written it, and further evidence.
+//! Defines the part `stamp` of a member's report: when and where the agent has written the report, and further evidence.
 
 use std::collections::BTreeMap;
 
@@ -11,29 +11,29 @@ use crate::member::id::MemberId;
 
 /// An agent writes its report at least this often.
 pub(crate) const RENEWED: SignedDuration = SignedDuration::from_mins(5);
-/// An older report doesn't count. An agent whose etcd keeps crashing may renew it a minute late.
+/// An older report doesn't count. An agent whose etcd keeps crashing may renew the report a minute late.
 pub(crate) const VALID: SignedDuration = SignedDuration::from_secs(390);
 
-/// Agents of 0.2.0 and earlier write none.
+/// The part `stamp` of a report. Agents of 0.2.0 and earlier write no stamp.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct Stamp {
-    /// How many pods the voters in the member's data need, if it waits and the Etcd has another number.
+    /// How many pods the voters in the member's data need, if the member waits and the Etcd has another number.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) stored_replicas: Option<u32>,
-    /// In UTC (RFC 3339), by the clock of the member's node.
+    /// When the report was written, in UTC (RFC 3339), by the clock of the member's node.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) written: Option<String>,
     /// The raft term in which the member leads.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) term: Option<u64>,
-    /// The namespace from which its volume was copied.
+    /// The namespace from which the member's volume was copied.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) copied_from: Option<String>,
-    /// Its volume, if that was restored and etcd hasn't started on it yet.
+    /// The member's volume, if the volume was restored and etcd hasn't started since.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) restored: Option<RestoredVolume>,
-    /// The UIDs of the restored PVCs whose data was older than this member's when it started.
+    /// The UIDs of the restored PVCs whose data was older than this member's when this member started.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) older_claims: Vec<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -41,24 +41,24 @@ pub(crate) struct Stamp {
     /// How many percent of the keys a running comparison has read.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) comparing: Option<u64>,
-    /// Why its learner was withdrawn. No other member of the Etcd tries in its place.
+    /// Why this pod's learner was withdrawn. No other member of the Etcd tries to join meanwhile.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) shortage: Option<Shortage>,
     /// The listed members whose names a spec can't have, each with the checksums of its peer URLs.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) peer_checksums: BTreeMap<MemberId, Vec<u64>>,
-    /// Since when the agent has found each unhealthy voter so, in UTC (RFC 3339).
+    /// Since when the agent has found each voter unhealthy, in UTC (RFC 3339).
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) unhealthy_since: BTreeMap<MemberId, String>,
-    /// The same for each other voter whose peer port the agent can't reach.
+    /// Since when the agent hasn't reached the peer port of each otherwise healthy voter.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) unreached_since: BTreeMap<MemberId, String>,
-    /// Whether its storage is read-only or returns I/O errors.
+    /// Whether the member's storage is read-only or returns I/O errors.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) disk_fails: bool,
 }
 
-/// What a copy of the database would have needed of its sender's quota.
+/// How much of the leader's quota a copy of the database would have needed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct Shortage {
@@ -67,20 +67,20 @@ pub(crate) struct Shortage {
     pub(crate) revisions_per_minute: u64,
 }
 
-/// A restored volume, with the last entry of its WAL. By raft's rule, the greater one is the newer one.
+/// A restored volume, with the last entry of the WAL. By raft's rule, the greater value is the newer volume.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct RestoredVolume {
     pub(crate) term: u64,
     pub(crate) index: u64,
-    /// The UID of its PVC.
+    /// The UID of the volume's PVC.
     pub(crate) claim: String,
-    /// Whether its data lists its member as a learner.
+    /// Whether the data lists the volume's member as a learner.
     pub(crate) learner: bool,
 }
 
 impl Stamp {
-    /// Reads it from the annotation with a member's report.
+    /// Reads the stamp from the annotation with a member's report.
     pub(crate) fn read(annotation: &str) -> Self {
         #[derive(Deserialize)]
         struct Part {

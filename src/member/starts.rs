@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::member::format;
 use crate::member::id::MemberId;
 
-/// What the controller has observed of each pod's member, by pod name. The controller stores it in `<name>-config` next
+/// What the controller has observed of each pod's member, by pod name. The controller stores this text in `<name>-config` next
 /// to the configuration. A change restarts no pod.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -20,7 +20,7 @@ pub struct Starts {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct SeenStarts {
-    /// Id of the member. A member that joins again has another id, and its numbers begin again.
+    /// Id of the member. A member that joins again has another id, whose numbers begin again.
     pub member: MemberId,
     /// How often etcd was started. 0 if the member is in the member list, but has never started.
     #[serde(default)]
@@ -58,7 +58,7 @@ impl Starts {
         self.members.insert(pod.to_owned(), seen);
     }
 
-    /// Reads the ConfigMap's text. Before it had a version, that was the map of the members alone.
+    /// Reads the ConfigMap's text. The text of older releases has no format version, and is only the map of the members.
     pub fn read(text: &str) -> Result<Self, String> {
         if let Ok(members) = serde_json::from_str(text) {
             return Ok(Self { members });

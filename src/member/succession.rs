@@ -1,4 +1,4 @@
-//! Defines what the controller and the agents exchange when a new cluster succeeds that of an Etcd.
+//! Defines what the controller and the agents exchange when a new cluster succeeds an Etcd's cluster.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -6,7 +6,7 @@ use std::fmt;
 use crate::member::compat::{BEFORE_INDEX, BEFORE_TERM};
 use crate::member::id::ClusterId;
 
-/// Key in the cluster's record, with the ids of the clusters that it has succeeded. Members set the data of these aside.
+/// Key in the cluster's record, with the ids of the clusters that the recorded cluster has succeeded. Members set the data of these clusters aside.
 pub const FORMER_CLUSTERS: &str = "former-cluster-ids";
 
 /// Returns the value for [`FORMER_CLUSTERS`].
@@ -14,18 +14,18 @@ pub(crate) fn write_former(clusters: impl Iterator<Item = ClusterId>) -> String 
     clusters.map(|cluster| cluster.to_string()).collect::<Vec<_>>().join(" ")
 }
 
-/// Reads them from the data of the record.
+/// Reads [`FORMER_CLUSTERS`] from the data of the record.
 pub(crate) fn read_former(data: Option<&BTreeMap<String, String>>) -> Vec<ClusterId> {
     let text = data.and_then(|data| data.get(FORMER_CLUSTERS)).map_or("", String::as_str);
     text.split_whitespace().filter_map(|id| id.parse().ok()).collect()
 }
 
-/// The last entry of a log. By raft's rule, the greater one belongs to the newer log. Its text is the result of a task.
+/// The last entry of a WAL. By raft's rule, the greater entry belongs to the newer WAL. The displayed text is the result of the task `inspect`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LastEntry {
-    /// The term of the leader that has created it.
+    /// The term of the leader that has created the entry.
     pub term: u64,
-    /// Its index.
+    /// The entry's index.
     pub index: u64,
 }
 

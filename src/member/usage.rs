@@ -1,31 +1,31 @@
-//! Defines the part `usage` of a member's report: what its etcd takes of disk, CPU and memory.
+//! Defines the part `usage` of a member's report: how much disk, CPU and memory etcd takes.
 
 use serde::{Deserialize, Serialize};
 
 use super::format::decode;
 
-/// What a member uses. A value is 0 while it isn't known.
+/// What a member uses. An unknown value is 0.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct Usage {
-    /// Size of its database, which counts against the quota.
+    /// Size of the database, which counts against the quota.
     pub database_bytes: u64,
-    /// How much of that a defragmentation would keep.
+    /// How much of the database a defragmentation would keep.
     pub in_use_bytes: u64,
-    /// The most CPU that it used in the last hour.
+    /// The most CPU that the member used in the last hour.
     pub cpu_millicores: u64,
-    /// The most memory that it used in the last hour.
+    /// The most memory that the member used in the last hour.
     pub memory_bytes: u64,
-    /// The time within which 99 % of the last hour's writes to its WAL were on the disk, if that is slow.
+    /// The time within which 99 % of the last hour's writes to the WAL were on the disk, if that is slow.
     pub slow_fsync_milliseconds: u64,
-    /// Whether its volume has too little free space to join again next to the present data.
+    /// Whether the volume has too little free space to join again next to the present data.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) lacks_room: bool,
 }
 
 impl Usage {
-    /// Reads it from the annotation with a member's report.
+    /// Reads the part `usage` from the annotation with a member's report.
     pub(crate) fn read(annotation: &str) -> Self {
         #[derive(Deserialize)]
         struct Part {
@@ -38,15 +38,19 @@ impl Usage {
         *self == Self::default()
     }
 
-    /// Whether it differs enough from what was written to be written again. An idle member writes nothing.
+    /// Whether the usage differs enough from the written usage to be written again. An idle member writes nothing.
     pub(crate) fn is_news(&self, written: &Self) -> bool {
-        let moved = |new: u64, old: u64, least: u64| new.abs_diff(old) > least || (old == 0) != (new == 0);
-        let (database, cpu, memory) = (written.database_bytes, written.cpu_millicores, written.memory_bytes);
-        moved(self.database_bytes, database, (database / 20).max(256 << 10))
-            || moved(self.in_use_bytes, written.in_use_bytes, (database / 10).max(512 << 10))
-            || moved(self.cpu_millicores, cpu, (cpu / 5).max(20))
-            || moved(self.memory_bytes, memory, (memory / 10).max(16 << 20))
+        let Self { database_bytes: database, cpu_millicores: cpu, memory_bytes: memory, .. } = *written;
+        has_moved(self.database_bytes, database, (database / 20).max(256 << 10))
+            || has_moved(self.in_use_bytes, written.in_use_bytes, (database / 10).max(512 << 10))
+            || has_moved(self.cpu_millicores, cpu, (cpu / 5).max(20))
+            || has_moved(self.memory_bytes, memory, (memory / 10).max(16 << 20))
             || self.lacks_room != written.lacks_room
             || self.slow_fsync_milliseconds != written.slow_fsync_milliseconds
     }
+}
+
+/// Whether a value has changed by more than `tolerance`, or between known and unknown.
+const fn has_moved(new: u64, old: u64, tolerance: u64) -> bool {
+    new.abs_diff(old) > tolerance || (old == 0) != (new == 0)
 }

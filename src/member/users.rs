@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::security::{APPLICATION, PasswordRef, ROOT};
 
-/// The wanted users. They are in the members' ConfigMap.
+/// The wanted users, as stored in the members' ConfigMap.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Users {
     /// Changes with the cluster, the passwords and the prefixes.
@@ -27,10 +27,10 @@ pub(crate) struct DeclaredUser {
 }
 
 impl Users {
-    /// Key of it in the ConfigMap.
+    /// Key of the users in the ConfigMap.
     pub(crate) const KEY: &'static str = "users.json";
 
-    /// Lists each user's name, and where its password is.
+    /// Lists each user's name, and where the user's password is.
     pub(crate) fn passwords(&self) -> impl Iterator<Item = (&str, &PasswordRef)> {
         [(ROOT, &self.root), (APPLICATION, &self.application)]
             .into_iter()

@@ -1,4 +1,4 @@
-//! Finds out that no controller manages an Etcd, and that its status may therefore be outdated.
+//! Finds out that no controller manages an Etcd, whose status may therefore be outdated.
 
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::coordination::v1::Lease;
@@ -11,7 +11,7 @@ use crate::etcd::namespaces::Namespaces;
 use crate::kubernetes::Target;
 
 /// Longer than a change of the active replica, and than clocks usually differ.
-const SILENCE: SignedDuration = SignedDuration::from_mins(2);
+const RENEWAL_AGE_MAX: SignedDuration = SignedDuration::from_mins(2);
 
 /// What the controller's Lease shows.
 pub(crate) struct ControllerLease {
@@ -21,7 +21,7 @@ pub(crate) struct ControllerLease {
 }
 
 impl ControllerLease {
-    /// Returns the one that was renewed last, or `None` if this person sees none.
+    /// Returns the Lease that was renewed last, or `None` if this person sees no Lease.
     pub(crate) async fn find(client: &Client) -> Option<Self> {
         let leases = Api::<Lease>::all(client.clone());
         let named = ListParams::default().fields(&format!("metadata.name={LEASE}"));
@@ -35,17 +35,18 @@ impl ControllerLease {
         Some(Self { renewed: lease.spec?.renew_time?.0, namespace: lease.metadata.namespace?, managed })
     }
 
-    /// Says why no controller manages the Etcds of a namespace. Returns `None` if one does.
+    /// Says why no controller manages the Etcds of a namespace. Returns `None` if a controller does.
     pub(crate) fn absence(&self, namespace: &str) -> Option<LastError> {
         let why = if !self.managed.contains(namespace) {
             format!(
                 "the controller's --namespaces doesn't list {namespace}: see etcd-warden explain no-controller"
             )
-        } else if Timestamp::now().duration_since(self.renewed) > SILENCE {
+        } else if Timestamp::now().duration_since(self.renewed) > RENEWAL_AGE_MAX {
             format!("no controller renews the Lease {LEASE}: check kubectl get pods -n {}", self.namespace)
         } else {
             return None;
         };
+
         Some(LastError {
             code: "NoController".to_owned(),
             description: format!("the status may be outdated, because {why}"),

@@ -1,13 +1,4 @@
-//! An Etcd as a person reaches it from outside of its pods, with that person's permissions.
-//!
-//! | file | contents |
-//! |---|---|
-//! | `summary` | reads what `status` shows |
-//! | `absence` | notices that no controller runs |
-//! | `report`, `redact` | collects the files of a bug report, without what may be secret |
-//! | `operations` | stores, finds and withdraws the requests for operations |
-//! | `tunnel` | reaches a member by `kubectl port-forward` |
-//! | `takeover` | the checks of a takeover that the controller can't do |
+//! Accesses an Etcd from outside of its pods, with a person's permissions.
 
 mod absence;
 pub(crate) mod operations;
@@ -46,7 +37,7 @@ pub(crate) enum RemoteError {
     Missing { namespace: String, name: String },
     #[error("the Secret {} has no key {}", escaped(.secret), escaped(.key))]
     NoKey { secret: String, key: String },
-    /// Its backup store can't be used.
+    /// The Etcd's backup store can't be used.
     #[error("{0}")]
     Store(String),
     /// A member can't be asked.
@@ -62,12 +53,12 @@ pub(crate) struct Named {
 }
 
 impl Named {
-    /// Returns the client for Etcds in its namespace.
+    /// Returns the client for Etcds in the Etcd's namespace.
     pub(crate) fn api(&self) -> Api<DynamicObject> {
         Api::namespaced_with(self.cluster.client.clone(), &self.namespace, &etcds())
     }
 
-    /// Returns the client for `EtcdOpsTasks` in its namespace.
+    /// Returns the client for `EtcdOpsTasks` in the Etcd's namespace.
     pub(crate) fn tasks(&self) -> Api<DynamicObject> {
         Api::namespaced_with(self.cluster.client.clone(), &self.namespace, &ops_tasks())
     }
@@ -97,7 +88,7 @@ impl Named {
         self.find().await?.ok_or_else(|| self.missing())
     }
 
-    /// Reads the Etcd as it is stored, if it exists.
+    /// Reads the stored Etcd, or returns `None` if there is none.
     pub(crate) async fn find(&self) -> Result<Option<DynamicObject>, CallError> {
         self.request("get").call(self.api().get_opt(&self.name)).await
     }
@@ -107,19 +98,19 @@ impl Named {
         Api::namespaced(self.cluster.client.clone(), &self.namespace)
     }
 
-    /// Reads a pod of the Etcd's namespace, if it exists.
+    /// Reads a pod of the Etcd's namespace, or returns `None` if there is none.
     pub(crate) async fn pod(&self, name: &str) -> Result<Option<Pod>, CallError> {
         Target::in_namespace("get", "pods", &self.namespace, name).call(self.objects().get_opt(name)).await
     }
 
-    /// Lists the Etcds in its namespace, or in all.
+    /// Lists the Etcds in this Etcd's namespace, or in all namespaces.
     pub(crate) async fn list(&self, everywhere: bool) -> Result<Vec<DynamicObject>, RemoteError> {
         let api = if everywhere { Api::all_with(self.cluster.client.clone(), &etcds()) } else { self.api() };
         let target = Target::list(DEFINITION, (!everywhere).then_some(&self.namespace));
         Ok(target.call(api.list(&ListParams::default())).await?.items)
     }
 
-    /// Opens the store that an Etcd is backed up to, with the credentials in its Secret. Returns `None` if it is a
+    /// Opens the store that an Etcd is backed up to, with the credentials in the store's Secret. Returns `None` if the store is a
     /// directory of the nodes.
     pub(crate) async fn store(&self, etcd: &Etcd) -> Result<Option<Store>, RemoteError> {
         let BackupStore { url, endpoint_url, secret } = backup_store(etcd).map_err(RemoteError::Store)?;
@@ -147,7 +138,7 @@ impl Named {
         store.map(Some).map_err(|error| RemoteError::Store(error.to_string()))
     }
 
-    /// Reads one value of a Secret in its namespace.
+    /// Reads one value of a Secret in the Etcd's namespace.
     pub(crate) async fn secret(&self, password: &PasswordRef) -> Result<Vec<u8>, RemoteError> {
         let PasswordRef { secret, key, .. } = password;
         let missing = || RemoteError::NoKey { secret: secret.clone(), key: key.clone() };

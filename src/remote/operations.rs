@@ -31,7 +31,7 @@ impl Submitted {
         }
     }
 
-    /// Whether it has led to this operation.
+    /// Whether this request has led to the operation.
     pub(crate) fn is(&self, operation: &Operation) -> bool {
         match self {
             Self::Task(task) => operation.id == task.uid,
@@ -94,11 +94,11 @@ pub(crate) async fn patch(named: &Named, change: &Value, dry_run: bool) -> Resul
 /// An equal request that hasn't ended.
 pub(crate) enum Earlier {
     Operation(Box<Operation>),
-    /// No controller has recorded it yet.
+    /// A task that no controller has recorded yet.
     Task(Box<OpsTask>),
 }
 
-/// Finds what a command has requested before it was interrupted, for the kinds that give data up each time.
+/// Finds what an interrupted command has requested, for the kinds of operation that give data up each time.
 pub(crate) async fn earlier_request(
     named: &Named,
     request: &Request,
@@ -108,17 +108,10 @@ pub(crate) async fn earlier_request(
     }
 
     let (etcd, new) = with_all_operations(named).await?;
-    // A new cluster that has lost its quorum again needs another one.
-    let is_lost = |operation: &Operation| {
-        operation.cluster_id.is_some() && operation.is_at(&[Stage::Join]) && !etcd.status.is_true("Ready")
-    };
-    let is_same = |operation: &&Operation| {
-        operation.kind == request.kind
-            && serde_json::from_str::<Value>(&operation.parameters).is_ok_and(|all| all == request.parameters)
-    };
-
-    let active = etcd.status.operations.iter().filter(|operation| operation.is_active());
-    if let Some(operation) = active.filter(|operation| !is_lost(operation)).find(is_same) {
+    let mut active = etcd.status.operations.iter().filter(|operation| operation.is_active());
+    if let Some(operation) =
+        active.find(|operation| !has_lost_quorum(&etcd, operation) && is_for_request(operation, request))
+    {
         return Ok(Some(Earlier::Operation(Box::new(operation.clone()))));
     }
 
@@ -126,10 +119,21 @@ pub(crate) async fn earlier_request(
     Ok(task.map(|task| Earlier::Task(Box::new(task))))
 }
 
-/// Reads the Etcd once its status has all requested operations, or after a few seconds. Also returns the tasks that it still lacks.
+/// Whether the new cluster of an operation has lost its quorum again, and so needs another operation.
+fn has_lost_quorum(etcd: &Etcd, operation: &Operation) -> bool {
+    operation.cluster_id.is_some() && operation.is_at(&[Stage::Join]) && !etcd.status.is_true("Ready")
+}
+
+fn is_for_request(operation: &Operation, request: &Request) -> bool {
+    operation.kind == request.kind
+        && serde_json::from_str::<Value>(&operation.parameters)
+            .is_ok_and(|parameters| parameters == request.parameters)
+}
+
+/// Reads the Etcd once the status has all requested operations, or after a few seconds. Also returns the tasks that the status still lacks.
 pub(crate) async fn with_all_operations(named: &Named) -> Result<(Etcd, Vec<OpsTask>), RemoteError> {
-    const POLL: Duration = Duration::from_millis(500);
-    const PATIENCE: Duration = Duration::from_secs(10);
+    const POLL_INTERVAL: Duration = Duration::from_millis(500);
+    const STATUS_TIMEOUT: Duration = Duration::from_secs(10);
 
     let began = Instant::now();
     loop {
@@ -139,10 +143,10 @@ pub(crate) async fn with_all_operations(named: &Named) -> Result<(Etcd, Vec<OpsT
         let tasks = tasks.into_iter().flatten().map(|task| OpsTask::read(&task));
 
         let new: Vec<OpsTask> = tasks.filter(|task| task.is_new_to(&etcd)).collect();
-        if new.is_empty() || began.elapsed() > PATIENCE {
+        if new.is_empty() || began.elapsed() > STATUS_TIMEOUT {
             return Ok((etcd, new));
         }
-        sleep(POLL).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 

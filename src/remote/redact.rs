@@ -5,9 +5,9 @@ use serde_json::{Map, Value};
 use crate::etcd::desired::{BACKUP_CONTAINER, CONTAINER, COPY_AGENT};
 use crate::util::credentials::REMOVED;
 
-/// The containers whose arguments and output are known: in the pods of an Etcd, and in those of the installation.
-pub(super) const OF_ETCD: &[&str] = &[CONTAINER, COPY_AGENT, BACKUP_CONTAINER, "verify"];
-pub(super) const OF_INSTALLATION: &[&str] = &["controller", "server"];
+/// The containers whose arguments and output are known: in the pods of an Etcd, and in the pods of the installation.
+pub(super) const ETCD_CONTAINERS: &[&str] = &[CONTAINER, COPY_AGENT, BACKUP_CONTAINER, "verify"];
+pub(super) const INSTALLATION_CONTAINERS: &[&str] = &["controller", "server"];
 
 /// The domains of the annotations that keep their values.
 const KNOWN_DOMAINS: [&str; 4] =
@@ -51,16 +51,14 @@ pub(super) fn object(value: &mut Value, own: &[&str]) {
         Value::Array(items) => items.iter_mut().for_each(|item| object(item, own)),
         Value::Object(fields) => {
             fields.remove("managedFields");
-            // An event about a container can quote the output of its probe.
-            let about = fields
-                .get("involvedObject")
-                .and_then(|it| it.get("fieldPath")?.as_str()?.split(['{', '}']).nth(1));
-            if about.is_some_and(|container| !own.contains(&container)) {
+
+            // An event about a container can quote the output of the container's probe.
+            if involved_container(fields).is_some_and(|container| !own.contains(&container)) {
                 keep_only(fields, |key| key != "message");
             }
 
             for (name, value) in fields {
-                field(name, value, own);
+                clean_field(name, value, own);
                 object(value, own);
             }
         }
@@ -68,7 +66,13 @@ pub(super) fn object(value: &mut Value, own: &[&str]) {
     }
 }
 
-fn field(name: &str, value: &mut Value, own: &[&str]) {
+/// Returns the container that an event is about.
+fn involved_container(event: &Map<String, Value>) -> Option<&str> {
+    let path = event.get("involvedObject")?.get("fieldPath")?.as_str()?;
+    path.split(['{', '}']).nth(1)
+}
+
+fn clean_field(name: &str, value: &mut Value, own: &[&str]) {
     match (name, value) {
         ("annotations", Value::Object(all)) => {
             keep_only(all, |key| {
@@ -111,26 +115,31 @@ fn keep_only(fields: &mut Map<String, Value>, is_kept: impl Fn(&str) -> bool) {
     fields.iter_mut().filter(|(key, _)| !is_kept(key)).for_each(|(_, value)| *value = REMOVED.into());
 }
 
-/// Cleans the log of a member's container, which has the lines of etcd-warden and those of etcd.
+/// Cleans the log of a member's container, which has lines of both etcd-warden and etcd.
 pub(super) fn member_log(log: &str) -> String {
-    let clean = |line: &str| match serde_json::from_str::<Map<String, Value>>(line) {
+    log.lines().map(|line| clean_member_line(line) + "\n").collect()
+}
+
+fn clean_member_line(line: &str) -> String {
+    match serde_json::from_str::<Map<String, Value>>(line) {
         Ok(fields) if is_own_line(&fields) => clean_own_line(fields.into()),
-        Ok(mut fields) => {
-            for (key, value) in &mut fields {
-                let is_known =
-                    key.rsplit(['-', '_', ' ']).next().is_some_and(|word| KNOWN_FIELDS.contains(&word));
-                match value {
-                    Value::Null | Value::Bool(_) | Value::Number(_) => {}
-                    _ if !is_known => *value = REMOVED.into(),
-                    Value::String(text) => *text = until_quoted_field(text),
-                    Value::Array(_) | Value::Object(_) => {}
-                }
-            }
-            Value::Object(fields).to_string()
-        }
+        Ok(fields) => clean_etcd_line(fields),
         Err(_) => until_quoted_field(line),
-    };
-    log.lines().map(|line| clean(line) + "\n").collect()
+    }
+}
+
+fn clean_etcd_line(mut fields: Map<String, Value>) -> String {
+    for (key, value) in &mut fields {
+        let is_known = key.rsplit(['-', '_', ' ']).next().is_some_and(|word| KNOWN_FIELDS.contains(&word));
+        match value {
+            Value::Null | Value::Bool(_) | Value::Number(_) => {}
+            _ if !is_known => *value = REMOVED.into(),
+            Value::String(text) => *text = until_quoted_field(text),
+            Value::Array(_) | Value::Object(_) => {}
+        }
+    }
+
+    Value::Object(fields).to_string()
 }
 
 fn is_own_line(fields: &Map<String, Value>) -> bool {
@@ -143,7 +152,7 @@ fn clean_own_line(mut fields: Value) -> String {
     fields.to_string()
 }
 
-/// Cuts a message that quotes etcd where it shows a request, as in `put:<key:"…"`. The quotation marks may be escaped.
+/// Cuts a message from etcd before a quoted request, as in `put:<key:"…"`. The quotation marks may be escaped.
 pub(super) fn until_request(text: &str) -> String {
     let mut colons = text.match_indices(':').map(|(at, _)| text.split_at(at));
     let field = colons.find(|(name, rest)| {
@@ -152,7 +161,7 @@ pub(super) fn until_request(text: &str) -> String {
     field.map_or_else(|| text.to_owned(), |(start, _)| format!("{start} {REMOVED}"))
 }
 
-/// Cuts a text at the first field with a quoted value, as Protocol Buffers and JSON print it.
+/// Cuts a text at the first field with a quoted value, in the notation of Protocol Buffers or JSON.
 fn until_quoted_field(text: &str) -> String {
     let first = [":\"", "\": "]
         .into_iter()
@@ -164,19 +173,25 @@ fn until_quoted_field(text: &str) -> String {
 /// Removes the lines about other Etcds from the log of a controller or a server, and audit records, which contain manifests.
 pub(super) fn shared_log(log: &str, namespace: &str, name: &str) -> String {
     let wanted = [("namespace", namespace), ("name", name)];
-    let clean = |line: &str| {
-        let parsed = serde_json::from_str::<Value>(line);
-        let is_kept = if let Ok(Value::Object(fields)) = &parsed {
-            is_own_line(fields)
-                && wanted.iter().all(|(key, own)| fields.get(*key).is_none_or(|value| value == own))
-        } else {
-            // Text, such as a panic. A piece of an audit record has quoted names.
-            let is_foreign = |(key, value)| wanted.iter().any(|(known, own)| *known == key && *own != value);
-            !line.contains("\":") && !line.split(' ').filter_map(|word| word.split_once('=')).any(is_foreign)
-        };
-        is_kept.then(|| parsed.map_or_else(|_| until_request(line), clean_own_line) + "\n")
+    log.lines().filter_map(|line| clean_shared_line(line, &wanted)).map(|line| line + "\n").collect()
+}
+
+/// Cleans a line, or returns `None` if the line must be dropped. `wanted` are the fields that identify the Etcd.
+fn clean_shared_line(line: &str, wanted: &[(&str, &str)]) -> Option<String> {
+    let parsed = serde_json::from_str::<Value>(line);
+    let is_kept = if let Ok(Value::Object(fields)) = &parsed {
+        is_own_line(fields)
+            && wanted.iter().all(|(key, own)| fields.get(*key).is_none_or(|value| value == own))
+    } else {
+        // Text, such as a panic. A piece of an audit record has quoted names.
+        let is_foreign = |(key, value)| wanted.iter().any(|(known, own)| *known == key && *own != value);
+        !line.contains("\":") && !line.split(' ').filter_map(|word| word.split_once('=')).any(is_foreign)
     };
-    log.lines().filter_map(clean).collect()
+    if !is_kept {
+        return None;
+    }
+
+    Some(parsed.map_or_else(|_| until_request(line), clean_own_line))
 }
 
 #[cfg(test)]
@@ -208,7 +223,7 @@ mod tests {
                 "volumes": [{"csi": {"volumeAttributes": {"token": "PLANTED"}}}],
             },
         });
-        object(&mut pod, OF_ETCD);
+        object(&mut pod, ETCD_CONTAINERS);
         assert_clean(&pod.to_string(), 5);
     }
 

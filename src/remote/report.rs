@@ -18,7 +18,7 @@ use kube::{Api, ResourceExt as _};
 use serde_json::{Value, json};
 use zip::write::SimpleFileOptions;
 
-use super::redact::{self, OF_ETCD, OF_INSTALLATION};
+use super::redact::{self, ETCD_CONTAINERS, INSTALLATION_CONTAINERS};
 use super::{Named, RemoteError};
 use crate::controller::render::{DRUID, MANAGED_BY, MANAGER, PART_OF, selector, verification_name};
 use crate::controller::{Kind, TASKS, ops_tasks};
@@ -27,14 +27,14 @@ use crate::overview::Ages;
 use crate::util::credentials::without_credentials;
 
 /// Number of lines from the end of each container log.
-const LINES: i64 = 10_000;
+const LOG_LINES: i64 = 10_000;
 
 pub(crate) struct Report<'a> {
     named: &'a Named,
     files: BTreeMap<String, String>,
-    /// The names of the objects in it, whose events it also gets.
+    /// The names of the collected objects, whose events are collected too.
     names: BTreeSet<String>,
-    /// Why something isn't in it.
+    /// Why something is missing from the report.
     pub(crate) missing: BTreeSet<String>,
 }
 
@@ -43,19 +43,21 @@ impl<'a> Report<'a> {
     pub(crate) async fn collect(named: &'a Named, home: &str, version: &str) -> Result<Self, RemoteError> {
         let mut report =
             Self { named, files: BTreeMap::new(), names: BTreeSet::new(), missing: BTreeSet::new() };
-        report.add_objects("objects/etcd", &[named.read().await?], OF_ETCD);
+        report.add_objects("objects/etcd", &[named.read().await?], ETCD_CONTAINERS);
+
         let summary = report.note(named.summary().await);
         let lines = summary.iter().flat_map(|summary| summary.all_lines(Ages::At(Timestamp::now())));
         report.add_text(
             "status.txt".to_owned(),
             &lines.map(|line| redact::until_request(&line.text) + "\n").collect::<String>(),
         );
+
         let pods = report.collect_objects().await;
-        report.collect_logs(&pods, OF_ETCD, redact::member_log).await;
+        report.collect_logs(&pods, ETCD_CONTAINERS, redact::member_log).await;
         report.collect_webhooks().await;
         let shared = report.collect_installation(home).await;
         report
-            .collect_logs(&shared, OF_INSTALLATION, |log| {
+            .collect_logs(&shared, INSTALLATION_CONTAINERS, |log| {
                 redact::shared_log(log, &named.namespace, &named.name)
             })
             .await;
@@ -65,7 +67,7 @@ impl<'a> Report<'a> {
         let images = pods
             .iter()
             .chain(&shared)
-            .flat_map(containers)
+            .flat_map(container_statuses)
             .filter_map(|container| container.get("image")?.as_str());
         let versions = json!({
             "command": version,
@@ -74,12 +76,13 @@ impl<'a> Report<'a> {
             "images": images.collect::<BTreeSet<_>>(),
         });
         report.add_text("versions.json".to_owned(), &format!("{versions:#}\n"));
+
         let missing: String = report.missing.iter().flat_map(|why| [why, "\n"]).collect();
         report.add_text("missing.txt".to_owned(), &missing);
         Ok(report)
     }
 
-    /// Writes it as a zip archive with one directory.
+    /// Writes the report as a zip archive with one directory.
     pub(crate) fn write(&self, file: File, directory: &str) -> zip::result::ZipResult<()> {
         let mut archive = zip::ZipWriter::new(file);
         for (name, text) in &self.files {
@@ -103,12 +106,13 @@ impl<'a> Report<'a> {
 
         for (title, resource, labels) in rendered.into_iter().chain(others) {
             let objects = self.list(Some(namespace), title, &resource, labels).await;
-            self.add_objects(&format!("objects/{}", resource.plural), &objects, OF_ETCD);
+            self.add_objects(&format!("objects/{}", resource.plural), &objects, ETCD_CONTAINERS);
         }
 
         let mut tasks = self.list(Some(namespace), TASKS, &ops_tasks(), "").await;
         tasks.retain(|task| text_at(task, "/spec/etcdName") == name);
-        self.add_objects("objects/etcdopstasks", &tasks, OF_ETCD);
+        self.add_objects("objects/etcdopstasks", &tasks, ETCD_CONTAINERS);
+
         let mut pods = self.list_pods(namespace, &own).await;
         if pods.is_empty() {
             self.missing.insert(format!(
@@ -117,24 +121,25 @@ impl<'a> Report<'a> {
         }
 
         pods.extend(self.list_pods(namespace, &verification).await);
-        self.add_objects("objects/pods", &pods, OF_ETCD);
+        self.add_objects("objects/pods", &pods, ETCD_CONTAINERS);
         self.collect_claims(&pods).await;
         self.collect_nodes(&pods).await;
 
         let mut events = self.list(Some(namespace), "events", &ApiResource::erase::<Event>(&()), "").await;
         events.retain(|event| self.names.contains(text_at(event, "/involvedObject/name")));
         events.sort_by_key(DynamicObject::creation_timestamp);
-        self.add_objects("events", &events, OF_ETCD);
+        self.add_objects("events", &events, ETCD_CONTAINERS);
         pods
     }
 
-    /// Adds the Etcd's PVCs. Those that a person has created have no labels.
+    /// Adds the Etcd's PVCs. PVCs that a person has created have no labels.
     async fn collect_claims(&mut self, pods: &[DynamicObject]) {
         let Named { namespace, name, .. } = self.named;
         let volumes = pods.iter().filter_map(|pod| pod.data.pointer("/spec/volumes")?.as_array()).flatten();
         let mounted: BTreeSet<&str> = volumes
             .filter_map(|volume| volume.pointer("/persistentVolumeClaim/claimName")?.as_str())
             .collect();
+
         let resource = ApiResource::erase::<PersistentVolumeClaim>(&());
         let mut claims = self.list(Some(namespace), "persistentvolumeclaims", &resource, "").await;
         claims.retain(|claim| {
@@ -142,7 +147,7 @@ impl<'a> Report<'a> {
             label(PART_OF) == Some(name.as_str()) && matches!(label(MANAGED_BY), Some(MANAGER | DRUID))
                 || mounted.contains(claim.name_any().as_str())
         });
-        self.add_objects("objects/persistentvolumeclaims", &claims, OF_ETCD);
+        self.add_objects("objects/persistentvolumeclaims", &claims, ETCD_CONTAINERS);
     }
 
     /// Adds the taints and conditions of the pods' nodes.
@@ -153,7 +158,9 @@ impl<'a> Report<'a> {
         for name in names {
             let read = Target::all("get", "nodes").call(api.get(name)).await;
             if let Some(Node { spec, status, .. }) = self.note(read) {
-                let state = json!({"taints": spec.and_then(|it| it.taints), "conditions": status.and_then(|it| it.conditions)});
+                let taints = spec.and_then(|spec| spec.taints);
+                let conditions = status.and_then(|status| status.conditions);
+                let state = json!({"taints": taints, "conditions": conditions});
                 self.add_text(format!("nodes/{name}.json"), &format!("{state:#}\n"));
             }
         }
@@ -167,19 +174,19 @@ impl<'a> Report<'a> {
             ("validatingwebhookconfigurations", ApiResource::erase::<ValidatingWebhookConfiguration>(&())),
         ] {
             let objects = self.list(None, title, &resource, &label).await;
-            self.add_objects(&format!("installation/{title}"), &objects, OF_INSTALLATION);
+            self.add_objects(&format!("installation/{title}"), &objects, INSTALLATION_CONTAINERS);
         }
     }
 
-    /// Adds etcd-warden's own objects. Returns its pods.
+    /// Adds etcd-warden's own objects. Returns etcd-warden's pods.
     async fn collect_installation(&mut self, home: &str) -> Vec<DynamicObject> {
         const LABEL: &str = "app.kubernetes.io/name=etcd-warden";
 
         let deployments =
             self.list(Some(home), "deployments.apps", &ApiResource::erase::<Deployment>(&()), LABEL).await;
-        self.add_objects("installation/deployments", &deployments, OF_INSTALLATION);
+        self.add_objects("installation/deployments", &deployments, INSTALLATION_CONTAINERS);
         let pods = self.list_pods(home, LABEL).await;
-        self.add_objects("installation/pods", &pods, OF_INSTALLATION);
+        self.add_objects("installation/pods", &pods, INSTALLATION_CONTAINERS);
 
         if pods.is_empty() {
             self.missing.insert(format!(
@@ -189,28 +196,13 @@ impl<'a> Report<'a> {
         pods
     }
 
-    /// Reads all logs at once, since each request to a lost node takes until its timeout. A sidecar may log anything.
+    /// Reads all container logs at once, since each request to a lost node runs into the timeout. Sidecars are left out, since a sidecar may log anything.
     async fn collect_logs(&mut self, pods: &[DynamicObject], own: &[&str], clean: impl Fn(&str) -> String) {
         let named = self.named;
         let wanted = pods.iter().flat_map(|pod| {
-            runs(pod).filter(|(container, _)| own.contains(container)).map(move |run| (pod, run))
+            container_runs(pod).filter(|(container, _)| own.contains(container)).map(move |run| (pod, run))
         });
-        let reads = wanted.map(async |(pod, (container, previous))| {
-            let (namespace, name) = (pod.namespace().unwrap_or_default(), pod.name_any());
-            let api: Api<Pod> = Api::namespaced(named.cluster.client.clone(), &namespace);
-            let params = LogParams {
-                container: Some(container.to_owned()),
-                previous,
-                tail_lines: Some(LINES),
-                ..LogParams::default()
-            };
-
-            let log = Target::in_namespace("get", "pods/log", &namespace, &name)
-                .call(api.logs(&name, &params))
-                .await?;
-            let run = if previous { ".previous" } else { "" };
-            Ok::<_, RemoteError>((format!("logs/{name}/{container}{run}.log"), log))
-        });
+        let reads = wanted.map(|(pod, (container, previous))| read_log(named, pod, container, previous));
 
         for read in join_all(reads).await {
             if let Some((file, log)) = self.note(read) {
@@ -239,6 +231,7 @@ impl<'a> Report<'a> {
             label_selector: (!labels.is_empty()).then(|| labels.to_owned()),
             ..ListParams::default()
         };
+
         let listed = Target::list(title, namespace).call(api.list(&params)).await;
         self.note(listed).map(|list| list.items).unwrap_or_default()
     }
@@ -263,19 +256,43 @@ impl<'a> Report<'a> {
     }
 }
 
+/// Reads the log of a container's present or previous run. Returns the file name for the report, and the log.
+async fn read_log(
+    named: &Named,
+    pod: &DynamicObject,
+    container: &str,
+    previous: bool,
+) -> Result<(String, String), RemoteError> {
+    let namespace = pod.namespace().unwrap_or_default();
+    let name = pod.name_any();
+
+    let api: Api<Pod> = Api::namespaced(named.cluster.client.clone(), &namespace);
+    let params = LogParams {
+        container: Some(container.to_owned()),
+        previous,
+        tail_lines: Some(LOG_LINES),
+        ..LogParams::default()
+    };
+    let log =
+        Target::in_namespace("get", "pods/log", &namespace, &name).call(api.logs(&name, &params)).await?;
+
+    let run = if previous { ".previous" } else { "" };
+    Ok((format!("logs/{name}/{container}{run}.log"), log))
+}
+
 fn text_at<'o>(object: &'o DynamicObject, pointer: &str) -> &'o str {
     object.data.pointer(pointer).and_then(Value::as_str).unwrap_or_default()
 }
 
 /// Lists the statuses of a pod's containers.
-fn containers(pod: &DynamicObject) -> impl Iterator<Item = &Value> {
+fn container_statuses(pod: &DynamicObject) -> impl Iterator<Item = &Value> {
     let lists = ["/status/initContainerStatuses", "/status/containerStatuses"];
     lists.into_iter().filter_map(|list| pod.data.pointer(list)?.as_array()).flatten()
 }
 
-/// Lists the logs that a pod has: each with its container, and whether it is that of the previous run.
-fn runs(pod: &DynamicObject) -> impl Iterator<Item = (&str, bool)> {
-    containers(pod).flat_map(|status| {
+/// Lists the container logs that a pod has: each with the container's name, and whether the log is from the previous run.
+fn container_runs(pod: &DynamicObject) -> impl Iterator<Item = (&str, bool)> {
+    container_statuses(pod).flat_map(|status| {
         let name = status.get("name").and_then(Value::as_str);
         let present = status.pointer("/state/waiting").is_none().then_some(false);
         let previous = status.pointer("/lastState/terminated").map(|_| true);

@@ -23,6 +23,7 @@ impl Named {
     pub(crate) async fn observe(&self) -> Result<Option<Summary>, RemoteError> {
         let Some(found) = self.find().await? else { return Ok(None) };
         let etcd = Etcd::read(&found)?;
+
         let set = self.stateful_set().await?;
         let pods = match &set {
             Some(set) => self.pods(&etcd, set).await?,
@@ -59,7 +60,7 @@ impl Named {
         Ok(pods)
     }
 
-    /// Lists events. Returns `None` if the user may not list them, because the rest is still useful.
+    /// Lists events. Returns `None` if the user may not list events, because the rest of the summary is still useful.
     async fn events(&self, selectors: &[String]) -> Result<Option<Vec<Event>>, RemoteError> {
         let events = self.objects::<Event>();
         let mut all = Vec::new();
@@ -83,8 +84,12 @@ impl Named {
 fn event_selectors(etcd: &Etcd, set: Option<&str>, pods: &[Pod]) -> Vec<String> {
     let selector = |kind: &str, uid: &str| format!("regarding.kind={kind},regarding.uid={uid}");
     let warnings = |kind, uid| selector(kind, uid) + ",type=Warning";
+
+    let mut selectors = vec![selector(KIND, &etcd.uid)];
     let lacks_pods = usize::try_from(etcd.spec.replicas).is_ok_and(|wanted| pods.len() < wanted);
-    let set = set.filter(|_| lacks_pods).map(|uid| warnings("StatefulSet", uid));
-    let pods = pods.iter().filter(|pod| !pod.is_running).map(|pod| warnings("Pod", &pod.uid));
-    std::iter::once(selector(KIND, &etcd.uid)).chain(set).chain(pods).collect()
+    if lacks_pods && let Some(uid) = set {
+        selectors.push(warnings("StatefulSet", uid));
+    }
+    selectors.extend(pods.iter().filter(|pod| !pod.is_running).map(|pod| warnings("Pod", &pod.uid)));
+    selectors
 }

@@ -25,7 +25,8 @@ pub(crate) async fn survey(
     named: &Named,
     etcd: &Etcd,
 ) -> Result<Survey, RemoteError> {
-    let (mut tunnels, clients) = (Vec::new(), Clients::default());
+    let clients = Clients::default();
+    let mut tunnels = Vec::new();
     for ordinal in 0..etcd.spec.replicas {
         tunnels.push(Tunnel::open(kubectl(), named, etcd, ordinal, &clients).await?);
     }
@@ -43,15 +44,8 @@ pub(crate) async fn survey(
 }
 
 pub(crate) fn checks_of_cluster(survey: &Survey, config: &Config, image: &str) -> [Check; 5] {
-    let stranger = (0..config.replicas).find(|ordinal| {
-        let urls = config.peer_urls(*ordinal);
-        let is_it = |name: &str, its: &[String]| {
-            name == config.member(*ordinal) && BTreeSet::from_iter(its) == BTreeSet::from_iter(&urls)
-        };
-        !survey.members.iter().any(|member| is_it(&member.name, &member.peer_urls))
-    });
-
-    let stranger = stranger.map(|ordinal| {
+    let unlisted = (0..config.replicas).find(|ordinal| !lists_member(survey, config, *ordinal));
+    let unlisted = unlisted.map(|ordinal| {
         format!(
             "the cluster has no member {} at {}: run etcdctl member update",
             config.member(ordinal),
@@ -68,7 +62,7 @@ pub(crate) fn checks_of_cluster(survey: &Survey, config: &Config, image: &str) -
 
     [
         ("all members are healthy voters, without an alarm", faults(survey).into_iter().next()),
-        ("they have the names and URLs of the spec", stranger),
+        ("they have the names and URLs of the spec", unlisted),
         (
             "the image has their minor, 3.5 or later",
             other.map(|version| format!("a member runs {version}, and the image is {image}: give --image, or let etcd-druid update 3.4")),
@@ -78,7 +72,16 @@ pub(crate) fn checks_of_cluster(survey: &Survey, config: &Config, image: &str) -
     ]
 }
 
-/// Without its server, it would reject every change of the objects.
+/// Whether the cluster has a member with the name and exactly the peer URLs that the spec gives this ordinal.
+fn lists_member(survey: &Survey, config: &Config, ordinal: u32) -> bool {
+    let name = config.member(ordinal);
+    let urls = config.peer_urls(ordinal);
+    survey.members.iter().any(|member| {
+        member.name == name && BTreeSet::from_iter(&member.peer_urls) == BTreeSet::from_iter(&urls)
+    })
+}
+
+/// Returns the command that deletes etcd-druid's webhook configuration, if there is one. Without etcd-druid's server, the webhook would reject every change of the objects.
 pub(crate) async fn webhook(named: &Named) -> Result<Option<String>, RemoteError> {
     const NAME: &str = "etcd-druid";
     let api: Api<ValidatingWebhookConfiguration> = Api::all(named.cluster.client.clone());
@@ -88,18 +91,12 @@ pub(crate) async fn webhook(named: &Named) -> Result<Option<String>, RemoteError
     Ok(found?.map(|_| format!("kubectl delete validatingwebhookconfiguration {NAME}")))
 }
 
-/// Removes etcd-druid's finalizer from the Secrets of a spec. The controller may only write its own.
+/// Removes etcd-druid's finalizer from the Secrets of a spec. The controller may only write its own Secrets.
 pub(crate) async fn release_secrets(named: &Named, etcd: &Etcd) -> Result<(), RemoteError> {
-    fn find<'v>(value: &'v Value, names: &mut BTreeSet<&'v str>) {
-        for (key, value) in value.as_object().into_iter().flatten() {
-            let name = value.get("name").and_then(Value::as_str);
-            names.extend(name.filter(|name| key.ends_with("ecretRef") && !name.is_empty()));
-            find(value, names);
-        }
-    }
+    let spec = json!(etcd.spec);
+    let mut secrets = BTreeSet::new();
+    collect_secret_names(&spec, &mut secrets);
 
-    let (spec, mut secrets) = (json!(etcd.spec), BTreeSet::new());
-    find(&spec, &mut secrets);
     let api = named.objects::<Secret>();
     for name in secrets {
         let target = |verb| Target::in_namespace(verb, "secrets", &named.namespace, name);
@@ -118,4 +115,13 @@ pub(crate) async fn release_secrets(named: &Named, etcd: &Etcd) -> Result<(), Re
     }
 
     Ok(())
+}
+
+/// Collects the names in all references to Secrets, at any depth.
+fn collect_secret_names<'v>(value: &'v Value, names: &mut BTreeSet<&'v str>) {
+    for (key, value) in value.as_object().into_iter().flatten() {
+        let name = value.get("name").and_then(Value::as_str);
+        names.extend(name.filter(|name| key.ends_with("ecretRef") && !name.is_empty()));
+        collect_secret_names(value, names);
+    }
 }

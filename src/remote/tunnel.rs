@@ -19,14 +19,14 @@ use crate::member::PasswordRef;
 use crate::member::security::{ROOT, TOKEN_KEY, without_line_end};
 use crate::text::escaped;
 
-/// A client of one member. The tunnel closes when it is dropped.
+/// A client of one member. Dropping this value closes the tunnel.
 pub(crate) struct Tunnel {
     pub(crate) endpoint: Endpoint,
     _kubectl: Child,
 }
 
 impl Tunnel {
-    /// Opens it, with the certificates that the Etcd's own pods use.
+    /// Opens a tunnel to a member, with the certificates that the Etcd's own pods use.
     pub(crate) async fn open(
         kubectl: std::process::Command,
         named: &Named,
@@ -34,13 +34,9 @@ impl Tunnel {
         ordinal: u32,
         clients: &Clients,
     ) -> Result<Self, RemoteError> {
-        let (pod, port) = (etcd.pod_name(ordinal), etcd.desired().client_port());
-        let failed = |why: &str| {
-            RemoteError::Member(escaped(&format!(
-                "can't reach {pod} by kubectl port-forward: {}",
-                why.trim()
-            )))
-        };
+        let pod = etcd.pod_name(ordinal);
+        let port = etcd.desired().client_port();
+        let failed = |why: &str| port_forward_error(&pod, why);
 
         let mut command = Command::from(kubectl);
         command.args([
@@ -64,8 +60,9 @@ impl Tunnel {
             return Err(failed(&String::from_utf8_lossy(&said)));
         };
 
-        // It writes a line for each connection, and would end at a closed pipe.
+        // kubectl writes a line for each connection, and would exit at a closed pipe.
         tokio::spawn(async move { while let Ok(Some(_)) = lines.next_line().await {} });
+
         let host = format!("{pod}.{}-peer.{}.svc", etcd.name, etcd.namespace);
         let found = named.pod(&pod).await.ok().flatten();
         let files = match client_secrets(etcd, &json!(found)) {
@@ -91,7 +88,11 @@ impl Tunnel {
     }
 }
 
-/// Returns the factory of clients that are root at an Etcd. With the members' token key, they need no quorum to log in.
+fn port_forward_error(pod: &str, why: &str) -> RemoteError {
+    RemoteError::Member(escaped(&format!("can't reach {pod} by kubectl port-forward: {}", why.trim())))
+}
+
+/// Returns the factory of clients that are root at an Etcd. With the members' token key, the clients need no quorum to log in.
 pub(crate) async fn as_root(named: &Named, etcd: &Etcd) -> Result<Clients, RemoteError> {
     let Some(place) = root_password(etcd) else { return Ok(Clients::default()) };
     let key = named

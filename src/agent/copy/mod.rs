@@ -1,4 +1,4 @@
-//! Watches a learner's snapshot and its sender. `transfer` has the decisions.
+//! Watches the snapshot that a learner receives, and the leader that sends the snapshot. `transfer` has the decisions.
 
 mod transfer;
 
@@ -16,13 +16,13 @@ use crate::etcd_client::Endpoint;
 use crate::member::WaitReason;
 use crate::member::stamp::Shortage;
 use crate::text::size;
-use transfer::{Reading, Transfer, has_ended};
+use transfer::{Reading, Transfer, has_shortage_ended};
 
-const BETWEEN_READINGS: Duration = Duration::from_millis(500);
+const READING_INTERVAL: Duration = Duration::from_millis(500);
 /// How long the leader's writes are counted before another attempt.
-const WRITES_COUNTED: Duration = Duration::from_secs(10);
+const WRITE_COUNT_DURATION: Duration = Duration::from_secs(10);
 
-/// Watches from a task of its own, since a check of an etcd that doesn't answer takes seconds.
+/// Watches a learner's snapshot from a separate task, since a check of an etcd that doesn't answer takes seconds.
 pub(in crate::agent) struct CopyWatch {
     _task: AbortOnDropHandle<()>,
     state: watch::Receiver<Option<Transfer>>,
@@ -31,15 +31,16 @@ pub(in crate::agent) struct CopyWatch {
 }
 
 impl CopyWatch {
-    /// Without `spares_sender`, it only follows the progress.
+    /// Starts the watch. Without `spares_sender`, the watch only follows the progress, and never raises the alarm.
     pub(in crate::agent) fn start(observer: Observer, volume: Volume, spares_sender: bool) -> Self {
         let (publish, state) = watch::channel(None);
         let alarm = CancellationToken::new();
-        let task = tokio::spawn(follow(observer, volume, publish, spares_sender.then(|| alarm.clone())));
+        let task =
+            tokio::spawn(follow_snapshots(observer, volume, publish, spares_sender.then(|| alarm.clone())));
         Self { _task: AbortOnDropHandle::new(task), state, alarm }
     }
 
-    /// Says how far the snapshot is, while one is on its way.
+    /// Describes the progress of the snapshot that is being received, if there is one.
     pub(in crate::agent) fn describe(&self) -> Option<String> {
         let state = self.state.borrow();
         let transfer = state.as_ref().filter(|transfer| transfer.ended.is_none())?;
@@ -57,18 +58,18 @@ impl CopyWatch {
 }
 
 /// The leader, which sends the snapshots.
-struct Sender {
+struct SnapshotSender {
     endpoint: Endpoint,
     quota: Option<u64>,
 }
 
-impl Sender {
+impl SnapshotSender {
     async fn find(observer: &Observer) -> Option<Self> {
         let client = observer.find_leader().await?;
         Some(Self { quota: client.quota().await.map(i64::unsigned_abs), endpoint: client.endpoint })
     }
 
-    /// Whether another lookup could find a better one.
+    /// Whether another lookup could find a better sender: this one doesn't answer, no longer leads, or shows no quota.
     async fn is_outdated(&self) -> bool {
         let Ok(status) = self.endpoint.status().await else { return true };
         self.quota.is_none() || status.header.is_none_or(|header| header.member_id != status.leader)
@@ -86,39 +87,40 @@ impl Sender {
     }
 }
 
-async fn follow(
+async fn follow_snapshots(
     observer: Observer,
     volume: Volume,
     publish: watch::Sender<Option<Transfer>>,
     alarm: Option<CancellationToken>,
 ) {
-    // An etcd that was stopped has left its unfinished snapshot behind.
+    // An etcd that was stopped has left an unfinished snapshot behind.
     let leftovers = volume.partial_snapshots();
 
-    // A snapshot can fill the link, so the first sender is looked up before.
-    let mut sender = Sender::find(&observer).await;
+    // A snapshot can saturate the link, so the leader is looked up before the first snapshot begins.
+    let mut sender = SnapshotSender::find(&observer).await;
     let mut idle_at = Instant::now();
     let mut earlier = 0;
     loop {
         let Some(path) = volume.partial_snapshots().into_iter().find(|path| !leftovers.contains(path)) else {
             idle_at = Instant::now();
-            sleep(BETWEEN_READINGS).await;
+            sleep(READING_INTERVAL).await;
             continue;
         };
+
         let age = path.metadata().and_then(|file| file.created()).ok().and_then(|time| time.elapsed().ok());
         let began = age.and_then(|age| Instant::now().checked_sub(age)).unwrap_or(idle_at);
         let mut transfer = Transfer::new(earlier, began);
         if let Some(known) = &sender
             && known.is_outdated().await
         {
-            sender = Sender::find(&observer).await.or(sender);
+            sender = SnapshotSender::find(&observer).await.or(sender);
         }
 
         loop {
             match &sender {
                 Some(sender) if let Some(reading) = sender.read().await => transfer.note(reading),
                 Some(_) => {}
-                None => sender = Sender::find(&observer).await,
+                None => sender = SnapshotSender::find(&observer).await,
             }
 
             let Ok(file) = path.metadata() else { break };
@@ -130,8 +132,9 @@ async fn follow(
                 return alarm.cancel();
             }
 
-            sleep(BETWEEN_READINGS).await;
+            sleep(READING_INTERVAL).await;
         }
+
         transfer.ended = Some(Instant::now());
         publish.send_replace(Some(transfer));
         sender = None;
@@ -139,8 +142,8 @@ async fn follow(
     }
 }
 
-/// Explains why a learner was withdrawn, and what lets it join again.
-pub(in crate::agent) fn explain(shortage: Shortage) -> Blocked {
+/// Explains why a learner was withdrawn, and when the member joins again.
+pub(in crate::agent) fn explain_shortage(shortage: Shortage) -> Blocked {
     let message = format!(
         "its learner is withdrawn, since the leader's database would grow by {} during the copy, and fill its quota. It joins again \
          once you have raised the source's --quota-backend-bytes, or clients write much less. If the link is faster now, delete this pod",
@@ -149,21 +152,21 @@ pub(in crate::agent) fn explain(shortage: Shortage) -> Blocked {
     Blocked::new(WaitReason::Unhealthy, message)
 }
 
-/// The beginning of a count of the leader's writes.
+/// The first reading of a measurement of the leader's write rate.
 #[derive(Default)]
 pub(in crate::agent) struct WriteCount(Option<Reading>);
 
 impl WriteCount {
     /// Whether a finished count shows that another copy can succeed.
     pub(in crate::agent) async fn shows_room(&mut self, observer: &Observer, shortage: Shortage) -> bool {
-        let Some(sender) = Sender::find(observer).await else { return false };
+        let Some(sender) = SnapshotSender::find(observer).await else { return false };
         let Some(now) = sender.read().await else { return false };
         let earlier = *self.0.get_or_insert(now);
-        if now.at - earlier.at < WRITES_COUNTED {
+        if now.at - earlier.at < WRITE_COUNT_DURATION {
             return false;
         }
 
         self.0 = None;
-        has_ended(shortage, &earlier, &now)
+        has_shortage_ended(shortage, &earlier, &now)
     }
 }

@@ -1,5 +1,4 @@
-//! Decides whether a snapshot arrives before its sender's quota is full. While etcd sends one, it
-//! can't reuse the pages of its database, so every write takes new ones.
+//! Decides whether a snapshot arrives before the sender's quota is full. While etcd sends a snapshot, etcd can't reuse the pages of its database, so every write takes new pages.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -9,10 +8,10 @@ use jiff::SignedDuration;
 use crate::member::stamp::Shortage;
 use crate::text::size;
 
-/// Rates are those of this much time.
-const WINDOW: Duration = Duration::from_secs(10);
+/// Rates are averaged over this time.
+const RATE_WINDOW: Duration = Duration::from_secs(10);
 /// The learner withdraws this long before the quota would be full.
-const HORIZON: Duration = Duration::from_secs(30);
+const WITHDRAWAL_LEAD_TIME: Duration = Duration::from_secs(30);
 
 /// The sender's database at one moment.
 #[derive(Clone, Copy, Debug)]
@@ -26,7 +25,7 @@ pub(super) struct Reading {
 }
 
 impl Reading {
-    /// Returns what writes may still take. A fiftieth of the quota stays, for a burst.
+    /// Returns how many bytes writes may still take. A fiftieth of the quota is reserved for a burst.
     pub(super) fn room(&self) -> Option<u64> {
         self.quota.map(|quota| (quota - quota / 50).saturating_sub(self.in_use))
     }
@@ -36,15 +35,15 @@ impl Reading {
     }
 }
 
-/// Returns how much `wanted` time brings, if `measured` time has brought `amount`.
+/// Extrapolates an `amount` from the `measured` time to the `wanted` time.
 fn scale(amount: u64, measured: Duration, wanted: Duration) -> u64 {
     u64::try_from(u128::from(amount) * wanted.as_millis() / measured.as_millis().max(1)).unwrap_or(u64::MAX)
 }
 
-/// One snapshot on its way.
+/// One snapshot that a learner receives.
 #[derive(Clone, Debug)]
 pub(super) struct Transfer {
-    /// How many snapshots came before it.
+    /// The number of earlier snapshots.
     pub(super) earlier: u32,
     began: Instant,
     pub(super) ended: Option<Instant>,
@@ -60,14 +59,13 @@ impl Transfer {
 
     pub(super) fn note(&mut self, reading: Reading) {
         self.total.get_or_insert(reading.bytes);
-        while self.readings.get(1).is_some_and(|old| reading.at - old.at >= WINDOW) {
+        while self.readings.get(1).is_some_and(|old| reading.at - old.at >= RATE_WINDOW) {
             self.readings.pop_front();
         }
         self.readings.push_back(reading);
     }
 
-    /// After a snapshot, the leader repeats its first entries at each heartbeat until they arrive.
-    /// The slower the link was, the longer these repeats block it.
+    /// Whether the writes since the snapshot may still be on their way. After a snapshot, the leader repeats the first entries at each heartbeat until they arrive. The slower the link was, the longer these repeats block the link.
     pub(super) fn awaits_backlog(&self, now: Instant) -> bool {
         self.ended.is_some_and(|ended| now - ended < 3 * (ended - self.began))
     }
@@ -81,14 +79,14 @@ impl Transfer {
         Some(Duration::from_secs(missing.checked_div(self.rate(now))? + 1))
     }
 
-    /// Returns what the whole copy would need, once the learner has to withdraw. If the sender no
-    /// longer answers, its growth is taken to go on.
+    /// Returns what the whole copy would need, once the learner has to withdraw. If the sender no longer answers, the database is assumed to keep growing at the same rate.
     pub(super) fn shortage(&self, now: Instant) -> Option<Shortage> {
         let first = self.readings.front()?;
         let last = self.readings.back()?;
+
         let growth = |time| scale(last.in_use.saturating_sub(first.in_use), last.at - first.at, time);
-        let remaining = self.remaining(now).unwrap_or(HORIZON);
-        if growth(now - last.at + remaining.min(HORIZON)) <= last.room()? {
+        let remaining = self.remaining(now).unwrap_or(WITHDRAWAL_LEAD_TIME);
+        if growth(now - last.at + remaining.min(WITHDRAWAL_LEAD_TIME)) <= last.room()? {
             return None;
         }
 
@@ -127,7 +125,7 @@ impl Transfer {
 
 /// Whether another copy can succeed: the leader has a quarter more room than the present writes need.
 /// etcd commits in batches, so the need falls only once the writes have more than halved.
-pub(super) fn has_ended(shortage: Shortage, earlier: &Reading, now: &Reading) -> bool {
+pub(super) fn has_shortage_ended(shortage: Shortage, earlier: &Reading, now: &Reading) -> bool {
     let before = u128::from(shortage.revisions_per_minute.max(1));
     let present = (2 * u128::from(now.revisions_per_minute(earlier))).min(before);
     let needed = u128::from(shortage.needed_bytes) * present / before;
@@ -179,7 +177,7 @@ mod tests {
         {
             let now = Reading { revision, ..reading(began, 10, quota) };
             assert_eq!(
-                has_ended(shortage, &reading(began, 0, quota), &now),
+                has_shortage_ended(shortage, &reading(began, 0, quota), &now),
                 is_repeated,
                 "{quota} {revision}"
             );

@@ -27,7 +27,7 @@ impl Blocked {
     }
 }
 
-/// Returns why the agent must not add its member now, or `None` if it may.
+/// Returns why the agent must not add its member now, or `None` if nothing prevents the add.
 pub fn blocker_of_add(facts: &Facts, live: &Live) -> Option<Blocked> {
     let is_joining = |member: &&Member| member.learner && entry::is_sibling(&facts.config, member);
     if let Some(sibling) = live.members.iter().find(is_joining) {
@@ -37,22 +37,25 @@ pub fn blocker_of_add(facts: &Facts, live: &Live) -> Option<Blocked> {
     obstacles_to_add(live).next()
 }
 
-/// Lists why a cluster takes no new member now.
+/// Lists why a cluster accepts no new member now.
 pub(crate) fn obstacles_to_add(live: &Live) -> impl Iterator<Item = Blocked> {
     let learners = live.members.iter().filter(|member| member.learner).map(other_learner);
-    // A voter needs to be healthy only once: etcd itself rejects an add that comes too early, and the agent has given
-    // nothing up for it.
-    learners.chain(alarm(live)).chain(too_few(live, None, Duration::ZERO, adds_with_quorum(live)))
+    // A voter needs to be healthy only once: etcd itself rejects an add that comes too early, and a rejected add costs the agent nothing.
+    learners.chain(raised_alarm(live)).chain(too_few_healthy_voters(
+        live,
+        None,
+        Duration::ZERO,
+        adds_with_quorum(live),
+    ))
 }
 
-/// Whether etcd adds a member while a voter is down. The member that gets the request decides that, so only those count
-/// that answer. The others report no release.
+/// Whether etcd adds a member while a voter is down. The member that gets the request decides that, so only the voters that answer count. The other voters report no release.
 fn adds_with_quorum(live: &Live) -> bool {
     let mut answering = live.members.iter().filter(|member| !member.learner && member.healthy_for.is_some());
     answering.all(|voter| voter.release.is_some_and(Release::adds_with_quorum))
 }
 
-/// Returns why the agent must not remove its own member, whose data is lost, to join again. Returns `None` if it may.
+/// Returns why the agent must not remove its own member, whose data is lost, to join again. Returns `None` if nothing prevents the removal.
 ///
 /// Another learner delays the add, but must not delay the removal. etcd promotes a learner only while enough voters are
 /// healthy, and the member without data counts against that: each would wait for the other. For the same reason, a
@@ -69,7 +72,7 @@ pub fn blocker_of_replacement(facts: &Facts, live: &Live, own: &Member) -> Optio
     }
 
     let quorum_suffices = true;
-    alarm(live).or_else(|| too_few(live, Some(own.id), SETTLED, quorum_suffices))
+    raised_alarm(live).or_else(|| too_few_healthy_voters(live, Some(own.id), SETTLED, quorum_suffices))
 }
 
 /// Returns the cluster as it would be after a member's removal.
@@ -79,7 +82,7 @@ fn without_member(live: &Live, id: MemberId) -> Live {
     rest
 }
 
-fn alarm(live: &Live) -> Option<Blocked> {
+fn raised_alarm(live: &Live) -> Option<Blocked> {
     if live.alarms.is_empty() {
         return None;
     }
@@ -98,9 +101,8 @@ fn other_learner(learner: &Member) -> Blocked {
     Blocked::new(WaitReason::OtherLearner, message)
 }
 
-/// Returns why too few voters are healthy for an add, or `None` if enough are. Counts voters as etcd does before it
-/// adds a member: it needs a quorum of the larger cluster if `quorum_suffices`, and otherwise all.
-fn too_few(
+/// Returns why too few voters are healthy for an add, or `None` if enough are. Counts voters as etcd does before an add: etcd needs a quorum of the larger cluster if `quorum_suffices`, and otherwise all voters.
+fn too_few_healthy_voters(
     live: &Live,
     without: Option<MemberId>,
     healthy_for: Duration,

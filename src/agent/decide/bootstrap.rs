@@ -6,8 +6,7 @@ use super::record::{MembershipState, Record, RecordState};
 use super::{Step, entry};
 use crate::member::{BootstrapPermit, Owner, WaitReason};
 
-/// Repeats a bootstrap that left no log, whatever went wrong, while its permit is valid: etcd has acknowledged nothing.
-/// If another pod had the volume before, removes the entry that it added and forgets its record.
+/// Repeats a bootstrap that left no WAL, whatever went wrong, while the permit is valid: etcd has acknowledged nothing. If another pod had the volume before, removes the entry that the other pod added, and forgets that pod's record.
 pub(super) fn never_had_a_log(facts: &Facts) -> Option<Step> {
     if !matches!(facts.data, Data::Half | Data::None) {
         return None;
@@ -32,8 +31,7 @@ pub(super) fn never_had_a_log(facts: &Facts) -> Option<Step> {
     Some(Step::Forget)
 }
 
-/// Returns the step that removes the entry which another pod of this Etcd added, and for which etcd never ran. Only
-/// this record shows which pod added it. If it stayed in the list, no other member could join.
+/// Returns the step that removes the entry which another pod of this Etcd added, and for which etcd never ran. Only this record shows which pod added the entry. While the entry stays in the member list, no other member can join.
 fn entry_of_another_pod(facts: &Facts, record: &Record) -> Option<Step> {
     let (MembershipState::Asked { cluster } | MembershipState::Prepared { cluster, .. }) = record.membership
     else {
@@ -48,19 +46,27 @@ fn entry_of_another_pod(facts: &Facts, record: &Record) -> Option<Step> {
         Ok(_) => return None,
         Err(unseen) => return Some(wait(unseen.why, unseen.message.clone())),
     };
-    let added = |member: &&Member| match record.membership.id() {
-        Some(id) => member.id == id,
-        None => (0..facts.config.replicas).any(|ordinal| {
-            facts.config.pod(ordinal) == record.pod && entry::is_of(&facts.config, ordinal, member)
-        }),
-    };
-    let stray = live.members.iter().filter(|member| member.never_started()).find(added)?;
+
+    let mut unstarted = live.members.iter().filter(|member| member.never_started());
+    let stray = unstarted.find(|member| is_entry_of_record(facts, record, member))?;
     Some(Step::RemoveStray(stray.id))
+}
+
+/// Whether an entry belongs to the pod that wrote the record: by the recorded id, or else by the pod's URLs.
+fn is_entry_of_record(facts: &Facts, record: &Record, member: &Member) -> bool {
+    if let Some(id) = record.membership.id() {
+        return member.id == id;
+    }
+
+    let config = &facts.config;
+    (0..config.replicas)
+        .any(|ordinal| config.pod(ordinal) == record.pod && entry::is_of(config, ordinal, member))
 }
 
 pub(super) fn form(facts: &Facts) -> Option<Step> {
     let view = facts.controller_view()?;
     let permit = view.permit.as_ref()?;
+
     let untouched = facts.data == Data::None && facts.record == RecordState::None;
     let unused = view.used_permit.as_deref() != Some(&permit.token);
     if untouched && unused && may_bootstrap(facts, permit) {
@@ -69,9 +75,7 @@ pub(super) fn form(facts: &Facts) -> Option<Step> {
     None
 }
 
-/// Whether this pod may bootstrap by this permit. A pod that sees the permit late finds others that have bootstrapped
-/// by it already, or even serve. Their cluster must then be the only one, and must list this member with the id that
-/// the permit gives it. Once a cluster is recorded, no permit is valid any more.
+/// Whether this pod may bootstrap by this permit. A pod that sees the permit late finds other pods that have already bootstrapped by the permit, or even serve. Their cluster must then be the only one, and must list this member with the id that follows from the permit. Once a cluster is recorded, no permit is valid any more.
 fn may_bootstrap(facts: &Facts, permit: &BootstrapPermit) -> bool {
     let never_formed =
         facts.config.source.is_none() && facts.controller_view().is_some_and(|view| view.formed.is_none());
@@ -82,6 +86,7 @@ fn may_bootstrap(facts: &Facts, permit: &BootstrapPermit) -> bool {
     if !never_formed || !is_for_this_etcd || has_another_cluster {
         return false;
     }
+
     let Some(live) = facts.live() else { return true };
     let Some(own) = entry::own(facts, live) else { return false };
 
@@ -89,8 +94,7 @@ fn may_bootstrap(facts: &Facts, permit: &BootstrapPermit) -> bool {
     permit.cluster() == Some(live.cluster) && is_founding_member
 }
 
-/// Waits for a bootstrap permit. A pod with an empty volume needs one if there is no cluster to join and no cluster of
-/// this Etcd is recorded yet.
+/// Waits for a bootstrap permit. A pod with an empty volume needs a permit if there is no cluster to join and no cluster of this Etcd is recorded yet.
 pub(super) fn awaits_permit(facts: &Facts) -> Option<Step> {
     let view = facts.controller_view()?;
     let is_new = facts.data == Data::None && facts.recorded_id().is_none();
@@ -108,13 +112,8 @@ pub(super) fn awaits_permit(facts: &Facts) -> Option<Step> {
         return Some(wait(WaitReason::AwaitingBootstrap, message));
     }
 
-    let is_own = |live: &Live| match &view.permit {
-        Some(permit) => permit.cluster() == Some(live.cluster),
-        None => live.members.iter().any(|other| entry::is_sibling(&facts.config, other)),
-    };
-
     if let Some(live) = facts.live()
-        && !is_own(live)
+        && !is_cluster_of_this_etcd(facts, view.permit.as_ref(), live)
     {
         let Owner { name, namespace, .. } = &facts.config.owner;
         let message = format!(
@@ -127,4 +126,12 @@ pub(super) fn awaits_permit(facts: &Facts) -> Option<Step> {
 
     let message = "waits for the controller to start the cluster, which it does once every pod has reported";
     Some(wait(WaitReason::AwaitingBootstrap, message))
+}
+
+/// Whether the cluster that answers is that of the permit or, without a permit, has a member of this Etcd.
+fn is_cluster_of_this_etcd(facts: &Facts, permit: Option<&BootstrapPermit>, live: &Live) -> bool {
+    match permit {
+        Some(permit) => permit.cluster() == Some(live.cluster),
+        None => live.members.iter().any(|other| entry::is_sibling(&facts.config, other)),
+    }
 }

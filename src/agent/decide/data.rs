@@ -1,19 +1,19 @@
 //! Rows for a volume with data. etcd starts only on data that is known to be this member's.
 
-use super::common::{claim, ids_in_log, own_cluster, wait};
+use super::common::{describe_pvc, ids_in_log, own_cluster, wait};
 use super::facts::{Data, Facts};
 use super::record::{MembershipState, Record, RecordState};
 use super::{Step, entry};
 use crate::member::{ClusterId, MemberId, Owner, WaitReason, quorum};
 
-/// Prevents a copy of a volume from running. etcd takes its peers from its data, so it would act as the original's member.
+/// Prevents a copy of a volume from running. etcd takes the peers from the data directory, so the copy would act as the original's member.
 pub(super) fn another_namespaces_data(facts: &Facts) -> Option<Step> {
     let Owner { name, namespace, .. } = &facts.config.owner;
     let origin = facts.record.copied_from(namespace)?;
     let message = format!(
         "{} is a copy from the namespace {origin}, and must not contact the cluster there. To make it a cluster of its own: \
          etcd-warden recover {name} -n {namespace}",
-        claim(facts)
+        describe_pvc(facts)
     );
     Some(wait(WaitReason::ForeignData, message))
 }
@@ -21,7 +21,8 @@ pub(super) fn another_namespaces_data(facts: &Facts) -> Option<Step> {
 pub(super) fn another_members_data(facts: &Facts) -> Option<Step> {
     let (member, _) = ids_in_log(facts)?;
     let other = other_owner(facts, member)?;
-    let claim = claim(facts);
+
+    let claim = describe_pvc(facts);
     let is_removed = own_cluster(facts).is_some_and(|(_, live)| !live.lists(member));
     let message = if is_removed {
         format!(
@@ -99,7 +100,7 @@ pub(super) fn another_clusters_data(facts: &Facts) -> Option<Step> {
     let message = format!(
         "{} holds data of member {member} of cluster {cluster}, and this is cluster {other}: if nobody needs that data, \
          delete the PVC and the pod{}; nothing was changed",
-        claim(facts),
+        describe_pvc(facts),
         if may_be_restored { restored } else { "" }
     );
     Some(wait(WaitReason::ForeignData, message))
@@ -110,7 +111,7 @@ pub(super) fn former_cluster(facts: &Facts) -> Option<Step> {
     let unseen = facts.cluster.as_ref().err()?;
     let view = facts.controller_view()?;
 
-    // The cluster may have no quorum without this very member, so one peer that lists it is proof enough.
+    // The cluster may have no quorum without this very member, so one peer that lists the member is proof enough.
     if facts.came_from_elsewhere()
         && facts.peers.iter().any(|peer| peer.cluster == cluster && peer.lists(member))
     {
@@ -121,7 +122,7 @@ pub(super) fn former_cluster(facts: &Facts) -> Option<Step> {
             "{}; {} holds member {member} of cluster {cluster} already: it is started once another member of that cluster \
              answers at its peer URL",
             unseen.message,
-            claim(facts)
+            describe_pvc(facts)
         );
         return Some(wait(unseen.why, message));
     }
@@ -145,17 +146,17 @@ pub(super) fn former_cluster(facts: &Facts) -> Option<Step> {
     let message = format!(
         "{} holds member {member} of a former cluster {cluster}; {volumes} of {needed} volumes that a quorum needs are \
          there{next}",
-        claim(facts)
+        describe_pvc(facts)
     );
     Some(wait(WaitReason::DataLost, message))
 }
 
-/// Sets aside data that the cluster can do without, while the cluster answers: without a log, etcd has acknowledged
-/// nothing, and a learner's data is a copy.
+/// Sets aside data that the cluster can do without, while the cluster answers: without a WAL, etcd has acknowledged nothing, and a learner's data is a copy.
 pub(super) fn useless_data(facts: &Facts) -> Option<Step> {
     let without_log = facts.data == Data::Half;
     let is_unreadable = matches!(facts.data, Data::Unreadable(_));
     let is_learner = |live| entry::own(facts, live).is_some_and(|own| own.learner);
+
     match &facts.cluster {
         Ok(_) if without_log => Some(Step::SetAside),
         Ok(live) if is_unreadable && is_learner(live) => Some(Step::SetAside),
@@ -169,12 +170,12 @@ pub(super) fn useless_data(facts: &Facts) -> Option<Step> {
 pub(super) fn unreadable(facts: &Facts) -> Option<Step> {
     let fault = match (&facts.data, &facts.record) {
         (Data::Unreadable(fault), _) => fault.clone(),
-        // If the cluster answers, an empty volume has lost its data, whatever its record contained.
+        // If the cluster answers, an empty volume has lost its data, whatever the record contained.
         (Data::None, RecordState::Unreadable(fault)) if facts.live().is_none() => {
             let message = format!(
                 "{} has no data, and its record can't be read ({fault}), so it may have been a member's: to begin with an \
                  empty volume, delete the PVC and the pod",
-                claim(facts)
+                describe_pvc(facts)
             );
             return Some(wait(WaitReason::DataLost, message));
         }
@@ -185,7 +186,7 @@ pub(super) fn unreadable(facts: &Facts) -> Option<Step> {
     let message = format!(
         "{} holds what can't be read ({fault}), and nothing was changed. While the other members have a quorum, delete the \
          PVC and the pod: the member joins again",
-        claim(facts)
+        describe_pvc(facts)
     );
     Some(wait(WaitReason::DataLost, message))
 }

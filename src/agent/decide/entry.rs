@@ -21,8 +21,7 @@ pub(in crate::agent) fn places(texts: &[String]) -> BTreeSet<MemberUrl> {
     texts.iter().map(|text| MemberUrl::read(&Scheme::Http.applied_to(text))).collect()
 }
 
-/// Returns this member's own entry in the list: the one whose id the volume's record or the API server knows, or the
-/// one with its name and URL if it can't belong to another member.
+/// Returns this member's own entry in the member list: the entry whose id the volume's record or the API server knows, or else the entry with this member's name and URL, if that entry can't belong to another member.
 pub fn own<'a>(facts: &Facts, live: &'a Live) -> Option<&'a Member> {
     if let Some(recorded) = facts.recorded_id().and_then(|id| live.member(id)) {
         return Some(recorded);
@@ -40,22 +39,19 @@ pub fn own<'a>(facts: &Facts, live: &'a Live) -> Option<&'a Member> {
     is_own.then_some(candidate)
 }
 
-/// Whether an entry has been in the list without a first start for longer than a join may make no progress. Either this
-/// member added it and then lost its volume with the record of that, or a namesake in another Kubernetes cluster added
-/// it and can join again.
+/// Whether an entry has been listed without a first start for longer than a join may make no progress. Either this member added the entry and then lost the volume with the record of the add, or a namesake in another Kubernetes cluster added the entry and can join again.
 fn is_abandoned(facts: &Facts, member: &Member) -> bool {
     member.never_started() && member.listed_for >= facts.patience
 }
 
-/// Returns an entry with this member's URLs whose etcd has never started, no matter which member added it.
+/// Returns an entry with this member's URLs whose etcd has never started, no matter who added the entry.
 pub fn added<'a>(facts: &Facts, live: &'a Live) -> Option<&'a Member> {
     live.members.iter().find(|member| member.never_started() && is_of(&facts.config, facts.ordinal, member))
 }
 
 /// Whether an entry that looks like this member's own can't belong to a namesake in another Kubernetes cluster.
 fn is_proved(facts: &Facts, live: &Live, member: &Member) -> bool {
-    // The controller records a cluster only once all members of this Etcd are in it. If it knows this one by another id, a
-    // namesake may have joined since that was removed.
+    // The controller records a cluster only once all members of this Etcd have joined. If the controller knows this member by another id, a namesake may have joined since that id was removed.
     let is_recorded = facts
         .controller_view()
         .is_some_and(|view| view.formed == Some(live.cluster) && view.starts_seen.is_empty());
@@ -66,10 +62,11 @@ fn is_proved(facts: &Facts, live: &Live, member: &Member) -> bool {
     let by_permit = permit.is_some_and(|permit| {
         permit.cluster() == Some(live.cluster) && permit.member(&facts.name()) == Some(member.id)
     });
+
     is_recorded || by_permit || (asked && member.name.is_empty())
 }
 
-/// Whether an entry belongs to the member with this ordinal, judging by its name and URLs.
+/// Whether an entry belongs to the member with this ordinal, judging by the entry's name and URLs.
 pub fn is_of(config: &Config, ordinal: u32, member: &Member) -> bool {
     let entry = places(&member.peer_urls);
     let own = places(&config.peer_urls(ordinal));
@@ -87,7 +84,7 @@ pub fn is_source(config: &Config, member: &Member) -> bool {
         || source.members.values().any(|listed| !urls(listed).is_disjoint(&entry))
 }
 
-/// Returns an entry that has this member's name or one of its URLs, but isn't its own.
+/// Returns another member's entry that has this member's name or one of this member's URLs.
 pub fn collision<'a>(facts: &Facts, live: &'a Live) -> Option<&'a Member> {
     let own = own(facts, live).map(|member| member.id);
     let name = facts.name();
@@ -123,8 +120,7 @@ pub fn is_to_leave(config: &Config, member: &Member) -> bool {
     ordinal_of(config, member).is_some_and(|ordinal| !config.wants(ordinal) && is_of(config, ordinal, member))
 }
 
-/// Returns the ordinal at the end of an entry's name. A member that has never started has no name: its ordinal is taken
-/// from its first host below a peer Service.
+/// Returns the ordinal at the end of an entry's name. A member that has never started has no name, so the ordinal is taken from the first host below a peer Service.
 fn ordinal_of(config: &Config, member: &Member) -> Option<u32> {
     let pod = if member.name.is_empty() {
         let mut hosts = member.peer_urls.iter().map(|url| MemberUrl::read(url).host());

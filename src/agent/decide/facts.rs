@@ -12,26 +12,25 @@ use crate::etcd::Release;
 /// Everything that a decision depends on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Facts {
-    /// The member's configuration. While the API server doesn't answer, this is the last one that the agent read.
+    /// The member's configuration. While the API server doesn't answer, this is the last configuration that the agent read.
     pub config: Config,
     /// Ordinal of this pod.
     pub ordinal: u32,
     /// Content of etcd's data directory.
     pub data: Data,
-    /// Index of the last entry of etcd's log. `None` if there is no log, or if its end can't be read.
+    /// Index of the last entry of etcd's WAL. `None` if there is no WAL, or if the WAL's end can't be read.
     pub last_entry: Option<u64>,
     /// The agent's record next to the data.
     pub record: RecordState,
     /// The cluster that answers at the client endpoints, or why there is no linearizable member list.
     pub cluster: Result<Live, Unseen>,
-    /// Answers from the peer URLs of the joined cluster, which need no quorum. The agent asks for them only if the
-    /// volume has a log and there is no linearizable member list.
+    /// Answers from the peer URLs of the joined cluster, which need no quorum. The agent asks the peers only if the volume has a WAL and there is no linearizable member list.
     pub peers: Vec<Peer>,
-    /// What the agent read from the API server, or why it could read nothing.
+    /// What the agent read from the API server, or why nothing could be read.
     pub controller_view: Result<ControllerView, String>,
     /// How long the API server hasn't answered.
     pub unanswered_for: Duration,
-    /// How long a join may make no progress before it has failed.
+    /// How long a join may make no progress before the join counts as failed.
     pub patience: Duration,
 }
 
@@ -40,16 +39,16 @@ pub struct Facts {
 pub enum Data {
     /// There is no data.
     None,
-    /// There is a member's log.
+    /// There is a member's WAL.
     Log {
         /// Id of the member.
         member: MemberId,
-        /// Id of its cluster.
+        /// Id of the member's cluster.
         cluster: ClusterId,
     },
-    /// etcd started, but exited before it wrote a log. It has neither voted nor acknowledged an entry.
+    /// etcd started, but exited before writing a WAL. The member has neither voted nor acknowledged an entry.
     Half,
-    /// There is data, but its log can't be read. The text explains why.
+    /// There is data, but the WAL can't be read. The text explains why.
     Unreadable(String),
 }
 
@@ -76,9 +75,9 @@ pub struct ControllerView {
 pub struct Sibling {
     /// Name of the pod.
     pub pod: String,
-    /// Content of its volume, as the pod reports it. `None` if it hasn't reported.
+    /// Content of the pod's volume. `None` if the pod hasn't reported.
     pub volume: Option<member::Volume>,
-    /// Why the pod waits, as it reports.
+    /// The reason to wait that the pod reports.
     pub why: Option<member::WaitReason>,
 }
 
@@ -91,12 +90,12 @@ pub struct Unseen {
     pub message: String,
 }
 
-/// A running cluster, as a linearizable member list and the members' own status show it.
+/// A running cluster, according to a linearizable member list and the members' own status.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Live {
     /// Id of the cluster.
     pub cluster: ClusterId,
-    /// Its members.
+    /// Members of the cluster.
     pub members: Vec<Member>,
     /// Alarms that are raised, as text for a person.
     pub alarms: Vec<String>,
@@ -107,19 +106,19 @@ pub struct Live {
 pub struct Member {
     /// Id of the member.
     pub id: MemberId,
-    /// Its name. Empty if its etcd has never started.
+    /// Name of the member. Empty if the member's etcd has never started.
     pub name: String,
-    /// Its peer URLs, exactly as etcd lists them.
+    /// Peer URLs, exactly as etcd lists them.
     pub peer_urls: Vec<String>,
-    /// Whether it is a learner, which has no vote.
+    /// Whether the member is a learner, which has no vote.
     pub learner: bool,
-    /// How long it has been observed to be healthy. `None` if it is unhealthy or wasn't observed.
+    /// How long the member has been observed to be healthy. `None` if the member is unhealthy or wasn't observed.
     pub healthy_for: Option<Duration>,
-    /// Why it is unhealthy or wasn't observed.
+    /// Why the member is unhealthy or wasn't observed.
     pub unhealthy: Option<String>,
-    /// Its version of etcd, if it reports one.
+    /// The etcd release, if the member reports one.
     pub release: Option<Release>,
-    /// How long this agent has seen it in the member list.
+    /// How long this agent has seen the member in the member list.
     pub listed_for: Duration,
 }
 
@@ -156,13 +155,13 @@ impl Member {
         self.learner && self.name.is_empty()
     }
 
-    /// Returns text for a person that identifies the member: its name, if it has one, its id and its peer URLs.
+    /// Identifies the member for a person: by name, if there is one, by id and by peer URLs.
     pub fn title(&self) -> String {
         let name = if self.name.is_empty() { "a member that never started" } else { &self.name };
         format!("{name} ({}, {})", self.id, self.peer_urls.join(" "))
     }
 
-    /// Returns text for a person that identifies the member and explains why it is unhealthy.
+    /// Identifies the member for a person, and explains why the member is unhealthy.
     pub fn trouble(&self) -> String {
         match &self.unhealthy {
             Some(fault) => format!("{}: {fault}", self.title()),
@@ -183,7 +182,7 @@ pub(in crate::agent) fn describe_awaited(voters: &[&Member], time: Duration) -> 
 }
 
 impl Facts {
-    /// Whether its cluster may have members without an agent: it joins a source, or takes over a volume of etcd-druid.
+    /// Whether the cluster may have members without an agent: the Etcd joins a source, or takes over a volume of etcd-druid.
     pub(in crate::agent) fn came_from_elsewhere(&self) -> bool {
         let is_recorded = self.controller_view().is_some_and(|view| view.formed.is_some());
         let is_taken_over = is_recorded && self.record().is_none();
@@ -200,17 +199,17 @@ impl Facts {
         self.config.pod(self.ordinal)
     }
 
-    /// Returns the volume's record, or `None` if there is none or it can't be read.
+    /// Returns the volume's record, or `None` if the record is missing or unreadable.
     pub fn record(&self) -> Option<&Record> {
         self.record.readable()
     }
 
-    /// Returns the volume's record if this pod wrote it. Another pod's record came with that pod's volume.
+    /// Returns the volume's record if this pod wrote the record. Another pod's record came with that pod's volume.
     pub fn own_record(&self) -> Option<&Record> {
         self.record().filter(|record| record.pod == self.pod())
     }
 
-    /// Returns what the agent read from the API server, or `None` if it could read nothing.
+    /// Returns what the agent read from the API server, or `None` if nothing could be read.
     pub fn controller_view(&self) -> Option<&ControllerView> {
         self.controller_view.as_ref().ok()
     }
@@ -271,7 +270,7 @@ impl Facts {
         }
     }
 
-    /// Whether the volume's record shows that the member with this id was added and etcd was never executed for it.
+    /// Whether the volume's record shows that the member with this id was added, but never started.
     pub fn is_prepared(&self, id: MemberId) -> bool {
         self.own_record().is_some_and(
             |record| matches!(record.membership, MembershipState::Prepared { id: prepared, .. } if prepared == id),

@@ -1,13 +1,12 @@
-//! Rows for a member without data: it joins its cluster, or joins it again. Each row relies on those before it.
+//! Rows for a member without data, which joins its cluster for the first time or again. Each row relies on the earlier rows.
 
 use super::acceptance::{blocker_of_add, blocker_of_replacement};
-use super::common::{claim, wait};
+use super::common::{describe_pvc, wait};
 use super::facts::{Data, Facts, Live, Member, Sibling};
 use super::{Step, entry};
 use crate::member::{Owner, Volume, WaitReason};
 
-/// Whether this member has no data and belongs to a cluster: to the one that it is to join, or to one that is known to
-/// be this Etcd's. A cluster that merely answers proves nothing.
+/// Whether this member has no data and belongs to a cluster: to the source cluster, or to a cluster that is known to be this Etcd's. A cluster that merely answers proves nothing.
 fn has_to_join(facts: &Facts) -> bool {
     facts.data == Data::None && (facts.config.source.is_some() || facts.was_formed())
 }
@@ -46,6 +45,7 @@ pub(super) fn unreachable(facts: &Facts) -> Option<Step> {
 
     let unseen = facts.cluster.as_ref().err()?;
     let view = facts.controller_view()?;
+
     let empty = |sibling: &Sibling| sibling.volume == Some(Volume::Empty);
     let all = view.siblings.len() + 1 == usize::try_from(facts.config.replicas).unwrap_or(usize::MAX);
     if facts.config.source.is_none() && all && view.siblings.iter().all(empty) {
@@ -58,6 +58,7 @@ pub(super) fn unreachable(facts: &Facts) -> Option<Step> {
         Some(lost) if facts.recorded_id().is_none() => lost,
         _ => return Some(wait(unseen.why, unseen.message.clone())),
     };
+
     let Owner { name, namespace, .. } = &facts.config.owner;
     let remedy = if facts.sibling_data().next().is_some() {
         format!("restore a backup, or run etcd-warden recover {name} -n {namespace}")
@@ -68,7 +69,7 @@ pub(super) fn unreachable(facts: &Facts) -> Option<Step> {
     let message = format!(
         "{}; {} is empty, where member {} was: it joins again once the others have a quorum; if most volumes are lost, {remedy}",
         unseen.message,
-        claim(facts),
+        describe_pvc(facts),
         lost.member
     );
     Some(wait(WaitReason::DataLost, message))
@@ -88,14 +89,13 @@ pub(super) fn another_cluster_answers(facts: &Facts) -> Option<Step> {
     Some(wait(WaitReason::SourceMismatch, message))
 }
 
-/// Returns the cluster and this member's own entry in it, if the volume has no data.
+/// Returns the cluster and this member's own entry in the member list, if the volume has no data.
 fn entry_without_data(facts: &Facts) -> Option<(&Live, &Member)> {
     let live = cluster_to_join(facts)?;
     Some((live, entry::own(facts, live)?))
 }
 
-/// Protects a member that answers, although this volume has no data: it belongs to a namesake, whose name and URL look like this
-/// member's.
+/// Protects a member that answers, although this volume has no data. That member belongs to a namesake, whose name and URL look like this member's.
 pub(super) fn runs_elsewhere(facts: &Facts) -> Option<Step> {
     let (_, own) = entry_without_data(facts)?;
     if !answers_elsewhere(own) {
@@ -115,8 +115,7 @@ const fn answers_elsewhere(own: &Member) -> bool {
     own.healthy_for.is_some() && !own.never_started()
 }
 
-/// Starts a member that was added and has never run. If its entry votes, or a start was observed, the member had data,
-/// and the volume was rolled back to the moment before.
+/// Starts a member that was added and has never run. If the entry votes, or a start was observed, the member had data, and the volume was rolled back to the moment before the first start.
 pub(super) fn own_entry_prepared(facts: &Facts) -> Option<Step> {
     let (_, own) = entry_without_data(facts)?;
     let was_started = !own.learner || facts.seen(own.id).is_some_and(|seen| seen.starts > 0);
@@ -130,7 +129,7 @@ pub(super) fn own_entry_learner(facts: &Facts) -> Option<Step> {
     }
 
     let is_known = facts.recorded_id() == Some(own.id) || facts.seen(own.id).is_some();
-    // A namesake in another Kubernetes cluster may have added it, and may still start it. So it doesn't become this member's id.
+    // A namesake in another Kubernetes cluster may have added the entry, and may still start its etcd. So the entry's id doesn't become this member's.
     Some(if is_known { Step::RemoveOwn(own.id) } else { Step::RemoveStray(own.id) })
 }
 
@@ -148,11 +147,11 @@ pub(super) fn collision(facts: &Facts) -> Option<Step> {
     Some(wait(WaitReason::Collision, format!("{}; nothing was changed", explain_collision(facts, other))))
 }
 
-/// Explains a collision and how to resolve it. An Etcd's name can't be changed, and neither can the URLs that follow
-/// from it.
+/// Explains a collision and the remedy. An Etcd's name can't be changed, and neither can the URLs that follow from the name.
 fn explain_collision(facts: &Facts, other: &Member) -> String {
     let name = facts.name();
     let title = other.title();
+
     if other.never_started() && entry::is_of(&facts.config, facts.ordinal, other) {
         return format!(
             "{title} has this member's URL, and nothing shows who added it: an earlier pod whose volume is lost, or an Etcd \
@@ -161,6 +160,7 @@ fn explain_collision(facts: &Facts, other: &Member) -> String {
             facts.patience.as_secs()
         );
     }
+
     if entry::is_of(&facts.config, facts.ordinal, other) {
         return format!(
             "{title} has this member's name and URL, and nothing shows that it was this Etcd's: an Etcd of that name in \
@@ -169,6 +169,7 @@ fn explain_collision(facts: &Facts, other: &Member) -> String {
             other.id
         );
     }
+
     if other.name == name {
         return format!(
             "its name {name} is that of {title}, a member of another Etcd of that name, mostly: create one of the two \

@@ -1,19 +1,5 @@
 //! Decides what an agent does next. The decision is a pure function: the first matching row of a table determines the
 //! step. If no row matches, the agent waits.
-//!
-//! | file | what is in it |
-//! |---|---|
-//! | `facts` | everything that a decision depends on |
-//! | `entry` | to which member an entry of the member list belongs |
-//! | `acceptance` | whether etcd would accept a membership change now |
-//! | `record`, `peer` | two of the facts: the volume's record, and the answer of a peer URL |
-//! | `join` | rows for a member without data, which joins or joins again |
-//! | `bootstrap` | rows for the first start of a new cluster |
-//! | `data` | rows for a volume with data: its own, foreign, or unreadable |
-//! | `rollback` | the row for a volume that was put back to an older state |
-//! | `removal` | rows for a member that leaves, or was removed |
-//! | `common` | what rows share |
-//! | `restored` | what takes the place of a start on a restored volume |
 
 pub mod acceptance;
 mod bootstrap;
@@ -40,8 +26,7 @@ pub(crate) use removal::note_of_removal;
 pub use rollback::note_of_rollback;
 pub(crate) use rollback::was_rolled_back;
 
-/// How long the API server must have failed to answer before the agent starts etcd on existing data without it. The API
-/// server may need this very cluster.
+/// How long the API server must have failed to answer before the agent starts etcd on existing data anyway. The API server may need this very cluster.
 pub const START_WITHOUT_API_SERVER: Duration = Duration::from_secs(10);
 
 /// What an agent does next.
@@ -53,12 +38,11 @@ pub enum Step {
     Leave(MemberId),
     /// Start etcd on the existing data.
     Start,
-    /// Start etcd as a member that the list already has, with `initial-cluster-state` `existing`.
+    /// Start etcd as a member that is already listed, with `initial-cluster-state` `existing`.
     StartExisting(MemberId),
     /// Rename the data directory, whose content is of no use any more.
     SetAside,
-    /// Rename the data directory, if there is one, and delete the record: it is that of a start that never had a log,
-    /// or of a member of an earlier Etcd that left.
+    /// Rename the data directory, if there is one, and delete the record. The record is from a start that never had a WAL, or from a member of an earlier Etcd that left.
     Forget,
     /// Remove this member's own entry by this id, to join again.
     RemoveOwn(MemberId),
@@ -75,34 +59,34 @@ pub type Row = fn(&Facts) -> Option<Step>;
 
 /// The decision table. The first matching row wins.
 ///
-/// | row | what the agent sees | what it does |
+/// | row | what the agent sees | what the agent does |
 /// |---|---|---|
 /// | `another_namespaces_data` | a record that was written in another namespace | waits, and contacts no cluster: etcd would act as the member of the original |
-/// | `leave` | a removal request for its member, or a record that it has left | leaves, or stays down. If it is wanted again, it joins as a new member. While the cluster doesn't answer, it runs: the others may need it for a quorum |
+/// | `leave` | a removal request for this member, or a record that this member has left | leaves, or stays down. A pod that is wanted again joins as a new member. While the cluster doesn't answer, etcd runs: the others may need this vote for a quorum |
 /// | `took_a_removed_id` | data of an id that was removed before etcd ever ran for the new one | sets the data aside |
-/// | `removed_as_planned` | data of a member that the list doesn't contain, and that wasn't wanted any more when it was removed | notes that it has left. If the list has this member by another id, it forgets the data instead, and leaves by that id |
+/// | `removed_as_planned` | data of a member that the list doesn't contain, and that wasn't wanted any more at the removal | records that the member has left. If the list has this member by another id, forgets the data instead, and leaves by that id |
 /// | `rolled_back` | a volume that holds less than its member had: fewer starts of etcd, or a shorter log | sets the data aside and joins again, if the cluster would accept a replacement now; otherwise waits |
 /// | `another_members_data` | data of another member: swapped or cloned volumes | waits, and names both |
-/// | `removal_without_answer` | a learner that it was about to remove, to join again | removes it |
+/// | `removal_without_answer` | this member as a learner that was about to be removed, to join again | repeats the removal |
 /// | `own_data` | data of this member, which the member list contains; or, without a list, a record that doesn't contradict the data | starts etcd |
-/// | `removed_itself` | data of an id that it gave up to join again | sets the data aside |
+/// | `removed_itself` | data of an id that this member gave up to join again | sets the data aside |
 /// | `removed_by_somebody` | data of a member that the list doesn't contain any more | waits: a person deletes the PVC, or every removal would undo itself |
 /// | `another_clusters_data` | data of another cluster than the recorded one, the one at the endpoints, or another pod's | waits, and names both |
 /// | `former_cluster` | data, and no cluster that answers | starts etcd if the volumes of a quorum are there; otherwise waits |
-/// | `never_had_a_log` | a first start that left no log, and so has promised nothing | repeats it while its permit is valid, or begins afresh |
-/// | `useless_data` | half a data directory, or a learner's unreadable copy, while the cluster answers | sets it aside |
+/// | `never_had_a_log` | a first start that left no log, and so has promised nothing | repeats the start while the permit is valid, or begins afresh |
+/// | `useless_data` | half a data directory, or a learner's unreadable copy, while the cluster answers | sets the data aside |
 /// | `unreadable` | data or a record that can't be read | waits, and names the PVC |
-/// | `ending` | the Etcd is being deleted or gets fewer members, and this pod has no member yet | waits, and reports that it won't join: the controller counts on that |
+/// | `ending` | the Etcd is being deleted or gets fewer members, and this pod has no member yet | waits, and reports that the pod won't join: the controller counts on that |
 /// | `form` | an unused permit, an empty volume, and no sign of another cluster | starts etcd with state `new` |
 /// | `awaits_permit` | an empty volume, no source and no recorded cluster | waits for a permit |
-/// | `unreachable` | no member list of the cluster that it belongs to | waits, and says what doesn't answer; never starts with state `new` |
+/// | `unreachable` | no member list of the cluster that this member belongs to | waits, and says what doesn't answer; never starts with state `new` |
 /// | `another_cluster_answers` | another cluster than the recorded one at the endpoints | waits |
-/// | `runs_elsewhere` | an empty volume, and a member with its name and URL that answers | waits: a namesake in another Kubernetes cluster runs it |
-/// | `own_entry_prepared` | its own entry, for which etcd never ran | starts etcd with state `existing` |
-/// | `own_entry_learner` | its own entry, a learner, and no data | removes it, to join again |
-/// | `own_entry_voter` | its own entry, a voter, and no data: the disk was lost | removes it, to join again, if the cluster would accept a replacement now; otherwise waits |
-/// | `collision` | another member's entry with its name or URL | waits, and names that member |
-/// | `stray_learner` | a learner of this Etcd that no pod will ever be | removes it |
+/// | `runs_elsewhere` | an empty volume, and a member with this member's name and URL that answers | waits: a namesake in another Kubernetes cluster runs that member |
+/// | `own_entry_prepared` | this member's entry, for which etcd never ran | starts etcd with state `existing` |
+/// | `own_entry_learner` | this member's entry, a learner, and no data | removes the entry, to join again |
+/// | `own_entry_voter` | this member's entry, a voter, and no data: the disk was lost | removes the entry, to join again, if the cluster would accept a replacement now; otherwise waits |
+/// | `collision` | another member's entry with this member's name or URL | waits, and names that member |
+/// | `stray_learner` | a learner of this Etcd that no pod will ever be | removes the learner |
 /// | `add_not_accepted` | a cluster that would reject an addition now | waits |
 /// | `add` | no entry yet | checks everything that etcd would check too late, and adds itself as a learner |
 pub const ROWS: &[(&str, Row)] = &[
@@ -141,7 +125,7 @@ pub fn decide(facts: &Facts) -> (&'static str, Step) {
     decide_by(ROWS, facts)
 }
 
-/// Decides like [`decide`], but by other rows. Tests leave out single rows to show what each of them prevents.
+/// Decides like [`decide`], but by other rows. Tests leave out single rows to show what each row prevents.
 pub fn decide_by<'a>(
     rows: impl IntoIterator<Item = &'a (&'static str, Row)>,
     facts: &Facts,

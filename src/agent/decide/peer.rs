@@ -1,4 +1,4 @@
-//! What a member answers at its peer URL.
+//! What a member answers at a peer URL.
 
 use serde::Deserialize;
 
@@ -10,14 +10,13 @@ use crate::member::{ClusterId, MemberId};
 pub struct Peer {
     /// The URL.
     pub url: String,
-    /// The cluster that it belongs to.
+    /// The cluster that the member belongs to.
     pub cluster: ClusterId,
-    /// The release of its etcd.
+    /// The member's etcd release.
     pub release: Option<Release>,
-    /// The version of its cluster, which is the lowest minor of all members. `None` until the cluster has decided on
-    /// one.
+    /// The cluster version, which is the lowest minor of all members. `None` until the cluster has decided on a version.
     pub cluster_version: Option<Release>,
-    /// The members of its cluster, after the changes that it has applied. It may lag behind.
+    /// The member list, after the changes that this member has applied. The list may lag behind.
     pub members: Vec<PeerMember>,
 }
 
@@ -25,23 +24,23 @@ pub struct Peer {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default)]
 pub struct PeerMember {
-    /// Its id.
+    /// Id of the member.
     pub id: u64,
-    /// Its name, empty if it has never started.
+    /// Name of the member. Empty if the member has never started.
     pub name: String,
-    /// Its peer URLs.
+    /// The member's peer URLs.
     #[serde(rename = "peerURLs")]
     pub peer_urls: Vec<String>,
-    /// Its client URLs.
+    /// The member's client URLs.
     #[serde(rename = "clientURLs")]
     pub client_urls: Vec<String>,
-    /// Whether it is a learner.
+    /// Whether the member is a learner.
     #[serde(rename = "isLearner")]
     pub learner: bool,
 }
 
 impl Peer {
-    /// Whether its member list has this member.
+    /// Whether the peer's member list has this id.
     pub fn lists(&self, id: MemberId) -> bool {
         self.members.iter().any(|member| member.id == id.0)
     }

@@ -11,15 +11,14 @@ use crate::member::{ClusterId, Config, MemberId};
 pub struct Record {
     /// UID of the Etcd that the volume belongs to.
     pub etcd: String,
-    /// The pod that the volume belongs to. If it is another one, the volume was that pod's before.
+    /// The pod that the volume belongs to. Another pod's name means that the volume was that pod's before.
     pub pod: String,
     /// How often etcd was started.
     pub starts: u64,
     /// The state of the volume's member.
     #[serde(rename = "life")]
     pub membership: MembershipState,
-    /// The last id that the member gave up in order to join again. The member asked for this removal itself, however
-    /// late it takes effect.
+    /// The last id that the member gave up in order to join again. The member asked for this removal itself, however late the removal takes effect.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub given_up: Option<MemberId>,
     /// The member whose volume was found to be rolled back to an older state.
@@ -28,8 +27,7 @@ pub struct Record {
     /// The etcd release that ran last.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub release: Option<String>,
-    /// The member's configuration as it was read last, so that etcd can start without the API server. `None` if another
-    /// release wrote it in another format.
+    /// The member's configuration as last read, so that etcd can start without the API server. `None` if another release wrote the configuration in another format.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "known")]
     pub config: Option<Config>,
 }
@@ -38,55 +36,54 @@ pub struct Record {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum MembershipState {
-    /// The member uses this bootstrap permit, and etcd has written no log yet, so that it has acknowledged nothing.
+    /// The member uses this bootstrap permit. etcd has written no WAL yet, and so has acknowledged nothing.
     #[serde(rename = "forming")]
     Bootstrapping {
         /// The permit's token.
         token: String,
     },
-    /// The member has asked to be added to this cluster, and has no answer yet. An entry that never started may be its
-    /// own.
+    /// The member has asked to be added to this cluster, and has no answer yet. An entry that never started may be this member's.
     Asked {
         /// The cluster.
         cluster: ClusterId,
     },
-    /// The member is in the member list, and etcd was never started for it.
+    /// The member is in the member list, and its etcd was never started.
     Prepared {
-        /// Its id.
+        /// Id of the member.
         id: MemberId,
-        /// Its cluster's id.
+        /// Id of the cluster.
         cluster: ClusterId,
     },
     /// etcd was started.
     Running {
-        /// Its id.
+        /// Id of the member.
         id: MemberId,
-        /// Its cluster's id.
+        /// Id of the cluster.
         cluster: ClusterId,
     },
     /// The member removes itself, or has done so, to join again with another id.
     Rejoining {
-        /// The id that it gives up.
+        /// The id that the member gives up.
         id: MemberId,
-        /// Its cluster's id.
+        /// Id of the cluster.
         cluster: ClusterId,
     },
     /// The member has left for good, at the controller's request.
     Left {
-        /// The id that it had.
+        /// The id that the member had.
         id: MemberId,
-        /// The cluster that it left.
+        /// The cluster that the member left.
         cluster: ClusterId,
     },
 }
 
 impl MembershipState {
-    /// Whether etcd has written no log in this state, so that it has acknowledged nothing.
+    /// Whether etcd has written no WAL in this state, and so has acknowledged nothing.
     pub const fn had_no_log(&self) -> bool {
         matches!(self, Self::Bootstrapping { .. } | Self::Asked { .. } | Self::Prepared { .. })
     }
 
-    /// Returns the member's id, or `None` before it is in the member list.
+    /// Returns the member's id, or `None` before the member is listed.
     pub const fn id(&self) -> Option<MemberId> {
         match self {
             Self::Bootstrapping { .. } | Self::Asked { .. } => None,
@@ -97,7 +94,7 @@ impl MembershipState {
         }
     }
 
-    /// Returns the cluster that the member belongs or belonged to, or `None` before it is in the member list.
+    /// Returns the cluster that the member belongs or belonged to, or `None` before the member is listed.
     pub const fn cluster(&self) -> Option<ClusterId> {
         match self {
             Self::Bootstrapping { .. } | Self::Asked { .. } => None,
@@ -116,19 +113,19 @@ pub enum RecordState {
     None,
     /// The record was read.
     Record(Box<Record>),
-    /// There is a record, but it can't be read. The text explains why.
+    /// The record exists, but can't be read. The text explains why.
     Unreadable(String),
 }
 
 impl RecordState {
-    /// Returns the namespace in which the record was written, unless it is this one.
+    /// Returns the namespace in which the record was written, if that differs from `namespace`.
     pub(crate) fn copied_from(&self, namespace: &str) -> Option<&str> {
         let config = self.readable()?.config.as_ref()?;
         let origin = config.owner.namespace.as_str();
         (origin != namespace).then_some(origin)
     }
 
-    /// Returns the record, or `None` if there is none or it can't be read.
+    /// Returns the record, or `None` if the record is missing or unreadable.
     pub(in crate::agent) fn readable(&self) -> Option<&Record> {
         match self {
             Self::Record(record) => Some(record),

@@ -1,6 +1,6 @@
-//! Rows for a member that leaves its cluster, or was removed from it.
+//! Rows for a member that leaves its cluster, or was removed.
 
-use super::common::{claim, ids_in_log, own_cluster, wait};
+use super::common::{describe_pvc, ids_in_log, own_cluster, wait};
 use super::facts::Facts;
 use super::record::{MembershipState, Record};
 use super::{Step, entry};
@@ -19,8 +19,7 @@ pub(super) fn leave(facts: &Facts) -> Option<Step> {
     }
 }
 
-/// Returns the record of a member that has left on request, if no member list can show that any
-/// more: the cluster may be shut down right after the removal. etcd's own database is the proof then.
+/// Returns the record of a member that has left on request, if no member list can show the removal any more: the cluster may be shut down right afterwards. etcd's own database is the proof then.
 pub(crate) fn note_of_removal(facts: &Facts, is_removed: impl FnOnce(MemberId) -> bool) -> Option<Record> {
     let (id, cluster) = ids_in_log(facts)?;
     let view = facts.controller_view()?;
@@ -44,21 +43,20 @@ fn follow_request_with_log(facts: &Facts, member: MemberId) -> Option<Step> {
     if is_member_of_another_etcd(facts, member) {
         return None;
     }
-    // A cluster that doesn't answer may have no quorum without this very member. So it runs until the others can do without it.
+
+    // A cluster that doesn't answer may have no quorum without this very member. So the member runs until the others can spare its vote.
     let cluster_answers = facts.live().is_some();
     cluster_answers.then(|| leave_with_data(facts, member))
 }
 
-/// Whether the volume is that of another Etcd, whose member the cluster still has. The controller takes the id in a removal
-/// request from the volume, so following it would remove that member.
+/// Whether the volume is that of another Etcd, whose member the cluster still has. The controller takes the id in a removal request from the volume, so following the request would remove the other Etcd's member.
 fn is_member_of_another_etcd(facts: &Facts, member: MemberId) -> bool {
     let Some(written) = facts.record().and_then(|record| record.config.as_ref()) else { return false };
     let is_listed = facts.live().is_some_and(|live| live.lists(member));
     is_listed && written.owner.name != facts.config.owner.name
 }
 
-/// Leaves the cluster by the id on the volume. If the volume was exchanged, the list may have this member by another id, too.
-/// Then it only forgets the one that is out, and leaves by the other one next.
+/// Leaves the cluster by the id on the volume. If the volume was exchanged, the cluster may list this member by another id, too. The agent then only forgets the removed id, and leaves by the listed id next.
 fn leave_with_data(facts: &Facts, member: MemberId) -> Step {
     let has_another_id = own_cluster(facts).is_some_and(|(_, live)| {
         let is_out = !live.lists(member);
@@ -67,8 +65,7 @@ fn leave_with_data(facts: &Facts, member: MemberId) -> Step {
     if has_another_id { Step::Forget } else { Step::Leave(member) }
 }
 
-/// Decides for a member that has left its cluster: it stays down. If it is wanted again, or if a new Etcd of the same name
-/// got its `PersistentVolumeClaim`, the pod starts over once the member list shows that the member is gone.
+/// Decides for a member that has left its cluster: the member stays down. If the member is wanted again, or if a new Etcd of the same name got the PVC, the pod starts over once the member list shows that the member is gone.
 fn after_leaving(facts: &Facts, id: MemberId) -> Step {
     let is_of_this_etcd = facts.own_record().is_some_and(|record| record.etcd == facts.config.owner.uid);
     if !is_of_this_etcd {
@@ -84,7 +81,7 @@ fn after_leaving_earlier_etcd(facts: &Facts, id: MemberId) -> Step {
     let message = format!(
         "{} is that of member {id}, which left its cluster with an earlier Etcd of this name: if nobody needs its \
          data, delete the PVC and the pod",
-        claim(facts)
+        describe_pvc(facts)
     );
     let may_join = facts.config.source.is_some();
     if may_join { forget_once_unlisted(facts, id, message) } else { wait(WaitReason::Removed, message) }
@@ -98,9 +95,7 @@ fn forget_once_unlisted(facts: &Facts, id: MemberId, message_while_listed: Strin
     }
 }
 
-/// Sets aside a log with the id of a removed entry. etcd was started for the entry that was added last, but took the id
-/// of the one that was removed before, because the peer that it asked lagged behind. No member owns that log, and the
-/// new entry has never been used.
+/// Sets aside a WAL with the id of a removed entry. etcd was started for the entry that was added last, but asked a lagging peer, and so took the id of the entry that was removed before. No member owns that WAL, and the new entry has never been used.
 pub(super) fn took_a_removed_id(facts: &Facts) -> Option<Step> {
     let (member, live) = own_cluster(facts)?;
     let added = facts.recorded_id().filter(|id| *id != member)?;
@@ -108,8 +103,7 @@ pub(super) fn took_a_removed_id(facts: &Facts) -> Option<Step> {
     (is_learner && !live.lists(member)).then_some(Step::SetAside)
 }
 
-/// Notes that a member has left which wasn't wanted at that time. Another member has removed it, or its agent was stopped
-/// before it could note that itself.
+/// Records that a member has left which wasn't wanted at that time. Another member has removed this member, or the agent was stopped before recording the removal.
 pub(super) fn removed_as_planned(facts: &Facts) -> Option<Step> {
     let (member, live) = own_cluster(facts)?;
     let is_planned =
@@ -120,8 +114,7 @@ pub(super) fn removed_as_planned(facts: &Facts) -> Option<Step> {
     Some(leave_with_data(facts, member))
 }
 
-/// Repeats a removal that etcd has not answered. This member's join had failed and it was removing itself, but the list
-/// still has it as a learner. If it started instead, the old request could still take effect afterwards.
+/// Repeats a removal that etcd has not answered. This member's join had failed and the member was removing itself, but is still listed as a learner. If etcd started instead, the old request could still take effect afterwards.
 pub(super) fn removal_without_answer(facts: &Facts) -> Option<Step> {
     let (member, live) = own_cluster(facts)?;
     let is_removing_itself =
@@ -147,7 +140,7 @@ pub(super) fn removed_by_somebody(facts: &Facts) -> Option<Step> {
     let message = format!(
         "member {member} was removed from cluster {}: delete {} and the pod to join again",
         live.cluster,
-        claim(facts)
+        describe_pvc(facts)
     );
     Some(wait(WaitReason::Removed, message))
 }

@@ -1,17 +1,15 @@
 //! Decides whether etcd may start on a restored volume.
 //!
-//! Volume snapshots are of different moments. If a quorum of older ones began without the newest one, it would write other
-//! entries at indices that the newest one has committed. So only the newest volumes start, and no more than a quorum needs.
-//! Their leader needs every vote, and so has the newest WAL.
+//! Volume snapshots are of different moments. If a quorum of older volumes began without the newest volume, that quorum would write other entries at indices that the newest volume has committed. So only the newest volumes start, and no more than a quorum needs. Their leader needs every vote, and so has the newest WAL.
 
 use super::Step;
-use super::common::{claim, own_cluster, wait};
+use super::common::{describe_pvc, own_cluster, wait};
 use super::facts::{Facts, Sibling};
 use super::rollback::replace_data;
 use crate::member::stamp::{RestoredVolume, Stamp};
 use crate::member::{Owner, Volume, WaitReason, quorum};
 
-/// What is known about a volume that has a new PVC, or was rolled back, since etcd last started on it.
+/// What is known about a volume that has got a new PVC, or was rolled back, since etcd's last start.
 #[derive(Debug)]
 pub(crate) struct Restored {
     pub(crate) volume: RestoredVolume,
@@ -24,13 +22,13 @@ pub(crate) struct Restored {
 #[derive(Debug)]
 pub(crate) struct Voters {
     own: usize,
-    /// Those of other Etcds, or of no Etcd.
+    /// The number of voters of other Etcds, or of no Etcd.
     others: usize,
     is_lowest_id_own: bool,
 }
 
 impl Voters {
-    /// Counts voters, each given by its id and by whether it belongs to this Etcd.
+    /// Counts voters, each given as an id and whether the voter belongs to this Etcd.
     pub(crate) fn count(voters: &[(u64, bool)]) -> Self {
         let own = voters.iter().filter(|(_, is_own)| *is_own).count();
         let is_lowest_id_own = voters.iter().min().is_some_and(|(_, is_own)| *is_own);
@@ -45,7 +43,7 @@ impl Voters {
 }
 
 impl Restored {
-    /// Returns the step that takes the place of a start, and notes in the stamp what the other members need for theirs.
+    /// Returns the step that replaces a start, and notes in the stamp what the other members need for their decision.
     pub(crate) fn decide(&self, facts: &Facts, stamp: &mut Stamp) -> Step {
         let step = self.step(facts);
         if step != Step::Start {
@@ -60,7 +58,7 @@ impl Restored {
     }
 
     fn step(&self, facts: &Facts) -> Step {
-        let fact = format!("{} was restored", claim(facts));
+        let fact = format!("{} was restored", describe_pvc(facts));
         if let Some((member, live)) = own_cluster(facts) {
             let fits = self.siblings.iter().any(|(_, stamp)| stamp.older_claims.contains(&self.volume.claim));
             if fits {
@@ -75,7 +73,7 @@ impl Restored {
         let Owner { name, namespace, .. } = &facts.config.owner;
         let recover = format!("go on without it: etcd-warden recover {name} -n {namespace}");
         if self.volume.learner {
-            // It may have been promoted before the other snapshots were taken.
+            // The learner may have been promoted before the other snapshots were taken.
             let remedy = if self.voters.others > 0 {
                 "see docs/restore-snapshot.md#a-shared-cluster"
             } else {
@@ -106,7 +104,7 @@ impl Restored {
         wait(WaitReason::RolledBack, message)
     }
 
-    /// Whether another pod may start with newer data. It may unless it reports otherwise.
+    /// Whether another pod may start with newer data. That is assumed unless the pod reports otherwise.
     fn may_be_newer(&self, sibling: &Sibling, stamp: &Stamp) -> bool {
         if let Some(other) = &stamp.restored {
             return !other.learner && *other > self.volume;

@@ -2,13 +2,12 @@
 
 use super::Step;
 use super::acceptance::blocker_of_replacement;
-use super::common::{claim, ids_in_log, own_cluster, wait};
+use super::common::{describe_pvc, ids_in_log, own_cluster, wait};
 use super::facts::{Facts, Live, Sibling};
 use super::record::Record;
 use crate::member::{MemberId, Owner, Volume, WaitReason};
 
-/// Prevents a member from running on an older copy of its volume: it has forgotten what it acknowledged, and could help
-/// to lose an acknowledged write. A record that is missing or can't be read proves nothing, but the log itself does.
+/// Prevents a member from running on an older copy of its volume. The member has forgotten what it acknowledged, and could help to lose an acknowledged write. A missing or unreadable record proves nothing, but the WAL itself does.
 pub(super) fn rolled_back(facts: &Facts) -> Option<Step> {
     let (member, _) = ids_in_log(facts)?;
     let proof = match proof_of_rollback(facts, member) {
@@ -17,7 +16,7 @@ pub(super) fn rolled_back(facts: &Facts) -> Option<Step> {
         None => return None,
     };
 
-    let age = format!("{} was put back to an older state: {proof}", claim(facts));
+    let age = format!("{} was put back to an older state: {proof}", describe_pvc(facts));
     let Some((_, live)) = own_cluster(facts) else {
         return Some(wait(WaitReason::RolledBack, format!("{age}; {}", rollback_remedy(facts))));
     };
@@ -29,13 +28,13 @@ fn is_rollback_recorded(facts: &Facts, member: MemberId) -> bool {
     record.etcd == facts.config.owner.uid && record.rolled_back == Some(member)
 }
 
-/// Whether the volume was found to be rolled back, under this or an earlier Etcd, and etcd hasn't run on it since.
+/// Whether the volume was found to be rolled back, under this or an earlier Etcd, and etcd hasn't run since.
 pub(crate) fn was_rolled_back(facts: &Facts) -> bool {
     let Some((member, _)) = ids_in_log(facts) else { return false };
     facts.own_record().is_some_and(|record| record.rolled_back == Some(member))
 }
 
-/// Sets a listed member's data aside, as soon as the cluster would accept its replacement.
+/// Sets a listed member's data aside, as soon as the cluster would accept the member's replacement.
 pub(super) fn replace_data(facts: &Facts, live: &Live, member: MemberId, why: &str) -> Option<Step> {
     let own = live.member(member)?;
     match blocker_of_replacement(facts, live, own) {
@@ -44,8 +43,7 @@ pub(super) fn replace_data(facts: &Facts, live: &Live, member: MemberId, why: &s
     }
 }
 
-/// Returns what proves that a volume holds less than its member had: fewer starts of etcd, or a shorter log. Returns
-/// `None` if nothing does.
+/// Returns the proof that a volume holds less than its member had: fewer starts of etcd, or a shorter WAL. Returns `None` without a proof.
 fn proof_of_rollback(facts: &Facts, member: MemberId) -> Option<String> {
     let seen = facts.seen(member)?;
     if let Some(Record { starts, .. }) = facts.record()
@@ -58,8 +56,7 @@ fn proof_of_rollback(facts: &Facts, member: MemberId) -> Option<String> {
     Some(format!("its log ends at entry {last}, and this member had committed entry {}", seen.committed))
 }
 
-/// Returns the volume's record with a note that the volume was rolled back. Nothing else shows it if the API server
-/// doesn't answer later. Returns `None` if the volume wasn't rolled back, or has no record or already this note.
+/// Returns the volume's record with a note that the volume was rolled back. Nothing else shows the rollback if the API server doesn't answer later. Returns `None` if the volume wasn't rolled back, has no record, or has this note already.
 pub fn note_of_rollback(facts: &Facts) -> Option<Record> {
     let (member, _) = ids_in_log(facts)?;
     let record = facts.own_record().filter(|record| record.rolled_back != Some(member))?;
@@ -70,11 +67,6 @@ pub fn note_of_rollback(facts: &Facts) -> Option<Record> {
 /// Returns what a person can do about a rolled-back volume while its cluster doesn't answer.
 fn rollback_remedy(facts: &Facts) -> String {
     let Some(view) = facts.controller_view() else { return String::new() };
-    let is_older_or_empty = |sibling: &Sibling| match &sibling.volume {
-        Some(Volume::Data { .. }) => sibling.why == Some(WaitReason::RolledBack),
-        Some(Volume::Empty) => true,
-        Some(Volume::Unreadable(_)) | None => false,
-    };
 
     let Owner { name, namespace, .. } = &facts.config.owner;
     if view.siblings.iter().all(is_older_or_empty) {
@@ -89,4 +81,12 @@ fn rollback_remedy(facts: &Facts) -> String {
         "it waits until the others have a quorum, and then joins again: with what it has forgotten, it must not vote. If \
          half of the volumes are older or lost: etcd-warden recover {name} -n {namespace}"
     )
+}
+
+fn is_older_or_empty(sibling: &Sibling) -> bool {
+    match &sibling.volume {
+        Some(Volume::Data { .. }) => sibling.why == Some(WaitReason::RolledBack),
+        Some(Volume::Empty) => true,
+        Some(Volume::Unreadable(_)) | None => false,
+    }
 }

@@ -1,5 +1,4 @@
-//! Keeps a changed Secret from a running etcd until it is known to work. etcd reads copies in the pod's memory, and the agent
-//! replaces them.
+//! Keeps a changed Secret from a running etcd until the Secret is known to work. etcd reads copies in the pod's memory, and the agent replaces the copies.
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -16,11 +15,11 @@ pub struct Paths {
     pub ca: PathBuf,
     /// The server certificate.
     pub certificate: PathBuf,
-    /// Its private key.
+    /// The server's private key.
     pub key: PathBuf,
     /// The client certificate.
     pub client_certificate: PathBuf,
-    /// Its private key.
+    /// The client's private key.
     pub client_key: PathBuf,
 }
 
@@ -43,21 +42,21 @@ impl Paths {
 
 /// The content of the files of a TLS endpoint, in the order of [`Paths::all`].
 #[derive(PartialEq, Eq)]
-struct Content([Zeroizing<Vec<u8>>; 5]);
+struct TlsContent([Zeroizing<Vec<u8>>; 5]);
 
 /// What became of the mounted files.
 #[derive(Debug, PartialEq, Eq)]
-pub(in crate::agent) enum Checked {
-    /// They are in use.
+pub(in crate::agent) enum Adoption {
+    /// etcd uses the mounted files.
     Adopted,
-    /// They are in use, and replace files that didn't work any more.
+    /// etcd uses the mounted files, in place of files that didn't work any more.
     Repaired,
-    /// They are valid, but the running etcd doesn't trust their CA.
+    /// The mounted files are valid, but the running etcd doesn't trust their CA.
     OfAnotherCa,
     Rejected(Flaw),
 }
 
-impl Content {
+impl TlsContent {
     fn read(paths: &Paths) -> io::Result<Self> {
         let [ca, certificate, key, client, client_key] =
             paths.all().map(|path| fs::read(path).map(Zeroizing::new));
@@ -74,7 +73,7 @@ impl Content {
         Pair { certificate: client, key: client_key, authorities }.check_client(now)
     }
 
-    /// Writes a directory, and lets `link` lead to it in one step.
+    /// Writes the files to a new directory, and atomically points `link` at that directory.
     fn write(&self, link: &Path) -> io::Result<()> {
         let directory = link.with_extension(fastrand::u64(..).to_string());
         let draft = link.with_extension("new");
@@ -91,39 +90,39 @@ impl Content {
     }
 }
 
-/// Copies the mounted files to `link`, unless they would harm a member whose present ones work. `trusted` has the CAs that the
-/// running etcd has read.
+/// Copies the mounted files to `link`, unless they would harm a member whose present files work. `trusted` has the CAs that the running etcd has read.
 pub(super) fn adopt(
     mounted: &Paths,
     link: &Path,
     trusted: Option<&[u8]>,
     hosts: &[String],
     now: Timestamp,
-) -> io::Result<Checked> {
-    let new = Content::read(mounted);
-    let Ok(old) = Content::read(&Paths::within(link)) else {
+) -> io::Result<Adoption> {
+    let new = TlsContent::read(mounted);
+    let Ok(old) = TlsContent::read(&Paths::within(link)) else {
         new?.write(link)?;
-        return Ok(Checked::Adopted);
+        return Ok(Adoption::Adopted);
     };
-    let Ok(new) = new else { return Ok(Checked::Rejected(Flaw::NoCertificate)) };
+    let Ok(new) = new else { return Ok(Adoption::Rejected(Flaw::NoCertificate)) };
+
     if new == old {
-        return Ok(Checked::Adopted);
+        return Ok(Adoption::Adopted);
     }
     if old.check(old.authorities(), hosts, now).is_err() {
         new.write(link)?;
-        return Ok(Checked::Repaired);
+        return Ok(Adoption::Repaired);
     }
     if let Err(flaw) = new.check(new.authorities(), hosts, now) {
-        return Ok(Checked::Rejected(flaw));
+        return Ok(Adoption::Rejected(flaw));
     }
 
     let trusted = trusted.unwrap_or_else(|| old.authorities());
     if new.check(trusted, hosts, now).is_err() {
-        return Ok(Checked::OfAnotherCa);
+        return Ok(Adoption::OfAnotherCa);
     }
 
     new.write(link)?;
-    Ok(Checked::Adopted)
+    Ok(Adoption::Adopted)
 }
 
 #[cfg(test)]
@@ -152,10 +151,10 @@ mod tests {
             (checked, fs::read_to_string(Paths::within(&link).certificate).unwrap() == certificate)
         };
 
-        assert_eq!(offer(&ca, "a", now), (Checked::Adopted, true));
-        assert_eq!(offer(&ca, "b", now), (Checked::Rejected(Flaw::OtherNames("a".to_owned())), false));
-        assert_eq!(offer(&other, "a", now), (Checked::OfAnotherCa, false));
-        assert_eq!(offer(&ca, "a", now), (Checked::Adopted, true));
-        assert_eq!(offer(&other, "a", now + day * 2), (Checked::Repaired, true));
+        assert_eq!(offer(&ca, "a", now), (Adoption::Adopted, true));
+        assert_eq!(offer(&ca, "b", now), (Adoption::Rejected(Flaw::OtherNames("a".to_owned())), false));
+        assert_eq!(offer(&other, "a", now), (Adoption::OfAnotherCa, false));
+        assert_eq!(offer(&ca, "a", now), (Adoption::Adopted, true));
+        assert_eq!(offer(&other, "a", now + day * 2), (Adoption::Repaired, true));
     }
 }

@@ -22,11 +22,11 @@ impl Dial for Mounted {
     }
 
     fn peer(&self, url: &str) -> Result<PeerPort, Fault> {
-        PeerPort::of_pod(self, url)
+        PeerPort::from_pod(self, url)
     }
 }
 
-/// A member, and how it answers at each of its two ports.
+/// A member, and the answers at its client port and its peer port.
 #[derive(Clone, Debug)]
 pub(crate) struct Contact {
     pub(crate) member: Member,
@@ -51,7 +51,7 @@ impl AtClientPort {
         Ok(Self { status: endpoint.status().await?, endpoint })
     }
 
-    /// Tries a member's client URLs. `known` are further endpoints, which may lead to a member whose own are private.
+    /// Tries a member's client URLs. `known` are further endpoints, which may lead to a member whose own URLs are private.
     pub(super) async fn find(
         dial: &dyn Dial,
         cluster: ClusterId,
@@ -64,7 +64,7 @@ impl AtClientPort {
         first_answer(&member.client_urls, |url| ask_client_port(dial, url, cluster, member)).await
     }
 
-    /// Returns the member's quota in bytes. Before 3.6, only its metrics have that.
+    /// Returns the member's quota in bytes. Before 3.6, only the metrics have the quota.
     pub(crate) async fn quota(&self) -> Option<i64> {
         if self.status.db_size_quota > 0 {
             return Some(self.status.db_size_quota);
@@ -104,14 +104,14 @@ impl Contact {
         MemberId(self.member.id)
     }
 
-    /// Says why it answers at neither port.
+    /// Explains why the member answers at neither port.
     pub(crate) fn why_silent(&self) -> Option<String> {
         let client = self.client.as_ref().err()?;
         let peer = self.peer.as_ref().err()?;
         Some(format!("{client}; {peer}"))
     }
 
-    /// Returns the hash of its keys up to a revision, or `None` if it offers none to this caller.
+    /// Returns the hash of the member's keys up to a revision, or `None` if the member offers no hash to this caller.
     pub(crate) async fn hash(&self, revision: i64) -> Result<Option<Hashed>, Fault> {
         if let Ok(peer) = &self.peer
             && let Some(hashed) = peer.port.hash(revision).await?

@@ -1,7 +1,7 @@
-//! The etcd of this pod. The agent calls it over loopback, and expects the certificate that other clients see.
+//! The etcd of this pod. The agent calls etcd over loopback, and expects the certificate that other clients see.
 //!
 //! If the cluster has authentication enabled, etcd's API rejects every request of an agent without a user. Metrics
-//! and the peer port need no user. They show the member's role and the cluster's members.
+//! and the peer port need no user, and show the member's role and the cluster's members.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -15,23 +15,23 @@ use crate::etcd::METRICS_PORT;
 use crate::etcd_client::{Cause, Endpoint, Fault, Kind, List};
 use crate::pb::etcdserverpb::{Member, StatusResponse};
 
-/// How the agent reaches this pod's etcd while it runs.
+/// How the agent reaches this pod's running etcd.
 #[derive(Debug)]
 pub struct Local {
     mounted: Mounted,
     address: String,
-    running: Mutex<Option<Running>>,
+    running: Mutex<Option<Listener>>,
     /// Whether etcd is about to restart with another peer scheme.
     is_switching: AtomicBool,
     /// Whether clients are to use other members.
     is_withdrawn: AtomicBool,
-    /// The time limit of the health check, if it is longer than usual.
+    /// The minimum timeout of the health check's requests.
     patience: Duration,
     checks_writes: bool,
 }
 
 #[derive(Clone, Debug)]
-struct Running {
+struct Listener {
     scheme: Scheme,
     port: u16,
     host: String,
@@ -58,7 +58,7 @@ pub(in crate::agent) enum NotReady {
 }
 
 impl Local {
-    /// Creates it for an etcd that doesn't run yet. `address` is the one that etcd will listen on, as written in a URL.
+    /// Creates the client of an etcd that doesn't run yet. `address` is the address that etcd will listen on, as written in a URL.
     pub fn new(mounted: Mounted, address: String) -> Self {
         Self {
             mounted,
@@ -76,9 +76,9 @@ impl Local {
         Self { patience, checks_writes, ..self }
     }
 
-    /// Sets the configuration and ordinal that etcd runs with, or `None` once it has stopped.
+    /// Sets the configuration and ordinal that etcd runs with, or `None` once etcd has stopped.
     pub fn runs(&self, by: Option<(&Config, u32)>) {
-        let running = by.map(|(config, ordinal)| Running {
+        let running = by.map(|(config, ordinal)| Listener {
             scheme: config.endpoints.client_scheme,
             port: config.endpoints.client_port,
             host: config.host(ordinal),
@@ -87,7 +87,7 @@ impl Local {
         *self.running.lock().unwrap_or_else(PoisonError::into_inner) = running;
     }
 
-    /// Sets whether etcd has yet to restart with another peer scheme. The member isn't ready before, so no other one restarts.
+    /// Sets whether etcd has yet to restart with another peer scheme. The member isn't ready before that restart, so no other member restarts.
     pub(in crate::agent) fn set_switching(&self, is_switching: bool) {
         self.is_switching.store(is_switching, Ordering::Relaxed);
     }
@@ -101,14 +101,14 @@ impl Local {
         &self.address
     }
 
-    fn running(&self) -> Option<Running> {
+    fn running(&self) -> Option<Listener> {
         self.running.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Returns a new client, or `None` if etcd doesn't run. A new client for each use sees a changed certificate at
     /// once, and has no dead connection to an etcd that was restarted.
     pub fn endpoint(&self) -> Option<Result<Endpoint, Fault>> {
-        let Running { scheme, port, host, .. } = self.running()?;
+        let Listener { scheme, port, host, .. } = self.running()?;
         let endpoint =
             self.mounted.connect(&format!("{}://{}:{port}", scheme.name(), self.address), Some(&host));
         Some(endpoint.map(|endpoint| endpoint.with_patience(self.patience)))
@@ -180,11 +180,11 @@ impl Local {
 
     /// Returns the member's role from its metrics.
     pub async fn role_without_user(&self) -> Result<Role, Fault> {
-        role(&self.metrics().await?).map_err(|fault| Fault::odd(&self.metrics_url(), fault))
+        role_from_metrics(&self.metrics().await?)
+            .map_err(|error| Fault::odd(&self.metrics_url(), &error.to_string()))
     }
 
-    /// Returns the member list from the peer port. A linearizable read comes first, so that the list is up to date:
-    /// after it, the member has applied all changes that were committed before.
+    /// Returns the member list from the peer port. A linearizable read comes first, so that the list is up to date: after the read, the member has applied all changes that were committed before.
     pub async fn list_without_user(&self) -> Result<List, Fault> {
         let gone = || Fault::odd("the own member", "etcd does not run");
         let url = self.running().ok_or_else(gone)?.peer_url;
@@ -192,6 +192,7 @@ impl Local {
 
         endpoint?.confirm_quorum().await?;
         let found = peer::ask(&self.mounted, &url).await?;
+
         let members = found.members.into_iter().map(|member| Member {
             id: member.id,
             name: member.name,
@@ -203,18 +204,24 @@ impl Local {
     }
 }
 
-fn role(metrics: &str) -> Result<Role, &'static str> {
-    let gauge = |name: &str| {
-        let value = metrics.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
-        value.map(|value| value.trim() == "1")
-    };
-    let missing = "its metrics don't say what it is";
-    if gauge("etcd_server_is_learner").ok_or(missing)? {
+/// etcd's metrics lack the gauges that show the member's role.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error("its metrics don't say what it is")]
+struct NoRoleGauge;
+
+fn role_from_metrics(metrics: &str) -> Result<Role, NoRoleGauge> {
+    if read_flag(metrics, "etcd_server_is_learner").ok_or(NoRoleGauge)? {
         return Ok(Role::Learner);
     }
 
-    let is_leader = gauge("etcd_server_is_leader").ok_or(missing)?;
+    let is_leader = read_flag(metrics, "etcd_server_is_leader").ok_or(NoRoleGauge)?;
     Ok(if is_leader { Role::Leader } else { Role::Voter })
+}
+
+/// Reads a gauge whose value is 0 or 1.
+fn read_flag(metrics: &str, name: &str) -> Option<bool> {
+    let value = metrics.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '))?;
+    Some(value.trim() == "1")
 }
 
 #[cfg(test)]
@@ -230,9 +237,9 @@ mod tests {
             )
         };
 
-        assert_eq!(role(&metrics(0, 1)), Ok(Role::Leader));
-        assert_eq!(role(&metrics(0, 0)), Ok(Role::Voter));
-        assert_eq!(role(&metrics(1, 0)), Ok(Role::Learner));
-        assert!(role("go_goroutines 7\n").is_err());
+        assert_eq!(role_from_metrics(&metrics(0, 1)), Ok(Role::Leader));
+        assert_eq!(role_from_metrics(&metrics(0, 0)), Ok(Role::Voter));
+        assert_eq!(role_from_metrics(&metrics(1, 0)), Ok(Role::Learner));
+        assert!(role_from_metrics("go_goroutines 7\n").is_err());
     }
 }

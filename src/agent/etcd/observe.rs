@@ -38,21 +38,19 @@ pub struct Observer {
 pub struct Seen {
     /// The state of the cluster, for the agent's decision.
     pub live: Live,
-    /// The endpoints that answered, in the order in which changes are requested from them.
+    /// The endpoints that answered, in the order in which the agent requests changes.
     pub endpoints: Vec<Endpoint>,
     /// The status of each member that answers at a client URL.
     pub statuses: BTreeMap<MemberId, StatusResponse>,
 }
 
 impl Seen {
-    /// Returns the leader, or `None` if no observed member knows it.
+    /// Returns the leader, or `None` if no observed member knows a leader.
     pub fn leader(&self) -> Option<MemberId> {
         self.statuses.values().map(|status| MemberId(status.leader)).find(|leader| leader.0 != 0)
     }
 
-    /// Returns the status that shows how far the cluster is: the leader's or, if its client URLs are private, that of
-    /// the most advanced voter. That one is good enough, since the member that returned the list has applied all
-    /// changes that were committed before.
+    /// Returns the status that shows how far the cluster is: the leader's or, if the leader's client URLs are private, the most advanced voter's. That voter is good enough, since the member that returned the list has applied all changes that were committed before.
     pub fn reference(&self) -> Option<&StatusResponse> {
         let leader = self.leader().and_then(|leader| self.statuses.get(&leader));
         leader.or_else(|| {
@@ -66,7 +64,7 @@ impl Seen {
         self.statuses.values().map(|status| status.db_size.unsigned_abs()).max().unwrap_or_default()
     }
 
-    /// Adds a learner. Returns its id, and the member list that includes it.
+    /// Adds a learner. Returns the learner's id and the new member list.
     pub async fn add_learner(&self, peer_urls: &[String]) -> Result<(MemberId, List), Fault> {
         self.ask_in_turn(async |endpoint| endpoint.add_learner(peer_urls.to_vec()).await).await
     }
@@ -76,11 +74,11 @@ impl Seen {
         self.ask_in_turn(async |endpoint| endpoint.remove(member).await).await
     }
 
-    /// Whether a member's entry in the list is another one than it was when the cluster was observed, which may have taken
-    /// seconds.
+    /// Whether a member's entry has changed since the cluster was observed. The observation may have taken seconds.
     pub async fn has_changed(&self, id: MemberId) -> Result<bool, Fault> {
         let oldest = self.live.members.iter().filter_map(|member| member.release).min();
         let list = self.ask_in_turn(async |endpoint| endpoint.list(oldest).await).await?;
+
         let now = list.members.iter().find(|member| member.id == id.0);
         let Some(before) = self.live.member(id) else { return Ok(now.is_some()) };
         let Some(now) = now else { return Ok(true) };
@@ -92,9 +90,7 @@ impl Seen {
         self.ask_in_turn(async |endpoint| endpoint.promote(member).await).await
     }
 
-    /// Requests a change from one endpoint after the other, while they answer that the cluster is unhealthy. Each
-    /// member decides this by how long it has been connected to the others itself: one that has just joined rejects
-    /// what an older one accepts.
+    /// Requests a change from one endpoint after the other, while the answer is that the cluster is unhealthy. Each member decides this by the age of its own connections to the others: a member that has just joined rejects what an older member accepts.
     async fn ask_in_turn<T>(&self, ask: impl AsyncFn(&Endpoint) -> Result<T, Fault>) -> Result<T, Fault> {
         let mut rejected = Fault::odd("the service endpoints", "none of them");
         for endpoint in &self.endpoints {
@@ -124,7 +120,7 @@ impl Seen {
 }
 
 /// The answer of one endpoint.
-struct Answer {
+struct EndpointAnswer {
     client: AtClientPort,
     list: List,
 }
@@ -133,14 +129,14 @@ struct Answer {
 enum Probe {
     /// The member answers at a client URL.
     Answers(Box<StatusResponse>),
-    /// The member answers at a peer URL only. Its client URLs may be private.
+    /// The member answers at a peer URL only. The client URLs may be private.
     PeerOnly(Peer),
     /// The member doesn't answer, for this reason.
     Silent(String),
 }
 
 impl Probe {
-    /// Returns why the member is unhealthy, or `None` if it is healthy. Alarms are read separately.
+    /// Returns why the member is unhealthy, or `None` for a healthy member. Alarms are read separately.
     fn fault(&self) -> Option<String> {
         match self {
             Self::Answers(status) => why_unhealthy(status),
@@ -159,7 +155,7 @@ impl Probe {
 }
 
 impl Observer {
-    /// Creates an observer of these endpoints. The first one is this Etcd's own Service.
+    /// Creates an observer of these endpoints. The first endpoint is this Etcd's own Service.
     pub const fn new(endpoints: Vec<String>, mounted: Mounted) -> Self {
         Self {
             endpoints,
@@ -173,21 +169,19 @@ impl Observer {
     }
 
     /// Sets the cluster that this member is known to belong to. From then on, the observer ignores endpoints of other
-    /// clusters: a new cluster at the address of a source cluster that is long gone says nothing about this one.
-    /// Returns whether that changes what was known.
+    /// clusters: a new cluster at the address of a source cluster that is long gone says nothing about this member's. Returns whether the cluster is news to the observer.
     pub fn belongs_to(&mut self, cluster: Option<ClusterId>) -> bool {
         let is_news = cluster.is_some() && self.cluster != cluster;
         self.cluster = cluster.or(self.cluster);
         is_news
     }
 
-    /// Sets whether this pod has been a member before. Only then is its own Service expected to answer.
+    /// Sets whether this pod has been a member before. Only then is the Etcd's own Service expected to answer.
     pub const fn has_past(&mut self, has_past: bool) {
         self.has_past = has_past;
     }
 
-    /// Sets the namespace that this pod's volume was copied from. While there is one, no endpoint is contacted: it may lead to
-    /// the original, whose member has the id that is on the volume.
+    /// Sets the namespace that this pod's volume was copied from. For a copy, no endpoint is contacted: an endpoint may lead to the original cluster, whose member has the id that is on the volume.
     pub(in crate::agent) fn set_copied_from(&mut self, namespace: Option<&str>) {
         self.copied_from = namespace.map(str::to_owned);
     }
@@ -204,15 +198,16 @@ impl Observer {
         let (known, list) = self.answers().await?;
         let mut probes = self.probe_all(&list).await;
         let endpoints: Vec<Endpoint> = known.iter().map(|known| known.endpoint.clone()).collect();
-        let Some(endpoint) = endpoints.first() else { return Err(unseen(&[])) };
+        let Some(endpoint) = endpoints.first() else { return Err(combine_faults(&[])) };
 
         for known in known {
             // The members that returned a list are reachable, even if their advertised client URLs aren't.
             insert_status(&mut probes, known.status);
         }
 
-        let alarms = endpoint.alarms().await.map_err(|fault| unseen(&[fault]))?;
+        let alarms = endpoint.alarms().await.map_err(|fault| combine_faults(&[fault]))?;
         self.remember(&probes, &list);
+
         let members = list.members.into_iter().map(|member| self.member(member, &probes)).collect();
         let answers = probes.into_iter().filter_map(|(id, probe)| match probe {
             Probe::Answers(status) => Some((id, *status)),
@@ -220,18 +215,23 @@ impl Observer {
         });
 
         Ok(Seen {
-            live: Live { cluster: list.cluster, members, alarms: alarms.iter().map(named).collect() },
+            live: Live {
+                cluster: list.cluster,
+                members,
+                alarms: alarms.iter().map(describe_alarm).collect(),
+            },
             endpoints,
             statuses: answers.collect(),
         })
     }
 
-    /// Returns the endpoints that answered and the first member list, if all of them lead to the same cluster.
+    /// Returns the endpoints that answered and the first member list, if all these endpoints lead to the same cluster.
     async fn answers(&self) -> Result<(Vec<AtClientPort>, List), Unseen> {
         let answers = join_all(self.endpoints.iter().map(|url| self.ask(url))).await;
         let faults: Vec<Fault> = answers.iter().filter_map(|answer| answer.as_ref().err().cloned()).collect();
-        let mut found: Vec<Answer> = answers.into_iter().flatten().collect();
-        let is_known = |answer: &Answer| Some(answer.list.cluster) == self.cluster;
+        let mut found: Vec<EndpointAnswer> = answers.into_iter().flatten().collect();
+
+        let is_known = |answer: &EndpointAnswer| Some(answer.list.cluster) == self.cluster;
         if found.iter().any(is_known) {
             found.retain(is_known);
         }
@@ -245,19 +245,21 @@ impl Observer {
             return Err(Unseen { why: WaitReason::SourceMismatch, message });
         }
 
-        let list =
-            found.first().map(|answer| answer.list.clone()).ok_or_else(|| explain(faults, self.has_past))?;
+        let list = found
+            .first()
+            .map(|answer| answer.list.clone())
+            .ok_or_else(|| explain_no_answer(faults, self.has_past))?;
         let clients = found.into_iter().map(|answer| answer.client).collect();
         Ok((without_unlisted(clients, &list), list))
     }
 
-    async fn ask(&self, url: &str) -> Result<Answer, Fault> {
+    async fn ask(&self, url: &str) -> Result<EndpointAnswer, Fault> {
         let client = AtClientPort::ask(self.dial(url)?).await?;
         let list = client.endpoint.list(client.status.version.parse().ok()).await?;
-        Ok(Answer { client, list })
+        Ok(EndpointAnswer { client, list })
     }
 
-    /// Returns a client of the leader, or `None` if it answers at no client URL.
+    /// Returns a client of the leader, or `None` if the leader answers at no client URL.
     pub(in crate::agent) async fn find_leader(&self) -> Option<AtClientPort> {
         let (known, list) = self.answers().await.ok()?;
         let id = known.first()?.status.leader;
@@ -269,13 +271,12 @@ impl Observer {
         self.mounted.connect(url, None)
     }
 
-    /// Makes the leader hand over leadership. Only the leader itself accepts that, at one of its client URLs.
+    /// Makes the leader hand over leadership. Only the leader itself accepts that request, at a client URL.
     pub async fn move_leader(&self, seen: &Seen, leader: MemberId, to: MemberId) -> Result<(), Fault> {
         self.ask_leader(seen, leader, async |endpoint| endpoint.move_leader(to).await).await
     }
 
-    /// Promotes a learner. A follower passes that on with the client's token, and waits in vain if the leader rejects it. So with
-    /// authentication, the leader is asked itself if it can be reached.
+    /// Promotes a learner. A follower forwards the request with the client's token, and waits in vain if the leader rejects the token. So with authentication, the request goes to the leader, if the leader can be reached.
     pub(in crate::agent) async fn promote(&self, seen: &Seen, learner: MemberId) -> Result<(), Fault> {
         let Some(leader) = seen.leader() else { return seen.promote(learner).await };
         if self.mounted.token_key().is_none() {
@@ -304,6 +305,7 @@ impl Observer {
         let mut rejected = Fault::odd("the service endpoints", "no client URL of the leader");
         let Some(endpoint) = seen.endpoints.first() else { return Err(rejected) };
         let list = endpoint.list(None).await?;
+
         let leading = list.members.into_iter().find(|member| member.id == leader.0);
         for url in leading.map(|member| member.client_urls).unwrap_or_default() {
             match async { ask(self.dial(&url)?).await }.await {
@@ -379,7 +381,7 @@ impl Observer {
 }
 
 /// Drops the endpoints whose members aren't in the first endpoint's member list. etcd derives a cluster's id from URLs
-/// and a token, so a source that was created again has this cluster's id, and a leader of its own.
+/// and a token, so a source that was created again has this cluster's id, but another leader.
 fn without_unlisted(mut clients: Vec<AtClientPort>, list: &List) -> Vec<AtClientPort> {
     let others = clients.split_off(clients.len().min(1));
     clients.extend(others.into_iter().filter(|client| {
@@ -389,7 +391,7 @@ fn without_unlisted(mut clients: Vec<AtClientPort>, list: &List) -> Vec<AtClient
     clients
 }
 
-/// Stores a member's status as its answer, unless it has given one.
+/// Stores a status as its member's answer, unless the member has answered at a client URL already.
 fn insert_status(probes: &mut BTreeMap<MemberId, Probe>, status: StatusResponse) {
     if let Some(id) = status.header.as_ref().map(|header| header.member_id)
         && !matches!(probes.get(&MemberId(id)), Some(Probe::Answers(_)))
@@ -398,20 +400,18 @@ fn insert_status(probes: &mut BTreeMap<MemberId, Probe>, status: StatusResponse)
     }
 }
 
-/// Returns what a member's own status shows to be wrong with it.
+/// Returns why a member is unhealthy, according to the member's own status.
 pub(crate) fn why_unhealthy(status: &StatusResponse) -> Option<String> {
     let leaderless = status.leader == 0 || status.errors.iter().any(|error| error.contains("no leader"));
     leaderless.then(|| "it knows no leader".to_owned())
 }
 
-fn named(alarm: &Alarm) -> String {
+fn describe_alarm(alarm: &Alarm) -> String {
     format!("{} at member {}", alarm.kind, alarm.member)
 }
 
-/// Explains why no endpoint returned a member list. The first fault is that of this Etcd's own Service. It comes last,
-/// since no person configured that endpoint. Before the first join no member can answer there, so that its silence is
-/// left out.
-fn explain(mut faults: Vec<Fault>, has_past: bool) -> Unseen {
+/// Explains why no endpoint returned a member list. The first fault is that of this Etcd's own Service. The message names that fault last, since no person configured the Service as an endpoint. Before the first join no member can answer there, so the Service's silence is left out.
+fn explain_no_answer(mut faults: Vec<Fault>, has_past: bool) -> Unseen {
     if faults.len() > 1 {
         let own = faults.remove(0);
         let is_silent = matches!(own.kind, Kind::Unreachable | Kind::Unknown);
@@ -419,14 +419,14 @@ fn explain(mut faults: Vec<Fault>, has_past: bool) -> Unseen {
             faults.push(own);
         }
     }
-    unseen(&faults)
+    combine_faults(&faults)
 }
 
-/// Combines the faults of all endpoints: the reason is that of the most telling one, and the message has all of them.
-fn unseen(faults: &[Fault]) -> Unseen {
-    const TELLING: [Kind; 2] = [Kind::Certificate, Kind::Authentication];
+/// Combines the faults of all endpoints: the most telling fault gives the reason, and the message lists every fault.
+fn combine_faults(faults: &[Fault]) -> Unseen {
+    const TELLING_KINDS: [Kind; 2] = [Kind::Certificate, Kind::Authentication];
 
-    let telling = TELLING.iter().find_map(|kind| faults.iter().find(|fault| fault.kind == *kind));
+    let telling = TELLING_KINDS.iter().find_map(|kind| faults.iter().find(|fault| fault.kind == *kind));
     let messages: Vec<String> = faults.iter().map(ToString::to_string).collect();
     Unseen {
         why: telling.map_or(WaitReason::Unreachable, Fault::why),
@@ -529,7 +529,7 @@ mod tests {
     fn fault_of_own_service_comes_last_or_is_left_out() {
         let (own, source) = ("http://main-client:2379", "http://source-1:2379");
         let rejected = |url| Fault::of_status(url, &tonic::Status::unavailable("Connection refused"));
-        let message = |faults: Vec<Fault>, has_past| explain(faults, has_past).message;
+        let message = |faults: Vec<Fault>, has_past| explain_no_answer(faults, has_past).message;
         let (of_own, of_source) =
             (format!("{own}: Connection refused"), format!("{source}: Connection refused"));
         assert_eq!(message(vec![rejected(own), rejected(source)], false), format!("waits for {of_source}"));
@@ -540,7 +540,7 @@ mod tests {
         assert_eq!(message(vec![rejected(own)], false), format!("waits for {of_own}"));
 
         let distrusted = Fault::of_status(own, &tonic::Status::unavailable("invalid peer certificate"));
-        assert_eq!(explain(vec![distrusted, rejected(source)], false).why, WaitReason::Certificate);
+        assert_eq!(explain_no_answer(vec![distrusted, rejected(source)], false).why, WaitReason::Certificate);
     }
 
     #[test]

@@ -22,16 +22,16 @@ use crate::member::{ClusterId, TlsFiles};
 pub use crate::agent::decide::peer::{Peer, PeerMember};
 use crate::agent::etcd::tls::Mounted;
 use crate::etcd::Minor;
-use crate::etcd_client::endpoint::{HASH, Hashed, KeyHash};
+use crate::etcd_client::endpoint::{HASH_TIMEOUT, Hashed, KeyHash};
 use crate::etcd_client::tls::Trusted;
 use crate::etcd_client::{Fault, Versions};
 
 /// Timeout for the connection, its handshake and an answer.
-const ANSWER: Duration = Duration::from_secs(3);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 /// Maximum length of an answer, in bytes. The member list of the largest clusters has a few thousand.
-const ANSWER_MAX: usize = 256 << 10;
+const ANSWER_BYTES_MAX: usize = 256 << 10;
 /// The header with the cluster's id, in every answer about members.
-const CLUSTER: &str = "x-etcd-cluster-id";
+const CLUSTER_ID_HEADER: &str = "x-etcd-cluster-id";
 
 /// The answer to `/members/hashkv`. etcd leaves out numbers that are 0.
 #[derive(Deserialize)]
@@ -48,23 +48,24 @@ struct Header {
     revision: i64,
 }
 
-/// Maximum length of an answer of a port without TLS, in bytes. It must hold etcd's metrics.
-const PLAIN_MAX: usize = 8 << 20;
+/// Maximum length of an answer of a port without TLS, in bytes. etcd's metrics must fit.
+const PLAIN_BYTES_MAX: usize = 8 << 20;
 
 /// Returns the body of an answer of an HTTP port without TLS.
 pub async fn plain(url: &str, path: &str) -> Result<Vec<u8>, Fault> {
-    let answer = in_time(url, ANSWER, PeerPort::new(url, None).get(path, PLAIN_MAX)).await?;
+    let answer =
+        with_timeout(url, ANSWER_TIMEOUT, PeerPort::new(url, None).get(path, PLAIN_BYTES_MAX)).await?;
     Ok(answer.into_body().into())
 }
 
-/// Asks the member at a peer URL for its cluster, its versions and its member list.
+/// Asks the member at a peer URL for the cluster id, the versions and the member list.
 pub async fn ask(mounted: &Mounted, url: &str) -> Result<Peer, Fault> {
-    PeerPort::of_pod(mounted, url)?.ask().await
+    PeerPort::from_pod(mounted, url)?.ask().await
 }
 
-/// Asks the member at a peer URL which minor its data is for. Before 3.6, that is the minor that it runs.
+/// Asks the member at a peer URL which minor the member's data is for.
 pub(in crate::agent) async fn storage_minor(mounted: &Mounted, url: &str) -> Result<Minor, Fault> {
-    let versions = in_time(url, ANSWER, PeerPort::of_pod(mounted, url)?.versions()).await?;
+    let versions = with_timeout(url, ANSWER_TIMEOUT, PeerPort::from_pod(mounted, url)?.versions()).await?;
     versions.storage_minor().ok_or_else(|| Fault::odd(url, "no version of its data"))
 }
 
@@ -82,7 +83,7 @@ enum Transport {
 }
 
 impl PeerPort {
-    /// Creates a client that connects with its first request.
+    /// Creates a client that connects with the first request.
     pub(crate) fn new(url: &str, tls: Option<ClientConfig>) -> Self {
         let builder = Client::builder(TokioExecutor::new());
         let transport = match tls {
@@ -97,7 +98,7 @@ impl PeerPort {
     }
 
     /// Creates a client with the pod's peer certificate.
-    pub(in crate::agent) fn of_pod(mounted: &Mounted, url: &str) -> Result<Self, Fault> {
+    pub(in crate::agent) fn from_pod(mounted: &Mounted, url: &str) -> Result<Self, Fault> {
         if !url.starts_with("https:") {
             return Ok(Self::new(url, None));
         }
@@ -111,12 +112,12 @@ impl PeerPort {
     }
 
     pub(super) async fn ask(&self) -> Result<Peer, Fault> {
-        let list = in_time(&self.url, ANSWER, self.get("/members", ANSWER_MAX)).await?;
-        let cluster = cluster(list.headers())
+        let list = with_timeout(&self.url, ANSWER_TIMEOUT, self.get("/members", ANSWER_BYTES_MAX)).await?;
+        let cluster = cluster_id_from_headers(list.headers())
             .ok_or_else(|| Fault::odd(&self.url, "a list of members without a cluster's id"))?;
 
-        // Since 3.6, a member tells its versions only after a defragmentation has ended. It runs all the same.
-        let versions = timeout(ANSWER, self.versions()).await.ok().transpose()?;
+        // Since 3.6, a member tells its versions only after a defragmentation has finished. The member runs all the same.
+        let versions = timeout(ANSWER_TIMEOUT, self.versions()).await.ok().transpose()?;
         Ok(Peer {
             url: self.url.clone(),
             cluster,
@@ -129,7 +130,9 @@ impl PeerPort {
     /// Returns the hash of the keys up to a revision, or `None` if the port offers none. A learner answers here, too.
     pub(super) async fn hash(&self, revision: i64) -> Result<Option<Hashed>, Fault> {
         let request = json!({"revision": revision}).to_string();
-        let answer = in_time(&self.url, HASH, self.send("/members/hashkv", request, ANSWER_MAX)).await?;
+        let answer =
+            with_timeout(&self.url, HASH_TIMEOUT, self.send("/members/hashkv", request, ANSWER_BYTES_MAX))
+                .await?;
         match answer.status() {
             StatusCode::OK => {
                 let HashAnswer { header, hash, compact_revision } = self.parse(answer.body())?;
@@ -144,7 +147,7 @@ impl PeerPort {
     }
 
     async fn versions(&self) -> Result<Versions, Fault> {
-        self.parse(self.get("/version", ANSWER_MAX).await?.body())
+        self.parse(self.get("/version", ANSWER_BYTES_MAX).await?.body())
     }
 
     fn parse<T: DeserializeOwned>(&self, body: &[u8]) -> Result<T, Fault> {
@@ -165,6 +168,7 @@ impl PeerPort {
         let target = Url::parse(url).and_then(|url| url.join(path)).ok();
         let request = target.and_then(|target| Request::get(target.as_str()).body(Full::from(body)).ok());
         let request = request.ok_or_else(|| Fault::odd(url, "it is no URL of a host and a port"))?;
+
         let answer = match &self.transport {
             Transport::Plain(client) => client.request(request),
             Transport::Tls(client) => client.request(request),
@@ -177,7 +181,7 @@ impl PeerPort {
     }
 }
 
-async fn in_time<T>(
+async fn with_timeout<T>(
     url: &str,
     time: Duration,
     answer: impl Future<Output = Result<T, Fault>>,
@@ -185,8 +189,8 @@ async fn in_time<T>(
     timeout(time, answer).await.unwrap_or_else(|_| Err(Fault::late(url, time)))
 }
 
-fn cluster(head: &HeaderMap) -> Option<ClusterId> {
-    head.get(CLUSTER)?.to_str().ok()?.parse().ok()
+fn cluster_id_from_headers(head: &HeaderMap) -> Option<ClusterId> {
+    head.get(CLUSTER_ID_HEADER)?.to_str().ok()?.parse().ok()
 }
 
 #[cfg(test)]
@@ -213,7 +217,7 @@ mod tests {
 
     fn members(id: &'static str) -> Router {
         let list = r#"[{"id":10501334649042878790,"peerURLs":["http://a:2380"],"name":"a","clientURLs":["http://a:2379"]}]"#;
-        Router::new().route("/members", get(move || async move { ([(CLUSTER, id)], list) }))
+        Router::new().route("/members", get(move || async move { ([(CLUSTER_ID_HEADER, id)], list) }))
     }
 
     #[tokio::test]

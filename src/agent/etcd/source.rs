@@ -7,19 +7,18 @@ use crate::agent::decide::Blocked;
 use crate::agent::decide::entry::{is_sibling, urls};
 use crate::agent::decide::facts::{Live, Member, Unseen};
 
-/// How to correct the spec before the join is complete: the admission rules freeze its part about the source cluster.
+/// How to correct the spec before the join is complete: the admission rules freeze the part about the source cluster.
 pub(in crate::agent) const RECREATE_ETCD: &str = ", in an Etcd that is created again: delete this one, whose members and endpoints are frozen while it joins";
 
-/// Returns why the observed cluster is not the one to join, or `None`. It must have a member of the spec, recognised by
-/// its URL: names alone prove nothing.
+/// Returns why the observed cluster is not the cluster to join, or `None`. The cluster must have a member of the spec, recognised by URL: names alone prove nothing.
 pub(in crate::agent) fn another_cluster(config: &Config, live: &Live) -> Option<Blocked> {
     let source = config.source.as_ref()?;
     let named = urls(source.members.values().flatten());
     let is_named = |member: &Member| !urls(&member.peer_urls).is_disjoint(&named);
 
-    // If a member of this Etcd has joined the cluster, it is the right one.
-    let is_it = live.members.iter().any(|member| is_named(member) || is_sibling(config, member));
-    if is_it || named.is_empty() || live.members.is_empty() {
+    // A cluster that a member of this Etcd has joined is the right cluster.
+    let is_source = live.members.iter().any(|member| is_named(member) || is_sibling(config, member));
+    if is_source || named.is_empty() || live.members.is_empty() {
         return None;
     }
 
@@ -37,21 +36,20 @@ pub(in crate::agent) fn another_cluster(config: &Config, live: &Live) -> Option<
 }
 
 /// Adds the likeliest mistake to the reason why no endpoint answers: the spec has a peer port instead of a client port.
-pub(in crate::agent) fn explained(config: &Config, unseen: Unseen) -> Unseen {
+pub(in crate::agent) fn with_port_hint(config: &Config, unseen: Unseen) -> Unseen {
     let has_answered = unseen.why == WaitReason::SourceMismatch;
     if has_answered {
         return unseen;
     }
 
-    match peer_port(config) {
+    match describe_peer_port_mistake(config) {
         Some(mistake) => Unseen { message: format!("{} ({mistake})", unseen.message), ..unseen },
         None => unseen,
     }
 }
 
-/// Describes the first endpoint that is a peer URL of the spec, or else the first one with the port of such a URL. The
-/// endpoint of a Service has another host than the members.
-fn peer_port(config: &Config) -> Option<String> {
+/// Describes the first endpoint that is a peer URL of the spec, or else the first endpoint with the port of such a URL. The endpoint of a Service has another host than the members.
+fn describe_peer_port_mistake(config: &Config) -> Option<String> {
     let source = config.source.as_ref()?;
     let mut peer_urls = Vec::new();
     for (name, urls) in &source.members {
@@ -124,7 +122,7 @@ mod tests {
     fn explain(endpoint: &str, why: WaitReason) -> String {
         let mut config = config(3, SOURCE);
         config.source.as_mut().unwrap().client_endpoints.push(endpoint.to_owned());
-        explained(&config, Unseen { why, message: "waits".to_owned() }).message
+        with_port_hint(&config, Unseen { why, message: "waits".to_owned() }).message
     }
 
     #[test]

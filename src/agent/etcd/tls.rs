@@ -1,5 +1,4 @@
-//! The mounted files of a TLS endpoint. They are read again for each connection, so that a changed certificate takes
-//! effect at once.
+//! The mounted files of a TLS endpoint. The agent reads the files again for each connection, so that a changed certificate takes effect at once.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -11,7 +10,7 @@ use rustls::pki_types::pem::PemObject as _;
 use zeroize::Zeroizing;
 
 pub use crate::agent::etcd::checked::Paths;
-use crate::agent::etcd::checked::{Checked, adopt};
+use crate::agent::etcd::checked::{Adoption, adopt};
 use crate::etcd::MemberUrl;
 use crate::etcd_client::tls::Files;
 use crate::etcd_client::{Clients, Endpoint, Fault, Trust, User};
@@ -27,12 +26,12 @@ pub struct NoFile {
     cause: io::Error,
 }
 
-/// The content of the CA files when etcd was started, by path. etcd reads them only once.
+/// The content of the CA files when etcd was started, by path. etcd reads these files only once.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Authorities(BTreeMap<PathBuf, Vec<u8>>);
 
 impl Authorities {
-    /// Whether a file has changed since then. One that can't be read at the moment counts as unchanged.
+    /// Whether a file has changed since etcd's start. A file that can't be read at the moment counts as unchanged.
     pub fn have_changed(&self) -> bool {
         self.0.iter().any(|(path, before)| fs::read(path).is_ok_and(|now| now != *before))
     }
@@ -49,26 +48,26 @@ pub struct Mounted {
     clients: Clients,
 }
 
-/// How a pod departs from its configuration. All pods share that, but change over one after the other.
+/// How a pod departs from the configuration. All pods share the configuration, but change over one after the other.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Modes {
     pub(crate) peers: Mode,
     pub(crate) clients: Mode,
-    /// The lifetime of tokens, unless it is the default.
+    /// The lifetime of tokens. `None` for the default.
     pub(crate) token_seconds: Option<u64>,
 }
 
 /// How one endpoint of a pod uses TLS.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Mode {
-    /// Whether it has certificates, and still listens without TLS. The client port then serves both schemes.
+    /// Whether the endpoint has certificates, and still listens without TLS. The client port then serves both schemes.
     pub(crate) is_plain: bool,
     /// Whether etcd creates the certificates itself.
     pub(crate) is_automatic: bool,
 }
 
 impl Mounted {
-    /// Creates it for Secrets that are mounted below `root`. In a pod, that is `/`.
+    /// Refers to the Secrets that are mounted below `root`. In a pod, `root` is `/`.
     pub fn below(root: &Path) -> Self {
         Self {
             root: root.to_owned(),
@@ -79,7 +78,7 @@ impl Mounted {
         }
     }
 
-    /// Sets the Etcd of the pod, how it uses TLS, and the user for members of others.
+    /// Sets the pod's Etcd, the pod's TLS modes, and the user for members outside of the Etcd.
     pub(crate) fn of_pod(self, etcd: &str, namespace: &str, modes: Modes, user: Option<User>) -> Self {
         Self {
             modes,
@@ -99,7 +98,7 @@ impl Mounted {
         Some(self.within(TOKEN_DIRECTORY).join(TOKEN_KEY)).filter(|path| path.exists())
     }
 
-    /// Creates a client of a member. `own_host` is the name in the certificate if it is this pod's member.
+    /// Creates a client of a member. For this pod's member, `own_host` is the name in the certificate.
     pub(super) fn connect(&self, url: &str, own_host: Option<&str>) -> Result<Endpoint, Fault> {
         let Self { etcd: name, namespace, .. } = self;
         let host = MemberUrl::read(url).host();
@@ -132,7 +131,7 @@ impl Mounted {
         files: &TlsFiles,
         running: Option<&Authorities>,
         hosts: &[String],
-    ) -> Option<Checked> {
+    ) -> Option<Adoption> {
         let link = self.copies(files);
         let trusted = running.and_then(|running| running.0.get(&Paths::within(&link).ca));
         adopt(&self.mounted(files), &link, trusted.map(Vec::as_slice), hosts, Timestamp::now()).ok()
@@ -170,13 +169,14 @@ impl Mounted {
     /// Returns the fingerprints of the CAs for peers that a running etcd has read.
     pub(in crate::agent) fn peer_cas(&self, running: &Authorities) -> Vec<String> {
         // A company's whole trust store would not fit into a report.
-        const MOST: usize = 16;
+        const CAS_MAX: usize = 16;
+
         let read = running.0.get(&self.paths(&TlsFiles::PEER).ca).map(|pem| String::from_utf8_lossy(pem));
         let all: Vec<String> = fingerprints(&read.unwrap_or_default()).map(|(hash, _)| hash).collect();
-        if all.len() > MOST { Vec::new() } else { all }
+        if all.len() > CAS_MAX { Vec::new() } else { all }
     }
 
-    /// Finds the certificate that expires first, if two thirds of its time are over.
+    /// Finds the certificate that expires first, if two thirds of its lifetime are over.
     pub fn expiring(&self, config: &Config, now: Timestamp) -> Option<Expiring> {
         let paths = self.used(config).map(|files| self.paths(&files));
         let files = paths.flat_map(|paths| [paths.certificate, paths.client_certificate]);
@@ -185,11 +185,7 @@ impl Mounted {
             Some((validity(&certificate)?, file))
         });
 
-        let is_late = |validity: &Validity| {
-            let Validity { not_before, not_after } = validity;
-            now.as_second() > not_after - (not_after - not_before) / 3
-        };
-        let late = certificates.filter(|(validity, _)| is_late(validity));
+        let late = certificates.filter(|(validity, _)| is_due_for_renewal(validity, now));
         let (validity, file) = late.min_by_key(|(validity, _)| validity.not_after)?;
         let at = Timestamp::from_second(validity.not_after).ok()?.to_string();
         Some(Expiring { file: file.display().to_string(), at })
@@ -218,6 +214,12 @@ impl Mounted {
 
         used.into_iter()
     }
+}
+
+/// Whether two thirds of a certificate's lifetime are over.
+fn is_due_for_renewal(validity: &Validity, now: Timestamp) -> bool {
+    let Validity { not_before, not_after } = validity;
+    now.as_second() > not_after - (not_after - not_before) / 3
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, NoFile> {

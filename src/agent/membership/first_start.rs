@@ -1,5 +1,4 @@
-//! First starts of etcd, which has no log yet: to bootstrap a new cluster with the controller's permit, or as a member
-//! that was added to an existing one.
+//! First starts of etcd, which has no WAL yet: to bootstrap a new cluster with the controller's permit, or as a member that was added to an existing cluster.
 
 use std::io;
 
@@ -16,7 +15,7 @@ pub use crate::agent::state::FirstStart;
 use crate::agent::state::{Agent, Next, Observation};
 use crate::agent::volume::record::MembershipState;
 
-/// Number of first starts that leave no log, after which a joining member gives up its entry in the member list.
+/// Number of first starts that leave no WAL, after which a joining member gives up its entry in the member list.
 const FIRST_STARTS_MAX: u32 = 5;
 
 impl FirstStart {
@@ -35,7 +34,7 @@ impl FirstStart {
 
 impl Agent {
     /// Bootstraps the cluster with a permit. A step that fails or gets no answer is repeated. The volume's record shows
-    /// that this member is using the permit. The pod's report shows the controller that it is used up.
+    /// that this member is using the permit. The pod's report shows the controller that the permit is used up.
     pub(in crate::agent) async fn bootstrap(
         &mut self,
         facts: &Facts,
@@ -64,7 +63,7 @@ impl Agent {
             return Ok(blocked.into());
         }
         if let Some(recovered) = recovered {
-            // From now on, the volume has a member's data, and etcd starts with it.
+            // From now on, the volume has a member's data, and the next decision is an ordinary start.
             self.context.volume.adopt(&recovered)?;
             return Ok(Next::Now);
         }
@@ -73,7 +72,7 @@ impl Agent {
         self.run_etcd(facts, record, &StartMode::New { token, initial_cluster }, shutdown).await
     }
 
-    /// Marks the permit as used, unless it is already. It only counts as used once the API server has confirmed that.
+    /// Marks the permit as used, unless the report does so already. The mark counts only once the API server has confirmed the write.
     async fn mark_permit_used(&mut self, permit: &BootstrapPermit) -> Result<(), Blocked> {
         let pod = self.context.api.own_pod().await?;
         if pod.permit() != Some(permit) {
@@ -116,8 +115,7 @@ impl Agent {
         self.run_etcd(facts, record, &begin, shutdown).await
     }
 
-    /// Starts etcd once more if it ended before it had a log. As long as this agent runs, that is still the first
-    /// start.
+    /// Starts etcd once more after an exit that left no WAL. As long as this agent runs, that is still the first start.
     pub(in crate::agent) async fn start_once_more(
         &mut self,
         observation: &Observation,

@@ -1,7 +1,7 @@
 //! Proves that a member with TLS for peers and each other voter connect to each other. One direction is enough for etcd, so
 //! readiness doesn't show a certificate that peers reject.
 //!
-//! The cluster would fail only when the last member follows. So no second member changes before this proof is reported.
+//! The cluster would fail only when the last member switches to TLS. So no second member switches before this proof is reported.
 
 use std::collections::BTreeSet;
 
@@ -20,7 +20,7 @@ use crate::member::MemberId;
 pub(in crate::agent) struct Handshakes(BTreeSet<MemberId>);
 
 impl Handshakes {
-    /// Tries the remaining voters. Returns what has failed first.
+    /// Tries the remaining voters. Returns the first failure.
     pub(in crate::agent) async fn check(
         &mut self,
         mounted: &Mounted,
@@ -47,7 +47,7 @@ impl Handshakes {
     }
 }
 
-/// Returns the other voters whose peer port gives no answer at all. Their client port may still answer.
+/// Returns the other voters whose peer port gives no answer at all. Such a voter's client port may still answer.
 pub(in crate::agent) async fn find_unreached(
     mounted: &Mounted,
     list: &List,
@@ -61,7 +61,7 @@ pub(in crate::agent) async fn find_unreached(
     join_all(checks).await.into_iter().flatten().collect()
 }
 
-/// Connects to a member as etcd does. One of its URLs must answer, since the others may be private.
+/// Connects to a member as etcd does. One of the URLs must answer, since the others may be private.
 pub(super) async fn dial(mounted: &Mounted, urls: &[String]) -> Result<(), Fault> {
     if urls.is_empty() {
         return Ok(());

@@ -1,4 +1,4 @@
-//! Adds this member to the cluster, and removes it again if its join fails.
+//! Adds this member to the cluster, and removes the member again if the join fails.
 
 use std::io;
 use std::time::Duration;
@@ -18,17 +18,17 @@ use crate::agent::volume::record::{MembershipState, Record};
 use crate::etcd::Release;
 use crate::etcd_client::{Kind, V2Keys};
 
-/// Time that each pod before this one gets to add its member. Most adds take less.
-const TURN: Duration = Duration::from_millis(300);
-/// Number of times in a row that a learner's etcd may end before its data is copied again.
+/// Time that each pod with a lower ordinal gets to add its member. Most adds take less.
+const TURN_DURATION: Duration = Duration::from_millis(300);
+/// Number of times in a row that a learner's etcd may exit before the data is copied again.
 const EARLY_EXITS_MAX: u32 = 3;
 
 /// What has become of a learner whose join has failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::agent) enum Removal {
-    /// It is removed, or may be: the next observation shows it.
+    /// The learner is removed, or may be: the next observation shows the result.
     Presumed,
-    /// It is no learner in the member list, or the request has failed.
+    /// The member isn't listed as a learner, or the request has failed.
     NotDone,
 }
 
@@ -37,6 +37,7 @@ impl Agent {
     pub(in crate::agent) async fn add(&mut self, facts: &Facts, seen: Option<Seen>) -> io::Result<Next> {
         let Some(seen) = seen else { return Ok(self.no_binary()) };
         let Ok(binary) = &self.context.binary else { return Ok(self.no_binary()) };
+
         if let Some(blocked) = self.run_preflight(facts, &seen, binary.release).await? {
             return Ok(blocked.into());
         }
@@ -58,6 +59,7 @@ impl Agent {
         // If the request gets no answer, the record shows that a new entry in the member list is this member's own.
         let file = self.context.volume.record();
         file.write(&facts.next_record(MembershipState::Asked { cluster: seen.live.cluster }))?;
+
         match seen.add_learner(&facts.config.peer_urls(facts.ordinal)).await {
             Ok((id, list)) => {
                 tracing::info!(member = %id, cluster = %list.cluster, "added as a learner");
@@ -105,7 +107,7 @@ impl Agent {
         Ok(reach::blocker(&self.context.mounted, facts, &seen.live, own).await)
     }
 
-    /// Sets the data aside, unless it is that of a voter which couldn't join again.
+    /// Sets the data aside, unless the data belongs to a voter that couldn't join again.
     pub(in crate::agent) fn set_aside(&self, facts: &Facts, seen: Option<&Seen>) -> io::Result<Next> {
         let Ok(binary) = &self.context.binary else { return Ok(self.no_binary()) };
         if let Some(seen) = seen
@@ -140,22 +142,21 @@ impl Agent {
         Ok(remove(seen, id).await)
     }
 
-    /// Lets the pods before this one go first, if they aren't in the member list either. Raft drops the second of two
-    /// simultaneous changes, and its sender then waits in vain until its timeout.
+    /// Lets the pods with lower ordinals go first, if their members aren't listed either. Raft drops the second of two simultaneous changes, whose sender then waits in vain until the timeout.
     async fn wait_for_pods_before(&mut self, facts: &Facts, live: &Live) -> Option<Next> {
         let before = pods_before(facts, live);
         if before == 0 {
             return None;
         }
 
-        sleep(TURN * before).await;
+        sleep(TURN_DURATION * before).await;
         match self.observer.observe().await {
             Ok(seen) if seen.live.members.len() == live.members.len() => None,
             Ok(_) | Err(_) => Some(Next::Now),
         }
     }
 
-    /// Whether etcd repeatedly ends on the data of a member that was never promoted. That data is only a copy, and can
+    /// Whether etcd repeatedly exits on the data of a member that was never promoted. That data is only a copy, and can
     /// be copied again.
     pub(in crate::agent) fn is_useless_copy(&mut self, facts: &Facts, id: MemberId) -> bool {
         let useless =
@@ -181,6 +182,7 @@ impl Agent {
         let file = self.context.volume.record();
         record.membership = MembershipState::Rejoining { id, cluster: seen.live.cluster };
         file.write(record)?;
+
         match seen.remove(id).await {
             Ok(()) => Ok(Removal::Presumed),
             Err(fault) if matches!(fault.kind, Kind::NotFound | Kind::Unknown) => Ok(Removal::Presumed),
@@ -193,7 +195,7 @@ impl Agent {
         }
     }
 
-    /// Returns why no copy may begin: that of this member or of another one was withdrawn, and would be again.
+    /// Returns why no copy may begin: this member's or another member's copy was withdrawn, and would be withdrawn again.
     async fn blocker_of_copy(&mut self, facts: &Facts) -> Option<Blocked> {
         let Some(shortage) = self.reporter.as_mut()?.stamp().shortage else {
             let siblings = match self.context.api.siblings(&facts.config, facts.ordinal).await {
@@ -207,7 +209,7 @@ impl Agent {
         };
 
         if !self.write_count.shows_room(&self.observer, shortage).await {
-            return Some(copy::explain(shortage));
+            return Some(copy::explain_shortage(shortage));
         }
         self.reporter.as_mut()?.stamp().shortage = None;
         None
@@ -220,15 +222,14 @@ pub(in crate::agent) fn has_foreign_voter(facts: &Facts, live: &Live) -> bool {
     live.voters().any(|voter| !entry::is_sibling(&facts.config, voter))
 }
 
-/// Counts the pods before this one that are not in the member list.
+/// Counts the pods with lower ordinals whose members are not listed.
 fn pods_before(facts: &Facts, live: &Live) -> u32 {
     let listed = |ordinal| live.members.iter().any(|member| entry::is_of(&facts.config, ordinal, member));
     let before = (0..facts.ordinal).filter(|ordinal| !listed(*ordinal)).count();
     u32::try_from(before).unwrap_or(u32::MAX)
 }
 
-/// Removes a member by its id, unless it has started or was promoted since it was observed: a namesake in another Kubernetes
-/// cluster may run it now. The next observation shows whether it worked.
+/// Removes a member by id, unless the member has started or was promoted since the observation: a namesake in another Kubernetes cluster may run the member now. The next observation shows whether the removal worked.
 pub(in crate::agent) async fn remove(seen: Option<Seen>, id: MemberId) -> Next {
     let Some(seen) = seen else { return Next::Now };
     match seen.has_changed(id).await {

@@ -10,7 +10,7 @@ use crate::agent::etcd::observe::Seen;
 use crate::etcd::source_names::needs_alias;
 use crate::etcd_client::{Fault, Kind};
 
-/// Removes a member whose removal was requested. Returns `Ok` once the member list no longer has it.
+/// Removes a member whose removal was requested. Returns `Ok` once the member is no longer listed.
 pub async fn out(seen: &Seen, id: MemberId) -> Result<(), Blocked> {
     if let Some(blocked) = blocker_of_leave(&seen.live, id) {
         return Err(blocked);
@@ -21,7 +21,7 @@ pub async fn out(seen: &Seen, id: MemberId) -> Result<(), Blocked> {
 
     match seen.remove(id).await {
         Err(fault) if fault.kind != Kind::NotFound => Err(blocked_by(&fault)),
-        // The change counts once a new member list shows it, at the next observation.
+        // The removal counts only once the next observation no longer lists the member.
         Ok(()) | Err(_) => {
             tracing::info!(member = %id, "removed");
             Err(Blocked::new(WaitReason::Removed, "was removed, and waits for the list that shows it"))
@@ -29,8 +29,7 @@ pub async fn out(seen: &Seen, id: MemberId) -> Result<(), Blocked> {
     }
 }
 
-/// Returns the entry of a member that another one is asked to remove, or `None` if the list no longer has it. Fails if the
-/// entry isn't the one that the controller means: a member of an Etcd that joined later may have the same name.
+/// Returns the entry of the member that this agent is asked to remove, or `None` if the member is no longer listed. Fails if the controller means another member: a member of an Etcd that joined later may have the same name.
 pub fn evicted<'a>(live: &'a Live, request: &EvictionRequest) -> Result<Option<&'a Member>, String> {
     let Some(member) = live.member(request.member) else {
         return Ok(None);
@@ -78,7 +77,7 @@ pub fn blocker_of_leave(live: &Live, id: MemberId) -> Option<Blocked> {
     Some(Blocked::new(WaitReason::Unhealthy, message))
 }
 
-/// Returns the voter that leadership is transferred to: a healthy one other than `from`. Prefers members of this Etcd that
+/// Returns the voter that leadership is transferred to: a healthy voter other than `from`. Prefers members of this Etcd that
 /// remain, since every transfer delays writes a little.
 pub fn transferee(live: &Live, from: MemberId, config: &Config) -> Option<MemberId> {
     let fit = |member: &&Member| !member.learner && member.id != from && member.healthy_for.is_some();

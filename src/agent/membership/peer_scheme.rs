@@ -1,8 +1,6 @@
 //! Switches a member between `http` and `https` for its peers.
 //!
-//! etcd's listener follows the URL that the member is registered with, never the spec. So a member starts as it was, registers the
-//! new URL once it has a quorum, and restarts etcd. If it is interrupted in between, its own connections still carry both
-//! directions.
+//! etcd's listener follows the URL that the member is registered with, never the spec. So a member starts with the old scheme, registers the new URL once there is a quorum, and restarts etcd. If the member is interrupted in between, its outgoing connections still carry both directions.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +12,7 @@ use crate::agent::state::Agent;
 use crate::etcd_client::{Endpoint, Fault, Kind, List};
 use crate::member::{ClusterId, Config, MemberId, Scheme};
 
-/// Returns the scheme of the pod's own URL among those of its entry.
+/// Returns the scheme of the pod's own URL among these peer URLs.
 fn scheme_of_own_url(facts: &Facts, urls: &[String]) -> Option<Scheme> {
     let own = places(facts.config.peer_urls(facts.ordinal).get(..1)?);
     urls.iter().find(|url| places(std::slice::from_ref(url)) == own).map(|url| Scheme::from_url(url))
@@ -26,7 +24,7 @@ fn scheme_in_member_list(facts: &Facts, live: &Live) -> Option<Scheme> {
     scheme_of_own_url(facts, &entry.peer_urls)
 }
 
-/// Returns the scheme that the member is known by: in the member list, or else when etcd last ran on its data.
+/// Returns the scheme that the member is known by: in the member list, or else at etcd's last run on this volume.
 fn last_known_scheme(facts: &Facts) -> Option<Scheme> {
     if let Some(live) = facts.live()
         && let Some(scheme) = scheme_in_member_list(facts, live)
@@ -82,8 +80,7 @@ impl Agent {
         Ok(())
     }
 
-    /// Fails if the TLS handshake fails with a member that has switched to `https`. An evicted member gets the new template
-    /// without the controller, and must not follow one that rejects it.
+    /// Fails if the TLS handshake fails with a member that has switched to `https`. An evicted pod gets the new template without the controller, and must not follow a peer that rejects the pod's certificate.
     async fn check_switched_peers(&self, list: &List) -> Result<(), Fault> {
         for other in &list.members {
             let has_switched = other.peer_urls.iter().all(|url| Scheme::from_url(url) == Scheme::Https);
@@ -97,8 +94,7 @@ impl Agent {
         Ok(())
     }
 
-    /// Whether the other members have the wanted scheme for this one. The leader uses a new URL at once, so a member that can't
-    /// connect to the leader may never learn that its update was committed.
+    /// Whether the other members list this member with the wanted scheme. The leader uses a new URL at once, so a member that can't connect to the leader may never learn that the update was committed.
     pub(in crate::agent) async fn has_registered_peer_scheme(
         &mut self,
         facts: &Facts,
@@ -109,7 +105,7 @@ impl Agent {
             && scheme_in_member_list(facts, &seen.live) == Some(self.wanted_peer_scheme)
     }
 
-    /// Says what the spec lacks for the cluster in a member's data, if that has no quorum: its Etcd may have been created again.
+    /// Says what the spec lacks for the cluster in a member's data, if that cluster has no quorum: the Etcd may have been created again.
     pub(in crate::agent) fn missing_in_spec(
         &self,
         config: &Config,
@@ -140,7 +136,7 @@ impl Agent {
         )
     }
 
-    /// Returns the scheme that an etcd without a quorum has in its member list, if its listener has yet to get it.
+    /// Returns the scheme that an etcd without a quorum has in its member list, if the listener still has the other scheme.
     pub(in crate::agent) fn missed_scheme(&self, facts: &Facts, members: &[PeerMember]) -> Option<Scheme> {
         let scheme = members.iter().find_map(|member| scheme_of_own_url(facts, &member.peer_urls))?;
         // The list of a running cluster is newer than this member's own.

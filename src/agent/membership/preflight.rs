@@ -1,4 +1,4 @@
-//! Checks that etcd itself would do too late. Before a member is added, they compare the spec with the live cluster,
+//! Checks that etcd itself would do too late. Before a member is added, these checks compare the spec with the live cluster,
 //! and the cluster with what this pod can hold.
 
 use crate::etcd::MemberUrl;
@@ -11,7 +11,7 @@ use crate::agent::etcd::source::{RECREATE_ETCD, another_cluster};
 use crate::etcd::source_names::needs_alias;
 use crate::etcd::{Minor, Release};
 
-/// The size of the cluster's data, and the space that this pod has for it.
+/// The size of the cluster's data, and the space that this pod has for the data.
 #[derive(Clone, Copy, Debug)]
 pub struct Room {
     /// Size of the largest member's database, in bytes.
@@ -26,14 +26,14 @@ impl Room {
     }
 }
 
-/// The member that would be added, and what the member list doesn't show about its cluster.
+/// The member that would be added, and the facts about the cluster that the member list doesn't show.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Candidate {
-    /// `None` if the tag of its image doesn't tell.
+    /// `None` if the image's tag doesn't tell the release.
     pub(crate) release: Option<Release>,
     pub(crate) quota_bytes: u64,
     pub(crate) room: Room,
-    /// Whether it is the first member of its Etcd in a source cluster.
+    /// Whether the candidate is its Etcd's first member in a source cluster.
     pub(crate) begins_join: bool,
     pub(crate) finds_v2_keys: bool,
 }
@@ -52,16 +52,17 @@ impl Candidate {
     }
 }
 
-/// Lists all that keeps a member from joining a cluster. `import` prints the list, and an agent waits until it is empty.
+/// Lists all that keeps a member from joining a cluster. `import` prints the list, and an agent waits until the list is empty.
 pub(crate) fn obstacles(live: &Live, candidate: &Candidate) -> Vec<Blocked> {
     obstacles_to_add(live).chain(misfits(live, candidate)).collect()
 }
 
-/// Returns why a voter must keep its data for now: it couldn't join again without it.
+/// Returns why a voter must keep its data for now: without the data, the voter couldn't join again.
 pub(crate) fn blocker_of_rejoin(facts: &Facts, own: Release, room: Room) -> Option<Blocked> {
     let Data::Log { member, .. } = facts.data else { return None };
     let live = facts.live()?;
     live.voters().find(|voter| voter.id == member)?;
+
     let misfit = misfits(live, &Candidate::new(&facts.config, live, own, room)).into_iter().next()?;
     let message = format!(
         "its volume counts as restored, and keeps its data until the member can join again: {}",
@@ -80,7 +81,7 @@ fn misfits(live: &Live, candidate: &Candidate) -> Vec<Blocked> {
     if all.is_empty() {
         match candidate.release {
             Some(own) => all.extend(versions(live, own)),
-            None => all.extend(losing_members(live)),
+            None => all.extend(check_promotions_are_stored(live)),
         }
     }
 
@@ -90,7 +91,7 @@ fn misfits(live: &Live, candidate: &Candidate) -> Vec<Blocked> {
         all.push(Blocked::new(WaitReason::SourceMismatch, message));
     }
 
-    all.extend(space(candidate));
+    all.extend(check_space(candidate));
     all
 }
 
@@ -109,13 +110,15 @@ fn unusable_source_member(voter: &Member) -> Option<Blocked> {
     ))
 }
 
-/// Returns what is wrong with the spec's source, or with its image.
+/// Returns what is wrong with the spec's source or image.
 pub(super) fn mistake_in_spec(config: &Config, live: &Live, own: Release) -> Option<Blocked> {
-    // This comes first: if the user means another cluster, the other findings about this one don't help.
-    another_cluster(config, live).or_else(|| too_new(config, live, own)).or_else(|| listed(config, live))
+    // The wrong cluster comes first: if the user means another cluster, further findings about this cluster don't help.
+    another_cluster(config, live)
+        .or_else(|| check_image_not_too_new(config, live, own))
+        .or_else(|| check_source_members(config, live))
 }
 
-/// Returns why this member must not be added yet, although etcd would accept it, or `None`.
+/// Returns why this member must not be added yet, although etcd would accept the add, or `None`.
 pub fn blocker(config: &Config, live: &Live, own: Release, room: Room) -> Option<Blocked> {
     let candidate = Candidate::new(config, live, own, room);
     mistake_in_spec(config, live, own).or_else(|| misfits(live, &candidate).into_iter().next())
@@ -123,7 +126,7 @@ pub fn blocker(config: &Config, live: &Live, own: Release, room: Room) -> Option
 
 /// Checks that the image isn't too new for the source cluster. The message asks the user to create the Etcd again,
 /// since the admission rules reject an image of an earlier minor, even if no member runs yet.
-fn too_new(config: &Config, live: &Live, own: Release) -> Option<Blocked> {
+fn check_image_not_too_new(config: &Config, live: &Live, own: Release) -> Option<Blocked> {
     let oldest = live.members.iter().filter_map(|member| member.release).min()?;
     if config.source.is_none() || own.fits(oldest) || own <= oldest {
         return None;
@@ -145,10 +148,10 @@ pub fn versions(live: &Live, own: Release) -> Option<Blocked> {
     if !own.fits(oldest) {
         return Some(mismatch_with_oldest(own, oldest));
     }
-    losing_members(live).or_else(|| own_release(own))
+    check_promotions_are_stored(live).or_else(|| own_release(own))
 }
 
-fn losing_members(live: &Live) -> Option<Blocked> {
+fn check_promotions_are_stored(live: &Live) -> Option<Blocked> {
     let mut losing = Vec::new();
     for member in &live.members {
         if let Some(release) = member.release
@@ -169,12 +172,11 @@ pub fn fits_cluster(cluster: Release, own: Release) -> Option<Blocked> {
     if own.fits(cluster) {
         return None;
     }
-    Some(mismatch(own, &format!("the cluster has version {}", cluster.minor), cluster))
+    Some(version_mismatch(own, &format!("the cluster has version {}", cluster.minor), cluster))
 }
 
 /// Returns why etcd of this release must not be started, or `None`. What counts is the release that ran on the volume
-/// before, and the cluster's version if it is known. The other members' releases don't count, since this member may be
-/// the last one that is updated.
+/// before, and the cluster's version, if known. The other members' releases don't count, since this member may be the last to be updated.
 pub fn blocker_of_start(own: Release, before: Option<Release>, cluster: Option<Release>) -> Option<Blocked> {
     if let Some(blocked) = own_release(own) {
         return Some(blocked);
@@ -189,7 +191,7 @@ pub fn blocker_of_start(own: Release, before: Option<Release>, cluster: Option<R
     if own.fits(before) {
         return None;
     }
-    Some(mismatch(own, &format!("{before} ran on this volume"), before))
+    Some(version_mismatch(own, &format!("{before} ran on this volume"), before))
 }
 
 /// Returns why this release must not be used at all, or `None`.
@@ -206,30 +208,30 @@ fn losing_promotions(who: &str) -> Blocked {
 }
 
 fn mismatch_with_oldest(own: Release, oldest: Release) -> Blocked {
-    mismatch(own, &format!("the cluster's oldest member {oldest}"), oldest)
+    version_mismatch(own, &format!("the cluster's oldest member {oldest}"), oldest)
 }
 
-fn mismatch(own: Release, other: &str, Release { minor, .. }: Release) -> Blocked {
+fn version_mismatch(own: Release, other: &str, Release { minor, .. }: Release) -> Blocked {
     let message =
         format!("this image has etcd {own}, and {other}: use an image of {minor} or {}", minor.next());
     Blocked::new(WaitReason::Version, message)
 }
 
 /// Checks that the spec has every member of the source cluster. This must hold until the join is complete.
-fn listed(config: &Config, live: &Live) -> Option<Blocked> {
+fn check_source_members(config: &Config, live: &Live) -> Option<Blocked> {
     let source = config.source.as_ref()?;
     let mut others = live.members.iter().filter(|member| !is_sibling(config, member));
-    let fault = others.find_map(|member| mistake_about(source, member))?;
+    let fault = others.find_map(|member| describe_member_mistake(source, member))?;
     Some(Blocked::new(WaitReason::SourceMismatch, format!("{fault}{RECREATE_ETCD}")))
 }
 
 /// Describes what the spec has wrong about a live member.
-fn mistake_about(source: &Source, member: &Member) -> Option<String> {
+fn describe_member_mistake(source: &Source, member: &Member) -> Option<String> {
     let live = urls(&member.peer_urls);
     let by_url = source.members.iter().find(|(_, listed)| !urls(*listed).is_disjoint(&live));
     match (source.members.get(&member.name), by_url) {
-        (_, Some((_, listed))) if needs_alias(&member.name) => differs(member, listed),
-        (Some(listed), _) => differs(member, listed),
+        (_, Some((_, listed))) if needs_alias(&member.name) => describe_url_mismatch(member, listed),
+        (Some(listed), _) => describe_url_mismatch(member, listed),
         (None, Some((name, _))) => {
             Some(format!("the spec calls {} by the name {name}: correct it", member.title()))
         }
@@ -237,9 +239,8 @@ fn mistake_about(source: &Source, member: &Member) -> Option<String> {
     }
 }
 
-/// Describes how the spec's URLs of a member differ from the live ones. Live URLs that the spec leaves out may be
-/// private.
-fn differs(member: &Member, listed: &[String]) -> Option<String> {
+/// Describes how the spec's URLs of a member differ from the live URLs. Live URLs that the spec leaves out may be private.
+fn describe_url_mismatch(member: &Member, listed: &[String]) -> Option<String> {
     let live = urls(&member.peer_urls);
     let unknown = listed.iter().find(|url| !live.contains(&MemberUrl::read(url)));
     match unknown {
@@ -252,17 +253,17 @@ fn differs(member: &Member, listed: &[String]) -> Option<String> {
     }
 }
 
-/// etcd allocates its WAL file and the next one in advance.
+/// etcd allocates the current and the next WAL file in advance.
 const WAL_BYTES: u64 = 2 * 64_000_000;
 
-/// Returns the free space that a join needs, in bytes: for the WAL, for the snapshot that it receives, and for a defragmentation.
+/// Returns the free space that a join needs, in bytes: for the WAL, for the received snapshot, and for a defragmentation.
 pub(in crate::agent) const fn room_to_join(database: u64) -> u64 {
     database.saturating_mul(2).saturating_add(WAL_BYTES)
 }
 
 /// Checks the quota and the volume's free space. A member with too little of either raises an alarm for the whole
 /// cluster.
-fn space(candidate: &Candidate) -> Option<Blocked> {
+fn check_space(candidate: &Candidate) -> Option<Blocked> {
     let Room { database, free } = candidate.room;
     let quota = candidate.quota_bytes;
     if quota < database {

@@ -1,4 +1,4 @@
-//! Decides whether a learner may be promoted. etcd's own check is too weak: it promotes a learner that has stopped for
+//! Decides whether a learner may be promoted. etcd's own check is too weak: etcd promotes a learner that has stopped for
 //! good, and a cluster of one voter then loses its quorum.
 //!
 //! `supervise::learner` asks for this decision, and sends the request.
@@ -13,9 +13,9 @@ use crate::agent::decide::facts::{Live, Member, describe_awaited};
 use crate::pb::etcdserverpb::StatusResponse;
 
 /// Number of entries that the learner may be behind the leader.
-const BEHIND_MAX: u64 = 100;
+const ENTRIES_BEHIND_MAX: u64 = 100;
 /// How long all conditions must have been met: in two observations, a second apart.
-const HELD: Duration = Duration::from_secs(1);
+const HOLD_TIME: Duration = Duration::from_secs(1);
 
 /// What the promotion check is based on.
 #[derive(Debug)]
@@ -24,14 +24,13 @@ pub struct View<'a> {
     pub own: MemberId,
     /// The observed cluster.
     pub live: &'a Live,
-    /// The learner's status. It is read after the leader's, so that writes in between don't count as lag.
+    /// The learner's status, read after the leader's, so that writes in between don't count as lag.
     pub learner: &'a StatusResponse,
-    /// The leader's status or, if its client URLs are private, that of the most advanced voter. `None` if no voter
-    /// answered.
+    /// The leader's status or, if the leader's client URLs are private, the most advanced voter's. `None` if no voter answered.
     pub leader: Option<&'a StatusResponse>,
     /// Healthy voters that have no connection to the learner.
     pub unreached: Vec<String>,
-    /// The last rejected connection in the learner's log, which explains why a voter has none.
+    /// The last rejected connection in the learner's container log, which explains why a voter has no connection.
     pub rejected: Option<String>,
 }
 
@@ -47,7 +46,7 @@ impl PromotionCheck {
         self.since.is_some()
     }
 
-    /// Returns why the learner isn't promoted yet, or `None` if it may be.
+    /// Returns why the learner isn't promoted yet, or `None` if the promotion may be requested.
     pub fn blocker(&mut self, view: &View<'_>, now: Instant) -> Option<Blocked> {
         if let Some(blocked) = blocker(view) {
             self.since = None;
@@ -55,7 +54,7 @@ impl PromotionCheck {
         }
 
         let since = *self.since.get_or_insert(now);
-        if now.duration_since(since) >= HELD {
+        if now.duration_since(since) >= HOLD_TIME {
             return None;
         }
 
@@ -64,7 +63,7 @@ impl PromotionCheck {
     }
 }
 
-/// Returns why the comparison with its source keeps a learner from voting. Raft's index doesn't show that keys are missing.
+/// Returns why the comparison with the source keeps a learner from voting. Raft's index doesn't show that keys are missing.
 pub(in crate::agent) fn blocker_of_data(
     comparison: Option<&Comparison>,
     percent: Option<u64>,
@@ -74,6 +73,7 @@ pub(in crate::agent) fn blocker_of_data(
             format!("has caught up, and its keys are being compared: {}%", percent.unwrap_or_default());
         return Some(Blocked::new(WaitReason::CatchingUp, message));
     };
+
     match verdict {
         Verdict::Equal | Verdict::NoHash => None,
         Verdict::Different => {
@@ -87,11 +87,11 @@ pub(in crate::agent) fn blocker_of_data(
 
 fn blocker(view: &View<'_>) -> Option<Blocked> {
     let checks: [fn(&View<'_>) -> Option<Blocked>; 5] =
-        [listed, same_leader, caught_up, enough_voters, reached];
+        [check_listed, check_same_leader, check_caught_up, check_enough_voters, check_reached];
     checks.iter().find_map(|check| check(view))
 }
 
-fn listed(view: &View<'_>) -> Option<Blocked> {
+fn check_listed(view: &View<'_>) -> Option<Blocked> {
     let has_started = view.live.member(view.own).is_some_and(|own| own.learner && !own.name.is_empty());
     if has_started {
         return None;
@@ -99,7 +99,7 @@ fn listed(view: &View<'_>) -> Option<Blocked> {
     Some(Blocked::new(WaitReason::CatchingUp, "the cluster's list doesn't show it as a started learner yet"))
 }
 
-fn same_leader(view: &View<'_>) -> Option<Blocked> {
+fn check_same_leader(view: &View<'_>) -> Option<Blocked> {
     let Some(leader) = view.leader else {
         return Some(Blocked::new(
             WaitReason::Unhealthy,
@@ -120,21 +120,21 @@ fn same_leader(view: &View<'_>) -> Option<Blocked> {
     Some(Blocked::new(WaitReason::Unhealthy, format!("it says {errors}")))
 }
 
-fn caught_up(view: &View<'_>) -> Option<Blocked> {
+fn check_caught_up(view: &View<'_>) -> Option<Blocked> {
     let leader_index = view.leader.map_or(u64::MAX, |leader| leader.raft_applied_index);
     let behind = leader_index.saturating_sub(view.learner.raft_applied_index);
-    if behind <= BEHIND_MAX {
+    if behind <= ENTRIES_BEHIND_MAX {
         return None;
     }
 
     let message =
-        format!("it is {behind} entries behind the leader, and at most {BEHIND_MAX} are let through");
+        format!("it is {behind} entries behind the leader, and at most {ENTRIES_BEHIND_MAX} are let through");
     Some(Blocked::new(WaitReason::CatchingUp, message))
 }
 
 /// Checks that the promotion doesn't cost availability: the healthy voters must be a quorum of the cluster with one
-/// more voter. A single voter can't be one, so that the learner counts there too.
-fn enough_voters(view: &View<'_>) -> Option<Blocked> {
+/// more voter. A single voter can't be such a quorum, so in that case the learner counts too.
+fn check_enough_voters(view: &View<'_>) -> Option<Blocked> {
     let voters: Vec<&Member> = view.live.voters().collect();
     let healthy = voters.iter().filter(|voter| voter.healthy_for.is_some()).count();
     let joiner = usize::from(voters.len() == 1);
@@ -151,11 +151,11 @@ fn enough_voters(view: &View<'_>) -> Option<Blocked> {
     Some(Blocked::new(WaitReason::Unhealthy, message))
 }
 
-fn reached(view: &View<'_>) -> Option<Blocked> {
+fn check_reached(view: &View<'_>) -> Option<Blocked> {
     not_reached(&view.unreached, view.rejected.as_deref())
 }
 
-/// Returns what is wrong if voters have no connection to the learner, or `None` if all of them have one.
+/// Returns what is wrong if voters have no connection to the learner, or `None` if every voter is connected.
 pub fn not_reached(unreached: &[String], rejected: Option<&str>) -> Option<Blocked> {
     if unreached.is_empty() {
         return None;
@@ -223,8 +223,8 @@ mod tests {
 
         let (mut promotion, start) = (PromotionCheck::default(), Instant::now());
         assert_eq!(promotion.blocker(&view, start).unwrap().why, WaitReason::CatchingUp);
-        assert!(promotion.blocker(&view, start + HELD / 2).is_some());
-        assert_eq!(promotion.blocker(&view, start + HELD), None);
+        assert!(promotion.blocker(&view, start + HOLD_TIME / 2).is_some());
+        assert_eq!(promotion.blocker(&view, start + HOLD_TIME), None);
     }
 
     #[test]
@@ -241,8 +241,8 @@ mod tests {
 
         let (mut promotion, start) = (PromotionCheck::default(), Instant::now());
         assert!(promotion.blocker(&view(&learner), start).is_some());
-        assert!(promotion.blocker(&view(&behind), start + HELD).is_some());
-        assert!(promotion.blocker(&view(&learner), start + HELD * 2).is_some());
+        assert!(promotion.blocker(&view(&behind), start + HOLD_TIME).is_some());
+        assert!(promotion.blocker(&view(&learner), start + HOLD_TIME * 2).is_some());
     }
 
     #[test]

@@ -19,9 +19,9 @@ use crate::etcd_client::{Fault, Kind};
 /// The answers at one voter's peer URLs.
 type Answers = Vec<Result<Peer, Fault>>;
 
-/// Returns why this member must not be added yet, or `None`: it couldn't connect to a voter, or a voter to it.
+/// Returns why this member must not be added yet, or `None`: this member and a voter couldn't connect to each other.
 pub async fn blocker(mounted: &Mounted, facts: &Facts, live: &Live, own: Release) -> Option<Blocked> {
-    if let Some(blocked) = own_certificate(mounted, facts) {
+    if let Some(blocked) = check_own_certificate(mounted, facts) {
         return Some(blocked);
     }
 
@@ -29,8 +29,9 @@ pub async fn blocker(mounted: &Mounted, facts: &Facts, live: &Live, own: Release
     let asked =
         voters.iter().map(|voter| join_all(voter.peer_urls.iter().map(|url| peer::ask(mounted, url))));
     let answers: Vec<Answers> = join_all(asked).await;
+
     for (voter, answers) in voters.iter().zip(&answers) {
-        if let Some(blocked) = validate(voter, live.cluster, answers) {
+        if let Some(blocked) = check_voter_answers(voter, live.cluster, answers) {
             return Some(blocked);
         }
     }
@@ -39,15 +40,14 @@ pub async fn blocker(mounted: &Mounted, facts: &Facts, live: &Live, own: Release
     fits_cluster(cluster_version(peers, live.cluster)?, own)
 }
 
-/// Returns the version of a cluster from its members' peer ports, or `None` until the members have agreed on one. Until
+/// Returns the version of a cluster from the members' peer ports, or `None` until the members have agreed on a version. Until
 /// every member has published its release, a cluster that was bootstrapped by 3.4 or later has the version 3.0.
 pub fn cluster_version<'a>(peers: impl Iterator<Item = &'a Peer>, cluster: ClusterId) -> Option<Release> {
     let versions = peers.filter(|peer| peer.cluster == cluster).filter_map(|peer| peer.cluster_version);
     versions.filter(|version| *version > Release::UNDECIDED).max()
 }
 
-/// Returns the version of this member's cluster, or `None` if no member reports it. Asks the members of the list or,
-/// without one, those that the configuration names.
+/// Returns the version of this member's cluster, or `None` if no member reports a version. Asks the listed members or, without a member list, the members that the configuration names.
 pub async fn version_of(mounted: &Mounted, facts: &Facts, cluster: ClusterId) -> Option<Release> {
     let urls = match facts.live() {
         Some(live) => live.members.iter().flat_map(|member| member.peer_urls.clone()).collect(),
@@ -62,7 +62,7 @@ pub async fn peers(mounted: &Mounted, urls: &[String]) -> Vec<Peer> {
     answers.into_iter().flatten().collect()
 }
 
-/// Returns the peer URLs of the other members in a configuration: those of this Etcd and those of the source cluster.
+/// Returns the peer URLs of the other members in a configuration, both of this Etcd and of the source cluster.
 pub fn configured(config: &Config, ordinal: u32) -> Vec<String> {
     let siblings = (0..config.replicas).filter(|other| *other != ordinal);
     let source = config.source.iter().flat_map(|source| source.members.values().flatten().cloned());
@@ -70,12 +70,13 @@ pub fn configured(config: &Config, ordinal: u32) -> Vec<String> {
 }
 
 /// Returns why etcd must not be started yet as a member that was just added, or `None`. etcd asks one peer for the
-/// member list, and takes the id that it finds there next to its own URL. A peer that hasn't applied the change yet
+/// member list, and takes the id that is listed with etcd's own URL. A peer that hasn't applied the change yet
 /// still shows the entry that was removed before. etcd would start with that id, which can never join again.
 pub async fn lags_behind_add(mounted: &Mounted, live: &Live, id: MemberId) -> Option<Blocked> {
     let others = live.members.iter().filter(|member| member.id != id);
     let urls: Vec<String> = others.flat_map(|member| member.peer_urls.clone()).collect();
     let answers = peers(mounted, &urls).await;
+
     let behind = answers.iter().find(|peer| peer.cluster == live.cluster && !peer.lists(id))?;
     let message = format!(
         "member {id} was added, and the member at {} has not applied that yet: etcd is started once it has. If it stays \
@@ -85,9 +86,8 @@ pub async fn lags_behind_add(mounted: &Mounted, live: &Live, id: MemberId) -> Op
     Some(Blocked::new(WaitReason::CatchingUp, message))
 }
 
-/// Checks this member's own certificate. With one that others reject, the member looks started, but no other member can
-/// connect to it.
-fn own_certificate(mounted: &Mounted, facts: &Facts) -> Option<Blocked> {
+/// Checks this member's own certificate. With a certificate that peers reject, the member looks started, but no peer can connect.
+fn check_own_certificate(mounted: &Mounted, facts: &Facts) -> Option<Blocked> {
     if facts.config.endpoints.peer_scheme == Scheme::Http || mounted.modes.peers.is_automatic {
         return None;
     }
@@ -108,9 +108,13 @@ fn own_certificate(mounted: &Mounted, facts: &Facts) -> Option<Blocked> {
     Some(Blocked::new(WaitReason::Certificate, message))
 }
 
-/// Checks the answers of one voter. At least one of its URLs must answer, since the others may be private. Other checks
+/// Checks the answers of one voter. At least one URL must answer, since the others may be private. Other checks
 /// count the voters that are down.
-fn validate(voter: &Member, cluster: ClusterId, answers: &[Result<Peer, Fault>]) -> Option<Blocked> {
+fn check_voter_answers(
+    voter: &Member,
+    cluster: ClusterId,
+    answers: &[Result<Peer, Fault>],
+) -> Option<Blocked> {
     let answered = answers.iter().flatten();
     if let Some(other) = answered.clone().find(|peer| peer.cluster != cluster) {
         let message = format!(
@@ -167,7 +171,7 @@ mod tests {
 
     #[track_caller]
     fn assert_blocked(voter: &Member, answers: &[Result<Peer, Fault>], why: WaitReason, words: &[&str]) {
-        let blocked = validate(voter, CLUSTER, answers).unwrap();
+        let blocked = check_voter_answers(voter, CLUSTER, answers).unwrap();
         assert_eq!(blocked.why, why, "{}", blocked.message);
         for word in words {
             assert!(blocked.message.contains(word), "{word:?} is not in {:?}", blocked.message);
@@ -176,7 +180,10 @@ mod tests {
 
     #[test]
     fn voter_with_one_answering_url_is_accepted() {
-        assert_eq!(validate(&others(1), CLUSTER, &[refused(), Ok(peer(CLUSTER)), distrusted()]), None);
+        assert_eq!(
+            check_voter_answers(&others(1), CLUSTER, &[refused(), Ok(peer(CLUSTER)), distrusted()]),
+            None
+        );
     }
 
     #[test]
@@ -196,7 +203,7 @@ mod tests {
 
         let mut down = others(1);
         down.healthy_for = None;
-        assert_eq!(validate(&down, CLUSTER, &[refused()]), None);
+        assert_eq!(check_voter_answers(&down, CLUSTER, &[refused()]), None);
     }
 
     #[test]
@@ -213,7 +220,7 @@ mod tests {
 
     #[test]
     fn voter_without_urls_is_accepted() {
-        assert_eq!(validate(&voter(1, "source-1", &[]), CLUSTER, &[]), None);
+        assert_eq!(check_voter_answers(&voter(1, "source-1", &[]), CLUSTER, &[]), None);
     }
 
     #[test]

@@ -1,6 +1,6 @@
-//! The first start with a backup: this member recovers it alone, and the others join it.
+//! The first start with a backup: this member recovers the backup alone, and the other members join afterwards.
 //!
-//! Its permit names the moment and the store. The agent recovers the backup next to the data directory, decides again, and
+//! The permit names the moment and the store. The agent recovers the backup next to the data directory, decides again, and
 //! only then uses the permit.
 
 use std::io;
@@ -24,20 +24,20 @@ use crate::member::{BootstrapPermit, RestoreRequest, WaitReason};
 
 /// How often the progress is reported.
 const REPORT_INTERVAL: Duration = Duration::from_secs(5);
-/// Time before another attempt. Each one reads the whole backup.
+/// Time before another attempt. Each attempt reads the whole backup.
 const RETRY_AFTER: Duration = Duration::from_secs(10);
 
 /// How far the recovery of a backup is.
 pub(super) enum Recovery {
-    /// This data directory was complete before the agent decided, so etcd may start with it.
+    /// This data directory was complete before the agent decided, so etcd may start.
     Ready(PathBuf),
-    /// etcd must not start yet, and the agent does this instead.
+    /// etcd must not start yet, and the agent takes this step instead.
     NotYet(Next),
 }
 
 impl Agent {
     /// Recovers a backup in the volume, next to the data directory.
-    /// The permit isn't used up by it, so that the controller can still give another one.
+    /// The recovery doesn't use up the permit, so that the controller can still grant another permit.
     pub(super) async fn recover(
         &mut self,
         facts: &Facts,
@@ -70,8 +70,7 @@ impl Agent {
         };
 
         match done {
-            // It has this name only when it is complete. Much may have changed meanwhile, so the agent observes and decides
-            // again before it uses the permit.
+            // Only a complete directory gets this name. Much may have changed meanwhile, so the agent observes and decides again before using the permit.
             Ok(directory) => {
                 std::fs::rename(directory, &recovered)?;
                 Ok(Recovery::NotYet(Next::Now))
@@ -87,7 +86,7 @@ impl Agent {
     }
 }
 
-/// Returns this member as the first one of a permit's cluster.
+/// Returns this member as the first member of a permit's cluster.
 pub(in crate::agent) fn restored_member(facts: &Facts, permit: &BootstrapPermit) -> Member {
     let urls = facts.config.peer_urls(facts.ordinal).join(",");
     Member::restored(&facts.name(), permit.initial_cluster.clone(), urls, permit.token.clone())
@@ -108,7 +107,7 @@ async fn recover_in(
     Ok(directory)
 }
 
-/// Recovers the database of a backup in an empty directory. Also returns which state that is, for a person.
+/// Recovers the database of a backup in an empty directory. Also returns a description of the recovered state, for a person.
 pub(in crate::agent) async fn recover_backup(
     scratch: &Path,
     request: &RestoreRequest,
@@ -118,6 +117,7 @@ pub(in crate::agent) async fn recover_backup(
     let location = Location { endpoint: request.endpoint_url.clone(), ..request.store.parse()? };
     let credentials = request.credentials.as_deref().map(|path| Credentials::read(Path::new(path)));
     let store = Store::open(location, &credentials.transpose()?.unwrap_or_default())?;
+
     let only_of_druid = false;
     let prepared = Prepared::read(&store, request.moment.parse()?, only_of_druid).await?;
 

@@ -1,4 +1,4 @@
-//! Detects joins that have failed: the member makes no progress any more, or voters can't connect to it. The duration
+//! Detects joins that have failed: the member makes no progress any more, or voters can't connect to the member. The duration
 //! of a join shows nothing: a large database over a slow line may take an hour.
 
 use std::time::{Duration, Instant};
@@ -6,16 +6,16 @@ use std::time::{Duration, Instant};
 /// The state of a joining member at one observation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stage {
-    /// The member waits for something that isn't its own fault, so that nothing can be said about its join.
+    /// The member waits for a reason outside of its control, so the wait says nothing about the join.
     Excused,
-    /// The member has not caught up. While it does, one of these numbers rises.
+    /// The member has not caught up. While the member makes progress, one of these numbers rises.
     Behind {
         /// Received bytes of the snapshot.
         received: u64,
-        /// Index of the last entry that it has applied.
+        /// Index of the last applied entry.
         applied: u64,
     },
-    /// The member has caught up, but voters have no connection to it.
+    /// The member has caught up, but voters have no connection to the member.
     Unreached,
 }
 
@@ -27,7 +27,7 @@ pub struct Stall {
 }
 
 impl Stall {
-    /// Creates it with the time that a join may take without progress.
+    /// Creates a detector. `patience` is the time that a join may take without progress.
     pub const fn new(patience: Duration) -> Self {
         Self { patience, since: None }
     }
@@ -49,12 +49,12 @@ mod tests {
 
     const PATIENCE: Duration = Duration::from_mins(2);
 
-    fn at(applied: u64) -> Stage {
+    fn behind(applied: u64) -> Stage {
         Stage::Behind { received: 7, applied }
     }
 
     /// Observes these stages, half the patience apart. Returns whether the join has failed at the last one.
-    fn failed(stages: &[Stage]) -> bool {
+    fn fails_after(stages: &[Stage]) -> bool {
         let (mut stall, start) = (Stall::new(PATIENCE), Instant::now());
         let steps = (0..).zip(stages).map(|(number, stage)| (start + PATIENCE / 2 * number, *stage));
         steps.map(|(now, stage)| stall.has_failed(stage, now)).last().unwrap()
@@ -62,27 +62,27 @@ mod tests {
 
     #[test]
     fn join_without_progress_fails() {
-        assert!(failed(&[at(1), at(1), at(1)]));
-        assert!(!failed(&[at(1), at(1)]));
+        assert!(fails_after(&[behind(1), behind(1), behind(1)]));
+        assert!(!fails_after(&[behind(1), behind(1)]));
     }
 
     #[test]
     fn join_with_progress_never_fails() {
-        let moving: Vec<Stage> = (0..100).map(at).collect();
-        assert!(!failed(&moving));
+        let moving: Vec<Stage> = (0..100).map(behind).collect();
+        assert!(!fails_after(&moving));
         let receives: Vec<Stage> = (0..100).map(|received| Stage::Behind { received, applied: 0 }).collect();
-        assert!(!failed(&receives));
+        assert!(!fails_after(&receives));
     }
 
     #[test]
     fn join_without_voter_connections_fails() {
-        assert!(failed(&[at(1), Stage::Unreached, Stage::Unreached, Stage::Unreached]));
-        assert!(!failed(&[Stage::Unreached, at(1), Stage::Unreached]));
+        assert!(fails_after(&[behind(1), Stage::Unreached, Stage::Unreached, Stage::Unreached]));
+        assert!(!fails_after(&[Stage::Unreached, behind(1), Stage::Unreached]));
     }
 
     #[test]
     fn excused_waiting_never_fails_a_join() {
-        assert!(!failed(&[Stage::Excused; 5]));
-        assert!(!failed(&[at(1), Stage::Excused, at(1), at(1)]));
+        assert!(!fails_after(&[Stage::Excused; 5]));
+        assert!(!fails_after(&[behind(1), Stage::Excused, behind(1), behind(1)]));
     }
 }

@@ -1,4 +1,4 @@
-//! Runs etcd as a child process: starts it, reads its output and stops it.
+//! Runs etcd as a child process: starts etcd, reads the output, and stops etcd.
 
 use std::io;
 use std::os::unix::process::ExitStatusExt as _;
@@ -21,11 +21,10 @@ use crate::member::WaitReason;
 use crate::telemetry;
 
 /// Timeout for `etcd --version`.
-const VERSION: Duration = Duration::from_secs(20);
+const VERSION_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Whether etcd gets an environment variable of the agent. It must not get etcd's own settings, nor proxies, since it
-/// would connect to its peers through them.
-fn is_kept(name: &str) -> bool {
+/// Whether etcd inherits an environment variable of the agent. etcd must get neither `ETCD_*` settings nor proxies, through which etcd would connect to the peers.
+fn is_inherited(name: &str) -> bool {
     let lower = name.to_ascii_lowercase();
     !lower.starts_with("etcd_")
         && !matches!(lower.as_str(), "http_proxy" | "https_proxy" | "all_proxy" | "no_proxy")
@@ -35,7 +34,7 @@ fn is_kept(name: &str) -> bool {
 #[derive(Clone, Debug)]
 pub struct Binary {
     path: PathBuf,
-    /// Its release, as it prints it.
+    /// The release that `etcd --version` prints.
     pub release: Release,
 }
 
@@ -48,23 +47,25 @@ pub enum NoBinary {
          spec.etcd.image or --etcd-image"
     )]
     Missing(String),
-    /// It can't be run, or doesn't print its release.
+    /// The binary can't be run, or doesn't print a release.
     #[error("{} --version: {said}: give an etcd image for this machine", .path.display())]
     Mute {
         /// The binary.
         path: PathBuf,
-        /// Its output, or why there is none.
+        /// The output, or why there is none.
         said: String,
     },
 }
 
 impl Binary {
-    /// Finds etcd in `PATH`, and asks it for its release.
+    /// Finds etcd in `PATH`, and asks the binary for its release.
     pub async fn find(search: &std::ffi::OsStr) -> Result<Self, NoBinary> {
         let found =
             std::env::split_paths(search).map(|directory| directory.join("etcd")).find(|path| path.is_file());
         let path = found.ok_or_else(|| NoBinary::Missing(search.to_string_lossy().into_owned()))?;
-        let asked = timeout(VERSION, command(&path).arg("--version").stdin(Stdio::null()).output()).await;
+
+        let asked =
+            timeout(VERSION_TIMEOUT, command(&path).arg("--version").stdin(Stdio::null()).output()).await;
         let output = match asked {
             Ok(Ok(output)) => String::from_utf8_lossy(&output.stdout).into_owned(),
             Ok(Err(error)) => return Err(NoBinary::Mute { path, said: error.to_string() }),
@@ -87,12 +88,12 @@ pub struct Child {
     closed: CancellationToken,
 }
 
-/// How etcd ended.
+/// How etcd exited.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ended {
-    /// The reason, as far as its output shows it.
+    /// The reason, as far as etcd's output shows one.
     pub why: WaitReason,
-    /// Its own message, and the remedy if one is known.
+    /// etcd's own message, and the remedy if one is known.
     pub message: String,
 }
 
@@ -102,7 +103,7 @@ impl Child {
         Self::start_hiding(binary, file, &[])
     }
 
-    /// Does the same, and doesn't pass on the lines of these levels.
+    /// Like [`Self::start`], but doesn't forward the lines of these log levels.
     pub(in crate::agent) fn start_hiding(
         binary: &Binary,
         file: &Path,
@@ -128,22 +129,22 @@ impl Child {
         Ok(Self { process, lines, readers, closed })
     }
 
-    /// Waits until etcd's output ends, as it does at its exit. Unlike [`Self::ended`], this doesn't borrow the child.
+    /// Waits until etcd's output is closed, which happens at etcd's exit. Unlike [`Self::ended`], this doesn't borrow the child.
     pub(in crate::agent) fn output_closed(&self) -> WaitForCancellationFutureOwned {
         self.closed.clone().cancelled_owned()
     }
 
-    /// Returns the process id, or `None` once etcd has ended.
+    /// Returns the process id, or `None` once etcd has exited.
     pub fn id(&self) -> Option<u32> {
         self.process.id()
     }
 
-    /// Returns why etcd makes no progress, if its output shows it.
+    /// Returns why etcd makes no progress, if the output shows a reason.
     pub fn complaint(&self) -> Option<(WaitReason, String)> {
         self.lines.lock().unwrap_or_else(PoisonError::into_inner).reason()
     }
 
-    /// Returns those of the given members that have no connection to this one.
+    /// Names the given members that have no connection to this member.
     pub fn unreached<'a>(&self, members: impl Iterator<Item = &'a Member>) -> Vec<String> {
         let lines = self.lines.lock().unwrap_or_else(PoisonError::into_inner);
         members.filter(|member| !lines.streams.is_reached_by(member.id)).map(Member::title).collect()
@@ -158,7 +159,7 @@ impl Child {
         self.lines.lock().unwrap_or_else(PoisonError::into_inner).rejected()
     }
 
-    /// Returns what to add to a message about a missing quorum if packets to a peer are lost. Otherwise it is empty.
+    /// Returns what to add to a message about a missing quorum if packets to a peer are lost, and otherwise an empty text.
     pub(in crate::agent) fn network_hint(&self) -> &'static str {
         if self.lines.lock().unwrap_or_else(PoisonError::into_inner).has_peer_timeouts() {
             "; connections to a peer time out: check its node, and the network"
@@ -172,11 +173,11 @@ impl Child {
         self.lines.lock().unwrap_or_else(PoisonError::into_inner).unresolved()
     }
 
-    /// Waits until etcd has ended.
+    /// Waits until etcd has exited.
     pub async fn ended(&mut self) -> Ended {
         let status = self.process.wait().await;
         for reader in self.readers.iter_mut().filter(|reader| !reader.is_finished()) {
-            // This reads the rest of its output, unless a process that it left behind keeps the pipe open.
+            // This reads the rest of etcd's output, unless a process that etcd left behind keeps the pipe open.
             let _ = timeout(Duration::from_secs(1), reader).await;
         }
         self.describe(status)
@@ -184,7 +185,7 @@ impl Child {
 
     fn describe(&self, status: io::Result<ExitStatus>) -> Ended {
         if status.as_ref().is_ok_and(|status| status.signal() == Some(Signal::KILL.as_raw())) {
-            // Its last output has nothing to do with a kill.
+            // etcd's last output has nothing to do with a kill.
             let message = "etcd was killed (signal 9), which is mostly a lack of memory: look at the pod's last state and \
                            events, and raise spec.etcd.resources.limits.memory";
             return Ended { why: WaitReason::EtcdCrashLooping, message: message.to_owned() };
@@ -206,7 +207,7 @@ impl Child {
         }
     }
 
-    /// Asks etcd to terminate, and kills it if it hasn't ended within `grace`.
+    /// Asks etcd to terminate, and kills an etcd that hasn't exited within `grace`.
     pub async fn stop(&mut self, grace: Duration) -> io::Result<()> {
         let pid = self.process.id().and_then(|id| i32::try_from(id).ok()).and_then(Pid::from_raw);
         if let Some(pid) = pid {
@@ -222,7 +223,7 @@ impl Child {
 
 fn command(path: &Path) -> Command {
     let mut command = Command::new(path);
-    let kept = std::env::vars_os().filter(|(name, _)| is_kept(&name.to_string_lossy()));
+    let kept = std::env::vars_os().filter(|(name, _)| is_inherited(&name.to_string_lossy()));
     command.env_clear().envs(kept);
     command
 }
@@ -236,7 +237,7 @@ fn forward_output(
     tokio::spawn(async move {
         let Some(mut from) = from else { return };
         let mut buffer = vec![0; 8192];
-        let mut filter = LevelFilter { hidden_levels, position: Position::LineStart };
+        let mut filter = LevelFilter { hidden_levels, position: LinePosition::LineStart };
         while let Ok(length @ 1..) = from.read(&mut buffer).await {
             let bytes = buffer.get(..length).unwrap_or_default();
             lines.lock().unwrap_or_else(PoisonError::into_inner).feed(bytes);
@@ -251,32 +252,35 @@ fn forward_output(
 /// Removes the lines of some levels from output that arrives in pieces.
 struct LevelFilter<'a> {
     hidden_levels: &'a [&'a str],
-    position: Position,
+    position: LinePosition,
 }
 
-/// Where the last piece of output ended. Only the start of a line shows its level.
+/// Where the last piece of output ended. Only the start of a line shows the log level.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Position {
+enum LinePosition {
     LineStart,
     InShownLine,
     InHiddenLine,
 }
 
 impl LevelFilter<'_> {
-    /// Returns what is passed on of the next piece.
+    /// Returns the bytes of the next piece that are forwarded.
     fn apply(&mut self, bytes: &[u8]) -> Vec<u8> {
         let mut output = Vec::new();
         for part in bytes.split_inclusive(|byte| *byte == b'\n') {
-            if self.position == Position::LineStart {
-                self.position =
-                    if self.has_hidden_level(part) { Position::InHiddenLine } else { Position::InShownLine };
+            if self.position == LinePosition::LineStart {
+                self.position = if self.has_hidden_level(part) {
+                    LinePosition::InHiddenLine
+                } else {
+                    LinePosition::InShownLine
+                };
             }
 
-            if self.position == Position::InShownLine {
+            if self.position == LinePosition::InShownLine {
                 output.extend_from_slice(part);
             }
             if part.ends_with(b"\n") {
-                self.position = Position::LineStart;
+                self.position = LinePosition::LineStart;
             }
         }
 
@@ -360,7 +364,7 @@ mod tests {
         for (name, kept) in
             [("HTTPS_PROXY", false), ("no_proxy", false), ("ETCD_NAME", false), ("GOGC", true)]
         {
-            assert_eq!(is_kept(name), kept, "{name}");
+            assert_eq!(is_inherited(name), kept, "{name}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The last lines of etcd's log, and which of them explains its end. The last one seldom does.
+//! The last lines of etcd's container log, and which line explains etcd's exit. The very last line seldom does.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -9,40 +9,40 @@ use crate::agent::process::streams::Streams;
 use crate::text::tail;
 
 /// Number of lines that are kept.
-const KEPT: usize = 50;
+const LINES_KEPT: usize = 50;
 /// Maximum length of a line that is kept, in bytes.
-const LINE_MAX: usize = 4096;
+const LINE_BYTES_MAX: usize = 4096;
 /// etcd logs a peer that stays unreachable at least every 30 s.
-const LOGGED_AGAIN: Duration = Duration::from_secs(40);
+const PEER_TIMEOUT_MEMORY: Duration = Duration::from_secs(40);
 
 /// The last lines of etcd's output, which arrives in pieces.
 #[derive(Debug, Default)]
 pub struct Lines {
-    /// Which members have a connection to this one, as far as the lines show it.
+    /// Which members have a connection to this member, according to the lines.
     pub streams: Streams,
     whole: VecDeque<String>,
     part: Vec<u8>,
-    /// The first line about a crash, or about the member's removal. What follows it may be longer than all that is kept.
+    /// The first line about a crash, or about the member's removal. More lines than are kept may follow.
     crash: Option<String>,
     /// When a connection to a peer has last timed out.
     peer_timeout: Option<Instant>,
 }
 
-const REMOVED: &str = "permanently removed from the cluster";
+const REMOVED_WORDS: &str = "permanently removed from the cluster";
 
 // Remedies that several lines share.
-const OTHER_IMAGE: &str = "use an image of the cluster's minor, or one above";
-const HOST_NAMES: &str = "put the member's host names into its peer certificate";
-const V2_DATA: &str =
+const IMAGE_REMEDY: &str = "use an image of the cluster's minor, or one above";
+const HOST_NAMES_REMEDY: &str = "put the member's host names into its peer certificate";
+const V2_REMEDY: &str =
     "the cluster once had keys of the v2 API, which etcd 3.6 rejects: join or run it with an image of 3.5";
-const CHANGED: &str = "the membership changed in between; tried again";
+const MEMBERSHIP_REMEDY: &str = "the membership changed in between; tried again";
 
-/// What lines of etcd 3.4 to 3.7 mean. The most telling ones come first.
+/// What lines of etcd 3.4 to 3.7 mean. The most telling lines come first.
 const MEANINGS: &[(&str, WaitReason, &str)] = &[
-    (REMOVED, WaitReason::Removed, "the member was removed"),
-    ("incompatible with current running cluster", WaitReason::Version, OTHER_IMAGE),
-    ("is not compatible; too high", WaitReason::Version, OTHER_IMAGE),
-    ("invalid downgrade", WaitReason::Version, OTHER_IMAGE),
+    (REMOVED_WORDS, WaitReason::Removed, "the member was removed"),
+    ("incompatible with current running cluster", WaitReason::Version, IMAGE_REMEDY),
+    ("is not compatible; too high", WaitReason::Version, IMAGE_REMEDY),
+    ("invalid downgrade", WaitReason::Version, IMAGE_REMEDY),
     // etcd 3.7 can't read entries of the v2 API any more, in which 3.5 stores its members' attributes (tried with
     // 3.7.3).
     (
@@ -51,13 +51,13 @@ const MEANINGS: &[(&str, WaitReason, &str)] = &[
         "the log still contains entries of etcd 3.5, which 3.7 can't read: run 3.6 until it has taken about 10000 \
          writes",
     ),
-    ("disallowed v2 WAL", WaitReason::Version, V2_DATA),
-    ("illegal v2store content", WaitReason::Version, V2_DATA),
-    ("disallowed custom content in v2store", WaitReason::Version, V2_DATA),
+    ("disallowed v2 WAL", WaitReason::Version, V2_REMEDY),
+    ("illegal v2store content", WaitReason::Version, V2_REMEDY),
+    ("disallowed custom content in v2store", WaitReason::Version, V2_REMEDY),
     ("unknown authority", WaitReason::Certificate, "compare the peer CA of both sides"),
-    ("does not match any of DNSNames", WaitReason::Certificate, HOST_NAMES),
-    ("certificate is valid for", WaitReason::Certificate, HOST_NAMES),
-    ("doesn't contain any IP SANs", WaitReason::Certificate, HOST_NAMES),
+    ("does not match any of DNSNames", WaitReason::Certificate, HOST_NAMES_REMEDY),
+    ("certificate is valid for", WaitReason::Certificate, HOST_NAMES_REMEDY),
+    ("doesn't contain any IP SANs", WaitReason::Certificate, HOST_NAMES_REMEDY),
     (
         "incompatible key usage",
         WaitReason::Certificate,
@@ -81,8 +81,8 @@ const MEANINGS: &[(&str, WaitReason, &str)] = &[
     ("crc mismatch", WaitReason::DataLost, "the log is damaged"),
     ("invalid database", WaitReason::DataLost, "the database is damaged"),
     ("no space left on device", WaitReason::Space, "enlarge the volume with spec.storageCapacity"),
-    ("member count is unequal", WaitReason::SourceMismatch, CHANGED),
-    ("no match found for existing member", WaitReason::SourceMismatch, CHANGED),
+    ("member count is unequal", WaitReason::SourceMismatch, MEMBERSHIP_REMEDY),
+    ("no match found for existing member", WaitReason::SourceMismatch, MEMBERSHIP_REMEDY),
     ("address already in use", WaitReason::Configuration, "another process listens on that port"),
     ("couldn't find local name", WaitReason::Configuration, "the bootstrap permit does not name this member"),
     ("failed to verify flags", WaitReason::Configuration, "correct the setting that is named"),
@@ -97,7 +97,7 @@ impl Lines {
         for byte in bytes {
             if *byte == b'\n' {
                 self.end_line();
-            } else if self.part.len() < LINE_MAX {
+            } else if self.part.len() < LINE_BYTES_MAX {
                 self.part.push(*byte);
             }
         }
@@ -106,7 +106,7 @@ impl Lines {
     fn end_line(&mut self) {
         let line = String::from_utf8_lossy(&std::mem::take(&mut self.part)).into_owned();
         self.streams.line(&line);
-        if line.starts_with("panic: ") || line.starts_with("fatal error: ") || line.contains(REMOVED) {
+        if line.starts_with("panic: ") || line.starts_with("fatal error: ") || line.contains(REMOVED_WORDS) {
             self.crash.get_or_insert_with(|| line.clone());
         }
         if line.contains("i/o timeout") && line.contains("remote-peer-id") {
@@ -114,16 +114,16 @@ impl Lines {
         }
 
         self.whole.push_back(line);
-        if self.whole.len() > KEPT {
+        if self.whole.len() > LINES_KEPT {
             self.whole.pop_front();
         }
     }
 
-    /// Returns why etcd ended, if its output shows it: the reason, and etcd's message with the remedy.
+    /// Returns why etcd exited, if the output shows a cause: the reason, and etcd's message with the remedy.
     pub fn reason(&self) -> Option<(WaitReason, String)> {
         for (needle, why, remedy) in MEANINGS {
             if let Some(line) = self.whole.iter().rev().find(|line| line.contains(needle)) {
-                return Some((*why, format!("{} ({remedy})", short(line))));
+                return Some((*why, format!("{} ({remedy})", summarize_line(line))));
             }
         }
         None
@@ -132,11 +132,11 @@ impl Lines {
     /// Returns the last line about a peer connection that was rejected.
     pub fn rejected(&self) -> Option<String> {
         let rejected = |line: &&String| line.contains("rejected connection on peer endpoint");
-        self.whole.iter().rev().find(rejected).map(|line| short(line))
+        self.whole.iter().rev().find(rejected).map(|line| summarize_line(line))
     }
 
     pub(super) fn has_peer_timeouts(&self) -> bool {
-        self.peer_timeout.is_some_and(|time| time.elapsed() < LOGGED_AGAIN)
+        self.peer_timeout.is_some_and(|time| time.elapsed() < PEER_TIMEOUT_MEMORY)
     }
 
     /// Returns the last host name that etcd couldn't resolve.
@@ -149,23 +149,23 @@ impl Lines {
     pub(crate) fn crash(&self) -> Option<(WaitReason, String)> {
         let line = self.crash.as_ref()?;
         if let Some((_, why, remedy)) = MEANINGS.iter().find(|(needle, ..)| line.contains(needle)) {
-            return Some((*why, format!("{} ({remedy})", short(line))));
+            return Some((*why, format!("{} ({remedy})", summarize_line(line))));
         }
 
         match self.reason() {
-            Some((why, before)) => Some((why, format!("{}, after {before}", short(line)))),
-            None => Some((WaitReason::EtcdCrashLooping, short(line))),
+            Some((why, before)) => Some((why, format!("{}, after {before}", summarize_line(line)))),
+            None => Some((WaitReason::EtcdCrashLooping, summarize_line(line))),
         }
     }
 
     /// Returns the last line that isn't empty.
     pub fn last(&self) -> Option<String> {
-        self.whole.iter().rev().find(|line| !line.trim().is_empty()).map(|line| short(line))
+        self.whole.iter().rev().find(|line| !line.trim().is_empty()).map(|line| summarize_line(line))
     }
 }
 
-/// Returns the message and the error of a structured line, or another line as it is.
-fn short(line: &str) -> String {
+/// Returns the message and the error of a structured line, or the end of any other line.
+fn summarize_line(line: &str) -> String {
     let Ok(parsed) = serde_json::from_str::<serde_json::Value>(line) else { return tail(line) };
     let field = |name| parsed.get(name).and_then(serde_json::Value::as_str);
     match (field("msg"), field("error")) {
@@ -229,11 +229,11 @@ mod tests {
 
         assert_eq!(lines.reason().unwrap().0, WaitReason::DataLost);
         assert_eq!(lines.last().unwrap(), "goroutine 1");
-        lines.feed("x".repeat(LINE_MAX * 2).as_bytes());
-        for _ in 0..KEPT * 2 {
+        lines.feed("x".repeat(LINE_BYTES_MAX * 2).as_bytes());
+        for _ in 0..LINES_KEPT * 2 {
             lines.feed(b"\n");
         }
-        assert_eq!((lines.whole.len(), lines.part.len()), (KEPT, 0));
+        assert_eq!((lines.whole.len(), lines.part.len()), (LINES_KEPT, 0));
     }
 
     #[test]
@@ -244,7 +244,7 @@ mod tests {
     #[test]
     fn removal_is_remembered_while_many_peers_are_stopped() {
         let mut lines = lines("the member has been permanently removed from the cluster\n");
-        lines.feed("stopped remote peer\n".repeat(2 * KEPT).as_bytes());
+        lines.feed("stopped remote peer\n".repeat(2 * LINES_KEPT).as_bytes());
         assert_eq!(lines.crash().unwrap().0, WaitReason::Removed);
     }
 
@@ -252,7 +252,7 @@ mod tests {
     fn crash_is_quoted_after_a_long_stack_trace() {
         let mut lines = Lines::default();
         lines.feed(b"panic: not implemented\n");
-        lines.feed("\tschedule.go:101 +0x16f\n".repeat(2 * KEPT).as_bytes());
+        lines.feed("\tschedule.go:101 +0x16f\n".repeat(2 * LINES_KEPT).as_bytes());
         assert_eq!(lines.crash().unwrap().1, "panic: not implemented");
     }
 }

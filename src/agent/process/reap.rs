@@ -1,4 +1,4 @@
-//! Reaps orphaned processes. They become children of a container's first process, which must collect their exit status.
+//! Reaps orphaned processes. Orphans become children of a container's first process, which must collect their exit status.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -23,19 +23,19 @@ pub async fn run() {
     }
 }
 
-/// Reaps the zombies that were already there at the last check. Returns those that are there now.
+/// Reaps the zombies that were already there at the last check. Returns the present zombies.
 fn reap(before: &BTreeSet<i32>) -> BTreeSet<i32> {
     let now = zombies(std::process::id());
     for id in now.intersection(before) {
         if let Some(pid) = Pid::from_raw(*id) {
-            // It may already be gone.
+            // The zombie may already be gone.
             let _ = waitpid(Some(pid), WaitOptions::NOHANG);
         }
     }
     now
 }
 
-/// Returns the children of a process that have ended, and whose exit status was not collected.
+/// Returns the children of a process that have exited, and whose exit status was not collected.
 fn zombies(parent: u32) -> BTreeSet<i32> {
     let Ok(processes) = fs::read_dir("/proc") else { return BTreeSet::new() };
     let ids = processes.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse::<i32>().ok());

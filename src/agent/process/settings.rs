@@ -20,7 +20,7 @@ pub const METRICS_PORT: u16 = crate::etcd::METRICS_PORT;
 /// How etcd starts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StartMode {
-    /// With an existing log. etcd then ignores the other settings for its first start.
+    /// With an existing WAL. etcd then ignores the settings for a first start.
     Again,
     /// As a member of a new cluster.
     New {
@@ -71,6 +71,7 @@ impl Settings<'_> {
         let mut set = |key: &str, value: Value| file.insert(key.to_owned(), value);
         let Config { endpoints, etcd, .. } = self.config;
         let listen = |scheme: Scheme, port: u16| format!("{}://{}:{port}", scheme.name(), self.listen);
+
         set("name", json!(self.config.member(self.ordinal)));
         set("data-dir", json!(self.data));
         set("listen-peer-urls", json!(listen(endpoints.peer_scheme, endpoints.peer_port)));
@@ -88,7 +89,7 @@ impl Settings<'_> {
         set("backend-bbolt-freelist-type", json!(etcd.freelist_type));
 
         let (state, initial_cluster) = match self.begin {
-            // etcd requires its own name in the value, even if it has a log and ignores the value.
+            // etcd requires the member's own name in the value, even if there is a WAL and the value is ignored.
             StartMode::Again => ("existing", self.config.initial_cluster()),
             StartMode::New { initial_cluster, .. } => ("new", initial_cluster.clone()),
             StartMode::Existing { initial_cluster } => ("existing", initial_cluster.clone()),
@@ -102,16 +103,15 @@ impl Settings<'_> {
 
         let (client, peer) = self.tls;
         if endpoints.client_scheme == Scheme::Https {
-            set("client-transport-security", transport(client, Map::new()));
+            set("client-transport-security", transport_security(client, Map::new()));
         }
         if endpoints.peer_scheme == Scheme::Https {
-            set("peer-transport-security", transport(peer, self.peer_extras()?));
+            set("peer-transport-security", transport_security(peer, self.peer_extras()?));
         }
         Ok(Value::Object(file))
     }
 
-    /// Returns the same, with what a pod has beyond its configuration. With `closed_to`, the client port listens only on
-    /// that address.
+    /// Like [`Self::file`], with the settings that a pod has beyond the configuration. With `closed_to`, the client port listens only on that address.
     pub(in crate::agent) fn file_for(
         &self,
         mounted: &Mounted,
@@ -139,23 +139,26 @@ impl Settings<'_> {
             file.insert("client-transport-security".to_owned(), automatic.clone());
         }
 
-        // A member that listens without TLS needs it, too, for the peers that have switched.
+        // A member that listens without TLS still needs TLS for the peers that have switched.
         if mounted.has_peer_tls() {
-            let peers =
-                if modes.peers.is_automatic { automatic } else { transport(peer_paths, self.peer_extras()?) };
+            let peers = if modes.peers.is_automatic {
+                automatic
+            } else {
+                transport_security(peer_paths, self.peer_extras()?)
+            };
             file.insert("peer-transport-security".to_owned(), peers);
         }
 
-        // A member on its way back to plain needs a quorum for that, which peers that reject each other's addresses don't have.
+        // A member needs a quorum to switch back to plain HTTP, and peers that reject each other's addresses have no quorum.
         if modes.peers.is_plain
             && !modes.peers.is_automatic
             && self.config.endpoints.peer_scheme == Scheme::Https
         {
             if self.release.minor.can_skip_client_san_verification() {
                 let skip = Map::from_iter([("skip-client-san-verification".to_owned(), json!(true))]);
-                file.insert("peer-transport-security".to_owned(), transport(peer_paths, skip));
+                file.insert("peer-transport-security".to_owned(), transport_security(peer_paths, skip));
             } else {
-                // 3.5 has no key for it, and reads the file into its own structure.
+                // 3.5 has no key for this setting, but unmarshals the file into its internal structure.
                 file.insert("PeerTLSInfo".to_owned(), json!({"SkipClientSANVerify": true}));
             }
         }
@@ -180,8 +183,7 @@ impl Settings<'_> {
     }
 }
 
-/// Returns the levels of etcd's log that the further settings hide. etcd still writes them: the agent reads in them which peers
-/// have connected.
+/// Returns the log levels that the further settings hide. etcd still writes these lines, since they tell the agent which peers have connected.
 pub(in crate::agent) fn hidden_levels(further: &settings::Settings) -> &'static [&'static str] {
     match further.get(LOG_LEVEL).and_then(Value::as_str) {
         Some("warn") => &["info"],
@@ -203,7 +205,7 @@ pub(in crate::agent) fn with_further(
     file
 }
 
-fn transport(paths: &Paths, mut section: Map<String, Value>) -> Value {
+fn transport_security(paths: &Paths, mut section: Map<String, Value>) -> Value {
     section.insert("cert-file".to_owned(), json!(paths.certificate));
     section.insert("key-file".to_owned(), json!(paths.key));
     section.insert("client-cert-auth".to_owned(), json!(true));

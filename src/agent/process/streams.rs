@@ -1,5 +1,4 @@
-//! Detects which members can reach this one, from etcd's log. Each member opens connections to the peers that it
-//! receives messages from, and the log names the peer by its member id. Such a connection proves that the peer can
+//! Detects which members can reach this member, from etcd's container log. Each member opens connections to the peers that it receives messages from, and the log names the peer by member id. Such a connection proves that the peer can
 //! reach this member, which etcd itself never checks. This works behind address translation too, where an IP address
 //! would prove nothing.
 
@@ -10,9 +9,9 @@ use serde_json::Value;
 use crate::member::MemberId;
 
 /// Part of every message about such a connection.
-const MARK: &str = "TCP streaming connection with remote peer";
+const STREAM_WORDS: &str = "TCP streaming connection with remote peer";
 /// Field of messages about connections that the other side opened.
-const INBOUND: &str = "stream-writer-type";
+const INBOUND_FIELD: &str = "stream-writer-type";
 
 /// Connections that other members have opened, by kind of stream.
 #[derive(Debug, Default)]
@@ -23,16 +22,16 @@ pub struct Streams {
 impl Streams {
     /// Reads a line of etcd's log.
     pub fn line(&mut self, line: &str) {
-        if line.contains(MARK) && line.contains(INBOUND) {
-            self.event(line);
+        if line.contains(STREAM_WORDS) && line.contains(INBOUND_FIELD) {
+            self.apply_event(line);
         }
     }
 
-    fn event(&mut self, line: &str) -> Option<()> {
+    fn apply_event(&mut self, line: &str) -> Option<()> {
         let parsed: Value = serde_json::from_str(line).ok()?;
         let field = |name| parsed.get(name).and_then(Value::as_str);
         let message = field("msg")?;
-        let kind = field(INBOUND)?.to_owned();
+        let kind = field(INBOUND_FIELD)?.to_owned();
         let member = field("remote-peer-id")?.parse().ok()?;
         let kinds = self.open.entry(member).or_default();
 
@@ -40,7 +39,7 @@ impl Streams {
             "established" => {
                 kinds.insert(kind);
             }
-            // The writer has stopped, and all of its connections are closed.
+            // The writer has stopped, and all the writer's connections are closed.
             "stopped" => kinds.clear(),
             _ => {
                 kinds.remove(&kind);
@@ -50,7 +49,7 @@ impl Streams {
         Some(())
     }
 
-    /// Whether a member has a connection to this one.
+    /// Whether a member has a connection to this member.
     pub fn is_reached_by(&self, member: MemberId) -> bool {
         self.open.get(&member).is_some_and(|kinds| !kinds.is_empty())
     }
@@ -62,7 +61,7 @@ mod tests {
 
     fn line(word: &str, field: &str) -> String {
         format!(
-            r#"{{"level":"info","msg":"{word} {MARK}","{field}":"stream Message","local-member-id":"1","remote-peer-id":"d1b2"}}"#
+            r#"{{"level":"info","msg":"{word} {STREAM_WORDS}","{field}":"stream Message","local-member-id":"1","remote-peer-id":"d1b2"}}"#
         )
     }
 
@@ -71,7 +70,7 @@ mod tests {
         let (mut streams, other) = (Streams::default(), MemberId(0xd1b2));
         streams.line(&line("established", "stream-reader-type"));
         assert!(!streams.is_reached_by(other));
-        streams.line(&line("established", INBOUND));
+        streams.line(&line("established", INBOUND_FIELD));
         assert!(streams.is_reached_by(other));
         assert!(!streams.is_reached_by(MemberId(1)));
     }
@@ -80,8 +79,8 @@ mod tests {
     fn lost_connection_no_longer_counts() {
         for word in ["lost", "closed", "stopped"] {
             let mut streams = Streams::default();
-            streams.line(&line("established", INBOUND));
-            streams.line(&line(word, INBOUND));
+            streams.line(&line("established", INBOUND_FIELD));
+            streams.line(&line(word, INBOUND_FIELD));
             assert!(!streams.is_reached_by(MemberId(0xd1b2)), "{word}");
         }
     }

@@ -1,5 +1,4 @@
-//! Reads what the controller has written for this agent, and writes the agent's report. It accesses objects by name
-//! only.
+//! Reads what the controller has written for this agent, and writes the agent's report. The agent accesses objects by name only.
 
 use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Pod, Secret};
 use kube::api::{Api, ObjectMeta, Patch, PatchParams};
@@ -92,7 +91,7 @@ enum AnnotationError {
 /// What the agent uses of its own pod.
 #[derive(Clone, Debug)]
 pub struct OwnPod {
-    /// Resource version, for a write that must not overwrite another one.
+    /// Resource version, for a write that must not overwrite another write.
     version: Option<String>,
     permit: Option<BootstrapPermit>,
     removal_request: Option<RemovalRequest>,
@@ -104,7 +103,7 @@ pub struct OwnPod {
 }
 
 impl ApiServer {
-    /// Creates it for the agent in this pod.
+    /// Creates the client for the agent in this pod.
     pub fn new(client: kube::Client, identity: Identity) -> Self {
         let namespace = &identity.namespace;
         Self {
@@ -120,9 +119,11 @@ impl ApiServer {
     pub async fn config(&self) -> Result<(Config, Starts), ApiFault> {
         let (name, map) = self.config_map().await?;
         let text = map.data.as_ref().and_then(|data| data.get(Config::KEY));
-        let unusable = |fault: String| content("configmap", &name, fault);
+        let unusable = |fault: String| unusable_content("configmap", &name, fault);
+
         let text = text.ok_or_else(|| unusable(format!("it has no {}", Config::KEY)))?;
         let config = Config::read(text).map_err(unusable)?;
+
         let starts = map.data.as_ref().and_then(|data| data.get(Starts::KEY));
         let starts = starts.map(|text| Starts::read(text)).transpose().map_err(unusable)?;
         Ok((config, starts.unwrap_or_default()))
@@ -133,10 +134,10 @@ impl ApiServer {
         let name = ClusterRecord::name(&self.identity.etcd);
         let map = self.target("get", "configmaps", &name).call(self.maps.get_opt(&name)).await?;
         let read = |map: ConfigMap| ClusterRecord::read(map.data.as_ref());
-        map.map(read).transpose().map_err(|fault| content("configmap", &name, fault))
+        map.map(read).transpose().map_err(|fault| unusable_content("configmap", &name, fault))
     }
 
-    /// Reads the clusters that the recorded one has succeeded.
+    /// Reads the clusters that the recorded cluster has succeeded.
     pub(crate) async fn former_clusters(&self) -> Result<Vec<ClusterId>, ApiFault> {
         let name = ClusterRecord::name(&self.identity.etcd);
         let map = self.target("get", "configmaps", &name).call(self.maps.get_opt(&name)).await?;
@@ -152,11 +153,13 @@ impl ApiServer {
         &self.identity.namespace
     }
 
-    /// Reads the wanted users, if the controller has listed them.
+    /// Reads the wanted users, if the controller has listed any.
     pub(crate) async fn users(&self) -> Result<Option<Users>, ApiFault> {
         let (name, map) = self.config_map().await?;
         let users = map.data.as_ref().and_then(|data| data.get(Users::KEY)).map(|text| format::decode(text));
-        users.transpose().map_err(|fault| content("configmap", &name, format!("{}: {fault}", Users::KEY)))
+        users
+            .transpose()
+            .map_err(|fault| unusable_content("configmap", &name, format!("{}: {fault}", Users::KEY)))
     }
 
     /// Reads the drain time, if the controller has set one and the API server answers.
@@ -165,7 +168,7 @@ impl ApiServer {
         map.data?.get(DRAIN_KEY)?.parse().ok()
     }
 
-    /// Reads the UID of this pod's PVC. Returns `None` if that is gone, or the controller hasn't given access to it.
+    /// Reads the UID of this pod's PVC. Returns `None` if the PVC is gone, or the controller hasn't granted access.
     pub(crate) async fn claim_uid(&self) -> Result<Option<String>, ApiFault> {
         let (_, map) = self.config_map().await?;
         let data = map.data.unwrap_or_default();
@@ -180,7 +183,7 @@ impl ApiServer {
         }
     }
 
-    /// Reads the members' ConfigMap, and returns it with its name.
+    /// Reads the members' ConfigMap. Also returns the ConfigMap's name.
     async fn config_map(&self) -> Result<(String, ConfigMap), ApiFault> {
         let name = Config::name(&self.identity.etcd);
         let map = self.target("get", "configmaps", &name).call(self.maps.get(&name)).await?;
@@ -195,7 +198,7 @@ impl ApiServer {
         Ok(conditions.iter().any(|condition| condition.type_ == "Ready" && condition.status == "True"))
     }
 
-    /// Reads when a pod was created. Returns `None` if it is being deleted, or can't be read.
+    /// Reads when a pod was created. Returns `None` if the pod is being deleted, or can't be read.
     pub(crate) async fn created(&self, pod: &str) -> Option<jiff::Timestamp> {
         let metadata = self.target("get", "pods", pod).call(self.pods.get_metadata(pod)).await.ok()?.metadata;
         if metadata.deletion_timestamp.is_some() {
@@ -229,16 +232,16 @@ impl ApiServer {
             return Err(ApiFault::AnotherPod(name.clone()));
         }
 
-        let unusable = |error: AnnotationError| content("pod", name, error.to_string());
+        let unusable = |error: AnnotationError| unusable_content("pod", name, error.to_string());
         Ok(OwnPod {
-            permit: annotation(&metadata, BOOTSTRAP_PERMIT).map_err(unusable)?,
-            removal_request: annotation(&metadata, REMOVAL_REQUEST).map_err(unusable)?,
-            eviction_request: annotation(&metadata, EVICTION_REQUEST).map_err(unusable)?,
+            permit: decode_annotation(&metadata, BOOTSTRAP_PERMIT).map_err(unusable)?,
+            removal_request: decode_annotation(&metadata, REMOVAL_REQUEST).map_err(unusable)?,
+            eviction_request: decode_annotation(&metadata, EVICTION_REQUEST).map_err(unusable)?,
             // A later release may know other tasks.
-            task_request: annotation(&metadata, TASK_REQUEST).unwrap_or_default(),
-            action_request: annotation(&metadata, TASK_REQUEST).unwrap_or_default(),
+            task_request: decode_annotation(&metadata, TASK_REQUEST).unwrap_or_default(),
+            action_request: decode_annotation(&metadata, TASK_REQUEST).unwrap_or_default(),
             // A report that can't be read is from another release, and will be overwritten.
-            report: annotation(&metadata, MEMBER_REPORT).unwrap_or_default(),
+            report: decode_annotation(&metadata, MEMBER_REPORT).unwrap_or_default(),
             version: metadata.resource_version,
         })
     }
@@ -289,7 +292,7 @@ impl ApiServer {
             Err(error) => return Err(error.into()),
         };
 
-        let report: Option<Report> = annotation(&metadata, MEMBER_REPORT).unwrap_or_default();
+        let report: Option<Report> = decode_annotation(&metadata, MEMBER_REPORT).unwrap_or_default();
         let Some(report) = report.filter(|report| report.etcd == etcd) else {
             return Ok((Sibling { pod: pod.to_owned(), volume: None, why: None }, Stamp::default()));
         };
@@ -300,7 +303,7 @@ impl ApiServer {
         Ok((Sibling { pod: pod.to_owned(), volume: Some(report.volume), why }, stamp))
     }
 
-    /// Writes the report. With `unchanged`, the write fails if the pod has changed since it was read.
+    /// Writes the report. With `unchanged`, the write fails if the pod has changed since that read.
     pub async fn report(&self, annotation: &str, unchanged: Option<&OwnPod>) -> Result<(), ApiFault> {
         let name = &self.identity.pod;
         let version = unchanged.and_then(|pod| pod.version.as_ref());
@@ -344,7 +347,7 @@ impl OwnPod {
         self.action_request.as_ref()
     }
 
-    /// Returns the same, if it is a [`TaskRequest`](crate::member::TaskRequest).
+    /// Returns the controller's request, if the request is a [`TaskRequest`](crate::member::TaskRequest).
     #[deprecated = "it knows only the first tasks"]
     #[allow(deprecated)]
     pub const fn task_request(&self) -> Option<&crate::member::TaskRequest> {
@@ -361,7 +364,7 @@ impl OwnPod {
     }
 }
 
-fn annotation<T: serde::de::DeserializeOwned>(
+fn decode_annotation<T: serde::de::DeserializeOwned>(
     metadata: &ObjectMeta,
     name: &'static str,
 ) -> Result<Option<T>, AnnotationError> {
@@ -374,6 +377,6 @@ fn annotation<T: serde::de::DeserializeOwned>(
     format::decode(text).map(Some).map_err(|cause| AnnotationError::Malformed { name, cause })
 }
 
-fn content(kind: &str, name: &str, fault: String) -> ApiFault {
+fn unusable_content(kind: &str, name: &str, fault: String) -> ApiFault {
     ApiFault::Content { object: format!("{kind} {name:?}"), fault }
 }

@@ -1,4 +1,4 @@
-//! Derives from etcd's metrics how much CPU and memory it has used in the last hour, and whether its disk is slow.
+//! Derives from etcd's metrics how much CPU and memory etcd has used in the last hour, and whether the disk is slow.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -6,22 +6,22 @@ use std::time::{Duration, Instant};
 use crate::member::Usage;
 
 /// Time between two samples.
-const EVERY: Duration = Duration::from_secs(20);
+const SAMPLE_INTERVAL: Duration = Duration::from_secs(20);
 /// How long a sample counts.
-const KEPT: Duration = Duration::from_hours(1);
+const SAMPLE_LIFETIME: Duration = Duration::from_hours(1);
 /// Memory of the agent, which shares the container.
-const AGENT: u64 = 16 << 20;
-/// The buckets of etcd's histogram that count as slow, in milliseconds. etcd's documentation asks for less than 10.
-const SLOW: u64 = 32;
-/// Fewer writes than these have no 99th percentile.
-const ENOUGH: u64 = 200;
+const AGENT_BYTES: u64 = 16 << 20;
+/// The buckets of etcd's histogram count as slow from this bound on. etcd's documentation asks for less than 10 ms.
+const SLOW_FSYNC_MILLISECONDS: u64 = 32;
+/// Fewer writes have no 99th percentile.
+const FSYNCS_MIN: u64 = 200;
 
 /// The samples of one run of etcd.
 #[derive(Debug, Default)]
-pub(in crate::agent) struct Meter(VecDeque<Sample>);
+pub(in crate::agent) struct Meter(VecDeque<UsageSample>);
 
 #[derive(Debug)]
-struct Sample {
+struct UsageSample {
     time: Instant,
     cpu: Duration,
     memory: u64,
@@ -35,23 +35,15 @@ struct Bucket {
     count: u64,
 }
 
-impl Sample {
+impl UsageSample {
     fn read(metrics: &str, time: Instant) -> Option<Self> {
-        // Prometheus' format has floating-point numbers. `Duration` rounds them without a cast.
-        let number = |text: &str| Duration::try_from_secs_f64(text.trim().parse().ok()?).ok();
-        let value = |name: &str| metrics.lines().find_map(|line| number(line.strip_prefix(name)?));
-        let bucket = |line: &str| {
-            let (bound, count) =
-                line.strip_prefix("etcd_disk_wal_fsync_duration_seconds_bucket{le=\"")?.split_once("\"}")?;
-            let bound = number(bound).unwrap_or(Duration::from_mins(1));
-            Some(Bucket { bound, count: number(count)?.as_secs() })
-        };
+        let value = |name: &str| metrics.lines().find_map(|line| parse_number(line.strip_prefix(name)?));
 
         Some(Self {
             time,
             cpu: value("process_cpu_seconds_total ")?,
             memory: value("process_resident_memory_bytes ")?.as_secs(),
-            fsyncs: metrics.lines().filter_map(bucket).collect(),
+            fsyncs: metrics.lines().filter_map(parse_fsync_bucket).collect(),
         })
     }
 
@@ -62,22 +54,37 @@ impl Sample {
     }
 }
 
+/// Parses a value of a metric. Prometheus' format has floating-point numbers, which `Duration` rounds without a cast.
+fn parse_number(text: &str) -> Option<Duration> {
+    Duration::try_from_secs_f64(text.trim().parse().ok()?).ok()
+}
+
+fn parse_fsync_bucket(line: &str) -> Option<Bucket> {
+    let rest = line.strip_prefix("etcd_disk_wal_fsync_duration_seconds_bucket{le=\"")?;
+    let (bound, count) = rest.split_once("\"}")?;
+    let bound = parse_number(bound).unwrap_or(Duration::from_mins(1));
+    Some(Bucket { bound, count: parse_number(count)?.as_secs() })
+}
+
 impl Meter {
     pub(in crate::agent) fn is_due(&self, now: Instant) -> bool {
-        self.0.back().is_none_or(|last| now.duration_since(last.time) >= EVERY)
+        self.0.back().is_none_or(|last| now.duration_since(last.time) >= SAMPLE_INTERVAL)
     }
 
-    /// Takes a sample, and updates the usage once there are two.
+    /// Takes a sample, and updates the usage once there are two samples.
     pub(in crate::agent) fn note(&mut self, metrics: &str, now: Instant, usage: &mut Usage) {
-        self.0.retain(|sample| now.duration_since(sample.time) < KEPT);
-        self.0.extend(Sample::read(metrics, now));
+        self.0.retain(|sample| now.duration_since(sample.time) < SAMPLE_LIFETIME);
+        self.0.extend(UsageSample::read(metrics, now));
+
         let pairs = self.0.iter().zip(self.0.iter().skip(1));
         let rates = pairs.filter_map(|(before, after)| after.millicores_since(before));
         let Some(cpu) = rates.max() else { return };
 
         usage.cpu_millicores = u64::try_from(cpu).unwrap_or(u64::MAX).max(1);
-        usage.memory_bytes = self.0.iter().map(|sample| sample.memory + AGENT).max().unwrap_or_default();
-        usage.slow_fsync_milliseconds = self.fsync().filter(|time| *time >= SLOW).unwrap_or_default();
+        usage.memory_bytes =
+            self.0.iter().map(|sample| sample.memory + AGENT_BYTES).max().unwrap_or_default();
+        usage.slow_fsync_milliseconds =
+            self.fsync().filter(|time| *time >= SLOW_FSYNC_MILLISECONDS).unwrap_or_default();
     }
 
     /// Returns the 99th percentile of the writes between the first and the last sample, in milliseconds.
@@ -90,7 +97,7 @@ impl Meter {
         }
 
         let all = buckets.last()?.count;
-        if all < ENOUGH {
+        if all < FSYNCS_MIN {
             return None;
         }
 

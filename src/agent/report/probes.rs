@@ -1,5 +1,5 @@
 //! Answers readiness and liveness probes over plain HTTP. The pod is ready if its member is a voter and answers a
-//! linearizable read. It is alive as long as the agent runs, since an alarm or a long snapshot must never lead to
+//! linearizable read. The pod is alive as long as the agent runs, since an alarm or a long snapshot must never lead to
 //! restarts.
 
 use std::io;
@@ -15,14 +15,16 @@ use tokio::sync::oneshot;
 
 use crate::agent::etcd::local::Local;
 
-/// Answers probes as long as the process runs. It starts once the port is known, which is in the configuration.
+/// Answers probes as long as the process runs. Starts to listen once the agent has read the port from the configuration.
 pub async fn serve(address: IpAddr, port: oneshot::Receiver<u16>, local: Arc<Local>) -> io::Result<()> {
-    // The agent has ended before it knew the port.
+    // The agent has exited without knowing the port.
     let Ok(port) = port.await else { return std::future::pending().await };
+
     let address = SocketAddr::new(address, port);
-    let named =
-        |error: io::Error| io::Error::new(error.kind(), format!("can't listen on {address}: {error}"));
-    let listener = TcpListener::bind(address).await.map_err(named)?;
+    let listener = TcpListener::bind(address)
+        .await
+        .map_err(|error| io::Error::new(error.kind(), format!("can't listen on {address}: {error}")))?;
+
     let router = Router::new().route("/livez", get(alive)).route("/readyz", get(ready)).with_state(local);
     axum::serve(listener, router).await
 }

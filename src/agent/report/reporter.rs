@@ -1,4 +1,4 @@
-//! Creates a member's report from what the agent knows, and writes it when it changes or is due.
+//! Creates a member's report from what the agent knows, and writes the report after a change, or when a renewal is due.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -28,33 +28,33 @@ pub struct Reporter {
     written_usage: Usage,
     stamp: Stamp,
     written_stamp: Stamp,
-    /// When the annotation was last written, if only to renew it.
+    /// When the annotation was last written, if only as a renewal.
     renewed: Instant,
 }
 
-/// What the API server must check before it stores a report.
+/// What the API server must check before storing a report.
 #[derive(Clone, Copy)]
 enum Precondition<'a> {
     None,
-    /// The pod is still as it was read.
+    /// The pod hasn't changed since this read.
     Unchanged(&'a OwnPod),
 }
 
 /// Time between two writes that differ only in the message of a wait. Endpoints that fail in turn must not cause a
 /// write each time.
-const REWORDED: Duration = Duration::from_secs(30);
+const MESSAGE_INTERVAL: Duration = Duration::from_secs(30);
 
-/// Time between two writes that differ only in a learner's progress. That is often enough for a person who watches it.
-const MOVED: Duration = Duration::from_secs(5);
+/// Time between two writes that differ only in a learner's progress. That is often enough for a person who watches the join.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Time between two writes that differ only in the committed index, while etcd runs. When etcd ends, the last index is
+/// Time between two writes that differ only in the committed index, while etcd runs. When etcd exits, the last index is
 /// written at once.
-const COMMITTED: Duration = Duration::from_mins(10);
+const COMMIT_INTERVAL: Duration = Duration::from_mins(10);
 /// Number of entries that must have been committed by then. Without writes to the cluster, there are no writes of the
 /// report either.
-const COMMITTED_MORE: u64 = 100;
-/// The same time while a voter is missing. A write may then be on no more volumes than a quorum needs, so each entry counts.
-const COMMITTED_WITH_FEWER: Duration = Duration::from_secs(5);
+const COMMIT_ENTRIES_MIN: u64 = 100;
+/// Replaces `COMMIT_INTERVAL` while a voter is missing. A write may then be on no more volumes than a quorum needs, so each entry counts.
+const DEGRADED_COMMIT_INTERVAL: Duration = Duration::from_secs(5);
 
 impl Reporter {
     /// Creates the reporter of a member that has just started. `etcd` is the Etcd's UID.
@@ -83,7 +83,7 @@ impl Reporter {
         &mut self.usage
     }
 
-    /// Returns the stamp of the next report, for changes. It gets its time when it is written.
+    /// Returns the stamp of the next report, for changes. Each write sets the stamp's time.
     pub(in crate::agent) const fn stamp(&mut self) -> &mut Stamp {
         &mut self.stamp
     }
@@ -93,7 +93,7 @@ impl Reporter {
         &mut self.report
     }
 
-    /// Sets what is in the volume, and which member that belongs to. `begins` is true while etcd starts for the first
+    /// Sets what is in the volume, and which member the data belongs to. `begins` is true while etcd starts for the first
     /// time and creates its data.
     pub fn volume(&mut self, pod: &str, data: &Data, noted: &RecordState, begins: bool) {
         describe_volume(&mut self.report, pod, data, noted, begins);
@@ -107,7 +107,7 @@ impl Reporter {
         }
     }
 
-    /// Sets the members from etcd's member list, and which of them are unhealthy voters.
+    /// Sets the members from etcd's member list, and marks the unhealthy voters.
     pub fn listed(&mut self, members: &[etcdserverpb::Member], unhealthy: &BTreeSet<MemberId>) {
         self.list(members.iter().map(|member| Listed {
             id: MemberId(member.id),
@@ -131,15 +131,16 @@ impl Reporter {
         self.stamp.peer_checksums.clear();
         self.report.members = members.collect();
         self.report.members.sort_by_key(|member| member.id);
+
         let mut before = std::mem::take(&mut self.stamp.unhealthy_since);
         for member in self.report.members.iter().filter(|member| member.unhealthy) {
             self.stamp.unhealthy_since.insert(member.id, before.remove(&member.id).unwrap_or_else(now));
         }
 
-        // A voter may be back with other data. No report may show it as healthy and as compared.
+        // A voter may be back with other data. No report may show that voter as both healthy and compared.
         if self.report.members.iter().any(|member| before.contains_key(&member.id)) {
             self.stamp.comparison.take_if(|comparison| comparison.occasion.is_some());
-            // Later learners don't read the members that this one has found equal.
+            // Later learners don't read the members that this member has found equal.
             for group in self.stamp.comparison.iter_mut().flat_map(|comparison| &mut comparison.groups) {
                 group.retain(|id| !before.contains_key(id));
             }
@@ -181,7 +182,7 @@ impl Reporter {
         });
     }
 
-    /// Sets what the member waits for, or `None`. The start of the wait only changes with its reason, since the message
+    /// Sets what the member waits for, or `None`. The start of the wait only changes with the reason, since the message
     /// often has a number that changes.
     pub fn waits(&mut self, blocked: Option<&Blocked>) {
         let before = self.report.waiting.take();
@@ -193,7 +194,7 @@ impl Reporter {
         self.report.waiting = Some(Waiting { why: blocked.why, message: blocked.message.clone(), since });
     }
 
-    /// Writes the report if it has changed, and renews it if that is due.
+    /// Writes the report after a change, or when a renewal is due.
     pub async fn write(&mut self) -> Result<(), ApiFault> {
         let has_same_parts = self.security == self.written_security
             && self.stamp == self.written_stamp
@@ -211,12 +212,12 @@ impl Reporter {
         Ok(())
     }
 
-    /// Writes the report in any case. Even if only the message of a wait has changed, it would soon be replaced.
+    /// Writes the report in any case, even if only the message of a wait has changed: that message would soon be replaced.
     pub async fn write_at_once(&mut self) -> Result<(), ApiFault> {
         self.write_if(Precondition::None).await
     }
 
-    /// Marks the bootstrap permit with this token as used. The write fails if the pod has changed since it was read.
+    /// Marks the bootstrap permit with this token as used. The write fails if the pod has changed since `pod` was read.
     /// The report no longer shows a wait, since the member waited for this permit.
     pub async fn take(&mut self, pod: &OwnPod, token: &str) -> Result<(), ApiFault> {
         let new = Report { used_permit: Some(token.to_owned()), waiting: None, ..self.report.clone() };
@@ -247,6 +248,7 @@ impl Reporter {
         // A write without an answer may have been stored.
         self.written = None;
         self.send(&self.report, &self.usage, precondition).await?;
+
         self.renewed = Instant::now();
         self.written = Some((self.report.clone(), self.renewed));
         self.written_stamp.clone_from(&self.stamp);
@@ -256,25 +258,25 @@ impl Reporter {
     }
 }
 
-/// Whether a report has changed enough to be written, `since` after the last one.
+/// Whether a report has changed enough to be written, `since` after the last write.
 fn is_news(written: &Report, report: &Report, since: Duration) -> bool {
     !written.says_the_same_as(&without_deferred_changes(written, report, since))
 }
 
-/// Returns the report with the written values in place of those whose change isn't due yet.
+/// Returns the report, but with the written value for each field whose change isn't due yet.
 fn without_deferred_changes(written: &Report, report: &Report, since: Duration) -> Report {
     let mut due = report.clone();
     if let Some(new) = &mut due.waiting
         && let Some(old) = &written.waiting
         && new.why == old.why
-        && since < REWORDED
+        && since < MESSAGE_INTERVAL
     {
         new.message.clone_from(&old.message);
     }
 
     if let Some(new) = &mut due.progress
         && let Some(old) = written.progress
-        && since < MOVED
+        && since < PROGRESS_INTERVAL
     {
         *new = old;
     }
@@ -282,9 +284,9 @@ fn without_deferred_changes(written: &Report, report: &Report, since: Duration) 
     let new = due.committed.unwrap_or_default();
     let old = written.committed.unwrap_or_default();
     let lacks_voter = report.members.iter().any(|member| member.unhealthy);
-    let time = if lacks_voter { COMMITTED_WITH_FEWER } else { COMMITTED };
+    let time = if lacks_voter { DEGRADED_COMMIT_INTERVAL } else { COMMIT_INTERVAL };
+    let more = if lacks_voter { 1 } else { COMMIT_ENTRIES_MIN };
 
-    let more = if lacks_voter { 1 } else { COMMITTED_MORE };
     if since < time || new < old.saturating_add(more) {
         due.committed = written.committed;
     }
@@ -306,7 +308,7 @@ impl From<&Member> for Listed {
     }
 }
 
-/// Sets in a pod's report what is in its volume, and which member that belongs to. `begins` is true while etcd starts
+/// Sets in a pod's report what is in the volume, and which member the data belongs to. `begins` is true while etcd starts
 /// for the first time and creates its data.
 pub fn describe_volume(report: &mut Report, pod: &str, data: &Data, noted: &RecordState, begins: bool) {
     report.volume = volume_of(data, noted, begins);
@@ -315,7 +317,7 @@ pub fn describe_volume(report: &mut Report, pod: &str, data: &Data, noted: &Reco
     report.left = matches!(own, Some(MembershipState::Left { .. }));
 
     if let Data::Log { member, cluster } = *data {
-        // The log of another pod's member isn't this member's.
+        // The WAL of another pod's member isn't this member's.
         let is_of_another_pod = noted.readable().is_some() && own.is_none();
         report.id = if is_of_another_pod { None } else { Some(member) };
         report.cluster = Some(cluster);
@@ -332,7 +334,7 @@ fn volume_of(data: &Data, noted: &RecordState, begins: bool) -> member::Volume {
             member::Volume::Data { member: *member, cluster: *cluster, starts }
         }
         (Data::None, RecordState::None) => member::Volume::Empty,
-        // A first start can't have lost data: etcd acknowledges nothing before it has a log.
+        // A first start can't have lost data: etcd acknowledges nothing before writing a WAL.
         (Data::None | Data::Half, RecordState::Record(record))
             if begins || record.membership.had_no_log() =>
         {
@@ -369,10 +371,10 @@ mod tests {
     fn reworded_wait_is_written_only_after_a_while() {
         let (written, reworded) =
             (report(WaitReason::Unreachable, "a"), report(WaitReason::Unreachable, "b"));
-        assert!(!is_news(&written, &reworded, REWORDED / 2));
-        assert!(is_news(&written, &reworded, REWORDED));
+        assert!(!is_news(&written, &reworded, MESSAGE_INTERVAL / 2));
+        assert!(is_news(&written, &reworded, MESSAGE_INTERVAL));
         assert!(is_news(&written, &report(WaitReason::Certificate, "a"), Duration::ZERO));
-        assert!(!is_news(&written, &written, REWORDED));
+        assert!(!is_news(&written, &written, MESSAGE_INTERVAL));
     }
 
     #[test]
@@ -382,17 +384,17 @@ mod tests {
             Report { progress: Some(progress), ..report(WaitReason::CatchingUp, "") }
         };
 
-        assert!(!is_news(&at(1), &at(2), MOVED / 2));
-        assert!(is_news(&at(1), &at(2), MOVED));
+        assert!(!is_news(&at(1), &at(2), PROGRESS_INTERVAL / 2));
+        assert!(is_news(&at(1), &at(2), PROGRESS_INTERVAL));
         assert!(is_news(&report(WaitReason::CatchingUp, ""), &at(1), Duration::ZERO));
     }
 
     #[test]
     fn committed_index_is_written_rarely() {
         let at = |committed| Report { committed: Some(committed), ..report(WaitReason::CatchingUp, "") };
-        assert!(!is_news(&at(5), &at(500), COMMITTED / 2));
-        assert!(is_news(&at(5), &at(500), COMMITTED));
-        assert!(!is_news(&at(5), &at(50), COMMITTED * 9));
+        assert!(!is_news(&at(5), &at(500), COMMIT_INTERVAL / 2));
+        assert!(is_news(&at(5), &at(500), COMMIT_INTERVAL));
+        assert!(!is_news(&at(5), &at(50), COMMIT_INTERVAL * 9));
     }
 
     #[test]
@@ -405,9 +407,9 @@ mod tests {
             ..report(WaitReason::CatchingUp, "")
         };
 
-        assert!(is_news(&at(5), &at(6), COMMITTED_WITH_FEWER));
-        assert!(!is_news(&at(5), &at(6), COMMITTED_WITH_FEWER / 2));
-        assert!(!is_news(&at(5), &at(5), COMMITTED));
+        assert!(is_news(&at(5), &at(6), DEGRADED_COMMIT_INTERVAL));
+        assert!(!is_news(&at(5), &at(6), DEGRADED_COMMIT_INTERVAL / 2));
+        assert!(!is_news(&at(5), &at(5), COMMIT_INTERVAL));
     }
 
     #[test]

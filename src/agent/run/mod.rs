@@ -1,4 +1,4 @@
-//! Runs the agent: it observes, decides, takes one step, and begins again.
+//! Runs the agent's loop: observe, decide, take one step, and begin again.
 //!
 //! `observe` collects the facts for each decision.
 
@@ -18,23 +18,20 @@ use crate::agent::membership::{join, leave};
 use crate::agent::process::settings::StartMode;
 use crate::agent::report::api::OwnPod;
 pub use crate::agent::state::{Agent, Context};
-use crate::agent::state::{Decision, FirstStart, Next, Observation, SOONEST, pace};
+use crate::agent::state::{Decision, FirstStart, Next, Observation, SHORTEST_INTERVAL, pace};
 use crate::agent::volume::record::MembershipState;
 use crate::agent::volume::succession::{cluster_in_volume, next_move};
 use crate::data_dir::database::has_removed;
 use crate::member::{MemberId, WaitReason};
 
-/// Longest time between two observations while a member waits. Each one sends requests to the API server and the
-/// cluster.
+/// Longest time between two observations while a member waits. Each observation sends requests to the API server and the cluster.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
-/// The same while a member waits for its bootstrap permit. The pods that have seen their permit elect a leader in
-/// little more than this time. If the cluster is recorded before a pod sees its permit, a new member replaces that
-/// pod's.
+/// Replaces `POLL_INTERVAL` while a member waits for its bootstrap permit. The pods that have seen their permit elect a leader in little more than this time. If the cluster is recorded before a pod sees its permit, a new member replaces that pod's member.
 const PERMIT_POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// The permit normally comes within this time. Until then, a member looks for it as often as it may.
-const PERMIT_EXPECTED: Duration = Duration::from_secs(15);
+/// The permit normally comes within this time. Until then, a member polls at the shortest interval.
+const PERMIT_EXPECTED_WITHIN: Duration = Duration::from_secs(15);
 /// The report about etcd's exit delays the next start by at most this time.
-const REPORT_OF_EXIT: Duration = Duration::from_secs(2);
+const EXIT_REPORT_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Agent {
     /// Runs until `shutdown` is cancelled. etcd has exited when this returns.
@@ -43,6 +40,7 @@ impl Agent {
             let next = Box::pin(self.reconcile(&shutdown))
                 .await
                 .unwrap_or_else(|error| self.note_volume_error(&error));
+
             let wait = match next {
                 Next::Now => Duration::ZERO,
                 Next::End => break,
@@ -50,7 +48,7 @@ impl Agent {
                     self.set_withdrawal(None);
                     let waited = self.log_wait(&blocked);
                     let longest = match blocked.why {
-                        WaitReason::AwaitingBootstrap if waited < PERMIT_EXPECTED => SOONEST,
+                        WaitReason::AwaitingBootstrap if waited < PERMIT_EXPECTED_WITHIN => SHORTEST_INTERVAL,
                         WaitReason::AwaitingBootstrap => PERMIT_POLL_INTERVAL,
                         _ => POLL_INTERVAL,
                     };
@@ -61,7 +59,8 @@ impl Agent {
                     self.set_withdrawal(None);
                     self.log_wait(&blocked);
                     let began = Instant::now();
-                    if timeout(wait.max(REPORT_OF_EXIT), self.report_wait(Some(&blocked))).await.is_err() {
+                    if timeout(wait.max(EXIT_REPORT_TIMEOUT), self.report_wait(Some(&blocked))).await.is_err()
+                    {
                         tracing::warn!("the report can't be written: no answer");
                     }
                     wait.saturating_sub(began.elapsed())
@@ -73,6 +72,7 @@ impl Agent {
                     wait
                 }
             };
+
             shutdown.run_until_cancelled(sleep(wait)).await;
         }
         Ok(())
@@ -86,7 +86,7 @@ impl Agent {
         unusable_volume(error)
     }
 
-    /// Logs what the agent waits for, if that has changed. Returns how long it has waited for a reason of this kind.
+    /// Logs what the agent waits for, if that has changed. Returns how long the agent has waited for a reason of this kind.
     fn log_wait(&mut self, blocked: &Blocked) -> Duration {
         let before = self.waiting.take();
         if before.as_ref().is_none_or(|(before, _)| before != blocked) {
@@ -101,8 +101,7 @@ impl Agent {
         since.elapsed()
     }
 
-    /// Observes, decides, and takes one step. An error is always one of the volume: the agent reports it and tries
-    /// again.
+    /// Observes, decides, and takes one step. An error always comes from the volume: the agent reports the error and tries again.
     async fn reconcile(&mut self, shutdown: &CancellationToken) -> io::Result<Next> {
         let observation = match self.observe().await {
             Ok(observation) => observation,
@@ -112,7 +111,7 @@ impl Agent {
         let recorded = facts.controller_view().and_then(|view| view.formed);
         let pod = if recorded.is_some() { self.context.api.own_pod().await.ok() } else { None };
 
-        // A member that was asked to remove itself does so also if its etcd has failed since.
+        // A member that was asked to remove itself does so even if etcd has failed since.
         let request = pod.as_ref().and_then(OwnPod::eviction_request);
         if !self.is_closed() && request.is_some_and(|request| request.name == facts.name()) {
             self.evict_on_request(facts, pod.as_ref()).await;
@@ -151,7 +150,7 @@ impl Agent {
         self.act(decided.step, observation, shutdown).await
     }
 
-    /// Moves data if a new cluster has succeeded the member's, or helps to prepare one. Returns `None` if nothing is in the way
+    /// Moves data if a new cluster has succeeded the member's, or helps to prepare a new cluster. Returns `None` if nothing is in the way
     /// of the member's own next step.
     async fn follow_succession(&mut self, facts: &Facts, pod: Option<&OwnPod>) -> io::Result<Option<Next>> {
         let recorded = facts.controller_view().and_then(|view| view.formed);
@@ -180,7 +179,7 @@ impl Agent {
         }
 
         let message = "etcd is stopped, since a new cluster begins with its data";
-        Ok(Some(Next::Pause(Blocked::new(WaitReason::Restoring, message), 2 * SOONEST)))
+        Ok(Some(Next::Pause(Blocked::new(WaitReason::Restoring, message), 2 * SHORTEST_INTERVAL)))
     }
 
     async fn act(
@@ -192,8 +191,9 @@ impl Agent {
         let Observation { facts, seen } = observation;
         let is_listed = |id| facts.live().is_some_and(|live| live.lists(id));
         let has_log = matches!(facts.data, Data::Log { .. });
+
         match step {
-            // It votes until it is removed, since the cluster may reject that.
+            // The member votes until the removal is done, since the cluster may reject the removal.
             Step::Leave(id) if self.is_closed() && is_listed(id) && has_log => {
                 self.start(&facts, seen, shutdown).await
             }
@@ -205,7 +205,7 @@ impl Agent {
             Step::StartExisting(id) => {
                 self.start_learner(&facts, FirstStart { id, tries: 0 }, shutdown).await
             }
-            // These steps are decided only if there is a member list. `Leave` is the exception, and checks for it.
+            // These steps are decided only if there is a member list. `Leave` is the exception, and checks for the list itself.
             Step::RemoveOwn(id) => self.remove_own(&facts, seen, id).await,
             Step::RemoveStray(id) => Ok(join::remove(seen, id).await),
             Step::Leave(id) => self.leave_while_stopped(&facts, seen, id).await,
@@ -235,7 +235,7 @@ impl Agent {
         self.run_etcd(facts, record, &StartMode::Again, shutdown).await
     }
 
-    /// Removes this member from the cluster while its own etcd doesn't run.
+    /// Removes this member from the cluster while this pod's etcd doesn't run.
     async fn leave_while_stopped(
         &mut self,
         facts: &Facts,

@@ -1,4 +1,4 @@
-//! Collects the facts for a decision while etcd doesn't run, and prepares the report from them.
+//! Collects the facts for a decision while etcd doesn't run, and prepares the report from these facts.
 
 use std::fs::TryLockError;
 use std::time::{Duration, Instant};
@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::{ControllerView, Data, Facts};
 use crate::agent::etcd::observe::Seen;
-use crate::agent::etcd::source::explained;
+use crate::agent::etcd::source::with_port_hint;
 use crate::agent::membership::reach;
 use crate::agent::report::api::ApiFault;
 use crate::agent::report::reporter::Reporter;
@@ -16,7 +16,7 @@ use crate::agent::volume::record::RecordState;
 use crate::member::{Config, Scheme, Starts, WaitReason};
 
 impl Agent {
-    /// Reads the volume, the API server and the cluster. Fails if no decision may be based on them.
+    /// Reads the volume, the API server and the cluster. Fails if no decision may be based on the result.
     pub(super) async fn observe(&mut self) -> Result<Observation, Blocked> {
         let blocked_by_lock = self.lock_volume();
         let stored = self.context.volume.record().read();
@@ -28,6 +28,7 @@ impl Agent {
         let origin = stored.copied_from(self.context.api.namespace());
         let is_copy = origin.is_some();
         self.observer.set_copied_from(origin);
+
         let ((config, config_time), seen) =
             tokio::join!(timed(self.context.api.config()), self.observer.observe());
         let last_config = stored.readable().and_then(|record| record.config.clone());
@@ -46,12 +47,12 @@ impl Agent {
         if controller_view.is_ok() {
             self.unanswered_since = None;
         } else if self.unanswered_since.is_none() {
-            // A request whose packets are dropped has waited already when it fails.
+            // A request whose packets are dropped fails only after its timeout, which counts as time without an answer.
             self.unanswered_since = Instant::now().checked_sub(config_time + view_time);
         }
 
         let formed = controller_view.as_ref().ok().and_then(|controller_view| controller_view.formed);
-        // If the volume is empty, the first observation doesn't know yet which endpoints still lead to its cluster.
+        // If the volume is empty, the first observation doesn't know yet which endpoints still lead to the member's cluster.
         let seen = if self.observer.belongs_to(formed) && seen.is_err() {
             self.observer.observe().await
         } else {
@@ -71,7 +72,7 @@ impl Agent {
         };
         let cluster = match &seen {
             Ok(seen) => Ok(seen.live.clone()),
-            Err(unseen) => Err(explained(&config, unseen.clone())),
+            Err(unseen) => Err(with_port_hint(&config, unseen.clone())),
         };
 
         let has_log = matches!(data, Data::Log { .. });
@@ -213,7 +214,7 @@ impl Agent {
     }
 }
 
-/// Returns a result, and how long it has taken.
+/// Returns the result of a future, and how long the future has taken.
 async fn timed<T>(work: impl Future<Output = T>) -> (T, Duration) {
     let began = Instant::now();
     let result = work.await;

@@ -1,48 +1,52 @@
-//! Checks a running etcd once, and passes it on to the check of its role.
+//! Checks a running etcd once, and continues with the check for a learner or a voter.
 
 use std::io;
 use std::time::Instant;
 
 use super::requests::Departure;
 use super::usage::quota_used;
-use super::{NO_QUORUM, REACHED_WITHIN, Run};
-use crate::agent::background::Running;
+use super::{EtcdRun, NO_QUORUM, REACHED_WITHIN};
+use crate::agent::background::RunningTask;
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::{Data, Facts};
 use crate::agent::etcd::peer;
-use crate::agent::state::{Agent, BUSY_INTERVAL, Outcome};
+use crate::agent::state::{Agent, BUSY_INTERVAL, CheckOutcome};
 use crate::agent::volume::record::{MembershipState, Record, RecordState};
 use crate::etcd_client::Kind;
 use crate::member::{Authentication, Role, Scheme, WaitReason};
 
 impl Agent {
     /// Checks a running etcd once.
-    pub(super) async fn supervise_once(&mut self, facts: &Facts, run: &mut Run) -> io::Result<Outcome> {
-        if let Some(task) = run.task.as_ref().map(Running::kind)
+    pub(super) async fn supervise_once(
+        &mut self,
+        facts: &Facts,
+        run: &mut EtcdRun,
+    ) -> io::Result<CheckOutcome> {
+        if let Some(task) = run.task.as_ref().map(RunningTask::kind)
             && self.context.local.serves().await.is_err()
         {
             let message = format!("etcd doesn't answer while it is at work on the task {task}");
             self.report_wait(Some(&Blocked::new(WaitReason::Unhealthy, message))).await;
-            return Ok(Outcome::Again(BUSY_INTERVAL));
+            return Ok(CheckOutcome::Again(BUSY_INTERVAL));
         }
 
         // If the API server doesn't answer, there is no request to carry out.
         let (pod, status) = tokio::join!(self.context.api.own_pod(), self.context.local.status());
         let pod = pod.ok();
-        let etcd_runs = true;
 
+        let etcd_runs = true;
         let must_stop = self.work_on_volume(facts, pod.as_ref(), etcd_runs).await;
         if must_stop {
-            return Ok(Outcome::Stop);
+            return Ok(CheckOutcome::Stop);
         }
         if pod.is_some() && self.is_succeeded(run).await {
-            return Ok(Outcome::Stop);
+            return Ok(CheckOutcome::Stop);
         }
 
-        // This must follow the request: an etcd that answers has written its log.
+        // This must follow the status request: an etcd that answers has written its WAL.
         self.record_ids(&mut run.record)?;
         if self.report_certificates(facts, &run.authorities) {
-            return Ok(Outcome::Stop);
+            return Ok(CheckOutcome::Stop);
         }
 
         let has_leader = match &status {
@@ -67,14 +71,14 @@ impl Agent {
             Some(Err(fault)) if fault.kind == Kind::Authentication => {
                 return Ok(self.supervise_without_user().await);
             }
-            // The member keeps its role, so that the controller doesn't take its request back.
+            // The member keeps its role, so that the controller doesn't take the request for the comparison back.
             Some(Err(_)) if run.comparer.is_at_work() => {
                 let message = "etcd doesn't answer while the members' keys are compared";
                 self.report_wait(Some(&Blocked::new(WaitReason::Unhealthy, message))).await;
-                return Ok(Outcome::Again(BUSY_INTERVAL));
+                return Ok(CheckOutcome::Again(BUSY_INTERVAL));
             }
             Some(Err(fault)) => return self.supervise_starting(facts, run, &fault.to_string()).await,
-            None => return Ok(Outcome::Again(BUSY_INTERVAL)),
+            None => return Ok(CheckOutcome::Again(BUSY_INTERVAL)),
         };
 
         let committed = run.applied.note(status.raft_applied_index, Instant::now());
@@ -93,7 +97,7 @@ impl Agent {
         }
         if self.leave_on_request(facts, &mut run.record, &status, pod.as_ref()).await? == Departure::Left {
             self.set_withdrawal(None);
-            return Ok(Outcome::Stop);
+            return Ok(CheckOutcome::Stop);
         }
         if status.is_learner {
             return self.supervise_learner(facts, run, &status).await;
@@ -103,8 +107,8 @@ impl Agent {
         self.supervise_voter(facts, run, &status, pod.as_ref()).await
     }
 
-    /// Compares the member list of an etcd that has no leader with its listener, and with the spec.
-    async fn check_own_list(&mut self, facts: &Facts, run: &mut Run) -> io::Result<Option<Outcome>> {
+    /// Compares the member list of an etcd that has no leader with etcd's listener, and with the spec.
+    async fn check_own_list(&mut self, facts: &Facts, run: &mut EtcdRun) -> io::Result<Option<CheckOutcome>> {
         let is_switching = facts.config.endpoints.peer_scheme != self.wanted_peer_scheme;
         if is_switching
             && run.started.elapsed() > REACHED_WITHIN
@@ -137,11 +141,11 @@ impl Agent {
         };
 
         self.report_wait(Some(&Blocked::new(WaitReason::Unhealthy, format!("{NO_QUORUM}: {why}")))).await;
-        Ok(Some(Outcome::Again(BUSY_INTERVAL)))
+        Ok(Some(CheckOutcome::Again(BUSY_INTERVAL)))
     }
 
-    /// Whether etcd was started without the API server, as a member of a cluster that another one has succeeded.
-    async fn is_succeeded(&mut self, run: &mut Run) -> bool {
+    /// Whether etcd was started without the API server, as a member of a cluster that a new cluster has succeeded.
+    async fn is_succeeded(&mut self, run: &mut EtcdRun) -> bool {
         if !run.is_unconfirmed {
             return false;
         }
@@ -156,7 +160,7 @@ impl Agent {
         former.is_ok_and(|former| former.contains(&cluster))
     }
 
-    /// Records the ids of a newly formed cluster and its member, as soon as there is a log that holds them.
+    /// Records the ids of a newly formed cluster and of this member, as soon as there is a WAL with these ids.
     fn record_ids(&mut self, record: &mut Record) -> io::Result<()> {
         let data = self.context.volume.observe();
         if matches!(record.membership, MembershipState::Bootstrapping { .. })
@@ -166,7 +170,7 @@ impl Agent {
             self.context.volume.record().write(record)?;
         }
 
-        // Once there was a log, a missing log means lost data.
+        // Once there was a WAL, a missing WAL means lost data.
         if matches!(data, Data::Log { .. }) {
             self.first_start = None;
         }
@@ -183,17 +187,17 @@ impl Agent {
         &self,
         record: &mut Record,
         scheme: Scheme,
-    ) -> io::Result<Outcome> {
+    ) -> io::Result<CheckOutcome> {
         if let Some(config) = &mut record.config {
             config.set_peer_scheme(scheme);
         }
         self.context.volume.record().write(record)?;
-        Ok(Outcome::Stop)
+        Ok(CheckOutcome::Stop)
     }
 
-    /// Checks an etcd that requires a user, which the agent doesn't have. What etcd answers without one is enough to
+    /// Checks an etcd that requires a user, which the agent doesn't have. What etcd answers without a user is enough to
     /// serve and to report.
-    async fn supervise_without_user(&mut self) -> Outcome {
+    async fn supervise_without_user(&mut self) -> CheckOutcome {
         self.report_authentication(Some(Authentication::Denied));
         match self.context.local.role_without_user().await {
             Ok(Role::Learner) => {
@@ -207,7 +211,7 @@ impl Agent {
                 }
 
                 self.report_wait(Some(&blocked)).await;
-                Outcome::Again(BUSY_INTERVAL)
+                CheckOutcome::Again(BUSY_INTERVAL)
             }
             Ok(role) => {
                 let list = self.context.local.list_without_user().await;
@@ -216,7 +220,7 @@ impl Agent {
             Err(fault) => {
                 let message = format!("etcd demands a user, and doesn't tell how it is without one: {fault}");
                 self.report_wait(Some(&Blocked::new(WaitReason::Authentication, message))).await;
-                Outcome::Again(BUSY_INTERVAL)
+                CheckOutcome::Again(BUSY_INTERVAL)
             }
         }
     }

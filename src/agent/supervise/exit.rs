@@ -1,11 +1,11 @@
-//! Handles etcd's exit, and stops it when the agent shuts down.
+//! Handles etcd's exit, and stops etcd when the agent shuts down.
 
 use std::io;
 use std::time::Duration;
 
 use tokio::time::timeout;
 
-use super::{GRACE, Run};
+use super::{EtcdRun, SHUTDOWN_GRACE};
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::{Data, Facts};
 use crate::agent::process::child::Ended;
@@ -13,16 +13,21 @@ use crate::agent::state::{Agent, Next};
 use crate::member::{MemberId, WaitReason};
 
 /// An etcd that has run for this long has started successfully.
-const STARTED_WELL: Duration = Duration::from_mins(1);
+const STABLE_UPTIME: Duration = Duration::from_mins(1);
 /// Number of exits in a row after which the agent explains how to replace data that etcd reports as damaged.
 const EARLY_EXITS_MAX: u32 = 2;
-/// Time limit for reporting, after etcd's exit, where its log ends.
-const LAST_REPORT: Duration = Duration::from_secs(3);
+/// Time limit for reporting, after etcd's exit, where the WAL ends.
+const LAST_REPORT_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl Agent {
     /// Decides when an etcd that has exited by itself starts again.
-    pub(super) fn handle_exit(&mut self, facts: &Facts, run: &Run, Ended { why, message }: Ended) -> Next {
-        if run.started.elapsed() >= STARTED_WELL {
+    pub(super) fn handle_exit(
+        &mut self,
+        facts: &Facts,
+        run: &EtcdRun,
+        Ended { why, message }: Ended,
+    ) -> Next {
+        if run.started.elapsed() >= STABLE_UPTIME {
             self.backoff.succeeded();
             self.early_exits = 0;
         }
@@ -30,7 +35,7 @@ impl Agent {
         let wait = self.backoff.failed();
         self.early_exits += 1;
 
-        // Advise replacing the data only if etcd itself reports it as damaged. A joiner copies it again by itself.
+        // Advise replacing the data only if etcd itself reports damage. A learner copies the data again without help.
         let is_damaged =
             why == WaitReason::DataLost && self.early_exits >= EARLY_EXITS_MAX && run.join.is_none();
         let remedy = if is_damaged && matches!(facts.data, Data::Log { .. }) {
@@ -45,8 +50,8 @@ impl Agent {
         Next::Restart(Blocked::new(why, message), wait)
     }
 
-    /// Stops etcd at the agent's shutdown, once other members have its leadership and its clients.
-    pub(super) async fn stop(&mut self, facts: &Facts, mut run: Run) -> io::Result<()> {
+    /// Stops etcd at the agent's shutdown, once other members have taken over the leadership and the clients.
+    pub(super) async fn stop(&mut self, facts: &Facts, mut run: EtcdRun) -> io::Result<()> {
         let status = self.context.local.status().await;
         if let Some(Ok(status)) = status {
             let own = status.header.as_ref().map_or(0, |header| header.member_id);
@@ -57,19 +62,19 @@ impl Agent {
         }
 
         tracing::info!(member = %facts.name(), "stops etcd");
-        run.child.stop(GRACE).await?;
+        run.child.stop(SHUTDOWN_GRACE).await?;
         self.report_end().await;
         Ok(())
     }
 
-    /// Reports where the log ends before the pod is gone. A volume that holds less at the next start was rolled back.
+    /// Reports where the WAL ends before the pod is gone. A volume that holds less at the next start was rolled back.
     async fn report_end(&mut self) {
         let Some(end) = self.context.volume.log_end() else { return };
         let Some(reporter) = &mut self.reporter else { return };
         reporter.report().committed = Some(end.committed);
         reporter.role(None);
 
-        match timeout(LAST_REPORT, reporter.write_at_once()).await {
+        match timeout(LAST_REPORT_TIMEOUT, reporter.write_at_once()).await {
             Ok(Ok(())) => {}
             Ok(Err(fault)) => tracing::warn!(%fault, "can't report how far the log goes"),
             Err(_) => tracing::warn!("can't report how far the log goes: no answer"),

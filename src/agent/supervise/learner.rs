@@ -1,20 +1,20 @@
-//! Promotes a learner once `membership::promotion` allows it, and gives up a join that makes no progress.
+//! Promotes a learner once `membership::promotion` allows the promotion, and gives up a join that makes no progress.
 
 use std::io;
 use std::time::{Duration, Instant};
 
 use tokio::time::sleep;
 
-use super::{PROMOTION, REACHED_WITHIN, RESOLVED_WITHIN, Run};
+use super::{EtcdRun, PROMOTION, REACHED_WITHIN, RESOLVED_WITHIN};
 use crate::agent::copy::{self, CopyWatch};
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::{Facts, Live};
 use crate::agent::etcd::observe::Seen;
-use crate::agent::membership::comparison::Subject;
+use crate::agent::membership::comparison::ComparedMembers;
 use crate::agent::membership::join::Removal;
 use crate::agent::membership::promotion::{View, blocker_of_data, not_reached};
 use crate::agent::membership::stall::Stage;
-use crate::agent::state::{Agent, BUSY_INTERVAL, Next, Outcome, pace};
+use crate::agent::state::{Agent, BUSY_INTERVAL, CheckOutcome, Next, pace};
 use crate::agent::volume::record::MembershipState;
 use crate::data_dir::database::position;
 use crate::etcd_client::Kind;
@@ -22,20 +22,20 @@ use crate::member::comparison::{Comparison, Verdict};
 use crate::member::{Listed, MemberId, Role, Volume, WaitReason};
 use crate::pb::etcdserverpb::StatusResponse;
 
-/// A learner keeps up if it applies this soon what the leader had applied.
+/// A learner keeps up if the learner reaches the leader's applied index within this time.
 const KEEPS_UP_WITHIN: Duration = Duration::from_millis(300);
-const BETWEEN_POLLS: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Time between two reports of a copy's progress.
-const BETWEEN_REPORTS: Duration = Duration::from_secs(5);
+const PROGRESS_REPORT_INTERVAL: Duration = Duration::from_secs(5);
 
 impl Agent {
-    /// Promotes a learner as soon as it may vote, or removes it if its join has failed.
+    /// Promotes a learner that may vote, or removes a learner whose join has failed.
     pub(super) async fn supervise_learner(
         &mut self,
         facts: &Facts,
-        run: &mut Run,
+        run: &mut EtcdRun,
         status: &StatusResponse,
-    ) -> io::Result<Outcome> {
+    ) -> io::Result<CheckOutcome> {
         let cluster = self.observer.observe().await;
         if let Some(reporter) = &mut self.reporter {
             reporter.role(Some(Role::Learner));
@@ -46,13 +46,14 @@ impl Agent {
             Ok(seen) => self.promote(facts, run, status, seen).await,
             Err(unseen) => Some(Blocked::new(unseen.why, unseen.message.clone())),
         };
+
         let stage = if cluster.is_err()
             || run.comparer.is_running()
             || (run.promotion.is_met() && run.promoted.is_none())
         {
             Stage::Excused
         } else {
-            stage(blocked.as_ref(), self.context.volume.received(), status.raft_applied_index)
+            join_stage(blocked.as_ref(), self.context.volume.received(), status.raft_applied_index)
         };
 
         if let Some(id) = failed_join(run, stage)
@@ -60,19 +61,18 @@ impl Agent {
             && let Some(blocked) = &blocked
             && self.give_up(&mut run.record, id, seen).await? == Removal::Presumed
         {
-            return Ok(Outcome::Failed(explain_failed_join(blocked, id)));
+            return Ok(CheckOutcome::Failed(explain_failed_join(blocked, id)));
         }
 
         self.report_join(run, blocked.as_ref()).await;
-        Ok(Outcome::Again(pace(run.started.elapsed(), BUSY_INTERVAL)))
+        Ok(CheckOutcome::Again(pace(run.started.elapsed(), BUSY_INTERVAL)))
     }
 
-    /// Promotes the learner, or returns why it can't be promoted yet. The next check shows the result, as etcd itself
-    /// reports it.
+    /// Promotes the learner, or returns why the promotion must wait. The next check shows the result, as reported by etcd.
     async fn promote(
         &mut self,
         facts: &Facts,
-        run: &mut Run,
+        run: &mut EtcdRun,
         status: &StatusResponse,
         seen: &Seen,
     ) -> Option<Blocked> {
@@ -112,7 +112,7 @@ impl Agent {
         }
     }
 
-    /// Returns the learner's status once it has applied this index, or after a short time.
+    /// Returns the learner's status once the learner has applied this index, or after a short time.
     async fn await_index(&self, index: u64) -> Option<StatusResponse> {
         let deadline = Instant::now() + KEEPS_UP_WITHIN;
         loop {
@@ -120,18 +120,18 @@ impl Agent {
             if status.raft_applied_index >= index || Instant::now() >= deadline {
                 return Some(status);
             }
-            sleep(BETWEEN_POLLS).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
-    /// Reports the progress of a snapshot while one is on its way, and otherwise what the join waits for.
-    async fn report_join(&mut self, run: &mut Run, blocked: Option<&Blocked>) {
+    /// Reports the progress of a snapshot that is being received, and otherwise what the join waits for.
+    async fn report_join(&mut self, run: &mut EtcdRun, blocked: Option<&Blocked>) {
         let Some(progress) = run.copy().and_then(CopyWatch::describe) else {
             return self.report_wait(blocked).await;
         };
         let Some(join) = &mut run.join else { return };
         let Some(reporter) = &mut self.reporter else { return };
-        if join.reported_at.is_some_and(|at| at.elapsed() < BETWEEN_REPORTS) {
+        if join.reported_at.is_some_and(|at| at.elapsed() < PROGRESS_REPORT_INTERVAL) {
             return;
         }
 
@@ -142,11 +142,12 @@ impl Agent {
         }
     }
 
-    /// Ends a copy that would fill its sender's quota. Stopping etcd needs no answer over a link that
+    /// Aborts a copy that would fill the leader's quota. Stopping etcd needs no answer over a link that
     /// the snapshot fills. The next decision removes the learner.
-    pub(super) async fn withdraw_learner(&mut self, mut run: Run) -> io::Result<Next> {
+    pub(super) async fn withdraw_learner(&mut self, mut run: EtcdRun) -> io::Result<Next> {
         let shortage = run.copy().and_then(CopyWatch::shortage).unwrap_or_default();
         run.child.stop(Duration::ZERO).await?;
+
         if let Some(reporter) = &mut self.reporter {
             reporter.stamp().shortage = Some(shortage);
         }
@@ -156,18 +157,19 @@ impl Agent {
             self.context.volume.record().write(&run.record)?;
         }
 
-        let blocked = copy::explain(shortage);
+        let blocked = copy::explain_shortage(shortage);
         self.report_wait_at_once(&blocked).await;
         Ok(blocked.into())
     }
 
-    /// Returns the members that an earlier learner has found equal, with that one first.
+    /// Returns the members that an earlier learner has found equal. That learner comes first.
     async fn find_proved(&self, facts: &Facts, seen: &Seen) -> Option<Vec<MemberId>> {
         let siblings = self.context.api.siblings(&facts.config, facts.ordinal).await.ok()?;
         let proofs = siblings.into_iter().filter_map(|(sibling, stamp)| {
             let Some(Volume::Data { member, .. }) = sibling.volume else { return None };
             seen.statuses.get(&member)?;
-            let comparison = stamp.comparison.filter(|it| it.verdict != Verdict::Different)?;
+            let comparison =
+                stamp.comparison.filter(|comparison| comparison.verdict != Verdict::Different)?;
             let mut group = comparison.group_of(&[member])?.clone();
             group.sort_by_key(|id| *id != member);
             Some(group)
@@ -179,7 +181,7 @@ impl Agent {
     async fn compare_with_source(
         &mut self,
         facts: &Facts,
-        run: &mut Run,
+        run: &mut EtcdRun,
         own: MemberId,
         seen: &Seen,
     ) -> Option<Comparison> {
@@ -189,7 +191,7 @@ impl Agent {
             let healthy = seen.live.voters().filter(|voter| voter.healthy_for.is_some());
             let members = healthy.map(|voter| voter.id).chain([own]).collect();
             let proved = self.find_proved(facts, seen).await.unwrap_or_default();
-            run.comparer.begin(Subject { proved, ..self.subject(seen, members) });
+            run.comparer.begin(ComparedMembers { proved, ..self.members_to_compare(seen, members) });
         }
 
         if let Some(reporter) = &mut self.reporter
@@ -204,9 +206,9 @@ impl Agent {
     pub(super) async fn supervise_starting(
         &mut self,
         facts: &Facts,
-        run: &mut Run,
+        run: &mut EtcdRun,
         fault: &str,
-    ) -> io::Result<Outcome> {
+    ) -> io::Result<CheckOutcome> {
         let awaits_backlog = run.copy().is_some_and(CopyWatch::awaits_backlog);
         let mut blocked = explain_no_answer(facts, run, fault);
         if awaits_backlog && blocked.why == WaitReason::CatchingUp {
@@ -215,7 +217,7 @@ impl Agent {
             blocked = Blocked::new(WaitReason::CatchingUp, message);
         }
 
-        // After a long copy, etcd answers only once it has applied all writes since then.
+        // After a long copy, etcd answers only after applying all writes since the snapshot.
         let applied = position(&self.context.volume.database()).map_or(0, |position| position.index);
         let received = self.context.volume.received();
         let stage = if awaits_backlog { Stage::Excused } else { Stage::Behind { received, applied } };
@@ -223,7 +225,7 @@ impl Agent {
             && let Ok(seen) = self.observer.observe().await
             && self.give_up(&mut run.record, id, &seen).await? == Removal::Presumed
         {
-            return Ok(Outcome::Failed(explain_failed_join(&blocked, id)));
+            return Ok(CheckOutcome::Failed(explain_failed_join(&blocked, id)));
         }
 
         if let Some(reporter) = &mut self.reporter {
@@ -231,7 +233,7 @@ impl Agent {
         }
 
         self.report_join(run, Some(&blocked)).await;
-        Ok(Outcome::Again(pace(run.started.elapsed(), BUSY_INTERVAL)))
+        Ok(CheckOutcome::Again(pace(run.started.elapsed(), BUSY_INTERVAL)))
     }
 }
 
@@ -243,8 +245,8 @@ async fn read_reference(seen: &Seen) -> Option<StatusResponse> {
     Some(reference)
 }
 
-/// Explains why a started etcd doesn't answer yet: by what etcd itself logs, or by the voters that don't reach it.
-fn explain_no_answer(facts: &Facts, run: &Run, fault: &str) -> Blocked {
+/// Explains why a started etcd doesn't answer yet: by what etcd itself logs, or by the voters that have no connection.
+fn explain_no_answer(facts: &Facts, run: &EtcdRun, fault: &str) -> Blocked {
     if let Some((why, message)) = run.child.complaint() {
         return Blocked::new(why, message);
     }
@@ -267,17 +269,16 @@ fn explain_no_answer(facts: &Facts, run: &Run, fault: &str) -> Blocked {
     }
 }
 
-/// Returns the member's id if this check shows that its join has failed. While a promotion may still take effect, the
-/// member may be a voter already, so the agent doesn't give it up.
-fn failed_join(run: &mut Run, stage: Stage) -> Option<MemberId> {
+/// Returns the member's id if this check shows that the join has failed. While a promotion may still take effect, the member may be a voter already, so the agent doesn't give up.
+fn failed_join(run: &mut EtcdRun, stage: Stage) -> Option<MemberId> {
     let may_vote = run.promoted.is_some_and(|asked| asked.elapsed() < PROMOTION);
     let stage = if may_vote { Stage::Excused } else { stage };
     let join = run.join.as_mut()?;
     join.stall.has_failed(stage, Instant::now()).then_some(join.id)
 }
 
-/// Returns how far a learner's join is, given what it waits for while the cluster answers.
-const fn stage(blocked: Option<&Blocked>, received: u64, applied: u64) -> Stage {
+/// Returns how far a learner's join is, given what the learner waits for while the cluster answers.
+const fn join_stage(blocked: Option<&Blocked>, received: u64, applied: u64) -> Stage {
     match blocked {
         Some(Blocked { why: WaitReason::CatchingUp, .. }) => Stage::Behind { received, applied },
         Some(Blocked { why: WaitReason::Unreachable | WaitReason::Certificate, .. }) => Stage::Unreached,

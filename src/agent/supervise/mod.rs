@@ -1,13 +1,4 @@
-//! Supervises etcd while it runs: reports its role, promotes it, removes it on request, and handles its exit.
-//!
-//! | file | what is in it |
-//! |---|---|
-//! | `check` | one check of etcd, up to where its role matters |
-//! | `learner` | promotes a learner, or gives up its join |
-//! | `voter` | checks and reports a voter |
-//! | `requests` | removes and compares members at the controller's request |
-//! | `usage` | what the report says about the WAL, the database and resources |
-//! | `exit` | stops etcd, and handles its exit |
+//! Supervises a running etcd: reports the member's role, promotes a learner, removes members on request, and handles etcd's exit.
 
 mod check;
 mod exit;
@@ -22,8 +13,8 @@ use std::time::{Duration, Instant};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-pub(super) use self::usage::Applied;
-use crate::agent::background::Running;
+pub(super) use self::usage::AppliedIndex;
+use crate::agent::background::RunningTask;
 use crate::agent::copy::CopyWatch;
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::Facts;
@@ -35,7 +26,7 @@ use crate::agent::membership::promotion::PromotionCheck;
 use crate::agent::membership::stall::Stall;
 use crate::agent::process::child::Child;
 use crate::agent::report::meter::Meter;
-use crate::agent::state::{Agent, BUSY_INTERVAL, Next, Outcome};
+use crate::agent::state::{Agent, BUSY_INTERVAL, CheckOutcome, Next};
 use crate::agent::volume::record::Record;
 use crate::agent::volume::v2_store::Watched;
 use crate::member::MemberId;
@@ -43,19 +34,19 @@ use crate::member::MemberId;
 /// Time between two checks of a settled voter.
 const SETTLED_INTERVAL: Duration = Duration::from_secs(10);
 /// Time limit for etcd's own shutdown, within the pod's 60 s together with the handover and the drain time.
-const GRACE: Duration = Duration::from_secs(18);
+const SHUTDOWN_GRACE: Duration = Duration::from_secs(18);
 /// How long a requested promotion may still take effect, whatever etcd answered. This is longer than etcd itself waits
 /// for a decision.
 pub const PROMOTION: Duration = Duration::from_secs(30);
-/// If voters don't reach a joiner within this time, the agent reports them.
+/// The agent reports the voters that haven't connected to a joining member within this time.
 const REACHED_WITHIN: Duration = Duration::from_secs(5);
 /// DNS may remember for this long that a new pod's name didn't exist.
 const RESOLVED_WITHIN: Duration = Duration::from_secs(40);
-/// How a voter's report begins if it gets no member list.
+/// How a voter's report begins if there is no member list.
 const NO_QUORUM: &str = "there is no quorum";
 
-/// One run of etcd, from its start to its exit.
-pub(super) struct Run {
+/// One run of etcd, from start to exit.
+pub(super) struct EtcdRun {
     pub(super) child: Child,
     pub(super) promotion: PromotionCheck,
     pub(super) comparer: Comparer,
@@ -63,28 +54,28 @@ pub(super) struct Run {
     pub(super) authorities: Authorities,
     pub(super) started: Instant,
     /// `None` if the member has joined already.
-    pub(super) join: Option<Join>,
+    pub(super) join: Option<PendingJoin>,
     /// When the agent last requested the member's promotion.
     pub(super) promoted: Option<Instant>,
-    /// How far etcd has applied the log.
-    pub(super) applied: Applied,
-    /// Whether the log holds requests of the v2 API.
+    /// How far etcd has applied the WAL.
+    pub(super) applied: AppliedIndex,
+    /// Whether the WAL holds requests of the v2 API.
     pub(super) v2: Watched,
     pub(super) meter: Meter,
     /// The task that runs in the background.
-    pub(super) task: Option<Running>,
-    /// Whether the API server has yet to confirm that its cluster is the present one.
+    pub(super) task: Option<RunningTask>,
+    /// Whether the API server has yet to confirm that the member's cluster is the present cluster.
     pub(super) is_unconfirmed: bool,
-    /// Whether its own member list is known to fit the spec.
+    /// Whether the member list of this etcd is known to fit the spec.
     pub(super) has_fitting_list: bool,
-    /// Whether it has waited in vain for an election.
+    /// Whether the member has waited in vain for an election.
     pub(super) is_without_quorum: bool,
     pub(super) handshakes: Handshakes,
     pub(super) logins: LoginCheck,
 }
 
 /// The join of a member that was a learner when etcd started.
-pub(super) struct Join {
+pub(super) struct PendingJoin {
     pub(super) id: MemberId,
     pub(super) stall: Stall,
     /// `None` once the member may vote.
@@ -93,7 +84,7 @@ pub(super) struct Join {
     pub(super) reported_at: Option<Instant>,
 }
 
-impl Run {
+impl EtcdRun {
     fn copy(&self) -> Option<&CopyWatch> {
         self.join.as_ref()?.copy.as_ref()
     }
@@ -109,7 +100,7 @@ impl Agent {
     pub(super) async fn supervise(
         &mut self,
         facts: &Facts,
-        mut run: Run,
+        mut run: EtcdRun,
         stop: &CancellationToken,
     ) -> io::Result<Next> {
         let mut wait = Duration::ZERO;
@@ -120,7 +111,7 @@ impl Agent {
                 ended = run.child.ended() => return Ok(self.handle_exit(facts, &run, ended)),
                 () = stop.cancelled() => return self.stop(facts, run).await.map(|()| Next::End),
                 () = quota_alarm.cancelled() => return self.withdraw_learner(run).await,
-                (request, done) = Running::end(&mut run.task) => finished = Some((request, done)),
+                (request, done) = RunningTask::end(&mut run.task) => finished = Some((request, done)),
                 () = self.wait_for_next_check(wait) => {}
             }
 
@@ -147,16 +138,16 @@ impl Agent {
             // If only the record can't be written, etcd keeps running.
             let outcome = outcome.unwrap_or_else(|error| {
                 tracing::warn!(%error, "the volume's record can't be written");
-                Outcome::Again(BUSY_INTERVAL)
+                CheckOutcome::Again(BUSY_INTERVAL)
             });
             wait = match outcome {
-                Outcome::Again(wait) => wait,
-                Outcome::Stop => {
-                    run.child.stop(GRACE).await?;
+                CheckOutcome::Again(wait) => wait,
+                CheckOutcome::Stop => {
+                    run.child.stop(SHUTDOWN_GRACE).await?;
                     return Ok(Next::Now);
                 }
-                Outcome::Failed(blocked) => {
-                    run.child.stop(GRACE).await?;
+                CheckOutcome::Failed(blocked) => {
+                    run.child.stop(SHUTDOWN_GRACE).await?;
                     let wait = self.backoff.failed();
                     let message = format!("{}, and joins again in {} s", blocked.message, wait.as_secs());
                     let blocked = Blocked::new(blocked.why, message);
@@ -167,9 +158,9 @@ impl Agent {
         }
     }
 
-    /// Waits before the next check. For a settled voter, returns early if it stops serving.
+    /// Waits before the next check. Returns early if a settled voter stops serving.
     async fn wait_for_next_check(&self, wait: Duration) {
-        const BETWEEN_CHECKS: Duration = Duration::from_secs(2);
+        const SERVING_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
         if wait < SETTLED_INTERVAL {
             return sleep(wait).await;
@@ -177,7 +168,7 @@ impl Agent {
 
         let until = Instant::now() + wait;
         while Instant::now() < until {
-            sleep(BETWEEN_CHECKS).await;
+            sleep(SERVING_CHECK_INTERVAL).await;
             if self.context.local.serves().await.is_err() {
                 return;
             }

@@ -1,11 +1,11 @@
-//! Carries out the controller's requests to remove this member or another one, and to compare the voters.
+//! Carries out the controller's requests to remove this member or another member, and to compare the voters.
 
 use std::io;
 
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::{Facts, Unseen};
 use crate::agent::etcd::observe::Seen;
-use crate::agent::membership::comparison::{Comparer, Subject};
+use crate::agent::membership::comparison::{ComparedMembers, Comparer};
 use crate::agent::membership::leave;
 use crate::agent::report::api::OwnPod;
 use crate::agent::state::Agent;
@@ -18,7 +18,7 @@ use crate::pb::etcdserverpb::StatusResponse;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Departure {
     Left,
-    /// There is no request, or it has to wait.
+    /// There is no request, or the removal has to wait.
     Stays,
 }
 
@@ -35,7 +35,7 @@ enum EvictionError {
 }
 
 impl Agent {
-    /// Removes the member if the controller has requested it.
+    /// Removes this member at the controller's request.
     pub(super) async fn leave_on_request(
         &mut self,
         facts: &Facts,
@@ -77,8 +77,7 @@ impl Agent {
         }
     }
 
-    /// Removes another member if the controller has requested it, and reports how far that is. Returns whether it is still
-    /// to be removed.
+    /// Removes another member at the controller's request, and reports the progress. Returns whether the removal is still pending.
     pub(in crate::agent) async fn evict_on_request(&mut self, facts: &Facts, pod: Option<&OwnPod>) -> bool {
         let Some(pod) = pod else { return false };
         let eviction = match pod.eviction_request() {
@@ -113,7 +112,7 @@ impl Agent {
         removal.map_err(|blocked| EvictionError::Blocked { name: member.name.clone(), blocked })
     }
 
-    /// Compares all voters for as long as the controller requests it. The result is reported only for that long.
+    /// Compares all voters for as long as the controller's request stands. The result is reported only for that long.
     pub(super) async fn compare_on_request(&mut self, comparer: &mut Comparer, pod: &OwnPod) {
         let Some(reporter) = &mut self.reporter else { return };
         comparer.note_members(&reporter.report().members);
@@ -123,21 +122,26 @@ impl Agent {
             reporter.stamp().comparison.take_if(|reported| reported.occasion.is_some());
             return;
         };
+
         reporter.stamp().comparison = comparer.result(Some(&request.occasion));
         reporter.stamp().comparing = comparer.percent();
 
         if comparer.is_due()
             && let Ok(seen) = self.observer.observe().await
         {
-            let subject = self.subject(&seen, seen.live.voters().map(|voter| voter.id).collect());
-            comparer.begin(Subject { allows_pause: request.task == Action::HashMembers, ..subject });
+            let subject = self.members_to_compare(&seen, seen.live.voters().map(|voter| voter.id).collect());
+            comparer.begin(ComparedMembers { allows_pause: request.task == Action::HashMembers, ..subject });
         }
     }
 
-    pub(in crate::agent) fn subject(&self, seen: &Seen, members: Vec<MemberId>) -> Subject {
+    pub(in crate::agent) fn members_to_compare(
+        &self,
+        seen: &Seen,
+        members: Vec<MemberId>,
+    ) -> ComparedMembers {
         let mut endpoints = seen.endpoints.clone();
         endpoints.extend(self.context.local.endpoint().and_then(Result::ok));
-        Subject {
+        ComparedMembers {
             members,
             proved: Vec::new(),
             allows_pause: false,

@@ -10,20 +10,20 @@ use crate::agent::volume::v2_store::Watched;
 use crate::pb::etcdserverpb::StatusResponse;
 
 /// Time after which an applied entry is on the disk, too.
-const WRITTEN: Duration = Duration::from_secs(10);
+const SYNCED_WITHIN: Duration = Duration::from_secs(10);
 
-/// How far a running etcd has applied the log. etcd may apply an entry a moment before it is on its own disk, so only
+/// How far a running etcd has applied the WAL. etcd may apply an entry a moment before the entry is on this member's disk, so only
 /// an index that was observed some time ago counts.
 #[derive(Debug, Default)]
-pub(in crate::agent) struct Applied {
+pub(in crate::agent) struct AppliedIndex {
     written: Option<u64>,
     seen: Option<(u64, Instant)>,
 }
 
-impl Applied {
+impl AppliedIndex {
     pub(super) fn note(&mut self, index: u64, now: Instant) -> Option<u64> {
         if let Some((before, since)) = self.seen
-            && now.duration_since(since) >= WRITTEN
+            && now.duration_since(since) >= SYNCED_WITHIN
         {
             self.written = Some(before);
             self.seen = None;
@@ -35,7 +35,7 @@ impl Applied {
 }
 
 impl Agent {
-    /// Reports whether the log holds requests of the v2 API. Only for voters, since a voter has received the whole log.
+    /// Reports whether the WAL holds requests of the v2 API. Only for voters, since a voter has received the whole WAL.
     pub(super) async fn report_v2(&mut self, watched: &mut Watched) {
         let Ok(binary) = &self.context.binary else { return };
         watched.observe(binary.release, &self.context.volume).await;
@@ -60,16 +60,16 @@ impl Agent {
     }
 }
 
-/// Returns how much of the quota a database uses, as it is reported: so that the report rarely changes.
+/// Returns the percentage of the quota that a database uses, in coarse steps, so that the report rarely changes.
 pub(super) fn quota_used(database: u64, quota: u64) -> Option<u8> {
-    const FROM: u64 = 80;
-    const STEP: u64 = 5;
+    const PERCENT_MIN: u64 = 80;
+    const PERCENT_STEP: u64 = 5;
 
     let percent = database.saturating_mul(100).checked_div(quota)?.min(100);
-    if percent < FROM {
+    if percent < PERCENT_MIN {
         return None;
     }
-    u8::try_from(percent / STEP * STEP).ok()
+    u8::try_from(percent / PERCENT_STEP * PERCENT_STEP).ok()
 }
 
 #[cfg(test)]
@@ -85,11 +85,11 @@ mod tests {
 
     #[test]
     fn applied_index_counts_once_it_is_written() {
-        let (mut applied, start) = (Applied::default(), Instant::now());
+        let (mut applied, start) = (AppliedIndex::default(), Instant::now());
         assert_eq!(applied.note(5, start), None);
-        assert_eq!(applied.note(900, start + WRITTEN / 2), None);
-        assert_eq!(applied.note(950, start + WRITTEN), Some(5));
-        assert_eq!(applied.note(999, start + WRITTEN * 3 / 2), Some(5));
-        assert_eq!(applied.note(999, start + WRITTEN * 2), Some(950));
+        assert_eq!(applied.note(900, start + SYNCED_WITHIN / 2), None);
+        assert_eq!(applied.note(950, start + SYNCED_WITHIN), Some(5));
+        assert_eq!(applied.note(999, start + SYNCED_WITHIN * 3 / 2), Some(5));
+        assert_eq!(applied.note(999, start + SYNCED_WITHIN * 2), Some(950));
     }
 }

@@ -1,30 +1,30 @@
-//! Checks a voter, and reports it with the members of its cluster.
+//! Checks a voter, and reports the voter with the member list.
 
 use std::io;
 use std::time::Duration;
 
-use super::{NO_QUORUM, RESOLVED_WITHIN, Run, SETTLED_INTERVAL};
+use super::{EtcdRun, NO_QUORUM, RESOLVED_WITHIN, SETTLED_INTERVAL};
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::Facts;
 use crate::agent::membership::handshake::find_unreached;
 use crate::agent::report::api::OwnPod;
-use crate::agent::state::{Agent, BUSY_INTERVAL, Outcome};
+use crate::agent::state::{Agent, BUSY_INTERVAL, CheckOutcome};
 use crate::etcd_client::{Fault, Kind, List};
 use crate::member::{MemberId, Role, Scheme, WaitReason};
 use crate::pb::etcdserverpb::StatusResponse;
 
-/// A new cluster is open to all clients until its authentication is enabled, which normally happens this soon after its start.
+/// A new cluster is open to all clients until authentication is enabled, which normally happens this soon after the start.
 const ENABLED_WITHIN: Duration = Duration::from_secs(15);
 
 impl Agent {
-    /// Carries out the controller's requests to a voter, and checks it.
+    /// Carries out the controller's requests to a voter, and checks the voter.
     pub(super) async fn supervise_voter(
         &mut self,
         facts: &Facts,
-        run: &mut Run,
+        run: &mut EtcdRun,
         status: &StatusResponse,
         pod: Option<&OwnPod>,
-    ) -> io::Result<Outcome> {
+    ) -> io::Result<CheckOutcome> {
         self.report_v2(&mut run.v2).await;
         self.report_usage(&mut run.meter, status).await;
         let evicts = self.evict_on_request(facts, pod).await;
@@ -37,7 +37,7 @@ impl Agent {
         {
             run.task = self.begin_task(facts, request, status).await;
             if run.task.is_some() {
-                return Ok(Outcome::Again(BUSY_INTERVAL));
+                return Ok(CheckOutcome::Again(BUSY_INTERVAL));
             }
         }
 
@@ -49,42 +49,42 @@ impl Agent {
             || self.volume_task.is_running();
 
         let is_still_open = self.awaits_authentication() && run.started.elapsed() < ENABLED_WITHIN;
-        if is_still_open && matches!(outcome, Outcome::Again(_)) {
-            return Ok(Outcome::Again(BUSY_INTERVAL / 4));
+        if is_still_open && matches!(outcome, CheckOutcome::Again(_)) {
+            return Ok(CheckOutcome::Again(BUSY_INTERVAL / 4));
         }
         if is_busy {
-            return Ok(Outcome::Again(BUSY_INTERVAL));
+            return Ok(CheckOutcome::Again(BUSY_INTERVAL));
         }
         Ok(outcome)
     }
 
-    /// Checks a voter's quorum, authentication, peer URL and alarms, and reports them.
+    /// Checks and reports a voter's quorum, authentication, peer URL and alarms.
     async fn check_voter(
         &mut self,
         facts: &Facts,
-        run: &mut Run,
+        run: &mut EtcdRun,
         status: &StatusResponse,
-    ) -> io::Result<Outcome> {
+    ) -> io::Result<CheckOutcome> {
         let own = MemberId(status.header.as_ref().map_or(0, |header| header.member_id));
         let role = if status.leader == own.0 { Role::Leader } else { Role::Voter };
         if let Some(reporter) = &mut self.reporter {
             reporter.stamp().term = (role == Role::Leader).then_some(status.raft_term);
         }
 
-        // The first check waits for an election. Later ones would only delay the requests that recover the cluster.
+        // The first check waits for an election. Later checks would only delay the requests that recover the cluster.
         if status.leader == 0 && run.is_without_quorum {
             let blocked = Blocked::new(
                 WaitReason::Unhealthy,
                 format!("{NO_QUORUM}: it knows no leader{}", run.child.network_hint()),
             );
             self.report_wait(Some(&blocked)).await;
-            return Ok(Outcome::Again(BUSY_INTERVAL / 2));
+            return Ok(CheckOutcome::Again(BUSY_INTERVAL / 2));
         }
 
         let endpoint = match self.context.local.endpoint() {
             Some(Ok(endpoint)) => endpoint,
             Some(Err(fault)) => return Ok(self.report_voter(role, Err(fault)).await),
-            None => return Ok(Outcome::Again(BUSY_INTERVAL)),
+            None => return Ok(CheckOutcome::Again(BUSY_INTERVAL)),
         };
         let list = match endpoint.list(status.version.parse().ok()).await {
             Ok(list) => Ok(list),
@@ -104,7 +104,7 @@ impl Agent {
             let message =
                 format!("its peer URL can't get the scheme {}: {fault}", self.wanted_peer_scheme.name());
             self.report_wait(Some(&Blocked::new(fault.why(), message))).await;
-            return Ok(Outcome::Again(BUSY_INTERVAL));
+            return Ok(CheckOutcome::Again(BUSY_INTERVAL));
         }
 
         let needs_restart = facts.config.endpoints.peer_scheme != self.wanted_peer_scheme;
@@ -132,13 +132,14 @@ impl Agent {
         }
 
         let outcome = self.report_voter(role, Ok(list)).await;
-        Ok(if awaits_handshake { Outcome::Again(BUSY_INTERVAL) } else { outcome })
+        Ok(if awaits_handshake { CheckOutcome::Again(BUSY_INTERVAL) } else { outcome })
     }
 
-    /// Reports a voter with the members of its cluster, or with the reason why there is no member list.
-    pub(super) async fn report_voter(&mut self, role: Role, list: Result<List, Fault>) -> Outcome {
-        let Some(reporter) = &mut self.reporter else { return Outcome::Again(BUSY_INTERVAL) };
+    /// Reports a voter with the member list, or with the reason why there is no list.
+    pub(super) async fn report_voter(&mut self, role: Role, list: Result<List, Fault>) -> CheckOutcome {
+        let Some(reporter) = &mut self.reporter else { return CheckOutcome::Again(BUSY_INTERVAL) };
         reporter.role(Some(role));
+
         let blocked = match list {
             Ok(list) => {
                 let (unhealthy, unreached) = tokio::join!(
@@ -151,7 +152,8 @@ impl Agent {
             }
             Err(fault) => Some(Blocked::new(WaitReason::Unhealthy, format!("{NO_QUORUM}: {fault}"))),
         };
+
         self.report_wait(blocked.as_ref()).await;
-        Outcome::Again(if blocked.is_some() { BUSY_INTERVAL } else { SETTLED_INTERVAL })
+        CheckOutcome::Again(if blocked.is_some() { BUSY_INTERVAL } else { SETTLED_INTERVAL })
     }
 }

@@ -1,26 +1,25 @@
-//! Enables and disables authentication. Each request can be repeated, and the agent signs its own tokens: so an interruption
-//! locks it out at no point.
+//! Enables and disables authentication. Each request can be repeated, and the agent signs its own tokens, so no interruption locks the agent out.
 
-use super::Done;
-use super::users::{Present, Step};
+use super::TaskOutcome;
+use super::users::{ExistingNames, UserChange};
 use crate::agent::report::api::ApiServer;
 use crate::etcd_client::Endpoint;
 use crate::member::PasswordRef;
 use crate::member::security::ROOT;
 use crate::member::users::Users;
 
-/// Carries out the request of a controller that knows no declared users. Those stay as they are.
+/// Carries out the request of a controller that knows no declared users. Existing declared users stay unchanged.
 pub(super) async fn enable(
     own: Endpoint,
     api: ApiServer,
     root: PasswordRef,
     application: PasswordRef,
-) -> Done {
+) -> TaskOutcome {
     let wanted = Users { revision: String::new(), root, application, declared: Vec::new() };
     apply(&own, &api, &wanted, Unwanted::Keep).await
 }
 
-pub(super) async fn sync(own: Endpoint, api: ApiServer, revision: String) -> Done {
+pub(super) async fn sync(own: Endpoint, api: ApiServer, revision: String) -> TaskOutcome {
     let wanted = api.users().await?;
     let wanted =
         wanted.filter(|wanted| wanted.revision == revision).ok_or("the wanted users have changed again")?;
@@ -34,9 +33,9 @@ enum Unwanted {
     Remove,
 }
 
-async fn apply(own: &Endpoint, api: &ApiServer, wanted: &Users, leftovers: Unwanted) -> Done {
+async fn apply(own: &Endpoint, api: &ApiServer, wanted: &Users, leftovers: Unwanted) -> TaskOutcome {
     own.wait_until_passwords_can_be_set().await?;
-    let present = Present { users: own.list_users().await?, roles: own.list_roles().await? };
+    let present = ExistingNames { users: own.list_users().await?, roles: own.list_roles().await? };
     let mut steps =
         if leftovers == Unwanted::Remove { present.removals(api.etcd(), wanted) } else { Vec::new() };
     steps.extend(present.additions(api.etcd(), wanted));
@@ -44,18 +43,18 @@ async fn apply(own: &Endpoint, api: &ApiServer, wanted: &Users, leftovers: Unwan
     let mut result = "the users have the passwords in their Secrets";
     for step in steps {
         match step {
-            Step::AddRole(role) => own.add_role(&role).await?,
-            Step::Permit { role, prefix, kind } => own.permit(&role, prefix, kind).await?,
-            Step::PutUser(user, password) => {
+            UserChange::AddRole(role) => own.add_role(&role).await?,
+            UserChange::Permit { role, prefix, kind } => own.permit(&role, prefix, kind).await?,
+            UserChange::PutUser(user, password) => {
                 let password = api.read_password(password).await?;
                 let has_changed = own.put_user(user, &password).await?;
                 if has_changed && user == ROOT {
                     result = "has changed the password of root";
                 }
             }
-            Step::Grant { user, role } => own.grant_role(user, &role).await?,
-            Step::DeleteUser(user) => own.delete_user(user).await?,
-            Step::DeleteRole(role) => own.delete_role(&role).await?,
+            UserChange::Grant { user, role } => own.grant_role(user, &role).await?,
+            UserChange::DeleteUser(user) => own.delete_user(user).await?,
+            UserChange::DeleteRole(role) => own.delete_role(&role).await?,
         }
     }
 
@@ -76,7 +75,7 @@ async fn apply(own: &Endpoint, api: &ApiServer, wanted: &Users, leftovers: Unwan
     Ok(result.to_owned())
 }
 
-pub(super) async fn disable(own: Endpoint) -> Done {
+pub(super) async fn disable(own: Endpoint) -> TaskOutcome {
     own.set_authentication(false).await?;
     Ok("has disabled authentication".to_owned())
 }

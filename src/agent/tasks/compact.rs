@@ -3,13 +3,13 @@
 use std::num::NonZeroU64;
 use std::time::Duration;
 
-use super::Done;
+use super::TaskOutcome;
 use crate::etcd_client::{Cause, Endpoint};
 
-const TIMEOUT: Duration = Duration::from_mins(15);
+const COMPACTION_TIMEOUT: Duration = Duration::from_mins(15);
 const LEASE_SECONDS: i64 = 2;
 
-pub(super) async fn compact(own: Endpoint, revision: Option<NonZeroU64>) -> Done {
+pub(super) async fn compact(own: Endpoint, revision: Option<NonZeroU64>) -> TaskOutcome {
     // After a linearizable read, the member has applied all that is committed.
     own.read().await?;
     let status = own.status().await?;
@@ -20,9 +20,8 @@ pub(super) async fn compact(own: Endpoint, revision: Option<NonZeroU64>) -> Done
         return Err(format!("the cluster is only at revision {current}: nothing was changed").into());
     }
 
-    let compacted = own.compact(revision, TIMEOUT).await;
-    // The other members count the freed pages as used until their next write, so in an idle cluster they wouldn't defragment.
-    // A lease writes now and when it expires, and changes no key. A full database rejects it, and is always defragmented.
+    let compacted = own.compact(revision, COMPACTION_TIMEOUT).await;
+    // The other members count the freed pages as used until their next write, and so wouldn't defragment in an idle cluster. A lease causes a write now and at its expiry, and changes no key. A full database rejects the lease, and is always defragmented.
     let _ = own.grant_lease(LEASE_SECONDS).await;
 
     match compacted {

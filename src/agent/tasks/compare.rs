@@ -1,11 +1,11 @@
-//! Compares the keys of the voters after the alarm `CORRUPT`, and clears it once they agree.
+//! Compares the keys of the voters after the alarm `CORRUPT`, and clears the alarm once the voters agree.
 
 use std::sync::Arc;
 
 use futures_util::FutureExt as _;
 
-use super::{Done, Failure, NoMemberList, Work};
-use crate::agent::membership::comparison::Subject;
+use super::{Failure, NoMemberList, TaskOutcome, Work};
+use crate::agent::membership::comparison::ComparedMembers;
 use crate::agent::state::Agent;
 use crate::member::MemberId;
 use crate::member::comparison::{Comparison, Verdict};
@@ -13,16 +13,16 @@ use crate::pb::etcdserverpb::AlarmType;
 
 impl Agent {
     pub(super) async fn compare(&mut self, without: MemberId) -> Result<Work, Failure> {
-        let voters = self.voters(Some(without)).await?;
+        let voters = self.voters_to_compare(Some(without)).await?;
         let advice = "nothing was changed. Replace the member whose hash differs from most others";
-        Ok(async move { agree(voters, advice).await }.boxed())
+        Ok(async move { require_agreement(voters, advice).await }.boxed())
     }
 
     pub(super) async fn clear_corruption(&mut self) -> Result<Work, Failure> {
-        let voters = self.voters(None).await?;
+        let voters = self.voters_to_compare(None).await?;
         let own = self.own_etcd()?;
         let work = async move {
-            let agreed = agree(voters, "the alarm stays. Restore a backup").await?;
+            let agreed = require_agreement(voters, "the alarm stays. Restore a backup").await?;
             let alarms = own.alarms().await?;
             for alarm in alarms.iter().filter(|alarm| alarm.kind == AlarmType::Corrupt.as_str_name()) {
                 own.disarm(AlarmType::Corrupt, alarm.member).await?;
@@ -32,15 +32,18 @@ impl Agent {
         Ok(work.boxed())
     }
 
-    async fn voters(&mut self, without: Option<MemberId>) -> Result<Subject, NoMemberList> {
+    async fn voters_to_compare(
+        &mut self,
+        without: Option<MemberId>,
+    ) -> Result<ComparedMembers, NoMemberList> {
         let seen = self.observe_cluster().await?;
         let voters = seen.live.voters().map(|voter| voter.id).filter(|id| Some(*id) != without);
-        // The alarm has stopped all writes already, and etcd would raise it again for another hash.
-        Ok(Subject { allows_pause: true, ..self.subject(&seen, voters.collect()) })
+        // The alarm has stopped all writes already, and etcd would raise the alarm again if the hashes differ.
+        Ok(ComparedMembers { allows_pause: true, ..self.members_to_compare(&seen, voters.collect()) })
     }
 }
 
-async fn agree(voters: Subject, advice: &str) -> Done {
+async fn require_agreement(voters: ComparedMembers, advice: &str) -> TaskOutcome {
     let Comparison { verdict, message, scope, .. } = voters.compare(Arc::default()).await;
     match verdict {
         Verdict::Equal if scope.is_some() => {

@@ -1,10 +1,10 @@
-//! Defragments a member's database, and clears the alarm about a full one.
+//! Defragments a member's database, and clears the alarm `NOSPACE`.
 
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
 
-use super::{Done, Failure, Work, done};
+use super::{Failure, TaskOutcome, Work, finished_work};
 use crate::agent::decide::facts::{Facts, Live};
 use crate::agent::etcd::observe::Seen;
 use crate::agent::state::Agent;
@@ -12,21 +12,21 @@ use crate::member::{MemberId, quorum};
 use crate::pb::etcdserverpb::StatusResponse;
 use crate::text::size;
 
-/// So many bytes are always worth a defragmentation.
-const WORTHWHILE: i64 = 100 << 20;
-/// Fewer never are. In between, a fifth of the database is.
-const NEGLIGIBLE: i64 = 1 << 20;
-/// The alarm about a full database ends when all databases are below this percentage of the quota.
-const ROOM_FROM: u64 = 90;
+/// A gain of this many bytes is always worth a defragmentation.
+const WORTHWHILE_BYTES: i64 = 100 << 20;
+/// A smaller gain is never worth a defragmentation. Between the two limits, a fifth of the database is.
+const NEGLIGIBLE_BYTES: i64 = 1 << 20;
+/// The alarm `NOSPACE` is cleared when all databases are below this percentage of the quota.
+const ROOMY_PERCENT: u64 = 90;
 /// Rewriting so many bytes takes about a tenth of a second.
-const NOTICEABLE: i64 = 16 << 20;
+const NOTICEABLE_BYTES: i64 = 16 << 20;
 
 impl Agent {
     /// Whether a defragmentation would take place, and keep the member's clients waiting.
     pub(in crate::agent) fn would_pause_clients(&self, status: &StatusResponse) -> bool {
         let used = status.db_size_in_use;
         let is_full = false;
-        used >= NOTICEABLE
+        used >= NOTICEABLE_BYTES
             && is_worthwhile(status.db_size, used, is_full)
             && self.context.volume.free().is_ok_and(|free| free >= used.unsigned_abs())
     }
@@ -42,7 +42,7 @@ impl Agent {
         let total = size(status.db_size.unsigned_abs());
         let used = size(status.db_size_in_use.unsigned_abs());
         if !is_worthwhile(status.db_size, status.db_size_in_use, is_full) {
-            return Ok(done(format!("its database stays as it is: {used} of {total} are in use")));
+            return Ok(finished_work(format!("its database stays as it is: {used} of {total} are in use")));
         }
 
         let free = self.context.volume.free()?;
@@ -59,7 +59,7 @@ impl Agent {
         }
 
         if status.leader == own.0 {
-            // The leader renews leases, and couldn't do that meanwhile.
+            // The leader renews leases, and couldn't do so during the defragmentation.
             self.hand_over(own, &facts.config).await;
         }
 
@@ -72,8 +72,8 @@ impl Agent {
         Ok(work.boxed())
     }
 
-    /// Ends the alarms about full databases once all have room again, and adds that to the result `done`.
-    pub(super) async fn after_defragmentation(&mut self, facts: &Facts, done: String) -> Done {
+    /// Clears the alarms `NOSPACE` once all databases have room again, and adds that to the result `done`.
+    pub(super) async fn after_defragmentation(&mut self, facts: &Facts, done: String) -> TaskOutcome {
         let quota = facts.config.etcd.quota_bytes;
         let endpoint = self.own_etcd()?;
         let alarms = endpoint.alarms().await?;
@@ -97,21 +97,19 @@ fn can_pause(live: &Live, own: MemberId) -> bool {
     voters < 3 || others.count() >= quorum(voters)
 }
 
-/// Whether a defragmentation gains enough for the time in which the member doesn't answer. While the cluster accepts no writes, etcd
-/// doesn't notice what a compaction has freed, so that only a defragmentation can show it.
+/// Whether a defragmentation gains enough for the time in which the member doesn't answer. While the cluster accepts no writes, etcd doesn't notice what a compaction has freed, so only a defragmentation can show the gain.
 const fn is_worthwhile(size: i64, used: i64, is_full: bool) -> bool {
     let gain = size.saturating_sub(used);
-    let gains_a_fifth = gain >= NEGLIGIBLE && gain.saturating_mul(5) >= size;
-    is_full || gain >= WORTHWHILE || gains_a_fifth
+    let gains_a_fifth = gain >= NEGLIGIBLE_BYTES && gain.saturating_mul(5) >= size;
+    is_full || gain >= WORTHWHILE_BYTES || gains_a_fifth
 }
 
-/// Whether every voter that runs has a database well below the quota. One whose size isn't seen may be full. One that is down may
-/// wait for this very alarm to clear, and raises it again if it returns with a full database.
+/// Whether every running voter has a database well below the quota. A voter whose size is unknown may be full. A voter that is down may wait for this very alarm to clear, and raises the alarm again on returning with a full database.
 fn have_room(seen: &Seen, quota: u64) -> bool {
     let mut voters = seen.live.voters().filter(|voter| voter.healthy_for.is_some());
     voters.all(|voter| {
         let size = seen.statuses.get(&voter.id).map(|status| status.db_size.unsigned_abs());
-        size.is_some_and(|size| size.saturating_mul(100) < quota.saturating_mul(ROOM_FROM))
+        size.is_some_and(|size| size.saturating_mul(100) < quota.saturating_mul(ROOMY_PERCENT))
     })
 }
 

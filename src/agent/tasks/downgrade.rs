@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use tokio::time::{Instant, sleep};
 
-use super::{Done, Failure, Work};
+use super::{Failure, TaskOutcome, Work};
 use crate::agent::etcd::peer::storage_minor;
 use crate::agent::etcd::tls::Mounted;
 use crate::agent::state::Agent;
@@ -14,13 +14,13 @@ use crate::etcd_client::{Cause, Endpoint};
 use crate::pb::etcdserverpb::DowngradeAction;
 
 /// How long the members may take to convert their data.
-const CONVERTED: Duration = Duration::from_mins(3);
-/// How long all must have the earlier version. A cluster whose last member has just got the later one is about to raise it.
-const STABLE: Duration = Duration::from_secs(10);
+const CONVERSION_TIMEOUT: Duration = Duration::from_mins(3);
+/// How long all members must have the earlier version. A cluster whose last member has just got the later version is about to raise the cluster version.
+const STABLE_TIME: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// A member, and the peer URL at which it tells the version of its data.
-struct Peer {
+/// A member, and the peer URL at which the member tells its storage version.
+struct MemberAddress {
     title: String,
     url: String,
 }
@@ -32,7 +32,7 @@ impl Agent {
         let mut peers = Vec::new();
         for member in members {
             if let Some(url) = member.peer_urls.first() {
-                peers.push(Peer { title: member.title(), url: url.clone() });
+                peers.push(MemberAddress { title: member.title(), url: url.clone() });
             }
         }
 
@@ -40,18 +40,18 @@ impl Agent {
     }
 }
 
-async fn enable(own: Endpoint, mounted: Mounted, peers: Vec<Peer>, minor: Minor) -> Done {
+async fn enable(own: Endpoint, mounted: Mounted, peers: Vec<MemberAddress>, minor: Minor) -> TaskOutcome {
     let began = Instant::now();
     let mut since = Instant::now();
     loop {
         // etcd rejects a second request. What counts is what the members have.
         let answer = own.downgrade(DowngradeAction::Enable, &minor.to_string()).await;
-        match lagging(&mounted, &peers, minor).await {
-            None if since.elapsed() >= STABLE => {
+        match find_unconverted(&mounted, &peers, minor).await {
+            None if since.elapsed() >= STABLE_TIME => {
                 return Ok(format!("the data of all members is ready for etcd {minor}"));
             }
             None => {}
-            Some(why) if began.elapsed() >= CONVERTED => {
+            Some(why) if began.elapsed() >= CONVERSION_TIMEOUT => {
                 let fault = answer.err().map(|fault| format!("; {fault}")).unwrap_or_default();
                 return Err(format!("{why}{fault}").into());
             }
@@ -63,8 +63,8 @@ async fn enable(own: Endpoint, mounted: Mounted, peers: Vec<Peer>, minor: Minor)
 }
 
 /// Names a member whose data isn't known to be of this minor.
-async fn lagging(mounted: &Mounted, peers: &[Peer], minor: Minor) -> Option<String> {
-    for Peer { title: member, url } in peers {
+async fn find_unconverted(mounted: &Mounted, peers: &[MemberAddress], minor: Minor) -> Option<String> {
+    for MemberAddress { title: member, url } in peers {
         match storage_minor(mounted, url).await {
             Ok(found) if found == minor => {}
             Ok(found) => return Some(format!("the data of {member} is still that of etcd {found}")),
@@ -74,7 +74,7 @@ async fn lagging(mounted: &Mounted, peers: &[Peer], minor: Minor) -> Option<Stri
     None
 }
 
-pub(super) async fn cancel(own: Endpoint) -> Done {
+pub(super) async fn cancel(own: Endpoint) -> TaskOutcome {
     match own.downgrade(DowngradeAction::Cancel, "").await {
         Ok(()) => Ok("the downgrade is cancelled".to_owned()),
         Err(fault) if fault.says(Cause::NoDowngrade) => Ok("no downgrade is enabled".to_owned()),

@@ -13,7 +13,7 @@ use std::future::ready;
 
 use futures_util::FutureExt as _;
 
-use crate::agent::background::{Done, Failure, Running, Work};
+use crate::agent::background::{Failure, RunningTask, TaskOutcome, Work};
 use crate::agent::decide::facts::{Facts, Unseen};
 use crate::agent::etcd::observe::Seen;
 use crate::agent::state::Agent;
@@ -23,7 +23,7 @@ use crate::pb::etcdserverpb::StatusResponse;
 use crate::text::shortened;
 
 /// Longest result, in characters. A report has room for three.
-const RESULT_MAX: usize = 300;
+const RESULT_CHARS_MAX: usize = 300;
 
 /// A task needs the member list, and no endpoint has returned one.
 #[derive(Debug, thiserror::Error)]
@@ -31,13 +31,13 @@ const RESULT_MAX: usize = 300;
 struct NoMemberList(Unseen);
 
 impl Agent {
-    /// Begins a task. Returns `None` if it was done for this occasion already, or runs apart from the other tasks.
+    /// Begins a task. Returns `None` if the task was done for this occasion already, or runs apart from the other tasks.
     pub(super) async fn begin_task(
         &mut self,
         facts: &Facts,
         request: &ActionRequest,
         status: &StatusResponse,
-    ) -> Option<Running> {
+    ) -> Option<RunningTask> {
         if self.reporter.as_mut()?.report().result_of(&request.occasion).is_some() {
             return None;
         }
@@ -45,7 +45,7 @@ impl Agent {
         let own = MemberId(status.header.as_ref().map_or(0, |header| header.member_id));
         let work = match request.task {
             Action::Task(Task::Defragment { seconds }) => self.defragment(facts, own, status, seconds).await,
-            Action::Task(Task::Lead) => self.lead(own).await.map(done),
+            Action::Task(Task::Lead) => self.lead(own).await.map(finished_work),
             Action::Compact { revision } => {
                 self.own_etcd().map(|own| compact::compact(own, revision).boxed())
             }
@@ -71,12 +71,13 @@ impl Agent {
                 return None;
             }
         };
+
         let work = work.unwrap_or_else(|fault| ready(Err(fault)).boxed());
-        Some(Running::begin(request.clone(), work))
+        Some(RunningTask::begin(request.clone(), work))
     }
 
-    /// Completes a task, and puts its result into the next report.
-    pub(super) async fn end_task(&mut self, facts: &Facts, request: ActionRequest, done: Done) {
+    /// Completes a task, and puts the result into the next report.
+    pub(super) async fn end_task(&mut self, facts: &Facts, request: ActionRequest, done: TaskOutcome) {
         let done = match (&request.task, done) {
             (Action::Task(Task::Defragment { .. }), Ok(done)) => {
                 self.after_defragmentation(facts, done).await
@@ -87,9 +88,10 @@ impl Agent {
         let failed = done.is_err();
         let message = done.unwrap_or_else(|fault| fault.to_string());
         tracing::info!(occasion = request.occasion, failed, "{message}");
+
         if let Some(reporter) = &mut self.reporter {
             let kind = request.task.kind().to_owned();
-            let message = shortened(&message, RESULT_MAX);
+            let message = shortened(&message, RESULT_CHARS_MAX);
             let tasks = &mut reporter.report().tasks;
 
             // The controller of an earlier release finds its results here alone, and knows two kinds.
@@ -108,7 +110,7 @@ impl Agent {
         self.context.local.endpoint().ok_or("etcd has ended")?.map_err(Into::into)
     }
 
-    async fn lead(&mut self, own: MemberId) -> Done {
+    async fn lead(&mut self, own: MemberId) -> TaskOutcome {
         let seen = self.observe_cluster().await?;
         let leader = seen.leader().ok_or("no member leads the cluster now")?;
         if leader == own {
@@ -121,7 +123,7 @@ impl Agent {
     }
 }
 
-/// Returns the work of a task that has none left.
-fn done(message: String) -> Work {
+/// Returns the work of a task that has its result already.
+fn finished_work(message: String) -> Work {
     ready(Ok(message)).boxed()
 }

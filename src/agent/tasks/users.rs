@@ -1,6 +1,6 @@
 //! Plans the requests that give a cluster the wanted users.
 //!
-//! A role is filled once, when it is created, so whatever a person takes from it stays away. The role of a declared user is
+//! A role is filled only once, at creation, so a permission that a person revokes stays revoked. The role of a declared user is
 //! `etcd-warden:USER:ETCD:HASH`, and other prefixes give another role. That name also shows who has declared the user, even in a
 //! restored cluster. etcd has no transactions for users: an empty role that ends with `filling` or `granting` marks unfinished work.
 
@@ -16,15 +16,15 @@ use crate::text::sha256;
 
 const ROLE_PREFIX: &str = "etcd-warden:";
 
-/// The names that a cluster has.
-pub(super) struct Present {
+/// The names of the users and roles that a cluster has.
+pub(super) struct ExistingNames {
     pub(super) users: Vec<String>,
-    /// etcd lists them in order, so a half-filled role is deleted before its marker.
+    /// etcd lists roles in order, so a half-filled role is deleted before its marker.
     pub(super) roles: Vec<String>,
 }
 
 #[derive(Debug)]
-pub(super) enum Step<'a> {
+pub(super) enum UserChange<'a> {
     AddRole(String),
     Permit { role: String, prefix: &'a str, kind: PermissionType },
     PutUser(&'a str, &'a PasswordRef),
@@ -63,10 +63,10 @@ impl<'a> Account<'a> {
     }
 
     /// Returns the name of the empty role that marks this stage as unfinished.
-    fn marker(&self, etcd: &str, stage: Stage) -> String {
+    fn marker(&self, etcd: &str, stage: RoleStage) -> String {
         let suffix = match stage {
-            Stage::Filling => "filling",
-            Stage::Granting => "granting",
+            RoleStage::Filling => "filling",
+            RoleStage::Granting => "granting",
         };
         if self.name == APPLICATION {
             format!("{ROLE_PREFIX}{APPLICATION}:{etcd}:{suffix}")
@@ -78,69 +78,69 @@ impl<'a> Account<'a> {
 
 /// What remains to be done for the role of an account.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Stage {
-    /// Create it, give it its permissions, and grant it.
+enum RoleStage {
+    /// Create the role, add the permissions, and grant the role.
     Filling,
-    /// Only grant it.
+    /// Only grant the role.
     Granting,
 }
 
 /// The user and the Etcd that a role was created for.
-struct Owner<'a> {
+struct RoleOwner<'a> {
     user: &'a str,
     etcd: &'a str,
 }
 
-fn owner(role: &str) -> Option<Owner<'_>> {
+fn parse_role_owner(role: &str) -> Option<RoleOwner<'_>> {
     let mut parts = role.strip_prefix(ROLE_PREFIX)?.split(':');
     let user = parts.next()?;
     let etcd = parts.next()?;
-    Some(Owner { user, etcd })
+    Some(RoleOwner { user, etcd })
 }
 
-/// Whether this Etcd has created a role for a user that it declares no longer.
+/// Whether this Etcd has created a role for a user that the spec no longer declares.
 fn is_dropped(role: &str, etcd: &str, wanted: &Users) -> bool {
-    let Some(owner) = owner(role) else { return false };
+    let Some(owner) = parse_role_owner(role) else { return false };
     owner.etcd == etcd && wanted.passwords().all(|(name, _)| name != owner.user)
 }
 
-impl Present {
+impl ExistingNames {
     fn has_user(&self, name: &str) -> bool {
         self.users.iter().any(|user| user == name)
     }
 
     fn roles_for(&self, user: &str) -> impl Iterator<Item = &String> {
-        self.roles.iter().filter(move |role| owner(role).is_some_and(|owner| owner.user == user))
+        self.roles.iter().filter(move |role| parse_role_owner(role).is_some_and(|owner| owner.user == user))
     }
 
-    /// Whether a person has created this user. It stays as it is, even if the spec declares its name.
+    /// Whether a person has created this user. Such a user stays unchanged, even if the spec declares the name.
     pub(super) fn is_foreign(&self, user: &str) -> bool {
         self.has_user(user) && self.roles_for(user).next().is_none()
     }
 
     /// Plans the deletion of the users that this Etcd has declared, and declares no longer.
-    pub(super) fn removals<'a>(&'a self, etcd: &str, wanted: &Users) -> Vec<Step<'a>> {
+    pub(super) fn removals<'a>(&'a self, etcd: &str, wanted: &Users) -> Vec<UserChange<'a>> {
         let mut steps = Vec::new();
         for user in &self.users {
             if self.roles_for(user).any(|role| is_dropped(role, etcd, wanted)) {
-                steps.push(Step::DeleteUser(user));
+                steps.push(UserChange::DeleteUser(user));
             }
         }
 
         for role in &self.roles {
             if is_dropped(role, etcd, wanted) {
-                steps.push(Step::DeleteRole(role.clone()));
+                steps.push(UserChange::DeleteRole(role.clone()));
             }
         }
         steps
     }
 
     /// Plans the wanted users.
-    pub(super) fn additions<'a>(&self, etcd: &str, wanted: &'a Users) -> Vec<Step<'a>> {
+    pub(super) fn additions<'a>(&self, etcd: &str, wanted: &'a Users) -> Vec<UserChange<'a>> {
         let mut steps = vec![
-            Step::AddRole(ROOT.to_owned()),
-            Step::PutUser(ROOT, &wanted.root),
-            Step::Grant { user: ROOT, role: ROOT.to_owned() },
+            UserChange::AddRole(ROOT.to_owned()),
+            UserChange::PutUser(ROOT, &wanted.root),
+            UserChange::Grant { user: ROOT, role: ROOT.to_owned() },
         ];
         steps.extend(self.plan_account(etcd, &Account::application(&wanted.application)));
 
@@ -152,54 +152,54 @@ impl Present {
         steps
     }
 
-    /// Returns what the role of an account still needs, or `None` if it stays as it is.
-    fn pending_stage(&self, etcd: &str, account: &Account<'_>) -> Option<Stage> {
+    /// Returns what the role of an account still needs, or `None` if the role stays unchanged.
+    fn pending_stage(&self, etcd: &str, account: &Account<'_>) -> Option<RoleStage> {
         let was_interrupted = |stage| self.roles.contains(&account.marker(etcd, stage));
-        if was_interrupted(Stage::Filling) {
-            return Some(Stage::Filling);
+        if was_interrupted(RoleStage::Filling) {
+            return Some(RoleStage::Filling);
         }
         if !self.roles.contains(&account.role) {
-            // A person may have given that user another role, and deleted this one.
+            // A person may have given the user another role, and deleted this role.
             let is_withdrawn = account.name == APPLICATION && self.has_user(account.name);
-            return if is_withdrawn { None } else { Some(Stage::Filling) };
+            return if is_withdrawn { None } else { Some(RoleStage::Filling) };
         }
-        if was_interrupted(Stage::Granting) || !self.has_user(account.name) {
-            return Some(Stage::Granting);
+        if was_interrupted(RoleStage::Granting) || !self.has_user(account.name) {
+            return Some(RoleStage::Granting);
         }
 
         None
     }
 
     /// Plans one user and its role. The marker is created first, and deleted last.
-    fn plan_account<'a>(&self, etcd: &str, account: &Account<'a>) -> Vec<Step<'a>> {
+    fn plan_account<'a>(&self, etcd: &str, account: &Account<'a>) -> Vec<UserChange<'a>> {
         let role = &account.role;
         let stage = self.pending_stage(etcd, account);
         let marker = stage.map(|stage| account.marker(etcd, stage));
         let mut steps = Vec::new();
         if let Some(marker) = &marker {
-            steps.push(Step::AddRole(marker.clone()));
+            steps.push(UserChange::AddRole(marker.clone()));
         }
 
-        if stage == Some(Stage::Filling) {
-            steps.push(Step::AddRole(role.clone()));
+        if stage == Some(RoleStage::Filling) {
+            steps.push(UserChange::AddRole(role.clone()));
             for (&prefix, &kind) in &account.prefixes {
-                steps.push(Step::Permit { role: role.clone(), prefix, kind });
+                steps.push(UserChange::Permit { role: role.clone(), prefix, kind });
             }
         }
 
-        steps.push(Step::PutUser(account.name, account.password));
+        steps.push(UserChange::PutUser(account.name, account.password));
         if stage.is_some() {
-            steps.push(Step::Grant { user: account.name, role: role.clone() });
+            steps.push(UserChange::Grant { user: account.name, role: role.clone() });
         }
 
         for other in self.roles_for(account.name) {
             if other != role && Some(other) != marker.as_ref() {
-                steps.push(Step::DeleteRole(other.clone()));
+                steps.push(UserChange::DeleteRole(other.clone()));
             }
         }
 
         if let Some(marker) = marker {
-            steps.push(Step::DeleteRole(marker));
+            steps.push(UserChange::DeleteRole(marker));
         }
         steps
     }
@@ -238,7 +238,7 @@ mod tests {
                 declared: declared.collect(),
             };
 
-            let present = Present {
+            let present = ExistingNames {
                 users: self.users.keys().cloned().collect(),
                 roles: self.roles.keys().cloned().collect(),
             };
@@ -250,14 +250,14 @@ mod tests {
                 .take(steps)
             {
                 match step {
-                    Step::AddRole(role) => _ = self.roles.entry(role).or_default(),
-                    Step::Permit { role, prefix, .. } => {
+                    UserChange::AddRole(role) => _ = self.roles.entry(role).or_default(),
+                    UserChange::Permit { role, prefix, .. } => {
                         _ = self.roles.get_mut(&role).unwrap().insert(prefix.to_owned());
                     }
-                    Step::PutUser(user, _) => _ = self.users.entry(user.to_owned()).or_default(),
-                    Step::Grant { user, role } => _ = self.users.get_mut(user).unwrap().insert(role),
-                    Step::DeleteUser(user) => _ = self.users.remove(user).unwrap(),
-                    Step::DeleteRole(role) => self.delete_role(&role),
+                    UserChange::PutUser(user, _) => _ = self.users.entry(user.to_owned()).or_default(),
+                    UserChange::Grant { user, role } => _ = self.users.get_mut(user).unwrap().insert(role),
+                    UserChange::DeleteUser(user) => _ = self.users.remove(user).unwrap(),
+                    UserChange::DeleteRole(role) => self.delete_role(&role),
                 }
             }
 

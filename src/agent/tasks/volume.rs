@@ -1,5 +1,4 @@
-//! The tasks that only need the volume: they run next to etcd or without it. They prepare the data of a new cluster, and inspect
-//! and discard those of others.
+//! The tasks that only need the volume, and run whether or not etcd runs. These tasks prepare the data of a new cluster, and inspect and discard the data of other clusters.
 
 use std::fs;
 use std::time::Duration;
@@ -7,7 +6,7 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use tokio::time::timeout;
 
-use super::{Done, Running, Work};
+use super::{RunningTask, TaskOutcome, Work};
 use crate::agent::decide::facts::{Data, Facts};
 use crate::agent::membership::restore::{recover_backup, restored_member};
 use crate::agent::report::api::OwnPod;
@@ -20,12 +19,12 @@ use crate::backup::tools::Tools;
 use crate::data_dir::wal;
 use crate::member::{Action, ClusterId, Preparation, Scheme};
 
-/// The result of a task that takes no longer is part of the next report.
-const SHORT: Duration = Duration::from_millis(500);
+/// How long the agent waits for a task, so that a quick result is part of the next report.
+const QUICK_RESULT_TIMEOUT: Duration = Duration::from_millis(500);
 
 impl Agent {
     /// Begins, ends or abandons a task. `pod` is `None` if the API server doesn't answer. Returns whether etcd must not run: a
-    /// write that it accepted after its data was copied would be missing in the new cluster.
+    /// write that etcd accepted after the data was copied would be missing in the new cluster.
     pub(in crate::agent) async fn work_on_volume(
         &mut self,
         facts: &Facts,
@@ -41,9 +40,9 @@ impl Agent {
         }
 
         let Some(request) = self.volume_task.request.clone() else { return false };
+
         // The facts are from before etcd started, when the volume may have had no data.
-        let is_own =
-            |from| matches!(self.context.volume.observe(), Data::Log { cluster, .. } if cluster == from);
+        let is_own = |from| has_wal_of(&self.context.volume, from);
         let stops_etcd = matches!(&request.task, Action::Prepare(new) if new.from.is_some_and(is_own));
         let is_done = self
             .reporter
@@ -53,18 +52,19 @@ impl Agent {
         let awaits_stop = stops_etcd && etcd_runs;
         if !is_done && !awaits_stop && !self.volume_task.is_running() {
             let work = self.volume_work(facts, &request.task);
-            self.volume_task.running = Some(Running::begin(request, work));
+            self.volume_task.running = Some(RunningTask::begin(request, work));
         }
 
         if self.volume_task.is_running()
-            && let Ok((request, done)) = timeout(SHORT, Running::end(&mut self.volume_task.running)).await
+            && let Ok((request, done)) =
+                timeout(QUICK_RESULT_TIMEOUT, RunningTask::end(&mut self.volume_task.running)).await
         {
             self.end_task(facts, request, done).await;
         }
         stops_etcd
     }
 
-    /// A request stays on its pod for as long as its operation may use the prepared data.
+    /// Aborts the task, and deletes prepared data. A request stays on the pod for as long as the operation may use the prepared data.
     async fn abandon_volume_task(&mut self) {
         if let Some(running) = self.volume_task.running.take() {
             running.abort().await;
@@ -93,7 +93,7 @@ impl Agent {
     }
 }
 
-/// Returns the facts with the peer scheme of a new cluster. The member may be in the middle of a switch to another one.
+/// Returns the facts with the peer scheme of a new cluster. The member may be in the middle of a switch to the other scheme.
 fn with_peer_scheme_of(initial_cluster: &str, facts: &Facts) -> Facts {
     let has_tls = initial_cluster.contains("=https:");
     let mut in_new_cluster = facts.clone();
@@ -101,7 +101,7 @@ fn with_peer_scheme_of(initial_cluster: &str, facts: &Facts) -> Facts {
     in_new_cluster
 }
 
-fn blocking(work: impl FnOnce() -> Done + Send + 'static) -> Work {
+fn blocking(work: impl FnOnce() -> TaskOutcome + Send + 'static) -> Work {
     tokio::task::spawn_blocking(work).map(|done| done.unwrap_or_else(|error| Err(error.into()))).boxed()
 }
 
@@ -120,12 +120,12 @@ fn has_wal_of(volume: &Volume, wanted: ClusterId) -> bool {
     matches!(volume.observe(), Data::Log { cluster, .. } if cluster == wanted)
 }
 
-fn inspect(volume: &Volume, cluster: ClusterId) -> Done {
+fn inspect(volume: &Volume, cluster: ClusterId) -> TaskOutcome {
     let last = wal::last_entry(&find_cluster_data(volume, cluster)?.data())?;
     Ok(last.ok_or("its log is empty")?.to_string())
 }
 
-fn discard(volume: &Volume, cluster: ClusterId) -> Done {
+fn discard(volume: &Volume, cluster: ClusterId) -> TaskOutcome {
     let deleted = volume.discardable(cluster).and_then(|all| all.iter().try_for_each(fs::remove_dir_all));
     let data = if cluster == ClusterId(0) {
         "of a replaced member".to_owned()
@@ -136,14 +136,14 @@ fn discard(volume: &Volume, cluster: ClusterId) -> Done {
     Ok(format!("has no data {data} any more"))
 }
 
-async fn prepare(volume: &Volume, facts: &Facts, new: &Preparation) -> Done {
+async fn prepare(volume: &Volume, facts: &Facts, new: &Preparation) -> TaskOutcome {
     let permit = &new.permit;
     let misdirected = "the request is for another member";
     let id = permit.member(&facts.name()).ok_or(misdirected)?;
     let cluster = permit.cluster().ok_or(misdirected)?;
 
     let prepared = volume.prepared(cluster);
-    // The controller may count on them already.
+    // The controller may count on the prepared data already.
     if prepared.data().exists() {
         return Ok(format!("has prepared cluster {cluster}"));
     }
@@ -172,8 +172,10 @@ async fn prepare(volume: &Volume, facts: &Facts, new: &Preparation) -> Done {
         release: Some(tools.release.to_string()),
         ..record
     })?;
+
     volume.complete(draft.root(), prepared.root())?;
     fs::remove_dir_all(&scratch)?;
+
     let Recovered { index, revision, .. } = outcome.recovered;
     Ok(format!("has prepared cluster {cluster} from {origin}: entry {index}, revision {revision}"))
 }

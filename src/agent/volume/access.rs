@@ -30,7 +30,7 @@ impl fmt::Display for Denied {
         }
 
         let user = geteuid().as_raw();
-        write!(formatter, "user {user} may not read and write {path}{}", owner(&self.path))?;
+        write!(formatter, "user {user} may not read and write {path}{}", describe_owner(&self.path))?;
         write!(
             formatter,
             ": the storage does not honour fsGroup, mostly: set spec.runAsRoot: true, or give the volume's files to \
@@ -39,12 +39,12 @@ impl fmt::Display for Denied {
     }
 }
 
-fn owner(path: &Path) -> String {
+fn describe_owner(path: &Path) -> String {
     let Ok(found) = fs::symlink_metadata(path) else { return String::new() };
     format!(" (of {}:{}, mode {:04o})", found.uid(), found.gid(), found.mode() & 0o7777)
 }
 
-/// Returns the first path that can't be read and written: the volume itself, etcd's data directory, or anything in it.
+/// Returns the first path that can't be read and written: the volume itself, etcd's data directory, or a file in that directory.
 pub fn denied(root: &Path, data: &Path) -> Option<Denied> {
     let nested = [data.to_owned(), data.join("member"), data.join("member/wal"), data.join("member/snap")];
     let mut directories = std::iter::once(root.to_owned()).chain(nested);
@@ -60,7 +60,7 @@ fn check_directory(directory: &Path, root: &Path) -> Option<Denied> {
     let entries = fs::read_dir(directory).into_iter().flatten().flatten();
     let files = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_file()));
 
-    // Next to etcd's data there are files of others, such as those of the file system itself.
+    // Next to etcd's data there are foreign files, for example the file system's own.
     let mut ours = files.filter(|entry| directory != root || is_ours(&entry.file_name()));
     ours.find_map(|entry| check_path(&entry.path(), wanted))
 }

@@ -1,4 +1,4 @@
-//! Notes on a volume which PVC it had when etcd last started. A volume that is restored from a snapshot has another one.
+//! Notes on a volume which PVC the volume had when etcd last started. A volume that is restored from a snapshot has another PVC.
 
 use std::fs;
 use std::io;
@@ -9,25 +9,25 @@ use super::Volume;
 use super::record::replace_file;
 use crate::member::format::{decode, encode};
 
-const FILE: &str = "etcd-warden-claim.json";
+const CLAIM_FILE: &str = "etcd-warden-claim.json";
 
 #[derive(Serialize, Deserialize)]
-struct Note {
+struct ClaimNote {
     uid: Option<String>,
 }
 
 impl Volume {
-    /// Returns the UID of that PVC, if it is known.
+    /// Returns the UID of the PVC at etcd's last start, if known.
     pub(in crate::agent) fn last_claim(&self) -> Option<String> {
-        decode::<Note>(&fs::read_to_string(self.root.join(FILE)).ok()?).ok()?.uid
+        decode::<ClaimNote>(&fs::read_to_string(self.root.join(CLAIM_FILE)).ok()?).ok()?.uid
     }
 
-    /// Notes the UID of the PVC, or that the data has never run on any.
+    /// Notes the UID of the PVC. `None` means that etcd has never run on this data.
     pub(in crate::agent) fn note_claim(&self, uid: Option<&str>) -> io::Result<()> {
         if self.last_claim().as_deref() == uid {
             return Ok(());
         }
-        replace_file(&self.root.join(FILE), &encode(&Note { uid: uid.map(str::to_owned) }))
+        replace_file(&self.root.join(CLAIM_FILE), &encode(&ClaimNote { uid: uid.map(str::to_owned) }))
     }
 }
 

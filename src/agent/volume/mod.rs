@@ -1,12 +1,4 @@
-//! A member's volume: etcd's data directory, and the record next to it.
-//!
-//! | file | what is in it |
-//! |---|---|
-//! | `record` | the history of the volume |
-//! | `claim` | which PVC it had when etcd last started |
-//! | `succession` | the data of a prepared cluster, and of former ones |
-//! | `v2_store` | whether the next minor of etcd can read the log |
-//! | `access` | whether the volume can be written |
+//! A member's volume: etcd's data directory, and the agent's record next to that directory.
 
 pub mod access;
 mod claim;
@@ -28,9 +20,9 @@ use access::Denied;
 use record::{RecordFile, sync_parent};
 
 /// Name of etcd's data directory, the same as with etcd-druid.
-const DATA: &str = "new.etcd";
+const DATA_DIRECTORY: &str = "new.etcd";
 /// Beginning of the names of directories in which a backup is recovered.
-const RECOVERY: &str = "recovery";
+const RECOVERY_PREFIX: &str = "recovery";
 
 /// A member's volume.
 #[derive(Clone, Debug)]
@@ -39,19 +31,19 @@ pub struct Volume {
 }
 
 impl Volume {
-    /// Creates it for the volume that is mounted at `root`.
+    /// Refers to the volume that is mounted at `root`.
     pub fn new(root: &Path) -> Self {
         Self { root: root.to_owned() }
     }
 
-    /// Returns the directory that it is mounted at.
+    /// Returns the volume's mount point.
     pub fn root(&self) -> &Path {
         &self.root
     }
 
     /// Returns etcd's data directory.
     pub fn data(&self) -> PathBuf {
-        self.root.join(DATA)
+        self.root.join(DATA_DIRECTORY)
     }
 
     /// Returns the file of etcd's database.
@@ -72,7 +64,7 @@ impl Volume {
         Ok(root)
     }
 
-    /// Returns how far the log goes, or `None` if there is no log or it can't be read.
+    /// Returns how far the WAL goes, or `None` if the WAL is missing or unreadable.
     pub fn log_end(&self) -> Option<wal::End> {
         wal::end(&self.data()).unwrap_or_else(|error| {
             tracing::warn!(%error, "can't tell how far the log goes");
@@ -104,19 +96,19 @@ impl Volume {
         access::denied(&self.root, &self.data())
     }
 
-    /// Returns the size of all received snapshots, in bytes. The one that is being received counts too, so that the
+    /// Returns the size of all received snapshots, in bytes. A snapshot that is being received counts too, so that the
     /// number shows progress.
     pub fn received(&self) -> u64 {
         self.snapshots().filter_map(|entry| entry.metadata().ok()).map(|found| found.len()).sum()
     }
 
-    /// Lists the files into which etcd receives snapshots. It renames each when that is complete.
+    /// Lists the files into which etcd receives snapshots. etcd renames each file once the snapshot is complete.
     pub(in crate::agent) fn partial_snapshots(&self) -> Vec<PathBuf> {
         let partial = self.snapshots().filter(|entry| entry.file_name().to_string_lossy().starts_with("tmp"));
         partial.map(|entry| entry.path()).collect()
     }
 
-    /// Returns the newest snapshot of the log. Their names sort in the order of the log's entries.
+    /// Returns the newest Raft snapshot. The file names sort in the order of the WAL's entries.
     pub fn newest_snapshot(&self) -> Option<PathBuf> {
         let paths = self.snapshots().map(|entry| entry.path());
         paths.filter(|path| path.extension().is_some_and(|extension| extension == "snap")).max()
@@ -128,7 +120,7 @@ impl Volume {
 
     /// Returns where the data is that a member has given up to join again.
     fn aside(&self) -> PathBuf {
-        self.root.join(format!("{DATA}.aside"))
+        self.root.join(format!("{DATA_DIRECTORY}.aside"))
     }
 
     /// Returns the size of the data that was set aside, in bytes.
@@ -139,7 +131,7 @@ impl Volume {
         files.filter_map(|file| file.metadata().ok()).map(|file| file.blocks().saturating_mul(512)).sum()
     }
 
-    /// Renames the data directory. It replaces an older copy, so that copies never fill up the volume.
+    /// Renames the data directory, replacing an older copy, so that copies never fill up the volume.
     pub fn set_aside(&self) -> io::Result<()> {
         let data = self.data();
         let aside = self.aside();
@@ -150,18 +142,17 @@ impl Volume {
         sync_parent(&data)
     }
 
-    /// Returns an empty directory for the files of a recovery. What an earlier one has left there is deleted.
+    /// Returns an empty directory for the files of a recovery. What an earlier recovery has left there is deleted.
     pub fn scratch(&self) -> io::Result<PathBuf> {
         self.end_recovery()?;
-        let path = self.root.join(RECOVERY);
+        let path = self.root.join(RECOVERY_PREFIX);
         fs::create_dir(&path)?;
         Ok(path)
     }
 
-    /// Returns where a recovered data directory waits until this bootstrap permit is used. A changed permit has another
-    /// one.
+    /// Returns where a recovered data directory waits until this bootstrap permit is used. A changed permit has another directory.
     pub fn recovered(&self, permit: &BootstrapPermit) -> PathBuf {
-        self.root.join(format!("{RECOVERY}-{}", sha256(format::encode(permit).as_bytes())))
+        self.root.join(format!("{RECOVERY_PREFIX}-{}", sha256(format::encode(permit).as_bytes())))
     }
 
     /// Turns a recovered data directory into the member's.
@@ -170,7 +161,7 @@ impl Volume {
         self.end_recovery()
     }
 
-    /// Gives a directory its name, once it is complete on the disk.
+    /// Renames a directory, after syncing the directory's content to the disk.
     pub(in crate::agent) fn complete(&self, directory: &Path, name: &Path) -> io::Result<()> {
         #[cfg(target_os = "linux")]
         rustix::fs::syncfs(File::open(&self.root)?)?;
@@ -184,7 +175,7 @@ impl Volume {
     pub fn end_recovery(&self) -> io::Result<()> {
         for entry in fs::read_dir(&self.root)? {
             let entry = entry?;
-            if entry.file_name().to_str().is_some_and(|name| name.starts_with(RECOVERY)) {
+            if entry.file_name().to_str().is_some_and(|name| name.starts_with(RECOVERY_PREFIX)) {
                 fs::remove_dir_all(entry.path())?;
             }
         }

@@ -1,8 +1,7 @@
-//! The agent's record next to etcd's data. It has the history of the volume, so that an empty data directory is never
+//! The agent's record next to etcd's data. The record has the history of the volume, so that an empty data directory is never
 //! mistaken for a new one.
 //!
-//! The record is never the reason to move data: etcd's own log shows which member the data belongs to. If the record is
-//! missing or truncated, only the history that it alone had is lost. One of a later format is never changed.
+//! The record is never the reason to move data: etcd's own WAL shows which member the data belongs to. If the record is missing or truncated, only the history that no other file has is lost. A record of a later format is never changed.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -41,20 +40,20 @@ impl RecordFile {
         }
     }
 
-    /// Fails if a later release has written the record in a format of its own.
+    /// Fails if a later release has written the record in a later format.
     pub(crate) fn check_format(&self) -> io::Result<()> {
         let text = fs::read_to_string(&self.path).unwrap_or_default();
         check_version(&text).map_err(|why| io::Error::other(format!("{}: {why}", self.path.display())))
     }
 
-    /// Writes the record. After a power failure, either the old one or the new one is there, and complete.
+    /// Writes the record. After a power failure, either the old or the new record is there, and complete.
     pub fn write(&self, record: &Record) -> io::Result<()> {
         self.check_format()?;
         self.clear_directory()?;
         replace_file(&self.path, &encode(record))
     }
 
-    /// Renames a directory that has the record's name, since a file can't replace it.
+    /// Renames a directory that has the record's name, since a file can't replace a directory.
     fn clear_directory(&self) -> io::Result<()> {
         if !self.path.is_dir() {
             return Ok(());
@@ -75,7 +74,7 @@ impl RecordFile {
     }
 }
 
-/// Writes a JSON file, so that a power failure leaves either the old one or the new one.
+/// Writes a JSON file, so that a power failure leaves either the old or the new file.
 pub(super) fn replace_file(path: &Path, text: &str) -> io::Result<()> {
     let new = path.with_extension("json.new");
     let mut file = File::create(&new)?;

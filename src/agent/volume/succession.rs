@@ -1,12 +1,11 @@
-//! The data of other clusters than the present one. Each has a directory in the volume, which is laid out like the volume.
+//! The data of other clusters than the present cluster. Each cluster has a directory in the volume, which is laid out like the volume.
 //!
-//! Before its decision table, an agent sets aside the data of every cluster that the record calls former, and adopts
-//! prepared data of the recorded one. An ordinary start or join follows.
+//! Before the decision table, an agent sets aside the data of every cluster that the record calls former, and adopts prepared data of the recorded cluster. An ordinary start or join follows.
 //!
-//! | directory | what is in it |
+//! | directory | content |
 //! |---|---|
-//! | `recovery-ID` | a prepared cluster, until it is recorded |
-//! | `former-ID` | a cluster that another one has succeeded. It never runs again, and stays until a person discards it |
+//! | `recovery-ID` | a prepared cluster that isn't recorded yet |
+//! | `former-ID` | a cluster that a new cluster has succeeded. The data never runs again, and stays until a person discards it |
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -14,7 +13,7 @@ use std::{fs, io};
 use jiff::Timestamp;
 
 use super::record::{RecordState, sync_parent};
-use super::{RECOVERY, Volume};
+use super::{RECOVERY_PREFIX, Volume};
 use crate::agent::decide::facts::{Data, Facts};
 use crate::data_dir::former_name;
 use crate::member::ClusterId;
@@ -23,16 +22,16 @@ use crate::member::ClusterId;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Move {
-    /// Data and record are set aside, as those of this former cluster.
+    /// The data and the record are set aside under the id of this former cluster.
     Retire(ClusterId),
-    /// The prepared data and their record take their place.
+    /// The prepared data and record become the member's.
     Adopt(ClusterId),
 }
 
 /// The name for data that doesn't show its cluster.
-const UNKNOWN: ClusterId = ClusterId(0);
+const UNKNOWN_CLUSTER: ClusterId = ClusterId(0);
 
-/// Returns the cluster that the volume's member belongs to, by its log or else by its record.
+/// Returns the cluster that the volume's member belongs to, by the WAL or else by the record.
 pub(in crate::agent) fn cluster_in_volume(facts: &Facts) -> Option<ClusterId> {
     match facts.data {
         Data::Log { cluster, .. } => Some(cluster),
@@ -40,8 +39,7 @@ pub(in crate::agent) fn cluster_in_volume(facts: &Facts) -> Option<ClusterId> {
     }
 }
 
-/// Decides the next move. `former` are the clusters that the recorded one has succeeded, and `is_prepared` says whether the
-/// volume has prepared data of the recorded one. Data of any other cluster stays, unless it is in the way of those.
+/// Decides the next move. `former` are the clusters that the recorded cluster has succeeded, and `is_prepared` says whether the volume has prepared data of the recorded cluster. Data of any other cluster stays, unless the prepared data needs the place.
 pub fn next_move(facts: &Facts, former: &[ClusterId], is_prepared: bool) -> Option<Move> {
     let recorded = facts.controller_view()?.formed?;
     let has_no_data = facts.data == Data::None;
@@ -51,25 +49,25 @@ pub fn next_move(facts: &Facts, former: &[ClusterId], is_prepared: bool) -> Opti
         Some(held) if former.contains(&held) => Some(Move::Retire(held)),
         _ if !is_prepared => None,
         None if has_no_data && facts.record == RecordState::None => Some(Move::Adopt(recorded)),
-        held => Some(Move::Retire(held.unwrap_or(UNKNOWN))),
+        held => Some(Move::Retire(held.unwrap_or(UNKNOWN_CLUSTER))),
     }
 }
 
 impl Volume {
     pub(in crate::agent) fn prepared(&self, cluster: ClusterId) -> Self {
-        Self::new(&self.root.join(format!("{RECOVERY}-{cluster}")))
+        Self::new(&self.root.join(format!("{RECOVERY_PREFIX}-{cluster}")))
     }
 
     pub(in crate::agent) fn former(&self, cluster: ClusterId) -> Self {
         Self::new(&self.root.join(former_name(cluster)))
     }
 
-    /// Makes a move. If it is interrupted, the same one is decided again.
+    /// Makes a move. After an interruption, the same move is decided again.
     pub(in crate::agent) fn carry_out(&self, next: Move) -> io::Result<()> {
         match next {
             Move::Retire(cluster) => {
                 let former = self.former(cluster);
-                // It was put back by hand, as a copy.
+                // A person has put a copy of the former data back.
                 if former.data().exists() && self.observe() != Data::None {
                     fs::rename(
                         &former.root,
@@ -79,28 +77,28 @@ impl Volume {
 
                 fs::create_dir_all(&former.root)?;
                 if self.observe() != Data::None {
-                    rename(&self.data(), &former.data())?;
+                    rename_durably(&self.data(), &former.data())?;
                 }
-                rename(self.record().path(), former.record().path())
+                rename_durably(self.record().path(), former.record().path())
             }
             Move::Adopt(cluster) => {
                 self.note_claim(None)?;
                 let prepared = self.prepared(cluster);
-                rename(prepared.record().path(), self.record().path())?;
+                rename_durably(prepared.record().path(), self.record().path())?;
                 self.adopt(&prepared.data())
             }
         }
     }
 
-    /// Lists the directories of a former cluster, those of recoveries that were never used, and that of a replaced member.
+    /// Lists the directories of a former cluster, of recoveries that were never used, and of a replaced member.
     pub(in crate::agent) fn discardable(&self, cluster: ClusterId) -> io::Result<Vec<PathBuf>> {
-        let former = [cluster, UNKNOWN].map(|cluster| self.former(cluster).root);
+        let former = [cluster, UNKNOWN_CLUSTER].map(|cluster| self.former(cluster).root);
         let mut discardable = Vec::new();
         for entry in fs::read_dir(&self.root)? {
             let path = entry?.path();
             let is_former = former.contains(&path.with_extension(""));
             let is_of_recovery =
-                path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(RECOVERY));
+                path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(RECOVERY_PREFIX));
             if is_former || is_of_recovery || path == self.aside() {
                 discardable.push(path);
             }
@@ -110,8 +108,8 @@ impl Volume {
     }
 }
 
-/// Renames something if it exists, so that a power failure can't undo that.
-fn rename(from: &Path, to: &Path) -> io::Result<()> {
+/// Renames a path that exists, so that a power failure can't undo the rename.
+fn rename_durably(from: &Path, to: &Path) -> io::Result<()> {
     match fs::rename(from, to) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         Err(error) => Err(error),

@@ -1,6 +1,4 @@
-//! Checks whether a log still has requests of the v2 API. etcd 3.5 wrote one whenever a member started. 3.6 reads them,
-//! and 3.7 exits at the first one (tried with 3.7.3). etcd skips those that are older than the newest snapshot in the
-//! log, so that they no longer matter some `snapshotCount` writes later.
+//! Checks whether a WAL still has requests of the v2 API. etcd 3.5 wrote such a request whenever a member started. 3.6 reads these requests, and 3.7 exits at the first (tried with 3.7.3). etcd skips the requests that are older than the newest snapshot in the WAL, so a request no longer matters some `snapshotCount` writes later.
 
 use std::io::BufReader;
 use std::path::{Path, PathBuf};
@@ -14,13 +12,12 @@ use crate::data_dir::wal::{ENTRY, ENTRY_MAX, SNAPSHOT, WalError};
 use crate::etcd::{Minor, Release};
 use crate::pb::walpb::{Entry, Snapshot, V2Request};
 
-/// Time after which a log with such requests is read again. It is also read again with each snapshot, but that isn't
-/// enough: the snapshot's file exists a moment before the log refers to it.
-const AGAIN: Duration = Duration::from_mins(5);
-/// Time after which a log without such requests is read again, since another member may still run 3.5.
-const SELDOM: Duration = Duration::from_hours(1);
+/// Time after which a WAL with v2 requests is read again. Each snapshot also causes a read, but that isn't enough: the snapshot's file exists a moment before the WAL refers to the snapshot.
+const INTERVAL_WITH_V2: Duration = Duration::from_mins(5);
+/// Time after which a WAL without v2 requests is read again, since another member may still run 3.5.
+const INTERVAL_WITHOUT_V2: Duration = Duration::from_hours(1);
 
-/// Whether the log in a data directory has a request of the v2 API after its newest snapshot.
+/// Whether the WAL in a data directory has a request of the v2 API after the newest snapshot.
 pub fn holds_v2(data: &Path) -> Result<bool, WalError> {
     // The highest indices of a snapshot and of a v2 request.
     let mut last_snapshot = 0;
@@ -55,28 +52,26 @@ fn is_v2(entry: &Entry) -> bool {
     entry.r#type == NORMAL && request.is_ok_and(|request| METHODS.contains(&request.method.as_str()))
 }
 
-/// Remembers whether the log has such requests while etcd runs on it. The log is read rarely, since it has hundreds of
-/// megabytes.
+/// Remembers whether the WAL of a running etcd has v2 requests. The WAL has hundreds of megabytes, and so is read rarely.
 #[derive(Debug, Default)]
 pub struct Watched {
-    last: Option<Seen>,
+    last: Option<WalScan>,
 }
 
 #[derive(Debug)]
-struct Seen {
+struct WalScan {
     at: Instant,
     snapshot: Option<PathBuf>,
     holds: bool,
 }
 
 impl Watched {
-    /// Returns whether the log has such requests, or `None` if it wasn't read yet.
+    /// Returns whether the WAL has v2 requests, or `None` before the first read.
     pub fn holds(&self) -> Option<bool> {
         self.last.as_ref().map(|seen| seen.holds)
     }
 
-    /// Reads the log if the answer may have changed. It only matters for 3.6: 3.7 can't follow an earlier minor, and
-    /// later minors don't run on such a log.
+    /// Reads the WAL if the answer may have changed. The answer only matters for 3.6: 3.7 can't follow an earlier minor, and later minors don't run on such a WAL.
     pub async fn observe(&mut self, etcd: Release, volume: &Volume) {
         if etcd.minor.next() != Minor::WITHOUT_V2 {
             return;
@@ -91,7 +86,7 @@ impl Watched {
 
         let read = tokio::task::spawn_blocking(move || holds_v2(&data)).await;
         match read {
-            Ok(Ok(holds)) => self.last = Some(Seen { at: now, snapshot, holds }),
+            Ok(Ok(holds)) => self.last = Some(WalScan { at: now, snapshot, holds }),
             Ok(Err(error)) => tracing::warn!(%error, "can't tell whether etcd 3.7 could read the log"),
             Err(error) => tracing::warn!(%error, "can't tell whether etcd 3.7 could read the log"),
         }
@@ -99,7 +94,7 @@ impl Watched {
 
     fn is_due(&self, now: Instant, snapshot: Option<&Path>) -> bool {
         self.last.as_ref().is_none_or(|seen| {
-            let lasts = if seen.holds { AGAIN } else { SELDOM };
+            let lasts = if seen.holds { INTERVAL_WITH_V2 } else { INTERVAL_WITHOUT_V2 };
             let has_another = seen.holds && seen.snapshot.as_deref() != snapshot;
             has_another || now.duration_since(seen.at) >= lasts
         })
@@ -166,12 +161,12 @@ mod tests {
     #[test]
     fn log_with_v2_requests_is_read_more_often() {
         let (now, old) = (Instant::now(), Path::new("1.snap"));
-        let seen = |holds| Watched { last: Some(Seen { at: now, snapshot: Some(old.to_owned()), holds }) };
+        let seen = |holds| Watched { last: Some(WalScan { at: now, snapshot: Some(old.to_owned()), holds }) };
         assert!(Watched::default().is_due(now, None));
         assert!(!seen(true).is_due(now, Some(old)));
         assert!(seen(true).is_due(now, Some(Path::new("2.snap"))));
-        assert!(seen(true).is_due(now + AGAIN, Some(old)));
-        assert!(!seen(false).is_due(now + AGAIN, Some(Path::new("2.snap"))));
-        assert!(seen(false).is_due(now + SELDOM, Some(old)));
+        assert!(seen(true).is_due(now + INTERVAL_WITH_V2, Some(old)));
+        assert!(!seen(false).is_due(now + INTERVAL_WITH_V2, Some(Path::new("2.snap"))));
+        assert!(seen(false).is_due(now + INTERVAL_WITHOUT_V2, Some(old)));
     }
 }

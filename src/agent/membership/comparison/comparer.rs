@@ -1,4 +1,4 @@
-//! Runs an agent's comparison in the background, and repeats it ever less often until it succeeds.
+//! Runs an agent's comparison in the background, and repeats the comparison with backoff until the members are equal.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -17,18 +17,18 @@ use crate::member::comparison::{Comparison, Verdict};
 use crate::member::{Listed, MemberId};
 use crate::text::shortened;
 
-/// Longest message, in characters. A report may have it twice.
-const MESSAGE_MAX: usize = 600;
-/// How long equal members count as equal, unless one of them restarts.
-const PROOF_LASTS: Duration = Duration::from_hours(24);
+/// Longest message, in characters. A report may contain the message twice.
+const MESSAGE_CHARS_MAX: usize = 600;
+/// How long equal members count as equal, unless a member restarts.
+const PROOF_LIFETIME: Duration = Duration::from_hours(24);
 
-/// The members to compare, and the way to them.
-pub(in crate::agent) struct Subject {
+/// The members to compare, and how to reach the members.
+pub(in crate::agent) struct ComparedMembers {
     pub(in crate::agent) members: Vec<MemberId>,
-    /// Those of them that are known to be equal.
+    /// The members that are known to be equal.
     pub(in crate::agent) proved: Vec<MemberId>,
     pub(in crate::agent) allows_pause: bool,
-    /// The first one is a voter's.
+    /// The first endpoint is a voter's.
     pub(in crate::agent) endpoints: Vec<Endpoint>,
     pub(in crate::agent) mounted: Mounted,
     pub(in crate::agent) auth_revision: Option<u64>,
@@ -38,29 +38,29 @@ pub(in crate::agent) struct Subject {
 #[derive(Default)]
 pub(in crate::agent) struct Comparer {
     occasion: Option<String>,
-    running: Option<Attempt>,
-    last: Option<Finished>,
+    running: Option<RunningComparison>,
+    last: Option<FinishedComparison>,
     /// The voters at the last check.
     voters: BTreeSet<MemberId>,
-    /// Those of them that didn't answer.
+    /// The voters that didn't answer at the last check.
     unhealthy: BTreeSet<MemberId>,
 }
 
-struct Attempt {
+struct RunningComparison {
     task: AbortOnDropHandle<Comparison>,
     began: Instant,
     percent: Arc<AtomicU64>,
 }
 
-struct Finished {
+struct FinishedComparison {
     comparison: Comparison,
-    /// How many results there were before this one.
+    /// The number of earlier results.
     repeats: u32,
     repeat_at: Instant,
 }
 
 impl Comparer {
-    /// Returns the latest result for an occasion. It forgets all about another one.
+    /// Returns the latest result for an occasion. A new occasion resets the comparer.
     pub(in crate::agent) fn result(&mut self, occasion: Option<&str>) -> Option<Comparison> {
         if self.occasion.as_deref() != occasion {
             self.occasion = occasion.map(str::to_owned);
@@ -72,8 +72,9 @@ impl Comparer {
         {
             let comparison = ended.unwrap_or_else(|error| Comparison::undecided(error.to_string()));
             let repeats = self.last.as_ref().map_or(0, |last| last.repeats + 1);
-            let repeat_at = Instant::now() + pause(comparison.verdict, repeats, attempt.began.elapsed());
-            self.last = Some(Finished { comparison, repeats, repeat_at });
+            let repeat_at =
+                Instant::now() + time_until_repeat(comparison.verdict, repeats, attempt.began.elapsed());
+            self.last = Some(FinishedComparison { comparison, repeats, repeat_at });
             self.running = None;
         }
 
@@ -83,14 +84,13 @@ impl Comparer {
         Some(Comparison { occasion: self.occasion.clone(), ..last.comparison.clone() })
     }
 
-    /// Ends a running comparison, and drops the last result: a person who asks again wants a new one.
+    /// Aborts a running comparison, and drops the last result: a person who asks again wants a new comparison.
     pub(in crate::agent) fn reset(&mut self) {
         self.running = None;
         self.last = None;
     }
 
-    /// Drops a result that may be outdated: a voter is new or back, perhaps with other data, or one
-    /// has left that may have been the obstacle.
+    /// Drops a result that may be outdated: a voter is new or back, perhaps with other data, or a voter has left that may have been the obstacle.
     pub(in crate::agent) fn note_members(&mut self, members: &[Listed]) {
         let listed = members.iter().filter(|member| !member.learner);
         let voters: BTreeSet<MemberId> = listed.clone().map(|voter| voter.id).collect();
@@ -98,6 +98,7 @@ impl Comparer {
             !voter.unhealthy && (self.unhealthy.contains(&voter.id) || !self.voters.contains(&voter.id))
         });
         let has_left = !self.voters.is_subset(&voters);
+
         self.last.take_if(|last| has_arrived || (has_left && last.comparison.verdict != Verdict::Equal));
         if has_arrived {
             self.reset();
@@ -120,12 +121,12 @@ impl Comparer {
         self.running.as_ref().is_some_and(|attempt| !attempt.task.is_finished())
     }
 
-    /// Returns how far a running comparison is. Each change is a write of the report, so it counts in tens.
+    /// Returns the progress of a running comparison, in steps of 10 percent: each change is a write of the report.
     pub(in crate::agent) fn percent(&self) -> Option<u64> {
         Some(self.running.as_ref()?.percent.load(Ordering::Relaxed) / 10 * 10)
     }
 
-    pub(in crate::agent) fn begin(&mut self, mut subject: Subject) {
+    pub(in crate::agent) fn begin(&mut self, mut subject: ComparedMembers) {
         if let Some(last) = &self.last
             && last.comparison.verdict == Verdict::NoHash
         {
@@ -134,21 +135,21 @@ impl Comparer {
 
         let percent = Arc::new(AtomicU64::new(0));
         let task = AbortOnDropHandle::new(tokio::spawn(subject.compare(Arc::clone(&percent))));
-        self.running = Some(Attempt { task, began: Instant::now(), percent });
+        self.running = Some(RunningComparison { task, began: Instant::now(), percent });
     }
 }
 
-/// Returns the time until the next comparison. It doubles with each one, up to 128 times the first.
-fn pause(verdict: Verdict, repeats: u32, took: Duration) -> Duration {
+/// Returns the time until the next comparison. The time doubles with each repeat, up to a factor of 128.
+fn time_until_repeat(verdict: Verdict, repeats: u32, took: Duration) -> Duration {
     let first = match verdict {
-        Verdict::Equal => return PROOF_LASTS,
+        Verdict::Equal => return PROOF_LIFETIME,
         Verdict::Undecided => Duration::from_secs(1).max(took),
         Verdict::Different | Verdict::NoHash => Duration::from_secs(30).max(10 * took),
     };
-    (first * (1 << repeats.min(7))).min(PROOF_LASTS)
+    (first * (1 << repeats.min(7))).min(PROOF_LIFETIME)
 }
 
-impl Subject {
+impl ComparedMembers {
     pub(in crate::agent) async fn compare(mut self, percent: Arc<AtomicU64>) -> Comparison {
         self.proved.retain(|id| self.members.contains(id));
         let progress = |done: u64, all: u64| percent.store(100 * done / all.max(1), Ordering::Relaxed);
@@ -159,9 +160,10 @@ impl Subject {
             Ok(contacts) => compare(&contacts, options).await,
             Err(fault) => Comparison::undecided(fault.to_string()),
         };
+
         let took = began.elapsed();
         tracing::info!(verdict = ?comparison.verdict, ?took, "compared the members: {}", comparison.message);
-        comparison.message = shortened(&comparison.message, MESSAGE_MAX);
+        comparison.message = shortened(&comparison.message, MESSAGE_CHARS_MAX);
         comparison
     }
 
@@ -170,6 +172,7 @@ impl Subject {
         let list = voter.list(None).await?;
         let answers = join_all(self.endpoints.clone().into_iter().map(AtClientPort::ask)).await;
         let known: Vec<AtClientPort> = answers.into_iter().flatten().collect();
+
         let mut asked = Vec::new();
         for member in list.members {
             if self.members.contains(&MemberId(member.id)) {
@@ -206,7 +209,8 @@ mod tests {
         let mut comparer = Comparer::default();
         comparer.note_members(&list(&[true; 3]));
         let comparison = Comparison { verdict, ..Comparison::default() };
-        comparer.last = Some(Finished { comparison, repeats: 0, repeat_at: Instant::now() + PROOF_LASTS });
+        comparer.last =
+            Some(FinishedComparison { comparison, repeats: 0, repeat_at: Instant::now() + PROOF_LIFETIME });
 
         for health in lists {
             comparer.note_members(&list(health));
@@ -221,7 +225,7 @@ mod tests {
         comparer.note_members(&list(false));
         comparer.result(Some("another occasion"));
         let task = AbortOnDropHandle::new(tokio::spawn(std::future::pending()));
-        comparer.running = Some(Attempt { task, began: Instant::now(), percent: Arc::default() });
+        comparer.running = Some(RunningComparison { task, began: Instant::now(), percent: Arc::default() });
 
         comparer.note_members(&list(false));
         comparer.note_members(&list(true));

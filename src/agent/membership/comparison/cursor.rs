@@ -1,16 +1,16 @@
-//! Chooses the pages in which all keys are read, so that each costs a member little.
+//! Chooses the pages in which all keys are read, so that each page costs a member little.
 
 use std::time::Duration;
 
 use crate::etcd_client::kv::prefix_range;
 use crate::etcd_client::scan::{Span, Summary};
 
-/// With values of etcd's default maximum, a member needs 384 MiB for so many.
+/// The most keys in a page. With values of etcd's default maximum, a member needs 384 MiB for such a page.
 const KEYS_MAX: i64 = 256;
 const PAGE_BYTES: usize = 2 << 20;
-/// How much longer than the quickest one a page may occupy a disk or a link.
+/// How much longer than the quickest page a page may occupy a disk or a link.
 const PAGE_TIME: Duration = Duration::from_millis(200);
-/// etcd counts all keys of a range, whatever its limit, and writes wait for the index meanwhile.
+/// The most keys in a range. etcd counts all keys of a range, whatever the limit, and writes wait for the index meanwhile.
 const COUNTED_MAX: i64 = 10_000;
 
 pub(super) struct Cursor {

@@ -1,7 +1,7 @@
-//! Compares the keys of members while clients write. It changes nothing, and stops no member.
+//! Compares the keys of members while clients write. A comparison changes nothing, and stops no member.
 //!
 //! etcd's own hash also covers the history, and works at the peer port. But a member answers nothing
-//! while it computes that hash. So `ranges` reads the keys in small pages, and `sample` adds the hash
+//! during the computation of that hash. So `ranges` reads the keys in small pages, and `sample` adds the hash
 //! only for a small database, or with a person's consent. `verdict` says what the answers prove.
 
 mod comparer;
@@ -18,13 +18,13 @@ use crate::agent::etcd::contact::Contact;
 use crate::etcd_client::Fault;
 use crate::member::MemberId;
 use crate::member::comparison::{Comparison, Scope, Verdict};
-pub(in crate::agent) use comparer::{Comparer, Subject};
+pub(in crate::agent) use comparer::{ComparedMembers, Comparer};
 use verdict::Sample;
 
-/// Time before a bad hash is checked again. etcd commits a compaction to its database in batches, every 100 ms.
-const BEFORE_CONFIRMATION: Duration = Duration::from_millis(500);
+/// Time before a bad hash is checked again. etcd commits a compaction to the database in batches, every 100 ms.
+const CONFIRMATION_DELAY: Duration = Duration::from_millis(500);
 
-/// How fast etcd hashes a database that isn't cached: it reads page by page, and a small cloud disk
+/// How fast etcd hashes a database that isn't cached: etcd reads page by page, and a small cloud disk
 /// serves 3,000 reads a second.
 const COLD_BYTES_PER_SECOND: u64 = 3000 * 4096;
 /// Hashing this much takes less than etcd's default election timeout, even if nothing is cached.
@@ -33,9 +33,9 @@ const HARMLESS_BYTES: u64 = 8 << 20;
 /// How members are compared.
 #[derive(Clone, Copy)]
 pub(crate) struct Options<'a> {
-    /// Whether a person accepts that each member pauses for its hash.
+    /// Whether a person accepts that each member pauses to compute a hash.
     pub(crate) allows_pause: bool,
-    /// Members that are known to be equal. The first one is read for all of them.
+    /// Members that are known to be equal. Only the first of these members is read.
     pub(crate) proved: &'a [MemberId],
     /// Is called with the number of compared keys, and of all keys.
     pub(crate) progress: &'a (dyn Fn(u64, u64) + Sync),
@@ -47,13 +47,14 @@ pub(crate) async fn compare(members: &[Contact], options: Options<'_>) -> Compar
     if comparison.verdict != Verdict::Different || options.proved.len() < 2 {
         return comparison;
     }
-    // The member that was read for the others may be the one that has changed.
+
+    // The member that was read in place of the other proved members may have changed.
     Round::new(members, Options { proved: &[], ..options }).compare().await
 }
 
 struct Round<'a> {
     read: Vec<Contact>,
-    /// The members that count as equal to the first proved one.
+    /// The members that aren't read, and count as equal to the first proved member.
     spared: Vec<Contact>,
     options: Options<'a>,
 }
@@ -71,14 +72,17 @@ impl<'a> Round<'a> {
                 return Comparison::undecided(format!("{}: {why}", contact.member.name));
             }
         }
+
         let clients = self.read.iter().flat_map(|contact| &contact.client);
         let Some(bytes) = clients.map(|client| client.status.db_size_in_use.unsigned_abs()).max() else {
             return Comparison::undecided("no member answers at a client URL".to_owned());
         };
 
         let is_large = bytes > HARMLESS_BYTES;
-        let mut by_keys = self.decide(ranges::take(&self.read, is_large, self.options.progress).await);
+        let mut by_keys =
+            self.decide(ranges::checksum_keys(&self.read, is_large, self.options.progress).await);
         by_keys.scope = Some(Scope::PresentKeys);
+
         if !is_large || (self.options.allows_pause && by_keys.verdict != Verdict::Different) {
             let mut by_hashes = self.compare_hashes().await;
             if is_large && by_hashes.verdict == Verdict::Different {
@@ -86,6 +90,7 @@ impl<'a> Round<'a> {
             }
             return verdict::combine(by_keys, by_hashes);
         }
+
         if by_keys.verdict == Verdict::NoHash {
             by_keys.message = self.explain_unread(&by_keys, bytes);
         }
@@ -94,13 +99,13 @@ impl<'a> Round<'a> {
 
     /// A difference, or a missing hash, counts only if a second round finds the same.
     async fn compare_hashes(&self) -> Comparison {
-        let first = self.decide(sample::take(&self.read).await);
+        let first = self.decide(sample::collect_hashes(&self.read).await);
         if matches!(first.verdict, Verdict::Equal | Verdict::Undecided) {
             return first;
         }
 
-        sleep(BEFORE_CONFIRMATION).await;
-        let second = self.decide(sample::take(&self.read).await);
+        sleep(CONFIRMATION_DELAY).await;
+        let second = self.decide(sample::collect_hashes(&self.read).await);
         if second.verdict == first.verdict && second.groups == first.groups {
             return second;
         }
@@ -112,6 +117,7 @@ impl<'a> Round<'a> {
             Ok(samples) => samples,
             Err(fault) => return Comparison::undecided(fault.to_string()),
         };
+
         let proved = samples.iter().find(|sample| self.options.proved.first() == Some(&sample.id));
         let hash = proved.map_or(Ok(None), |proved| proved.hash.clone());
         samples.extend(self.spared.iter().map(|contact| Sample::new(contact, hash.clone())));

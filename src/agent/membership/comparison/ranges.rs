@@ -1,13 +1,13 @@
 //! Reads the present keys of members in small serializable ranges, from one member at a time.
 //!
-//! Each page has a revision of its own, so a compaction costs one page, however long the whole takes.
+//! Each page is read at the latest revision, so a compaction costs one page, however long the whole comparison takes.
 
 use std::time::{Duration, Instant};
 
 use tokio::time::sleep;
 
 use super::cursor::Cursor;
-use super::sample::{APPLIED_WITHIN, BETWEEN_POLLS, find_behind, highest_revision};
+use super::sample::{APPLY_TIMEOUT, POLL_INTERVAL, find_behind, highest_revision};
 use super::verdict::Sample;
 use crate::agent::etcd::contact::Contact;
 use crate::etcd_client::endpoint::{Hashed, KeyHash};
@@ -15,19 +15,18 @@ use crate::etcd_client::scan::{Span, Summary, checksum};
 use crate::etcd_client::{Cause, Endpoint, Fault, Kind};
 
 /// How often one page may fail. The pauses in between add up to a minute, for a defragmentation.
-const ATTEMPTS: u32 = 8;
+const PAGE_ATTEMPTS_MAX: u32 = 8;
 const FIRST_PAUSE: Duration = Duration::from_millis(250);
 
-struct Reader<'a> {
+struct MemberReader<'a> {
     contact: &'a Contact,
     endpoint: &'a Endpoint,
     /// Covers all pages so far.
     checksum: u32,
 }
 
-/// Returns a hash of the keys of each member that lets this client read them. With `is_patient`, it
-/// waits for a member that fails, since beginning again would cost more.
-pub(super) async fn take(
+/// Returns a checksum of the keys of each member that lets this client read keys. With `is_patient`, waits for a member that fails, since beginning again would cost more.
+pub(super) async fn checksum_keys(
     members: &[Contact],
     is_patient: bool,
     progress: &(dyn Fn(u64, u64) + Sync),
@@ -70,8 +69,8 @@ pub(super) async fn take(
     Ok(samples)
 }
 
-/// Returns the members whose keys can be read, and how many keys they have.
-async fn find_readers(members: &[Contact]) -> Result<(Vec<Reader<'_>>, u64), Fault> {
+/// Returns the members whose keys can be read, and the number of keys.
+async fn find_readers(members: &[Contact]) -> Result<(Vec<MemberReader<'_>>, u64), Fault> {
     let mut readers = Vec::new();
     let mut all = 0;
     for contact in members {
@@ -81,18 +80,18 @@ async fn find_readers(members: &[Contact]) -> Result<(Vec<Reader<'_>>, u64), Fau
             Err(fault) if matches!(fault.kind, Kind::Authentication | Kind::Learner) => continue,
             Err(fault) => return Err(fault),
         }
-        readers.push(Reader { contact, endpoint: &client.endpoint, checksum: 0 });
+        readers.push(MemberReader { contact, endpoint: &client.endpoint, checksum: 0 });
     }
 
     Ok((readers, all))
 }
 
 async fn read_with_retries(
-    readers: &[Reader<'_>],
+    readers: &[MemberReader<'_>],
     cursor: &mut Cursor,
     is_patient: bool,
 ) -> Result<(Vec<Summary>, Duration), Fault> {
-    for attempt in 0..ATTEMPTS {
+    for attempt in 0..PAGE_ATTEMPTS_MAX {
         match read_from_each(readers, &cursor.span()).await {
             Err(fault) if fault.says(Cause::Compacted) || fault.says(Cause::ResponseTooLarge) => {}
             Err(_) if is_patient => sleep(FIRST_PAUSE * (1 << attempt)).await,
@@ -104,17 +103,20 @@ async fn read_with_retries(
 }
 
 /// Reads one page at the first member's latest revision. Also returns the time of the slowest answer.
-async fn read_from_each(readers: &[Reader<'_>], span: &Span) -> Result<(Vec<Summary>, Duration), Fault> {
+async fn read_from_each(
+    readers: &[MemberReader<'_>],
+    span: &Span,
+) -> Result<(Vec<Summary>, Duration), Fault> {
     let mut pages: Vec<Summary> = Vec::new();
     let mut slowest = Duration::ZERO;
     for reader in readers {
         let revision = pages.first().map_or(Hashed::LATEST, |page| page.latest);
-        let deadline = Instant::now() + APPLIED_WITHIN;
+        let deadline = Instant::now() + APPLY_TIMEOUT;
         loop {
             let began = Instant::now();
             match reader.endpoint.summarize(reader.contact.id(), span.clone(), revision).await {
                 Err(fault) if fault.says(Cause::FutureRevision) && began < deadline => {
-                    sleep(BETWEEN_POLLS).await
+                    sleep(POLL_INTERVAL).await
                 }
                 answer => {
                     pages.push(answer?);

@@ -14,14 +14,14 @@ use crate::member::MemberId;
 use crate::member::comparison::Verdict;
 use crate::pb::etcdserverpb::StatusResponse;
 
-/// Time for a member to apply what the cluster has committed. If it takes longer, the round decides nothing.
-pub(super) const APPLIED_WITHIN: Duration = Duration::from_secs(5);
-pub(super) const BETWEEN_POLLS: Duration = Duration::from_millis(20);
+/// Time for a member to apply what the cluster has committed. If a member takes longer, the round decides nothing.
+pub(super) const APPLY_TIMEOUT: Duration = Duration::from_secs(5);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The revisions of the members that answer at a client port.
 type Revisions = BTreeMap<MemberId, i64>;
 
-pub(super) async fn take(members: &[Contact]) -> Result<Vec<Sample>, Fault> {
+pub(super) async fn collect_hashes(members: &[Contact]) -> Result<Vec<Sample>, Fault> {
     let target = highest_revision(members).await?;
     let behind = find_behind(members, target).await?;
     let mut samples = match hash_if_idle(members, target, &behind).await? {
@@ -29,7 +29,7 @@ pub(super) async fn take(members: &[Contact]) -> Result<Vec<Sample>, Fault> {
         None => hash_all(members, target, &behind).await,
     };
 
-    // A member whose client port is private may lag, or have lost writes. Only a difference in what all have tells.
+    // A member whose client port is private may lag, or have lost writes. Only a difference at a revision that all members have is proof.
     let lowest = samples.iter().filter_map(Sample::latest).fold(target, i64::min);
     if behind.is_empty() && lowest < target {
         let earlier = hash_all(members, lowest, &behind).await;
@@ -50,7 +50,7 @@ pub(super) async fn take(members: &[Contact]) -> Result<Vec<Sample>, Fault> {
     Ok(samples)
 }
 
-/// At exactly the compacted revision, etcd has no hash, or the one that it cached then. Without writes, no later one comes.
+/// Hashes the latest revision if the cluster is idle. At exactly the compacted revision, etcd has no hash, or only the hash that was cached at the compaction. Without writes, no later revision comes.
 async fn hash_if_idle(
     members: &[Contact],
     target: i64,
@@ -59,6 +59,7 @@ async fn hash_if_idle(
     if highest_revision(members).await? != target {
         return Ok(None);
     }
+
     let fresh = hash_all(members, Hashed::LATEST, behind).await;
     if fresh.iter().filter_map(Sample::keys).any(|keys| is_of_revision_zero(keys, target)) {
         return Ok(None);
@@ -69,8 +70,7 @@ async fn hash_if_idle(
     Ok((is_compacted || !has_grown || are_comparable(&fresh)).then_some(fresh))
 }
 
-/// Revision 0 means the latest one. But after a compaction at revision 0, etcd 3.5 and later answer
-/// with the hash that they cached then, which covers no key.
+/// Whether a hash is that of revision 0. In a request, revision 0 means the latest revision. But after a compaction at revision 0, etcd 3.5 and later answer with the hash that was cached then, which covers no key.
 const fn is_of_revision_zero(keys: KeyHash, latest: i64) -> bool {
     const HASH_OF_NO_KEYS: u32 = 1_084_519_789;
     keys.hash == HASH_OF_NO_KEYS && keys.compacted <= 0 && latest > 1
@@ -80,7 +80,7 @@ pub(super) async fn highest_revision(members: &[Contact]) -> Result<i64, Fault> 
     Ok(revisions(members).await?.into_values().max().unwrap_or(Hashed::LATEST))
 }
 
-/// Finds the members that lack a revision which another member has shown, although they have applied its Raft entry.
+/// Finds the members that lack a revision which another member has shown, although they have applied that revision's Raft entry.
 pub(super) async fn find_behind(members: &[Contact], revision: i64) -> Result<Revisions, Fault> {
     let voter = members.iter().filter(|contact| !contact.member.is_learner).find_map(endpoint);
     let Some(voter) = voter else { return Ok(Revisions::new()) };
@@ -91,19 +91,19 @@ pub(super) async fn find_behind(members: &[Contact], revision: i64) -> Result<Re
         wait_until_applied(endpoint, committed).await?;
     }
 
-    // A status reads the revision before the applied index, so only a further one counts.
+    // A status reads the revision before the applied index, so only a second status counts.
     let mut behind = revisions(members).await?;
     behind.retain(|_, reached| *reached < revision);
     Ok(behind)
 }
 
 async fn wait_until_applied(endpoint: &Endpoint, index: u64) -> Result<(), Fault> {
-    let deadline = Instant::now() + APPLIED_WITHIN;
+    let deadline = Instant::now() + APPLY_TIMEOUT;
     while endpoint.status().await?.raft_applied_index < index {
         if Instant::now() > deadline {
             return Err(Fault::of_answer(endpoint.url(), "the member lags behind the others"));
         }
-        sleep(BETWEEN_POLLS).await;
+        sleep(POLL_INTERVAL).await;
     }
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! Decides what the members' hashes prove. It never says which member is right.
+//! Decides what the members' hashes prove. A verdict never says which member is right.
 
 use crate::agent::etcd::contact::Contact;
 use crate::etcd_client::Fault;
@@ -15,9 +15,9 @@ const NAMES_MAX: usize = 160;
 pub(super) struct Sample {
     pub(super) id: MemberId,
     pub(super) name: String,
-    /// Its revision, if the same Raft entries have given another member a higher one.
+    /// The member's revision, if the same Raft entries have given another member a higher revision.
     pub(super) stuck_at: Option<i64>,
-    /// `None` if it offers no hash.
+    /// `None` if the member offers no hash.
     pub(super) hash: Result<Option<Hashed>, Fault>,
 }
 
@@ -38,6 +38,14 @@ impl Sample {
         Some(self.hashed()?.latest)
     }
 
+    /// Returns the member's name, with the id if the name is etcd's default, which several members may have.
+    fn title(&self) -> String {
+        match self.name.as_str() {
+            "default" => format!("default ({})", self.id),
+            name => name.to_owned(),
+        }
+    }
+
     fn is_like(&self, other: &Self) -> bool {
         self.keys() == other.keys() && self.stuck_at.is_some() == other.stuck_at.is_some()
     }
@@ -52,7 +60,7 @@ pub(super) fn are_comparable(samples: &[Sample]) -> bool {
 }
 
 pub(super) fn decide(samples: &[Sample]) -> Comparison {
-    let all = group(samples);
+    let all = group_samples(samples);
     let hashed = all.iter().filter(|group| group.first.keys().is_some());
     let groups: Vec<Vec<MemberId>> = hashed.map(Group::ids).collect();
     let each = all.iter().map(Group::describe).collect::<Vec<_>>().join("; ");
@@ -64,6 +72,7 @@ pub(super) fn decide(samples: &[Sample]) -> Comparison {
     if has_lost_writes || have_different_hashes {
         return result(Verdict::Different, format!("the members have different data: {each}"));
     }
+
     if let Some(fault) = samples.iter().find_map(|sample| sample.hash.as_ref().err()) {
         return Comparison::undecided(fault.to_string());
     }
@@ -72,12 +81,14 @@ pub(super) fn decide(samples: &[Sample]) -> Comparison {
             "the hashes cover different revisions (if that lasts, run etcdctl compact): {each}"
         ));
     }
+
     if let Some(without) = all.iter().find(|group| group.first.keys().is_none()) {
         return result(
             Verdict::NoHash,
             format!("nothing was compared, since there is no hash of {}", without.names()),
         );
     }
+
     let Some(KeyHash { revision, .. }) = samples.iter().find_map(Sample::keys) else {
         return Comparison::undecided("no member has answered".to_owned());
     };
@@ -100,7 +111,7 @@ struct Group<'a> {
 }
 
 /// Returns the groups, the smallest first.
-fn group(samples: &[Sample]) -> Vec<Group<'_>> {
+fn group_samples(samples: &[Sample]) -> Vec<Group<'_>> {
     let mut groups: Vec<Group<'_>> = Vec::new();
     for sample in samples {
         match groups.iter_mut().find(|group| group.first.is_like(sample)) {
@@ -119,12 +130,7 @@ impl Group<'_> {
     }
 
     fn names(&self) -> String {
-        // Several members may have etcd's default name.
-        let title = |member: &&Sample| match member.name.as_str() {
-            "default" => format!("default ({})", member.id),
-            name => name.to_owned(),
-        };
-        let mut names: Vec<String> = self.members.iter().map(title).collect();
+        let mut names: Vec<String> = self.members.iter().map(|member| member.title()).collect();
         names.sort();
         shortened(&names.join(", "), NAMES_MAX)
     }
