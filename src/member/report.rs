@@ -599,8 +599,8 @@ mod tests {
     #[test]
     fn comparison_ignores_since_when_a_member_waits() {
         let (early, late) = (waiting("m", "1"), waiting("m", "2"));
-        let at = |waiting| Report { waiting: Some(waiting), ..report() };
-        assert!(at(early.clone()).says_the_same_as(&at(late)));
-        assert!(!at(early).says_the_same_as(&at(waiting("n", "1"))));
+        let report_waiting = |waiting| Report { waiting: Some(waiting), ..report() };
+        assert!(report_waiting(early.clone()).says_the_same_as(&report_waiting(late)));
+        assert!(!report_waiting(early).says_the_same_as(&report_waiting(waiting("n", "1"))));
     }
 }

@@ -292,20 +292,22 @@ mod tests {
     /// etcd logs these ids as its own if it starts without any flags.
     #[test]
     fn permit_ids_match_etcd() {
-        let with = |initial_cluster: &str| BootstrapPermit {
+        let permit_for = |initial_cluster: &str| BootstrapPermit {
             token: "etcd-cluster".to_owned(),
             initial_cluster: initial_cluster.to_owned(),
             restore: None,
         };
-        let default = with("default=http://localhost:2380");
+        let default = permit_for("default=http://localhost:2380");
         assert_eq!(default.member("default"), Some(MemberId(0x8e9e_05c5_2164_694d)));
         assert_eq!(default.cluster(), Some(ClusterId(0xcdf8_1819_4e3a_8c32)));
         assert_eq!(default.member("another"), None);
 
-        let turned =
-            [with("a=http://a:1,a=http://b:1,b=http://c:1"), with("b=http://c:1,a=http://b:1,a=http://a:1")];
+        let turned = [
+            permit_for("a=http://a:1,a=http://b:1,b=http://c:1"),
+            permit_for("b=http://c:1,a=http://b:1,a=http://a:1"),
+        ];
         assert_eq!(turned[0].cluster(), turned[1].cluster());
         assert_eq!(turned[0].member("a"), turned[1].member("a"));
-        assert_eq!((with("").cluster(), with("a").member("a")), (None, None));
+        assert_eq!((permit_for("").cluster(), permit_for("a").member("a")), (None, None));
     }
 }

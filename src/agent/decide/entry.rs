@@ -166,12 +166,16 @@ mod tests {
         assert!(!owns(&facts(), "main-0"));
         assert!(!owns(&facts(), ""));
 
-        let with = |state| Facts { record: RecordState::Record(Box::new(record(state))), ..facts() };
-        assert!(owns(&with(MembershipState::Running { id: MemberId(7), cluster: CLUSTER }), "main-0"));
-        let asked = with(MembershipState::Asked { cluster: CLUSTER });
+        let facts_with_record =
+            |state| Facts { record: RecordState::Record(Box::new(record(state))), ..facts() };
+        assert!(owns(
+            &facts_with_record(MembershipState::Running { id: MemberId(7), cluster: CLUSTER }),
+            "main-0"
+        ));
+        let asked = facts_with_record(MembershipState::Asked { cluster: CLUSTER });
         assert!(owns(&asked, ""));
         assert!(!owns(&asked, "main-0"));
-        assert!(!owns(&with(MembershipState::Asked { cluster: ClusterId(0xc2) }), ""));
+        assert!(!owns(&facts_with_record(MembershipState::Asked { cluster: ClusterId(0xc2) }), ""));
 
         let mut seen = facts();
         seen.controller_view.as_mut().unwrap().starts_seen =

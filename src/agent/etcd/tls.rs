@@ -277,10 +277,11 @@ mod tests {
 
         let certificate = params.self_signed(&rcgen::KeyPair::generate().unwrap()).unwrap();
         fs::write(&path, certificate.pem()).unwrap();
-        let at = |day: &str| mounted.expiring(&config, format!("2026-01-{day}T12:00:00Z").parse().unwrap());
-        assert_eq!(at("20"), None);
+        let expiring_on_day =
+            |day: &str| mounted.expiring(&config, format!("2026-01-{day}T12:00:00Z").parse().unwrap());
+        assert_eq!(expiring_on_day("20"), None);
 
-        let late = at("21").unwrap();
+        let late = expiring_on_day("21").unwrap();
         assert!(late.file.ends_with("/peer/server/tls.crt"), "{late:?}");
         assert_eq!(late.at, "2026-01-31T00:00:00Z", "{late:?}");
     }

@@ -379,37 +379,38 @@ mod tests {
 
     #[test]
     fn progress_is_written_every_few_seconds() {
-        let at = |revision| {
+        let at_revision = |revision| {
             let progress = Progress { revision, leader_revision: 9, bytes: 0, leader_bytes: 0 };
             Report { progress: Some(progress), ..report(WaitReason::CatchingUp, "") }
         };
 
-        assert!(!is_news(&at(1), &at(2), PROGRESS_INTERVAL / 2));
-        assert!(is_news(&at(1), &at(2), PROGRESS_INTERVAL));
-        assert!(is_news(&report(WaitReason::CatchingUp, ""), &at(1), Duration::ZERO));
+        assert!(!is_news(&at_revision(1), &at_revision(2), PROGRESS_INTERVAL / 2));
+        assert!(is_news(&at_revision(1), &at_revision(2), PROGRESS_INTERVAL));
+        assert!(is_news(&report(WaitReason::CatchingUp, ""), &at_revision(1), Duration::ZERO));
     }
 
     #[test]
     fn committed_index_is_written_rarely() {
-        let at = |committed| Report { committed: Some(committed), ..report(WaitReason::CatchingUp, "") };
-        assert!(!is_news(&at(5), &at(500), COMMIT_INTERVAL / 2));
-        assert!(is_news(&at(5), &at(500), COMMIT_INTERVAL));
-        assert!(!is_news(&at(5), &at(50), COMMIT_INTERVAL * 9));
+        let committed_up_to =
+            |committed| Report { committed: Some(committed), ..report(WaitReason::CatchingUp, "") };
+        assert!(!is_news(&committed_up_to(5), &committed_up_to(500), COMMIT_INTERVAL / 2));
+        assert!(is_news(&committed_up_to(5), &committed_up_to(500), COMMIT_INTERVAL));
+        assert!(!is_news(&committed_up_to(5), &committed_up_to(50), COMMIT_INTERVAL * 9));
     }
 
     #[test]
     fn committed_index_is_written_soon_without_a_voter() {
         let members =
             vec![Listed { id: MemberId(7), name: "main-1".to_owned(), learner: false, unhealthy: true }];
-        let at = |index| Report {
+        let committed_up_to = |index| Report {
             committed: Some(index),
             members: members.clone(),
             ..report(WaitReason::CatchingUp, "")
         };
 
-        assert!(is_news(&at(5), &at(6), DEGRADED_COMMIT_INTERVAL));
-        assert!(!is_news(&at(5), &at(6), DEGRADED_COMMIT_INTERVAL / 2));
-        assert!(!is_news(&at(5), &at(5), COMMIT_INTERVAL));
+        assert!(is_news(&committed_up_to(5), &committed_up_to(6), DEGRADED_COMMIT_INTERVAL));
+        assert!(!is_news(&committed_up_to(5), &committed_up_to(6), DEGRADED_COMMIT_INTERVAL / 2));
+        assert!(!is_news(&committed_up_to(5), &committed_up_to(5), COMMIT_INTERVAL));
     }
 
     #[test]

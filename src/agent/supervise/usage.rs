@@ -78,8 +78,11 @@ mod tests {
 
     #[test]
     fn quota_is_reported_from_80_percent_in_steps() {
-        let of = |database| quota_used(database, 1000);
-        assert_eq!([799, 800, 849, 850, 2000].map(of), [None, Some(80), Some(80), Some(85), Some(100)]);
+        let percent_used = |database| quota_used(database, 1000);
+        assert_eq!(
+            [799, 800, 849, 850, 2000].map(percent_used),
+            [None, Some(80), Some(80), Some(85), Some(100)]
+        );
         assert_eq!(quota_used(1, 0), None);
     }
 

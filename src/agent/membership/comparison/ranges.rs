@@ -116,7 +116,7 @@ async fn read_from_each(
             let began = Instant::now();
             match reader.endpoint.summarize(reader.contact.id(), span.clone(), revision).await {
                 Err(fault) if fault.says(Cause::FutureRevision) && began < deadline => {
-                    sleep(POLL_INTERVAL).await
+                    sleep(POLL_INTERVAL).await;
                 }
                 answer => {
                     pages.push(answer?);
