@@ -9,6 +9,7 @@ use clap::error::{ContextKind, ContextValue};
 use clap::{Command, Error};
 
 use crate::text::escaped;
+use crate::text::typos::rank_similar;
 use crate::util::renamed::former_variable;
 
 /// Prefix of every flag's variable.
@@ -16,9 +17,6 @@ const PREFIX: &str = "ETCD_WARDEN_";
 
 /// Never suggested: it starts an operator, which must not run next to etcd-druid.
 const CONTROLLER: &str = "ETCD_WARDEN_CONTROLLER";
-
-/// Similarity, from 0 to 1, at which a name counts as a mistyped variable.
-const ALIKE: f64 = 0.7;
 
 /// A variable with our prefix that belongs to no flag.
 #[derive(Debug, PartialEq, Eq)]
@@ -56,7 +54,7 @@ fn unknown(names: &BTreeSet<String>, variables: &BTreeSet<String>) -> Vec<Unknow
         |name: &str| variables.iter().any(|known| known == name || former_variable(known) == Some(name));
     let ours = names.iter().filter(|name| name.starts_with(PREFIX) && !is_known(name));
     let unknown = ours.filter(|name| !is_service_link(name, names));
-    unknown.map(|name| Unknown { name: name.clone(), nearest: nearest(name, variables) }).collect()
+    unknown.map(|name| Unknown { name: name.clone(), nearest: suggest_variable(name, variables) }).collect()
 }
 
 /// Whether Kubernetes set a variable for a Service, in a pod with `enableServiceLinks`. For a Service called
@@ -81,13 +79,12 @@ fn is_service_link(name: &str, names: &BTreeSet<String>) -> bool {
     })
 }
 
-fn nearest(name: &str, variables: &BTreeSet<String>) -> Option<String> {
-    let own = |name: &str| name.strip_prefix(PREFIX).unwrap_or(name).to_owned();
-    let likeness = |variable: &String| strsim::normalized_damerau_levenshtein(&own(name), &own(variable));
-    let harmless = variables.iter().filter(|variable| *variable != CONTROLLER);
-    let alike = harmless.map(|variable| (likeness(variable), variable));
-    let nearest = alike.filter(|(how, _)| *how >= ALIKE).max_by(|(one, _), (other, _)| one.total_cmp(other));
-    nearest.map(|(_, variable)| variable.clone())
+/// Returns the variable that was probably meant. Of two equally similar variables, the later one wins.
+fn suggest_variable(name: &str, variables: &BTreeSet<String>) -> Option<String> {
+    let harmless = variables.iter().rev().filter(|variable| *variable != CONTROLLER);
+    let suffixes = harmless.filter_map(|variable| variable.strip_prefix(PREFIX));
+    let similar = rank_similar(name.strip_prefix(PREFIX)?, suffixes);
+    similar.first().map(|suffix| format!("{PREFIX}{suffix}"))
 }
 
 /// Adds to an error the variable that the value came from, if the flag isn't on the command line.

@@ -3,6 +3,7 @@
 use jiff::Timestamp;
 
 use super::{ALLOW_QUORUM_LOSS, DEFRAGMENT, DELETION_PROTECTION, LEAD, RESTART, RESTORE, RESTORE_PREFIX};
+use crate::text::typos::is_similar;
 
 /// Beginning of the name of each annotation of this program.
 pub(crate) const PREFIX: &str = "etcd-warden.dev/";
@@ -39,19 +40,17 @@ pub(crate) fn overlap_seconds(value: &str) -> Option<u64> {
     if time.is_zero() { Some(0) } else { time.seconds().filter(|seconds| *seconds <= 30 * 86_400) }
 }
 
-/// Similarity, from 0 to 1, at which a name or a domain counts as another one mistyped.
-pub(crate) const ALIKE: f64 = 0.7;
-
 /// Whether a key has the domain of this program's annotations, or a similar one.
 pub(crate) fn has_similar_domain(key: &str) -> bool {
     // A longer key is invalid anyway, and isn't compared.
     const KEY_MAX: usize = 317;
 
-    let domain = key.split_once('/').filter(|_| key.len() <= KEY_MAX && key.starts_with(['e', 'E']));
-    domain.is_some_and(|(domain, _)| {
-        strsim::normalized_damerau_levenshtein(&domain.to_ascii_lowercase(), PREFIX.trim_end_matches('/'))
-            >= ALIKE
-    })
+    if key.len() > KEY_MAX || !key.starts_with(['e', 'E']) {
+        return false;
+    }
+
+    let Some((domain, _)) = key.split_once('/') else { return false };
+    is_similar(&domain.to_ascii_lowercase(), PREFIX.trim_end_matches('/'))
 }
 
 /// Annotation in which kubectl stores a second copy of the manifest.

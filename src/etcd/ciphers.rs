@@ -1,6 +1,7 @@
 //! The cipher suites that etcd knows: those of Go's `crypto/tls`.
 
 use crate::text::phrase::{Mistake, phrase, quote};
+use crate::text::typos::count_typos;
 
 /// HTTP/2 requires one of these, and etcd serves no client over TLS without.
 pub(crate) const OF_HTTP2: [&str; 2] =
@@ -43,7 +44,7 @@ pub(super) fn explain_unknown(list: &str) -> Option<Mistake> {
     let spelt = unknown.to_uppercase().replace('-', "_");
     let nearest = SUITES.iter().min_by_key(|known| {
         let known = if spelt.contains("WITH") { (**known).to_owned() } else { known.replace("WITH_", "") };
-        strsim::levenshtein(&known, &spelt)
+        count_typos(&spelt, &known)
     })?;
     let problem = phrase!("etcd knows no cipher suite {}", quote(&unknown));
     Some(Mistake::new(problem, phrase!("write {}, if that is meant", *nearest)))

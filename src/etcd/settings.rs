@@ -9,6 +9,7 @@ use super::ciphers;
 use super::json::schema::Schema;
 use super::release::Minor;
 use crate::text::phrase::{Mistake, Phrase, choice, choices, key, phrase, plain, removal};
+use crate::text::typos::count_typos;
 
 pub(crate) const HEARTBEAT: &str = "heartbeat-interval";
 pub(crate) const ELECTION: &str = "election-timeout";
@@ -224,7 +225,7 @@ fn read(name: &str, value: &Value, minor: Option<Minor>) -> Result<(Value, Spell
 fn unknown(name: &str) -> Mistake {
     let bare = name.trim_start_matches('-').trim_start_matches("experimental-");
     let letters = |name: &str| name.replace(['-', '_'], "").to_lowercase();
-    let similar = TABLE.iter().find(|(known, ..)| strsim::levenshtein(&letters(known), &letters(bare)) <= 2);
+    let similar = TABLE.iter().find(|(known, ..)| count_typos(&letters(bare), &letters(known)) <= 2);
     match (OWNED.iter().find(|(begin, _)| bare.starts_with(begin)), similar) {
         (Some((_, Some(field))), _) => Mistake::new(
             "the agent sets it",

@@ -3,12 +3,11 @@
 use super::own::OWN;
 use crate::rules::{self, Entry};
 use crate::text::quoted;
+use crate::text::typos::rank_similar;
 
 /// Maximum number of ids that are suggested for an unknown one. More would be a list, which `etcd-warden explain`
 /// prints.
 const OFFERED_MAX: usize = 5;
-/// Similarity, from 0 to 1, at which an id is suggested for another: two letters in ten may be wrong.
-const ALIKE: f64 = 0.7;
 
 /// Returns every rule, then every warning, then what only `lint` has, in the order of the tables.
 pub fn entries() -> impl Iterator<Item = Entry> {
@@ -68,11 +67,7 @@ fn offered(asked: &str) -> Vec<&'static str> {
         return holding;
     }
 
-    let likeness = |id: &str| strsim::normalized_damerau_levenshtein(&asked, id);
-    let mut alike: Vec<(f64, &str)> =
-        ids().map(|id| (likeness(id), id)).filter(|(how, _)| *how >= ALIKE).collect();
-    alike.sort_by(|(one, _), (other, _)| other.total_cmp(one));
-    alike.into_iter().take(3).map(|(_, id)| id).collect()
+    rank_similar(&asked, ids()).into_iter().take(3).collect()
 }
 
 #[cfg(test)]

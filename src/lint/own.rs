@@ -7,6 +7,7 @@ use crate::etcd::{BOOTSTRAPPED, GROUP, KIND, VERSION};
 use crate::manifest::{Document, Location, Part, REPLACE_VARIABLES, Span, SyntaxError};
 use crate::rules::{self, Entry, Kind, NOT_VALIDATED};
 use crate::text::phrase::{Mistake, phrase, plain};
+use crate::text::typos::similarity;
 use crate::text::{counted, escaped, quoted, shortened};
 use serde_json::Value;
 
@@ -259,10 +260,16 @@ pub(super) fn foreign_etcd(part: Part<'_>, why: &Foreign<'_>) -> Finding {
 
 /// Whether an `apiVersion` has the group of another operator, and not a mistyped one of ours.
 fn is_of_others(version: &str) -> bool {
+    /// The similarity from which a group is a typo of etcd-druid's.
+    const SIMILARITY_MIN: f64 = 0.8;
+
     let version = narrow(version);
     let group = version.split_once('/').map_or("", |(group, _)| group);
-    let is_alike = || strsim::normalized_damerau_levenshtein(&group.to_lowercase(), GROUP) >= 0.8;
-    group.contains('.') && (group.len() > 2 * GROUP.len() || !is_alike())
+    if !group.contains('.') {
+        return false;
+    }
+
+    group.len() > 2 * GROUP.len() || similarity(&group.to_lowercase(), GROUP) < SIMILARITY_MIN
 }
 
 /// Reports an Etcd with more values than the server reads.

@@ -3,13 +3,12 @@
 use super::{placeholder, wrapped};
 use crate::etcd::{GROUP, KIND, VERSION};
 use crate::manifest::Part;
+use crate::text::typos::is_similar;
 
 /// Kind of the reviews that are validated as the server does.
 const REVIEW: &str = "AdmissionReview";
 /// The name under which objects without a kind are counted.
 pub(super) const WITHOUT_KIND: &str = "document without a kind";
-/// Similarity to `Etcd`, from 0 to 1, at which a kind of our group counts as mistyped.
-const ALIKE: f64 = 0.7;
 
 /// What is done with an object.
 pub(super) enum Subject<'d> {
@@ -148,7 +147,7 @@ pub(super) fn narrow(text: &str) -> String {
 }
 
 fn is_nearly_etcd(kind: &str) -> bool {
-    strsim::normalized_damerau_levenshtein(&narrow(kind).to_lowercase(), &KIND.to_lowercase()) >= ALIKE
+    is_similar(&narrow(kind).to_lowercase(), &KIND.to_lowercase())
 }
 
 /// Skips an object, unless it contains Etcds that would be overlooked.

@@ -1,11 +1,14 @@
 //! Escapes and shortens untrusted text for messages, and hashes text.
 
 pub(crate) mod phrase;
+pub(crate) mod typos;
 
 use std::error::Error;
 use std::fmt::{Display, Write as _};
 
 use aws_lc_rs::digest::{SHA256, digest};
+
+pub(crate) use typos::nearest;
 
 /// Maximum length of a value in a message, in characters. Longer values are cut in the middle, where the text matters
 /// least.
@@ -131,18 +134,6 @@ pub fn shortened(text: &str, max: usize) -> String {
     let start: String = text.chars().take(head).collect();
     let end = if tail == 0 { "" } else { text.get(tail_start..).unwrap_or_default() };
     format!("{start}…{end}")
-}
-
-/// Returns the known name that was probably meant by a mistyped one.
-pub(crate) fn nearest<'k>(name: &str, known: impl IntoIterator<Item = &'k str>) -> Option<&'k str> {
-    /// Similarity, from 0 to 1, at which a name counts as another one mistyped.
-    const ALIKE: f64 = 0.8;
-
-    let folded = shortened(name, VALUE_MAX).to_lowercase();
-    let likeness = |known: &str| strsim::jaro_winkler(&folded, &known.to_lowercase());
-    let alike =
-        known.into_iter().map(|known| (likeness(known), known)).filter(|(likeness, _)| *likeness >= ALIKE);
-    alike.max_by(|one, other| one.0.total_cmp(&other.0)).map(|(_, known)| known)
 }
 
 /// Returns a number with its noun, such as `1 key` or `2 keys`.

@@ -5,6 +5,7 @@ use super::known::{Known, REVIEW};
 use crate::etcd::Path;
 use crate::rules::{Finding, REVIEW_TYPO, warning};
 use crate::text::phrase::plain;
+use crate::text::typos::count_typos;
 use crate::util::tree::Tree;
 
 /// Most unknown fields that are examined in a review. Each takes a search in all known ones.
@@ -78,8 +79,10 @@ impl Search {
 
 fn advise_name(name: &str, value: &Tree<'_>, siblings: &Known) -> Option<String> {
     let typed = name.to_lowercase().replace(['_', '-', ' '], "");
-    let similar =
-        siblings.fields.keys().filter_map(|known| Some((count_typos(&typed, &known.to_lowercase())?, known)));
+    let similar = siblings
+        .fields
+        .keys()
+        .filter_map(|known| Some((count_tolerated_typos(&typed, &known.to_lowercase())?, known)));
     let (wrong, meant) = similar.min()?;
 
     // peerUrls resembles peerUrlTls, but is rather in the wrong place.
@@ -92,8 +95,8 @@ fn advise_name(name: &str, value: &Tree<'_>, siblings: &Known) -> Option<String>
 }
 
 /// Returns the number of wrong letters, or `None` if that is too many for a typo.
-fn count_typos(typed: &str, known: &str) -> Option<usize> {
-    let wrong = strsim::osa_distance(typed, known);
+fn count_tolerated_typos(typed: &str, known: &str) -> Option<usize> {
+    let wrong = count_typos(typed, known);
     let tolerated = match known.len() {
         // An abbreviation, such as peerTls for peerUrlTls.
         letters if letters == typed.len() + wrong => letters / 3,

@@ -2,6 +2,8 @@
 
 use serde::Serialize;
 
+use crate::text::typos::nearest_with_score;
+
 macro_rules! pages {
     ($($name:literal)*) => {
         &[$((concat!($name, ".md"), include_str!(concat!("../../../docs/", $name, ".md")))),*]
@@ -122,9 +124,8 @@ fn parse_redirect(line: &str) -> Option<(String, String)> {
 }
 
 fn unknown_page(name: &str) -> Unknown {
-    let likeness = |page: &str| strsim::jaro_winkler(name, page);
-    let nearest = PAGES.iter().max_by(|a, b| likeness(a.0).total_cmp(&likeness(b.0)));
-    Unknown::Page { page: name.to_owned(), nearest: nearest.map_or("README.md", |entry| entry.0) }
+    let nearest = nearest_with_score(name, PAGES.iter().map(|(page, _)| *page));
+    Unknown::Page { page: name.to_owned(), nearest: nearest.map_or("README.md", |(page, _)| page) }
 }
 
 struct Heading {

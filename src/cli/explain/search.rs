@@ -2,6 +2,7 @@
 
 use crate::lint::{find, search};
 use crate::rules::{Entry, entries};
+use crate::text::typos::count_typos;
 
 /// Terms that ids and summaries spell differently or not at all, and their rules, the most relevant first. The terms have only
 /// lower-case letters and digits.
@@ -73,7 +74,7 @@ pub(super) fn rules(words: &str) -> Vec<Entry> {
 
 /// Short words are one letter away from too many others.
 fn is_one_slip_from(typed: &str, word: &str) -> bool {
-    word.len() >= 8 && strsim::damerau_levenshtein(typed, word) == 1
+    word.len() >= 8 && count_typos(typed, word) == 1
 }
 
 #[cfg(test)]

@@ -4,12 +4,13 @@
 use std::borrow::Cow;
 use std::fmt::Display;
 
-use crate::etcd::annotations::{ALIKE, PREFIX, has_similar_domain};
+use crate::etcd::annotations::{PREFIX, has_similar_domain};
 use crate::etcd::desired::{BACKUP_CONTAINER, CONTAINER, COPY_AGENT};
 use crate::etcd::{ANNOTATIONS, Annotation, Field, Operator, RESTORE, StoreType, StringMap, Text};
 use crate::rules::finding::{Finding, Report, forbidden, invalid, unsupported};
 use crate::rules::input::{STORE, STORE_PROVIDER, Settings, View};
 use crate::text::phrase::{Phrase, choice, key, phrase, removal};
+use crate::text::typos::rank_similar;
 
 const APP_ARMOR: &str = "container.apparmor.security.beta.kubernetes.io/";
 const POD_SECCOMP: &str = "seccomp.security.alpha.kubernetes.io/pod";
@@ -68,17 +69,16 @@ fn short_name(annotation: &Annotation) -> &'static str {
     annotation.name.trim_start_matches(PREFIX)
 }
 
-/// Returns the annotation of which a key has a similar domain and a similar name.
+/// Returns the annotation whose domain and name are similar to a key's. Of two equally similar ones, the later one wins.
 fn meant(key: &str) -> Option<&'static Annotation> {
     if !has_similar_domain(key) {
         return None;
     }
 
     let (_, name) = key.split_once('/')?;
-    let name = name.to_ascii_lowercase();
-    let likeness = |known: &Annotation| strsim::normalized_damerau_levenshtein(&name, short_name(known));
-    let nearest = ANNOTATIONS.iter().max_by(|one, other| likeness(one).total_cmp(&likeness(other)))?;
-    (likeness(nearest) >= ALIKE).then_some(nearest)
+    let similar = rank_similar(&name.to_ascii_lowercase(), ANNOTATIONS.iter().rev().map(short_name));
+    let best = *similar.first()?;
+    ANNOTATIONS.iter().find(|known| short_name(known) == best)
 }
 
 fn check_labels(path: &str, labels: &Field<StringMap<'_>>, report: &mut Report) {

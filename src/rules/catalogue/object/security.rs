@@ -13,6 +13,7 @@ use crate::rules::input::secrets::secret_references;
 use crate::rules::input::security::{AUTH_SECRET, CLIENT_AUTO_TLS, ISSUED, PEER_AUTO_TLS, is_automatic};
 use crate::rules::input::{Settings, View, items};
 use crate::text::phrase::{phrase, removal, value};
+use crate::text::typos::count_edits;
 
 const CA_SECRET: &str = "spec.security.tls.caSecretName";
 const PASSWORD_KEY: &str = "spec.security.authentication.passwordKey";
@@ -124,7 +125,7 @@ fn check_issuer(field: &str, issuer: &Field<IssuerRef<'_>>, report: &mut Report)
     if !is_rfc1123_subdomain(group) {
         let draft = invalid(format_args!("{field}.group"), group).because("is no API group");
         report.add(draft.fix(phrase!("write one without a version, such as {}", value(CERT_MANAGER))));
-    } else if group != CERT_MANAGER && strsim::levenshtein(group, CERT_MANAGER) <= 2 {
+    } else if group != CERT_MANAGER && count_edits(group, CERT_MANAGER) <= 2 {
         let draft = invalid(format_args!("{field}.group"), group).because("no issuer has this group");
         report.add(draft.fix(phrase!("write {}", value(CERT_MANAGER))));
     } else if group == CERT_MANAGER && !["", "Issuer", "ClusterIssuer"].contains(&kind) {
