@@ -7,9 +7,10 @@ use crate::diagnostics::{Finding, Level};
 use crate::etcd::crd::{self, METADATA, Strength};
 use crate::etcd::switches;
 use crate::manifest::Part;
-use crate::text::{nearest, quoted};
-use serde_json::{Map, Value};
-use std::sync::OnceLock;
+use crate::text::known_fields::KnownFields;
+use crate::text::quoted;
+use crate::text::typos::nearest;
+use std::sync::LazyLock;
 
 /// Fields of earlier releases of etcd-druid, which older charts still write: their parent, their name, and the fix.
 const FORMER: [(&str, &str, &str); 2] = [
@@ -36,98 +37,127 @@ impl From<Finding> for UnknownField {
     }
 }
 
-/// Returns the schema of the resource, as the CRD has it.
-fn schema() -> &'static Value {
-    static SCHEMA: OnceLock<Value> = OnceLock::new();
-    // Tests find a table with a wrong path. Here it means only that no field is unknown.
-    SCHEMA.get_or_init(|| crd::schema(Strength::Structural, false).unwrap_or_default())
-}
+/// The fields of the resource, as the CRD has them.
+static ETCD_FIELDS: LazyLock<KnownFields> = LazyLock::new(|| {
+    // Tests find a table with a wrong path. Here the error only means that no field is unknown.
+    KnownFields::from_schema(&crd::schema(Strength::Structural, false).unwrap_or_default())
+});
 
 /// Reports the fields of an Etcd that the resource doesn't have.
-pub(super) fn unknown(etcd: Part<'_>) -> Vec<UnknownField> {
+pub(super) fn find_unknown(etcd: Part<'_>) -> Vec<UnknownField> {
     let mut found = Vec::new();
-    let Some(properties) = properties(schema()) else { return found };
+    if ETCD_FIELDS.fields.is_empty() {
+        return found;
+    }
+
     for (name, part) in etcd.fields() {
-        match (name, properties.get(name)) {
-            ("metadata", _) => metadata(part, &mut found),
-            // SOPS needs it to decrypt the file, and removes it then.
+        match (name, ETCD_FIELDS.fields.get(name)) {
+            ("metadata", _) => check_metadata(part, &mut found),
+            // SOPS needs this field to decrypt the file, and then removes the field.
             ("sops", _) => found.push(own::variable(part.location().at_key().span, &own::encrypted()).into()),
-            (_, Some(schema)) => below(part, schema, name, &mut found),
-            (_, None) => found.push(finding(part, name, "", &names(properties))),
+            (_, Some(known)) => check_value(part, known, name, &mut found),
+            (_, None) => found.push(explain_unknown(part, name, "", &ETCD_FIELDS)),
         }
     }
 
     found
 }
 
-fn below(part: Part<'_>, schema: &Value, path: &str, found: &mut Vec<UnknownField>) {
-    if let Some(items) = schema.get("items") {
-        for (index, item) in part.items().enumerate() {
-            below(item, items, &format!("{path}[{index}]"), found);
-        }
+fn check_metadata(part: Part<'_>, found: &mut Vec<UnknownField>) {
+    let unknown = part.fields().filter(|(name, _)| !METADATA.contains(name));
+    found.extend(unknown.map(|(name, field)| suggest_nearest(field, name, "metadata", METADATA)));
+}
+
+fn check_value(part: Part<'_>, known: &KnownFields, path: &str, found: &mut Vec<UnknownField>) {
+    if known.fields.is_empty() {
+        return;
     }
 
-    let is_closed = schema.get("x-kubernetes-preserve-unknown-fields").is_none();
-    let Some(properties) = properties(schema).filter(|_| is_closed) else { return };
-    for (name, field) in part.fields() {
-        match properties.get(name) {
-            Some(schema) => below(field, schema, &format!("{path}.{name}"), found),
-            None => found.push(finding(field, name, path, &names(properties))),
+    if known.is_list {
+        for (index, item) in part.items().enumerate() {
+            check_object(item, known, &format!("{path}[{index}]"), found);
+        }
+    } else {
+        check_object(part, known, path, found);
+    }
+}
+
+fn check_object(object: Part<'_>, known: &KnownFields, path: &str, found: &mut Vec<UnknownField>) {
+    for (name, field) in object.fields() {
+        match known.fields.get(name) {
+            Some(nested) => check_value(field, nested, &format!("{path}.{name}"), found),
+            None => found.push(explain_unknown(field, name, path, known)),
         }
     }
 }
 
-fn finding(part: Part<'_>, name: &str, path: &str, known: &[&str]) -> UnknownField {
-    if let Some((.., help)) = FORMER.iter().find(|former| (former.0, former.1) == (path, name)) {
+/// Reports an unknown field of the object at `path`, with the most specific help.
+fn explain_unknown(part: Part<'_>, name: &str, path: &str, siblings: &KnownFields) -> UnknownField {
+    if let Some((.., help)) = FORMER.iter().find(|(parent, former, _)| *parent == path && *former == name) {
         return unknown_field(part, name, path, Some((*help).to_owned())).into();
     }
     if matches!(name, "enabled" | "enable" | "disabled") && switches().contains(&path) {
-        let block = path.rsplit('.').next().unwrap_or_default();
-        let help = match block {
-            "tls" | "authentication" => {
-                format!("write {block}: {{}} to switch it on, or remove {block} to switch it off")
-            }
-            "security" => "write tls: {} and authentication: {}".to_owned(),
-            _ => format!("remove it: {block} is on if it is there"),
-        };
-        return unknown_field(part, name, path, Some(help)).into();
+        return unknown_field(part, name, path, Some(explain_switch(path))).into();
     }
 
-    let is_miscased = known.iter().any(|known| known.eq_ignore_ascii_case(name));
-    match elsewhere(name).filter(|_| !is_miscased) {
-        Some(other) => {
-            unknown_field(part, name, path, Some(format!("there is {other}, if that is meant"))).into()
+    let is_miscased = siblings.names().any(|known| known.eq_ignore_ascii_case(name));
+    if !is_miscased && let Some(other) = find_only_path(name) {
+        return unknown_field(part, name, path, Some(format!("there is {other}, if that is meant"))).into();
+    }
+
+    suggest_nearest(part, name, path, siblings.names())
+}
+
+/// Explains how to enable a block that has no field `enabled`.
+fn explain_switch(path: &str) -> String {
+    let block = path.rsplit('.').next().unwrap_or_default();
+    match block {
+        "tls" | "authentication" => {
+            format!("write {block}: {{}} to switch it on, or remove {block} to switch it off")
         }
-        None => mistyped(part, name, path, known),
+        "security" => "write tls: {} and authentication: {}".to_owned(),
+        _ => format!("remove it: {block} is on if it is there"),
     }
 }
 
-/// Reports a field with the known name that is nearest to it, if there is one.
-fn mistyped(part: Part<'_>, name: &str, path: &str, known: &[&str]) -> UnknownField {
-    let meant = nearest(name, known.iter().copied());
+/// Reports an unknown field, and suggests the nearest known name if there is one.
+fn suggest_nearest<'k>(
+    part: Part<'_>,
+    name: &str,
+    path: &str,
+    known: impl IntoIterator<Item = &'k str>,
+) -> UnknownField {
+    let meant = nearest(name, known);
     let finding = unknown_field(part, name, path, meant.map(|known| format!("write \"{known}\"")));
 
     // A name with a dot stands for nested fields, and is no typo.
-    let meant = meant.filter(|_| finding.rule == UNKNOWN_FIELD && !name.contains('.'));
-    UnknownField {
-        finding,
-        typo: meant.map(|known| Typo { name: name.to_owned(), meant: join(path, known) }),
+    if finding.rule != UNKNOWN_FIELD || name.contains('.') {
+        return finding.into();
     }
+
+    let typo = meant.map(|known| Typo { name: name.to_owned(), meant: join(path, known) });
+    UnknownField { finding, typo }
 }
 
-/// Returns the path of the field with this name, if the resource has exactly one.
-fn elsewhere(name: &str) -> Option<String> {
-    let mut places = Vec::new();
-    collect(properties(schema())?.get("spec")?, "spec", name, &mut places);
-    match places.as_slice() {
-        [only] => Some(only.clone()),
-        _ => None,
-    }
-}
+/// Returns the path of the field with this name, if the spec has exactly one. `[]` marks each list on the path.
+fn find_only_path(name: &str) -> Option<String> {
+    let spec = ETCD_FIELDS.fields.get("spec")?;
+    let mut paths = spec.find_paths(name);
+    paths.retain(|path| path.last() == Some(&name));
+    let [only] = paths.as_slice() else { return None };
+    let (_, parents) = only.split_last()?;
 
-fn metadata(part: Part<'_>, found: &mut Vec<UnknownField>) {
-    let unknown = part.fields().filter(|(name, _)| !METADATA.contains(name));
-    found.extend(unknown.map(|(name, field)| mistyped(field, name, "metadata", &METADATA)));
+    let mut path = "spec".to_owned();
+    let mut known = spec;
+    for parent in parents {
+        known = known.fields.get(*parent)?;
+        path = join(&path, parent);
+        if known.is_list {
+            path.push_str("[]");
+        }
+    }
+
+    Some(join(&path, name))
 }
 
 fn unknown_field(part: Part<'_>, name: &str, path: &str, help: Option<String>) -> Finding {
@@ -148,27 +178,4 @@ fn unknown_field(part: Part<'_>, name: &str, path: &str, help: Option<String>) -
 /// Returns the path of a field of the object at `path`.
 fn join(path: &str, name: &str) -> String {
     if path.is_empty() { name.to_owned() } else { format!("{path}.{name}") }
-}
-
-/// Returns the properties of an object with a known set of fields.
-fn properties(schema: &Value) -> Option<&Map<String, Value>> {
-    schema.get("properties").and_then(Value::as_object)
-}
-
-fn names(properties: &Map<String, Value>) -> Vec<&str> {
-    properties.keys().map(String::as_str).collect()
-}
-
-/// Collects the paths of all fields with this name in a schema, also in lists of objects.
-fn collect(schema: &Value, path: &str, name: &str, places: &mut Vec<String>) {
-    if let Some(items) = schema.get("items") {
-        collect(items, &format!("{path}[]"), name, places);
-    }
-    for (property, schema) in properties(schema).into_iter().flatten() {
-        let path = format!("{path}.{property}");
-        if property == name {
-            places.push(path.clone());
-        }
-        collect(schema, &path, name, places);
-    }
 }

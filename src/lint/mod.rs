@@ -309,7 +309,7 @@ impl<'l> Run<'l> {
     ) -> Vec<Finding> {
         let (part, mut found) = (etcd.part, self.etcd(etcd));
         let of_rules = found.len();
-        advice::merge_mistyped(&mut found, fields::unknown(part));
+        advice::merge_mistyped(&mut found, fields::find_unknown(part));
         found.extend(own::duplicate_keys(document, part, source));
         found.extend(own::replaced_bytes(document, part));
 

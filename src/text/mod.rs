@@ -1,5 +1,6 @@
 //! Escapes and shortens untrusted text for messages, and hashes text.
 
+pub(crate) mod known_fields;
 pub(crate) mod phrase;
 pub(crate) mod typos;
 

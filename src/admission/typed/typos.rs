@@ -1,9 +1,10 @@
 //! Finds the fields of a review that are nearly known ones, or known ones in the wrong place. Any other unknown field may be
 //! one of a newer etcd-druid or Kubernetes.
 
-use super::known::{Known, REVIEW};
+use super::known::REVIEW;
 use crate::etcd::Path;
 use crate::rules::{Finding, REVIEW_TYPO, warning};
+use crate::text::known_fields::KnownFields;
 use crate::text::phrase::plain;
 use crate::text::typos::count_typos;
 use crate::util::tree::Tree;
@@ -32,7 +33,7 @@ struct Search {
 }
 
 impl Search {
-    fn visit(&mut self, value: &Tree<'_>, known: &'static Known, path: &Path<'_>) {
+    fn visit(&mut self, value: &Tree<'_>, known: &'static KnownFields, path: &Path<'_>) {
         if known.fields.is_empty() {
             return;
         }
@@ -58,7 +59,7 @@ impl Search {
         }
     }
 
-    fn examine(&mut self, name: &str, value: &Tree<'_>, siblings: &Known, parent: &Path<'_>) {
+    fn examine(&mut self, name: &str, value: &Tree<'_>, siblings: &KnownFields, parent: &Path<'_>) {
         self.unknown += 1;
         if self.unknown > UNKNOWN_MAX || name.len() > NAME_MAX {
             return;
@@ -77,7 +78,7 @@ impl Search {
     }
 }
 
-fn advise_name(name: &str, value: &Tree<'_>, siblings: &Known) -> Option<String> {
+fn advise_name(name: &str, value: &Tree<'_>, siblings: &KnownFields) -> Option<String> {
     let typed = name.to_lowercase().replace(['_', '-', ' '], "");
     let similar = siblings
         .fields
@@ -86,7 +87,7 @@ fn advise_name(name: &str, value: &Tree<'_>, siblings: &Known) -> Option<String>
     let (wrong, meant) = similar.min()?;
 
     // peerUrls resembles peerUrlTls, but is rather in the wrong place.
-    if wrong > 1 && !REVIEW.places_of(name).is_empty() {
+    if wrong > 1 && !REVIEW.find_paths(name).is_empty() {
         return None;
     }
 
@@ -108,7 +109,7 @@ fn count_tolerated_typos(typed: &str, known: &str) -> Option<usize> {
 }
 
 /// Completes the first or the last word of a name, such as `bootstrap` or `tls`.
-fn advise_longer_name(name: &str, siblings: &Known) -> Option<String> {
+fn advise_longer_name(name: &str, siblings: &KnownFields) -> Option<String> {
     let has_word = |known: &&String| {
         let mut splits = known.match_indices(char::is_uppercase).map(|(at, _)| known.split_at(at));
         splits.any(|(start, end)| start.eq_ignore_ascii_case(name) || end.eq_ignore_ascii_case(name))
@@ -125,7 +126,7 @@ fn advise_longer_name(name: &str, siblings: &Known) -> Option<String> {
 /// Names the nearest places of a field, if they are at most `levels_max` levels up and down from its parents.
 fn advise_place(name: &str, parents: &[&str], levels_max: usize) -> Option<String> {
     let other_object = if parents.contains(&"oldObject") { "object" } else { "oldObject" };
-    let mut places = REVIEW.places_of(name);
+    let mut places = REVIEW.find_paths(name);
     places.retain(|place| !matches!(place.as_slice(), [_, object, _, ..] if *object == other_object));
     let levels_to = |place: &Vec<&str>| {
         let shared = place.iter().zip(parents).take_while(|(one, other)| one == other).count();
