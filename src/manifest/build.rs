@@ -260,7 +260,8 @@ impl<'t> Builder<'t> {
     ) -> Result<Node, SyntaxError> {
         // The parser returns `~` for a missing value.
         let text = if span.is_empty() && style == ScalarStyle::Plain { "" } else { text };
-        let value = scalar::resolve(text, style, tag).map_err(|message| SyntaxError::new(span, &message))?;
+        let value =
+            scalar::resolve(text, style, tag).map_err(|error| SyntaxError::new(span, &error.to_string()))?;
         Ok(Node::new(span.trim_end(self.text), Content::Scalar(value), true))
     }
 
@@ -305,9 +306,9 @@ impl<'t> Builder<'t> {
     fn key(&mut self, event: Event<'t>, span: Span) -> Result<String, SyntaxError> {
         let child = self.child(event, span, None)?;
         let place = child.place();
-        scalar::key(child.node.value()).map_err(|message| SyntaxError {
+        scalar::key(child.node.value()).map_err(|error| SyntaxError {
             span: place,
-            message,
+            message: error.to_string(),
             help: self.template_help(place.start),
         })
     }

@@ -17,7 +17,7 @@ mod stream;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use encoding::{decode, is_git_crypt};
+pub(crate) use encoding::{EncodingError, decode, is_git_crypt};
 pub use locate::{Location, Part};
 pub use node::Span;
 

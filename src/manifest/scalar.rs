@@ -1,6 +1,7 @@
 //! Resolves scalars as kubectl does: like go-yaml v2, on which sigs.k8s.io/yaml is based, and its conversion to JSON.
 //! This is YAML 1.1 with deviations: booleans have eleven spellings, `010` is 8, and `08` is 8, too.
 
+use crate::text::quoted;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use granit_parser::{ScalarStyle, Tag};
@@ -16,8 +17,23 @@ const NOT_JSON: [&str; 12] =
 /// Types that YAML's own tags can request.
 const TYPED_TAGS: [&str; 4] = ["bool", "int", "float", "null"];
 
-/// Returns the value of a scalar, or why kubectl can't read it.
-pub(super) fn resolve(text: &str, style: ScalarStyle, tag: Option<&Tag>) -> Result<Value, String> {
+/// Why kubectl can't convert a scalar or a key to JSON.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ScalarError {
+    #[error("null can't be a key of a JSON object: write it in quotes")]
+    NullKey,
+    #[error("a list or a mapping can't be a key of a JSON object")]
+    CollectionKey,
+    #[error("JSON has no number {0}: write it in quotes if a text is meant")]
+    NotFinite(String),
+    #[error("{} can't be read as !!{tag}", quoted(text))]
+    WrongTag { text: String, tag: String },
+    #[error("!!binary holds no valid base64")]
+    InvalidBase64,
+}
+
+/// Returns the value of a scalar.
+pub(super) fn resolve(text: &str, style: ScalarStyle, tag: Option<&Tag>) -> Result<Value, ScalarError> {
     let Some(tag) = tag else {
         return if style == ScalarStyle::Plain { plain(text) } else { Ok(text.into()) };
     };
@@ -44,19 +60,17 @@ fn yaml_type(tag: &Tag) -> Option<Cow<'_, str>> {
 }
 
 /// Converts a key to text, because JSON has no other keys.
-pub(super) fn key(value: Value) -> Result<String, String> {
+pub(super) fn key(value: Value) -> Result<String, ScalarError> {
     match value {
         Value::String(text) => Ok(text),
         Value::Bool(value) => Ok(value.to_string()),
         Value::Number(number) => Ok(number.to_string()),
-        Value::Null => Err("null can't be a key of a JSON object: write it in quotes".to_owned()),
-        Value::Array(_) | Value::Object(_) => {
-            Err("a list or a mapping can't be a key of a JSON object".to_owned())
-        }
+        Value::Null => Err(ScalarError::NullKey),
+        Value::Array(_) | Value::Object(_) => Err(ScalarError::CollectionKey),
     }
 }
 
-fn plain(text: &str) -> Result<Value, String> {
+fn plain(text: &str) -> Result<Value, ScalarError> {
     if NULL.contains(&text) {
         return Ok(Value::Null);
     }
@@ -64,7 +78,7 @@ fn plain(text: &str) -> Result<Value, String> {
         return Ok(TRUE.contains(&text).into());
     }
     if NOT_JSON.contains(&text) {
-        return Err(format!("JSON has no number {text}: write it in quotes if a text is meant"));
+        return Err(ScalarError::NotFinite(text.to_owned()));
     }
 
     Ok(number(text).map_or_else(|| text.into(), Value::Number))
@@ -140,18 +154,22 @@ fn signed_binary(text: &str) -> Option<Number> {
     i64::from_str_radix(text.strip_prefix("0b")?, 2).ok().map(Number::from)
 }
 
-fn typed(text: &str, wanted: &str) -> Result<Value, String> {
+fn typed(text: &str, wanted: &str) -> Result<Value, ScalarError> {
     let value = plain(text)?;
     let fits = match (&value, wanted) {
         (Value::Bool(_), "bool") | (Value::Null, "null") | (Value::Number(_), "float") => true,
         (Value::Number(_), "int") => integer(&text.replace('_', "")).is_some(),
         _ => false,
     };
-    if fits { Ok(value) } else { Err(format!("{} can't be read as !!{wanted}", crate::text::quoted(text))) }
+    if fits {
+        Ok(value)
+    } else {
+        Err(ScalarError::WrongTag { text: text.to_owned(), tag: wanted.to_owned() })
+    }
 }
 
-fn binary(text: &str) -> Result<Value, String> {
+fn binary(text: &str) -> Result<Value, ScalarError> {
     let digits: String = text.chars().filter(|character| !character.is_ascii_whitespace()).collect();
-    let bytes = STANDARD.decode(digits).map_err(|_| "!!binary holds no valid base64".to_owned())?;
+    let bytes = STANDARD.decode(digits).map_err(|_| ScalarError::InvalidBase64)?;
     Ok(String::from_utf8_lossy(&bytes).into())
 }

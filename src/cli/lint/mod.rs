@@ -143,18 +143,27 @@ fn read_before(args: &Args, lint: &Lint, inputs: &[Input]) -> Result<Before, Fai
         (None, None) => Ok(Before::Nothing),
         (Some(old), _) => Before::read_old(old, args.complete, lint)
             .map_err(|why| Failure::Usage(format!("--old {}: {why}", old.display()))),
-        (None, Some(revision)) => {
-            git::Revision::look_at(revision, inputs).map(Before::At).map_err(Failure::Usage)
-        }
+        (None, Some(revision)) => git::Revision::read(revision, inputs)
+            .map(Before::At)
+            .map_err(|error| Failure::Usage(error.to_string())),
     }
 }
 
+/// Why the value of `--namespace` is rejected.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum NamespaceError {
+    #[error("names no namespace: write one, or leave the flag out (is a variable empty?)")]
+    Empty,
+    #[error("write 1 to 63 characters of a-z, 0-9 and -, beginning and ending with a letter or a digit")]
+    NoDnsLabel,
+}
+
 /// Parses the name of a namespace. Rejects a name that no namespace can have.
-pub(super) fn namespace(text: &str) -> Result<String, &'static str> {
+pub(super) fn namespace(text: &str) -> Result<String, NamespaceError> {
     match text {
-        "" => Err("names no namespace: write one, or leave the flag out (is a variable empty?)"),
+        "" => Err(NamespaceError::Empty),
         name if is_rfc1123_label(name) => Ok(name.to_owned()),
-        _ => Err("write 1 to 63 characters of a-z, 0-9 and -, beginning and ending with a letter or a digit"),
+        _ => Err(NamespaceError::NoDnsLabel),
     }
 }
 

@@ -1,7 +1,7 @@
 //! Determines what the manifests replace: stored objects, or files at a Git revision.
 
 use crate::diagnostics::{Level, Source};
-use crate::lint::discovery::files::{EMPTY_PIPE, Input};
+use crate::lint::discovery::files::{Input, ReadError};
 use crate::lint::discovery::git::Revision;
 use crate::lint::{Key, Lint, Linted, Removed, Stored};
 use std::collections::HashSet;
@@ -19,13 +19,25 @@ pub(crate) enum Before {
     At(Revision),
 }
 
+/// Why the file of `--old` gives no stored objects. The message follows the file's name.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum OldFileError {
+    #[error(transparent)]
+    Read(#[from] ReadError),
+    #[error("holds no Etcd")]
+    NoEtcd,
+    /// Contains the message of the first finding, such as one about another API version.
+    #[error("holds no Etcd: {0}")]
+    NoUsableEtcd(String),
+}
+
 impl Before {
     /// Reads the stored objects from a file. `is_complete` says that the manifests replace all of them.
-    pub(crate) fn read_old(path: &Path, is_complete: bool, lint: &Lint) -> Result<Self, String> {
+    pub(crate) fn read_old(path: &Path, is_complete: bool, lint: &Lint) -> Result<Self, OldFileError> {
         let input = Input::from_path(path);
-        let text = input.read()?;
+        let text = input.read_text()?;
         if input.is_empty_pipe(&text) {
-            return Err(EMPTY_PIPE.to_owned());
+            return Err(ReadError::EmptyPipe.into());
         }
 
         let (stored, linted) = lint.stored(Source::new(&input.name, text));
@@ -34,7 +46,10 @@ impl Before {
             return Ok(Self::Complete(Box::new(stored), linted));
         }
         if stored.is_empty() && !linted.unreadable {
-            return Err(no_etcd(&linted));
+            let first = linted.report.findings.into_iter().next();
+            return Err(
+                first.map_or(OldFileError::NoEtcd, |finding| OldFileError::NoUsableEtcd(finding.message))
+            );
         }
 
         Ok(Self::Same(Box::new(stored), linted))
@@ -83,7 +98,7 @@ impl Before {
                     let before = matters.then(|| syntax_errors(before, linted.counts.creations, lint));
                     ((linted, keys), before)
                 }
-                Err(why) => ((lint.unreadable(&input.name, &why), Vec::new()), None),
+                Err(why) => ((lint.unreadable(&input.name, &why.to_string()), Vec::new()), None),
             },
         }
     }
@@ -107,11 +122,6 @@ impl Before {
             (Self::At(revision), Some(_)) => revision.removed(paths, inputs, lint),
         }
     }
-}
-
-fn no_etcd(linted: &Linted) -> String {
-    let foreign = linted.report.findings.first().map(|finding| format!(": {}", finding.message));
-    format!("holds no Etcd{}", foreign.unwrap_or_default())
 }
 
 /// Keeps only the syntax errors in a file's former text, and explains them. They may hide the objects that the file's

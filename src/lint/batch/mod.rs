@@ -8,7 +8,7 @@ use std::sync::Mutex;
 use std::thread;
 
 use super::base::complete_base;
-use super::discovery::files::{self, Input};
+use super::discovery::files::{Input, ReadError};
 use super::discovery::helm;
 use super::discovery::kustomize::Kustomizations;
 use super::{Key, Lint, Linted};
@@ -89,10 +89,11 @@ fn check_input(lint: &Lint, input: &Input, kustomizations: &Kustomizations, befo
     static LARGE: Mutex<()> = Mutex::new(());
 
     let _alone = input.is_large().then(|| LARGE.lock());
-    let mut checked: Checked = match input.read() {
+    let mut checked: Checked = match input.read_text() {
         // kustomize prints nothing once the last resource is gone.
         Ok(text) if input.is_empty_pipe(&text) => {
-            Checked { present: Some(Vec::new()), ..lint.unreadable(&input.name, files::EMPTY_PIPE).into() }
+            let linted = lint.unreadable(&input.name, &ReadError::EmptyPipe.to_string());
+            Checked { present: Some(Vec::new()), ..linted.into() }
         }
         Ok(text) if input.path().is_some_and(|path| kustomizations.is_patch(path)) => {
             lint.patch(Source::new(&input.name, text)).into()
@@ -101,7 +102,7 @@ fn check_input(lint: &Lint, input: &Input, kustomizations: &Kustomizations, befo
             lint.template(Source::new(&input.name, text)).into()
         }
         Ok(text) => check_manifests(lint, input, text, kustomizations, before),
-        Err(why) => lint.unreadable(&input.name, &why).into(),
+        Err(why) => lint.unreadable(&input.name, &why.to_string()).into(),
     };
 
     // Only findings need the text.

@@ -1,12 +1,13 @@
 //! Finds and reads the files to validate.
 
-use crate::manifest;
+use crate::manifest::{self, EncodingError};
 use std::collections::HashSet;
 use std::ffi::OsStr;
 use std::fs;
 use std::io::{self, Read};
 use std::os::unix::fs::FileTypeExt;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use walkdir::{DirEntry, WalkDir};
 
 /// The path that means standard input on a command line.
@@ -14,14 +15,58 @@ pub(crate) const STDIN: &str = "-";
 const EXTENSIONS: [&str; 3] = ["yaml", "yml", "json"];
 /// How the names of files begin that programs leave next to a manifest: the lock of Emacs, and the attributes of macOS.
 const LEFTOVERS: [&str; 2] = [".#", "._"];
-/// Why a pipe without text isn't linted.
-pub(crate) const EMPTY_PIPE: &str = "is empty: nothing to lint, as when the command before the pipe fails";
+
 /// Maximum size of a file. It is many times more than an API server accepts.
 const SIZE_MAX: u64 = 64 * 1024 * 1024;
 /// Maximum number of lines in a file. The start of each is kept.
 const LINES_MAX: usize = 4_000_000;
 /// Size from which no other file of that size is read at the same time.
 const LARGE: u64 = 512 * 1024;
+
+/// Why an input gives no text to validate. The message follows the input's name.
+#[derive(Clone, Debug, thiserror::Error)]
+pub(crate) enum ReadError {
+    #[error("can't be read: {0}")]
+    Io(Arc<io::Error>),
+    #[error("is a link to {}, which isn't there: fix it, or remove it", .target.display())]
+    BrokenLink { target: PathBuf },
+    #[error("leads back to {}, which contains it: remove the link, or name the files to lint", .ancestor.display())]
+    LinkLoop { ancestor: PathBuf },
+    #[error("contains no .yaml, .yml or .json file: nothing to lint")]
+    NoManifests,
+    #[error("is empty: nothing to lint, as when the command before the pipe fails")]
+    EmptyPipe,
+    #[error("is larger than {} MiB: split it into several files", SIZE_MAX >> 20)]
+    TooLarge,
+    #[error("has more than {LINES_MAX} lines: split it into several files")]
+    TooManyLines,
+    #[error(transparent)]
+    Encoding(#[from] EncodingError),
+}
+
+impl ReadError {
+    /// Converts the error of a read. A symbolic link that isn't found is a broken link.
+    fn from_io(path: Option<&Path>, error: io::Error) -> Self {
+        if error.kind() == io::ErrorKind::NotFound
+            && let Some(Ok(target)) = path.map(fs::read_link)
+        {
+            return Self::BrokenLink { target };
+        }
+        Self::Io(error.into())
+    }
+
+    /// Converts the error about an entry of a folder.
+    fn from_walk(error: walkdir::Error) -> Self {
+        if let Some(ancestor) = error.loop_ancestor() {
+            return Self::LinkLoop { ancestor: ancestor.to_owned() };
+        }
+
+        let path = error.path().map(Path::to_owned);
+        // Only a loop has no I/O error.
+        let cause = error.into_io_error().unwrap_or_else(|| io::ErrorKind::Other.into());
+        Self::from_io(path.as_deref(), cause)
+    }
+}
 
 /// One text to validate.
 pub(crate) struct Input {
@@ -34,7 +79,7 @@ enum Origin {
     Stdin,
     File(PathBuf),
     /// Nothing can be read there, for this reason.
-    Unreadable(String),
+    Unreadable(ReadError),
 }
 
 impl Input {
@@ -46,7 +91,7 @@ impl Input {
         Self { name: shown(path), origin: Origin::File(path.to_owned()) }
     }
 
-    fn failed(path: &Path, why: String) -> Self {
+    fn failed(path: &Path, why: ReadError) -> Self {
         Self { name: shown(path), origin: Origin::Unreadable(why) }
     }
 
@@ -74,28 +119,25 @@ impl Input {
         real.unwrap_or_else(|| PathBuf::from(&self.name))
     }
 
-    /// Reads the text. The error explains why there is none.
+    /// Reads the text, and returns an error as its message.
     pub(crate) fn read(&self) -> Result<String, String> {
+        self.read_text().map_err(|error| error.to_string())
+    }
+
+    /// Reads and decodes the text, within the limits for a file.
+    pub(crate) fn read_text(&self) -> Result<String, ReadError> {
         let bytes = match &self.origin {
             Origin::Stdin => bounded(io::stdin().lock()),
             Origin::File(path) => fs::File::open(path).and_then(bounded),
             Origin::Unreadable(why) => return Err(why.clone()),
         };
-        text(bytes.map_err(|error| self.cannot_be_read(&error))?)
+        decode_within_limits(bytes.map_err(|error| ReadError::from_io(self.path(), error))?)
     }
 
     /// Whether it is a pipe that had no text. The command before it may have failed.
     pub(crate) fn is_empty_pipe(&self, text: &str) -> bool {
         let is_pipe = |path| fs::metadata(path).is_ok_and(|found| found.file_type().is_fifo());
         text.trim().is_empty() && self.path().is_none_or(is_pipe)
-    }
-
-    fn cannot_be_read(&self, error: &io::Error) -> String {
-        let target = self.path().filter(|_| error.kind() == io::ErrorKind::NotFound).map(fs::read_link);
-        match target {
-            Some(Ok(target)) => broken_link(&target),
-            _ => format!("can't be read: {error}"),
-        }
     }
 }
 
@@ -105,29 +147,24 @@ fn shown(path: &Path) -> String {
     short.unwrap_or(path).display().to_string()
 }
 
-fn broken_link(target: &Path) -> String {
-    format!("is a link to {}, which isn't there: fix it, or remove it", target.display())
-}
-
 fn bounded(from: impl Read) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     from.take(SIZE_MAX + 1).read_to_end(&mut bytes)?;
     Ok(bytes)
 }
 
-fn text(bytes: Vec<u8>) -> Result<String, String> {
-    let too_large = || format!("is larger than {} MiB: split it into several files", SIZE_MAX >> 20);
+fn decode_within_limits(bytes: Vec<u8>) -> Result<String, ReadError> {
     if bytes.len() as u64 > SIZE_MAX {
-        return Err(too_large());
+        return Err(ReadError::TooLarge);
     }
 
     let text = manifest::decode(bytes)?;
     if memchr::memchr_iter(b'\n', text.as_bytes()).count() > LINES_MAX {
-        return Err(format!("has more than {LINES_MAX} lines: split it into several files"));
+        return Err(ReadError::TooManyLines);
     }
 
-    // Decoding can make it longer.
-    if text.len() as u64 > SIZE_MAX { Err(too_large()) } else { Ok(text) }
+    // The decoded text can be longer than the bytes.
+    if text.len() as u64 > SIZE_MAX { Err(ReadError::TooLarge) } else { Ok(text) }
 }
 
 /// Returns the inputs for paths, in their order, and those of a folder by name. Includes each file once, under its
@@ -149,35 +186,25 @@ pub(crate) fn find(paths: &[PathBuf]) -> Vec<Input> {
 fn in_folder(folder: &Path) -> Vec<Input> {
     let entries =
         WalkDir::new(folder).follow_links(true).sort_by_file_name().into_iter().filter_entry(is_shown);
-    let mut found: Vec<Input> = entries
-        .filter_map(|entry| match entry {
-            Ok(entry) => (entry.file_type().is_file() && is_manifest(entry.path()))
-                .then(|| Input::from_path(entry.path())),
-            Err(error) if error.path().is_some_and(is_leftover) => None,
-            Err(error) => Some(Input::failed(error.path().unwrap_or(folder), not_entered(&error))),
-        })
-        .collect();
+
+    let mut found = Vec::new();
+    for entry in entries {
+        match entry {
+            Ok(entry) if entry.file_type().is_file() && is_manifest(entry.path()) => {
+                found.push(Input::from_path(entry.path()));
+            }
+            Err(error) if !error.path().is_some_and(is_leftover) => {
+                let path = error.path().unwrap_or(folder).to_owned();
+                found.push(Input::failed(&path, ReadError::from_walk(error)));
+            }
+            Ok(_) | Err(_) => {}
+        }
+    }
 
     if found.is_empty() {
-        let why = "contains no .yaml, .yml or .json file: nothing to lint";
-        found.push(Input::failed(folder, why.to_owned()));
+        found.push(Input::failed(folder, ReadError::NoManifests));
     }
     found
-}
-
-/// Explains why an entry of a folder isn't read.
-fn not_entered(error: &walkdir::Error) -> String {
-    if let Some(ancestor) = error.loop_ancestor() {
-        let folder = ancestor.display();
-        return format!(
-            "leads back to {folder}, which contains it: remove the link, or name the files to lint"
-        );
-    }
-    match (error.path().map(fs::read_link), error.io_error()) {
-        (Some(Ok(target)), Some(why)) if why.kind() == io::ErrorKind::NotFound => broken_link(&target),
-        (_, Some(why)) => format!("can't be read: {why}"),
-        (_, None) => format!("can't be read: {error}"),
-    }
 }
 
 /// Whether to read an entry. Hidden folders, such as `.git` and those of other tools, contain no manifests.

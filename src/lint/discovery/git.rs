@@ -2,6 +2,7 @@
 
 use super::checkout::{find_top, git_in};
 use super::files::{Input, is_manifest};
+use super::git_errors::{AgainstError, FormerTextError, GitError};
 use super::kustomize;
 use crate::diagnostics::Source;
 use crate::etcd::KIND;
@@ -11,7 +12,7 @@ use std::cell::LazyCell;
 use std::collections::hash_map::Entry;
 use std::collections::{HashMap, HashSet};
 use std::ffi::{OsStr, OsString};
-use std::io::{self, Write};
+use std::io::Write;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -53,17 +54,13 @@ struct Repository {
 }
 
 impl Revision {
-    /// Asks Git about all inputs. The error is a message for the user.
-    pub(crate) fn look_at(revision: &str, inputs: &[Input]) -> Result<Self, String> {
+    /// Asks Git about all inputs.
+    pub(crate) fn read(revision: &str, inputs: &[Input]) -> Result<Self, AgainstError> {
         if revision.trim().is_empty() {
-            return Err(
-                "--against names no revision: write one, such as origin/main or HEAD~1, or leave it out \
-                        (is a variable empty?)"
-                    .to_owned(),
-            );
+            return Err(AgainstError::EmptyRevision);
         }
         if inputs.iter().any(Input::is_stdin) {
-            return Err("--against compares files, and standard input is none: use --old".to_owned());
+            return Err(AgainstError::Stdin);
         }
 
         let (mut folders, mut roots) = (HashMap::new(), HashMap::new());
@@ -84,7 +81,7 @@ impl Revision {
             });
 
             let Ok(within) = real.strip_prefix(root) else {
-                return Err(unknown(revision, folder, NO_REPOSITORY));
+                return Err(AgainstError::no_repository(revision, folder));
             };
 
             if let Some((_, files)) = found.get_mut(index) {
@@ -169,7 +166,7 @@ impl Revision {
 
     /// Returns the text of a file at the revision: the present text if it hasn't changed, an empty one if it didn't
     /// exist.
-    pub(crate) fn text(&self, input: &Input, present: &str) -> Result<String, String> {
+    pub(crate) fn text(&self, input: &Input, present: &str) -> Result<String, FormerTextError> {
         let Some((repository, file)) = self.find(input) else { return Ok(String::new()) };
         let bytes = match (repository.known.get(&file), repository.changed.get(&file)) {
             (None, _) => return Ok(String::new()),
@@ -178,7 +175,8 @@ impl Revision {
             // An unchanged link may lead to a changed file.
             (Some(true), _) => self.follow(repository, &file)?,
         };
-        manifest::decode(bytes).map_err(|why| format!("at {}, this file {why}", self.name))
+        manifest::decode(bytes)
+            .map_err(|cause| FormerTextError::Encoding { revision: self.name.clone(), cause })
     }
 
     /// Returns Git's name for an input at the revision.
@@ -188,7 +186,7 @@ impl Revision {
 
     /// Returns what the target of a link contained at the revision. Git follows the link, also through other links and
     /// folders.
-    fn follow(&self, repository: &Repository, file: &Path) -> Result<Vec<u8>, String> {
+    fn follow(&self, repository: &Repository, file: &Path) -> Result<Vec<u8>, FormerTextError> {
         let object = format!("{}:./{}\n", repository.commit, file.to_string_lossy());
         let answer =
             git_with_input(&repository.root, &["cat-file", "--batch", "--follow-symlinks"], &object)?;
@@ -201,55 +199,60 @@ impl Revision {
             [_hash, "blob", size] if size.parse::<u64>().is_ok() => Ok(text().to_vec()),
             ["symlink", _size] => {
                 let target = String::from_utf8_lossy(text()).into_owned();
-                Err(format!("was a link to {target} at {}, out of the repository: {COMPARE}", self.name))
+                Err(FormerTextError::LinkOutOfRepository { revision: self.name.clone(), target })
             }
-            _ => Err(format!("was a link at {} that leads to no file there: {COMPARE}", self.name)),
+            _ => Err(FormerTextError::BrokenLink { revision: self.name.clone() }),
         }
     }
 }
 
 /// Runs Git, and returns the line that it prints.
-fn git_line(folder: &Path, arguments: &[&str]) -> Result<OsString, String> {
+fn git_line(folder: &Path, arguments: &[&str]) -> Result<OsString, GitError> {
     let line = git(folder, arguments)?;
     Ok(OsStr::from_bytes(line.strip_suffix(b"\n").unwrap_or(&line)).to_owned())
 }
 
 /// Returns the top folder of the repository that contains a folder.
-fn find_root(revision: &str, folder: &Path) -> Result<PathBuf, String> {
-    let root = git_line(folder, &["rev-parse", "--show-toplevel"]);
-    let root = root.and_then(|root| Path::new(&root).canonicalize().map_err(|error| error.to_string()));
-    root.map_err(|why| unknown(revision, folder, &why))
+fn find_root(revision: &str, folder: &Path) -> Result<PathBuf, AgainstError> {
+    let root = git_line(folder, &["rev-parse", "--show-toplevel"])
+        .map_err(|error| AgainstError::from_git(revision, folder, error))?;
+    Path::new(&root).canonicalize().map_err(|cause| AgainstError::unresolved_root(revision, folder, cause))
 }
 
 /// Returns what a revision means in a repository. In a submodule, that is the commit which the repository around it had,
 /// unless the command runs in the submodule.
-fn find_commit(revision: &str, root: &Path) -> Result<String, String> {
-    let verify = |folder: &Path, name: &str| {
-        git_line(folder, &["rev-parse", "--quiet", "--verify", "--end-of-options", name])
-    };
+fn find_commit(revision: &str, root: &Path) -> Result<String, AgainstError> {
     let outer = PathBuf::from(git_line(root, &["rev-parse", "--show-superproject-working-tree"])?);
     let is_inside = Path::new(".").canonicalize().is_ok_and(|here| here.starts_with(root));
+
     let found = match root.strip_prefix(&outer) {
         Ok(within) if outer.is_absolute() && !is_inside => {
-            let recorded =
-                verify(&outer, &format!("{}:{}", find_commit(revision, &outer)?, within.display()));
+            let outer_commit = find_commit(revision, &outer)?;
+            let recorded = resolve_object(&outer, &format!("{outer_commit}:{}", within.display()));
             // A submodule that is new had the empty tree.
             recorded.or_else(|_| git_line(root, &["hash-object", "-t", "tree", "--stdin"]))
         }
-        _ if revision.starts_with('^') => Err(String::new()),
-        _ => verify(root, &format!("{revision}^{{commit}}")),
+        _ if revision.starts_with('^') => return Err(AgainstError::unknown_revision(revision, root)),
+        _ => resolve_object(root, &format!("{revision}^{{commit}}")),
     };
-    found.map(|commit| commit.to_string_lossy().into_owned()).map_err(|why| unknown(revision, root, &why))
+
+    let commit = found.map_err(|error| AgainstError::from_git(revision, root, error))?;
+    Ok(commit.to_string_lossy().into_owned())
+}
+
+/// Returns the hash of the Git object with this name.
+fn resolve_object(folder: &Path, name: &str) -> Result<OsString, GitError> {
+    git_line(folder, &["rev-parse", "--quiet", "--verify", "--end-of-options", name])
 }
 
 impl Repository {
     /// Reads what has changed since a revision. `inputs` are paths in the repository.
-    fn read(revision: &str, root: PathBuf, inputs: Vec<PathBuf>) -> Result<Self, String> {
+    fn read(revision: &str, root: PathBuf, inputs: Vec<PathBuf>) -> Result<Self, AgainstError> {
         let commit = find_commit(revision, &root)?;
         let tree = git(&root, &["ls-tree", "-r", "-z", &commit]);
 
         // Only a submodule can lack the commit.
-        let tree = tree.map_err(|_| unknown(&commit, &root, ""))?;
+        let tree = tree.map_err(|_| AgainstError::unknown_revision(&commit, &root))?;
         let blobs: HashMap<&Path, (bool, &str)> = names(&tree).filter_map(listed).collect();
         let differing = git(&root, &["diff", "--name-only", "--no-renames", "-z", &commit, "--"])?;
         let inputs: HashSet<PathBuf> = inputs.into_iter().collect();
@@ -269,8 +272,9 @@ impl Repository {
         let answer = git_with_input(&root, &["cat-file", "--batch"], &hashes)?;
         let mut contents = contents(&answer);
         for file in wanted {
-            let missing = || format!("--against {revision}: Git has no content of {}", file.display());
-            let content = contents.next().ok_or_else(missing)?;
+            let Some(content) = contents.next() else {
+                return Err(AgainstError::NoContent { revision: revision.to_owned(), file: file.to_owned() });
+            };
             let decrypted =
                 manifest::is_git_crypt(content).then(|| checked_out(&root, &commit, file)).flatten();
             changed.insert(file.to_owned(), decrypted.unwrap_or_else(|| content.to_vec()));
@@ -281,8 +285,14 @@ impl Repository {
     }
 
     fn former_text(&self, file: &Path) -> Option<String> {
-        let unchanged = || Input::from_path(&self.root.join(file)).read();
-        self.changed.get(file).cloned().map_or_else(unchanged, manifest::decode).ok()
+        match self.changed.get(file) {
+            Some(former) => manifest::decode(former.clone()).ok(),
+            None => self.present_text(file),
+        }
+    }
+
+    fn present_text(&self, file: &Path) -> Option<String> {
+        Input::from_path(&self.root.join(file)).read_text().ok()
     }
 
     /// Returns the files that were patches of a kustomization.
@@ -298,19 +308,22 @@ impl Repository {
     }
 
     fn find_moves(&self, lint: &Lint) -> Moved {
-        // A file that was deleted, or that kubectl can't read, has no Etcds.
-        let etcds = |text: Result<String, String>| match text {
-            Ok(text) if text.contains(KIND) => lint.stored(Source::new("", text)).0,
-            _ => Stored::default(),
-        };
         let mut moves = Moves::default();
-        for (file, former) in &self.changed {
-            let present = Input::from_path(&self.root.join(file)).read();
-            moves.add(file, &etcds(manifest::decode(former.clone())), &etcds(present));
+        for file in self.changed.keys() {
+            let former = read_etcds(lint, self.former_text(file));
+            let present = read_etcds(lint, self.present_text(file));
+            moves.add(file, &former, &present);
         }
 
         moves.finish()
     }
+}
+
+/// Reads the Etcds of a file. A file that was deleted, or that kubectl can't read, has no text and no Etcds.
+fn read_etcds(lint: &Lint, text: Option<String>) -> Stored {
+    let Some(text) = text.filter(|text| text.contains(KIND)) else { return Stored::default() };
+    let (stored, _) = lint.stored(Source::new("", text));
+    stored
 }
 
 /// Returns a file of a commit as a checkout would write it. In a repository that is unlocked, git-crypt decrypts it.
@@ -333,40 +346,6 @@ fn contents(mut output: &[u8]) -> impl Iterator<Item = &[u8]> {
     })
 }
 
-/// Advice for files whose former contents aren't known.
-const COMPARE: &str = "what it held isn't known; compare with --old";
-/// The beginning of Git's error message outside of a repository.
-const NO_REPOSITORY: &str = "not a git repository";
-
-fn unknown(revision: &str, folder: &Path, why: &str) -> String {
-    // In the log of a CI job, "." doesn't tell which folder it is.
-    let folder = folder.canonicalize().unwrap_or_else(|_| folder.to_owned());
-    let folder = folder.display();
-    let what = match why {
-        why if why.starts_with(NO_REPOSITORY) => format!(
-            "{folder} is in no Git repository, and what its files held isn't known: name files of one, or use --old"
-        ),
-        "" if !is_one(revision) => {
-            "this is no single revision: write one commit, such as origin/main, HEAD~1, v1.2.0 or \
-                                    0a1b2c3; --against takes neither a range nor a path"
-                .to_owned()
-        }
-        "" => format!(
-            "Git knows no such commit in {folder}. CI jobs often clone only the newest commit: fetch the revision \
-             (git fetch origin BRANCH), or clone everything (actions/checkout: fetch-depth: 0)"
-        ),
-        why => format!("{folder}: {why}"),
-    };
-    format!("--against {revision}: {what}")
-}
-
-/// Whether a text may be one revision: not a range, a revision with a path, or several. A search in messages
-/// (`HEAD^{/text}`) and a time (`main@{2 days ago}`) may contain any text.
-fn is_one(revision: &str) -> bool {
-    let is_free = revision.contains("^{/") || revision.contains("@{");
-    is_free || !(revision.starts_with('^') || revision.contains("..") || revision.contains([':', ' ']))
-}
-
 /// Returns the folder of a file, as a path in which a command can run.
 fn folder_of(path: &Path) -> &Path {
     path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or_else(|| Path::new("."))
@@ -387,20 +366,19 @@ fn listed(line: &Path) -> Option<(&Path, (bool, &str))> {
     Some((Path::new(OsStr::from_bytes(name.get(1..)?)), (mode == LINK, hash)))
 }
 
-/// Runs Git and returns its standard output. The error is Git's own message.
-fn git(folder: &Path, arguments: &[impl AsRef<OsStr>]) -> Result<Vec<u8>, String> {
+/// Runs Git and returns its standard output.
+fn git(folder: &Path, arguments: &[impl AsRef<OsStr>]) -> Result<Vec<u8>, GitError> {
     git_with_input(folder, arguments, "")
 }
 
 /// Runs Git with a text on its standard input, and returns its standard output.
-fn git_with_input(folder: &Path, arguments: &[impl AsRef<OsStr>], input: &str) -> Result<Vec<u8>, String> {
+fn git_with_input(folder: &Path, arguments: &[impl AsRef<OsStr>], input: &str) -> Result<Vec<u8>, GitError> {
     let mut command = git_in(folder);
-    // `unknown` compares Git's messages, so they must be in English.
+    // `GitError` recognizes one of Git's messages, so the messages must be in English.
     command.args(arguments).env("LC_ALL", "C");
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
 
-    let cannot_run = |error: io::Error| format!("git can't be run: {error}");
-    let mut child = command.spawn().map_err(cannot_run)?;
+    let mut child = command.spawn().map_err(GitError::NotRun)?;
     let stdin = child.stdin.take();
 
     // Git answers while it reads, and stops reading when nothing takes its answers.
@@ -410,11 +388,10 @@ fn git_with_input(folder: &Path, arguments: &[impl AsRef<OsStr>], input: &str) -
         child.wait_with_output()
     });
 
-    let output = output.map_err(cannot_run)?;
+    let output = output.map_err(GitError::NotRun)?;
     if output.status.success() {
         return Ok(output.stdout);
     }
 
-    let message = String::from_utf8_lossy(&output.stderr);
-    Err(message.trim().trim_start_matches("fatal: ").to_owned())
+    Err(GitError::from_stderr(&output.stderr))
 }

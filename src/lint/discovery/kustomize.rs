@@ -61,7 +61,7 @@ impl Kustomization {
 
     fn read(folder: &Path) -> Option<Self> {
         let file = NAMES.iter().map(|name| folder.join(name)).find(|file| file.is_file())?;
-        let text = Input::from_path(&file).read().ok()?;
+        let text = Input::from_path(&file).read_text().ok()?;
         Some(Self::parse(&text, |path| fs::canonicalize(folder.join(path)).ok()))
     }
 
@@ -126,7 +126,7 @@ impl Kustomizations {
         let components: Vec<Kustomization> =
             components.filter_map(|folder| Kustomization::read(folder)).collect();
         let texts = overlays.into_iter().chain(&components).flat_map(|found| &found.patches).map(|patch| {
-            let text = patch.file.as_ref().and_then(|file| Input::from_path(file).read().ok());
+            let text = patch.file.as_ref().and_then(|file| Input::from_path(file).read_text().ok());
             format!("{}\n{}", patch.entry, text.unwrap_or_default())
         });
         Some(texts.filter(|text| text.contains(KIND)).collect())

@@ -3,5 +3,6 @@
 mod checkout;
 pub(crate) mod files;
 pub(crate) mod git;
+mod git_errors;
 pub(crate) mod helm;
 pub(crate) mod kustomize;

@@ -32,8 +32,25 @@ pub(super) enum Problem {
     NotOurs(#[from] NotOurs),
     #[error("can't make a certificate: {0}")]
     Issue(#[from] rcgen::Error),
-    #[error("{0}")]
-    Blocked(String),
+    #[error("there is no CA yet: the replica with the lease creates one")]
+    NoCa,
+    #[error("the new CA is announced in the webhook configurations, and signs in a moment")]
+    CaOnlyAnnounced,
+    #[error("the CA has expired: the replica with the lease creates a new one")]
+    CaExpired,
+    #[error("a new CA signs, and not every webhook configuration trusts it: the old leaf is kept")]
+    NewCaUntrusted,
+    #[error("{kind} {name:?} does not trust this replica's CA yet: the replica with the lease corrects that")]
+    ReplicaUntrusted { kind: &'static str, name: String },
+    #[error(
+        "{kind} {name:?} is not there, and nothing calls this server by it: install it, or name it with --webhook-configuration"
+    )]
+    NoConfiguration { kind: &'static str, name: String },
+    #[error(
+        "clientConfig.caBundle of {kind} {name:?} is overwritten again and again by {writer}: it is restored later and \
+         later; that client must leave the field alone"
+    )]
+    BundleConflict { kind: &'static str, name: String, writer: String },
 }
 
 impl Access {

@@ -112,10 +112,10 @@ impl Keeper {
         kept?;
         match KINDS.iter().zip(&hooks).find(|(_, hooks)| hooks.is_none()) {
             None => Ok(false),
-            Some((kind, _)) => Err(Problem::Blocked(format!(
-                "{} {:?} is not there, and nothing calls this server by it: install it, or name it with --webhook-configuration",
-                kind.name, self.access.settings.configuration
-            ))),
+            Some((kind, _)) => Err(Problem::NoConfiguration {
+                kind: kind.name,
+                name: self.access.settings.configuration.clone(),
+            }),
         }
     }
 
@@ -191,7 +191,11 @@ impl Keeper {
         if overwritten && repairs.due(now) > now {
             let due = repairs.due(now);
             term.due = Some(term.due.map_or(due, |other| other.min(due)));
-            return Err(Problem::Blocked(self.describe_conflict(kind, found)));
+            return Err(Problem::BundleConflict {
+                kind: kind.name,
+                name: self.access.settings.configuration.clone(),
+                writer: describe_writer(found),
+            });
         }
 
         let after = self.access.apply(kind, found, bundle).await?;
@@ -217,19 +221,14 @@ impl Keeper {
             "clientConfig.caBundle of {} {name:?} was overwritten by {} and restored{often}; that client must leave \
              the field alone",
             kind.name,
-            found.writer().unwrap_or_else(|| "somebody who removed it".to_owned())
+            describe_writer(found)
         )
     }
+}
 
-    fn describe_conflict(&self, kind: Kind, found: &Hooks) -> String {
-        let name = &self.access.settings.configuration;
-        format!(
-            "clientConfig.caBundle of {} {name:?} is overwritten again and again by {}: it is restored later and \
-             later; that client must leave the field alone",
-            kind.name,
-            found.writer().unwrap_or_else(|| "somebody who removed it".to_owned())
-        )
-    }
+/// Names the client that has overwritten a CA bundle.
+fn describe_writer(hooks: &Hooks) -> String {
+    hooks.writer().unwrap_or_else(|| "somebody who removed it".to_owned())
 }
 
 impl Term {

@@ -69,12 +69,7 @@ impl<F: FnMut(Leaf) + Send> Leaves<F> {
         let now = SystemTime::now();
         let authorities = self.access.secret().await?.authorities;
         let Some(current) = authorities.current else {
-            return Err(Problem::Blocked(match authorities.next {
-                None => "there is no CA yet: the replica with the lease creates one".to_owned(),
-                Some(_) => {
-                    "the new CA is announced in the webhook configurations, and signs in a moment".to_owned()
-                }
-            }));
+            return Err(if authorities.next.is_some() { Problem::CaOnlyAnnounced } else { Problem::NoCa });
         };
 
         let hooks = self.access.both().await;
@@ -100,18 +95,13 @@ impl<F: FnMut(Leaf) + Send> Leaves<F> {
         now: SystemTime,
     ) -> Result<(), Problem> {
         if current.certificate.validity.has_expired(now) {
-            return Err(Problem::Blocked(
-                "the CA has expired: the replica with the lease creates a new one".to_owned(),
-            ));
+            return Err(Problem::CaExpired);
         }
 
         let serves_valid = self.served.as_ref().is_some_and(|(validity, _)| !validity.has_expired(now));
         let distrusted = hooks.is_none_or(|hooks| distrusting(hooks, &current.certificate).is_some());
         if due == Due::Replace && serves_valid && distrusted {
-            return Err(Problem::Blocked(
-                "a new CA signs, and not every webhook configuration trusts it: the old leaf is kept"
-                    .to_owned(),
-            ));
+            return Err(Problem::NewCaUntrusted);
         }
 
         let settings = &self.access.settings;
@@ -129,10 +119,9 @@ impl<F: FnMut(Leaf) + Send> Leaves<F> {
         let signer = self.served.as_ref().map_or(current, |(_, signer)| signer);
         match distrusting(hooks, signer) {
             None => Ok(()),
-            Some(kind) => Err(Problem::Blocked(format!(
-                "{kind} {:?} does not trust this replica's CA yet: the replica with the lease corrects that",
-                self.access.settings.configuration
-            ))),
+            Some(kind) => {
+                Err(Problem::ReplicaUntrusted { kind, name: self.access.settings.configuration.clone() })
+            }
         }
     }
 }

@@ -8,7 +8,7 @@ use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use zeroize::{Zeroize, Zeroizing};
 
-use super::authority::{Authority, Certificate};
+use super::authority::{Authority, Certificate, Fault};
 
 const CURRENT: (&str, &str) = ("ca.crt", "ca.key");
 const NEXT: (&str, &str) = ("next.crt", "next.key");
@@ -57,7 +57,30 @@ pub(super) struct NotOurs {
     namespace: String,
     name: String,
     field: String,
-    fault: String,
+    fault: FieldFault,
+}
+
+/// What is wrong with a key of the Secret. The message follows the key's name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+enum FieldFault {
+    #[error("is nothing that etcd-warden wrote")]
+    Foreign,
+    #[error("is missing")]
+    Missing,
+    #[error(transparent)]
+    InvalidCa(Fault),
+}
+
+/// The key of the Secret that can't be used, and why.
+struct InvalidField {
+    field: String,
+    fault: FieldFault,
+}
+
+impl InvalidField {
+    fn new(field: &str, fault: FieldFault) -> Self {
+        Self { field: field.to_owned(), fault }
+    }
 }
 
 impl Found {
@@ -71,7 +94,7 @@ impl Found {
 
         let mut metadata = secret.metadata;
         metadata.managed_fields = None;
-        let authorities = read.map_err(|(field, fault)| NotOurs {
+        let authorities = read.map_err(|InvalidField { field, fault }| NotOurs {
             namespace: metadata.namespace.clone().unwrap_or_default(),
             name: metadata.name.clone().unwrap_or_default(),
             field,
@@ -83,11 +106,13 @@ impl Found {
 
 type Data = BTreeMap<String, ByteString>;
 
-fn read(data: &Data) -> Result<Authorities, (String, String)> {
+fn read(data: &Data) -> Result<Authorities, InvalidField> {
     let known = [CURRENT.0, CURRENT.1, NEXT.0, NEXT.1, PREVIOUS];
     let mut others = data.iter().filter(|(field, _)| !known.contains(&field.as_str())).peekable();
-    if let Some((field, _)) = others.peek().filter(|_| !data.contains_key(CURRENT.0)) {
-        return Err(((*field).clone(), "is nothing that etcd-warden wrote".to_owned()));
+    if !data.contains_key(CURRENT.0)
+        && let Some((field, _)) = others.peek()
+    {
+        return Err(InvalidField::new(field, FieldFault::Foreign));
     }
 
     let later = others.map(|(field, value)| (field.clone(), Zeroizing::new(value.0.clone()))).collect();
@@ -99,17 +124,17 @@ fn read(data: &Data) -> Result<Authorities, (String, String)> {
     })
 }
 
-fn authority(data: &Data, (certificate, key): (&str, &str)) -> Result<Option<Authority>, (String, String)> {
+fn authority(data: &Data, (certificate, key): (&str, &str)) -> Result<Option<Authority>, InvalidField> {
     let text = |field: &str| {
         data.get(field).map(|value| Zeroizing::new(String::from_utf8_lossy(&value.0).into_owned()))
     };
     match (text(certificate), text(key)) {
         (None, None) => Ok(None),
-        (Some(_), None) => Err((key.to_owned(), "is missing".to_owned())),
-        (None, Some(_)) => Err((certificate.to_owned(), "is missing".to_owned())),
+        (Some(_), None) => Err(InvalidField::new(key, FieldFault::Missing)),
+        (None, Some(_)) => Err(InvalidField::new(certificate, FieldFault::Missing)),
         (Some(pem), Some(text)) => Authority::read(&pem, text).map(Some).map_err(|fault| {
             let field = if fault.is_of_key() { key } else { certificate };
-            (field.to_owned(), fault.to_string())
+            InvalidField::new(field, FieldFault::InvalidCa(fault))
         }),
     }
 }
