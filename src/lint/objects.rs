@@ -57,18 +57,25 @@ impl Object<'_> {
         at(&self.value, "metadata.uid").as_str().is_some_and(|uid| !uid.is_empty())
     }
 
-    /// The controller would take an object that it can't parse for a missing one. No message quotes a Secret.
+    /// Rejects an object that the controller can't parse, and would treat as missing. No message quotes a Secret.
     fn check_types(&self) -> Result<(), NoEtcd> {
         let value = &self.value;
-        let fault = match (at(value, "apiVersion").as_str(), at(value, "kind").as_str()) {
-            (Some("v1"), Some("Pod")) => serde_json::from_value::<Pod>(value.clone()).err(),
-            (Some("v1"), Some("PersistentVolumeClaim")) => {
-                serde_json::from_value::<PersistentVolumeClaim>(value.clone()).err()
-            }
-            (Some("v1"), Some("Secret")) if serde_json::from_value::<Secret>(value.clone()).is_err() => {
+        if ObjectMeta::deserialize(at(value, "metadata")).is_err() {
+            return Err(self.fail(
+        "this object's metadata has a wrong type: put labels and annotations in quotes, but no other numbers",
+    ));
+        }
+        if *at(value, "apiVersion") != "v1" {
+            return Ok(());
+        }
+
+        let fault = match at(value, "kind").as_str() {
+            Some("Pod") => Pod::deserialize(value).err(),
+            Some("PersistentVolumeClaim") => PersistentVolumeClaim::deserialize(value).err(),
+            Some("Secret") if Secret::deserialize(value).is_err() => {
                 return Err(self.fail(
-                    "this Secret has a value of a wrong type: write base64 in data, and put numbers in stringData in quotes",
-                ));
+"this Secret has a value of a wrong type: write base64 in data, and put numbers in stringData in quotes",
+));
             }
             _ => None,
         };
@@ -104,11 +111,6 @@ impl Objects {
         let manifest = objects.iter().position(|it| it.is_etcd() && it.key == etcd && !it.is_stored());
         let manifest = manifest.map(|index| objects.remove(index));
         for object in &objects {
-            if ObjectMeta::deserialize(at(&object.value, "metadata")).is_err() {
-                return Err(object
-                    .fail("this object's metadata has a wrong type: put labels and annotations in quotes, but no other numbers")
-                    .into());
-            }
             object.check_types()?;
         }
 
@@ -324,15 +326,14 @@ fn admit(mut manifest: Value, stored: Option<&Value>) -> Value {
     new
 }
 
-/// Moves the `stringData` of a Secret to its `data`, as the API server does.
+/// Moves the `stringData` of a Secret to its `data`, as the API server does. Drops a value that is no string, which only
+/// an object of another kind can have here.
 fn with_encoded_data(mut object: Value) -> Value {
-    if let Some(Value::Object(texts)) = object.as_object_mut().and_then(|fields| fields.remove("stringData"))
-    {
-        let data: Value = texts
-            .iter()
-            .filter_map(|(key, text)| Some((key, BASE64_STANDARD.encode(text.as_str()?))))
-            .collect();
-        json_patch::merge(&mut object, &json!({"data": data}));
-    }
+    let string_data = object.as_object_mut().and_then(|fields| fields.remove("stringData"));
+    let Some(Value::Object(texts)) = string_data else { return object };
+
+    let data: Value =
+        texts.iter().filter_map(|(key, text)| Some((key, BASE64_STANDARD.encode(text.as_str()?)))).collect();
+    json_patch::merge(&mut object, &json!({"data": data}));
     object
 }
