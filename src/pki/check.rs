@@ -1,4 +1,4 @@
-//! Checks a certificate with its key and its CAs before a member gets it.
+//! Checks a certificate, the private key and the trusted CAs before a member gets the certificate.
 //!
 //! Only what etcd would reject, too, counts as a fault: rustls is stricter about the form of certificates than Go.
 
@@ -17,7 +17,7 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 
 use super::{inspect, validity};
 
-/// What is wrong with a certificate, in words that follow its name.
+/// What is wrong with a certificate, in words that follow the certificate's name.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Flaw {
     #[error("has no certificate in PEM")]
@@ -38,7 +38,7 @@ pub(crate) enum Flaw {
     OtherUsage(&'static str),
 }
 
-/// A certificate with its chain, its key, and the CAs that the other side trusts, all in PEM.
+/// A certificate chain, the private key, and the CAs that the other side trusts, all in PEM.
 #[derive(Clone, Copy)]
 pub(crate) struct Pair<'a> {
     pub(crate) certificate: &'a [u8],
@@ -47,25 +47,27 @@ pub(crate) struct Pair<'a> {
 }
 
 impl Pair<'_> {
-    /// Checks it for a client.
+    /// Checks the certificate for client authentication.
     pub(crate) fn check_client(self, now: Timestamp) -> Result<(), Flaw> {
-        let (own, rest) = self.chain(now)?;
+        let (leaf, intermediates) = self.parse_chain(now)?;
         let verifier =
             WebPkiClientVerifier::builder_with_provider(self.roots(), Arc::new(default_provider())).build();
-        let checked = verifier.map_err(|_| Flaw::Untrusted)?.verify_client_cert(&own, &rest, unix(now));
-        flaw(checked.err(), "clientAuth", "")
+        let checked =
+            verifier.map_err(|_| Flaw::Untrusted)?.verify_client_cert(&leaf, &intermediates, unix_time(now));
+        classify_error(checked.err(), "clientAuth", "")
     }
 
-    /// Checks it for a server at one of these hosts.
+    /// Checks the certificate for a server at one of these hosts.
     pub(crate) fn check_server(self, hosts: &[String], now: Timestamp) -> Result<(), Flaw> {
-        let (own, rest) = self.chain(now)?;
+        let (leaf, intermediates) = self.parse_chain(now)?;
         let verifier =
             WebPkiServerVerifier::builder_with_provider(self.roots(), Arc::new(default_provider())).build();
         let verifier = verifier.map_err(|_| Flaw::Untrusted)?;
+
         let checked = hosts.iter().filter_map(|host| {
             let name = ServerName::try_from(host.trim_matches(['[', ']'])).ok()?;
-            Some(flaw(
-                verifier.verify_server_cert(&own, &rest, &name, &[], unix(now)).err(),
+            Some(classify_error(
+                verifier.verify_server_cert(&leaf, &intermediates, &name, &[], unix_time(now)).err(),
                 "serverAuth",
                 host,
             ))
@@ -73,28 +75,31 @@ impl Pair<'_> {
         checked.reduce(|first, other| if other.is_ok() { other } else { first }).unwrap_or(Ok(()))
     }
 
-    /// Returns its subject alternative names.
+    /// Returns the certificate's subject alternative names.
     pub(crate) fn hosts(self) -> Vec<String> {
-        let own = CertificateDer::from_pem_slice(self.certificate).ok();
-        own.and_then(|own| Some(inspect::alternative_names(&inspect::parse(&own)?))).unwrap_or_default()
+        let leaf = CertificateDer::from_pem_slice(self.certificate).ok();
+        leaf.and_then(|leaf| Some(inspect::alternative_names(&inspect::parse(&leaf)?))).unwrap_or_default()
     }
 
-    /// Returns the certificate and the rest of its chain, if it has this key and is valid now.
-    fn chain(self, now: Timestamp) -> Result<(CertificateDer<'static>, Vec<CertificateDer<'static>>), Flaw> {
+    /// Returns the leaf certificate and the intermediates, if the leaf matches the key and is valid now.
+    fn parse_chain(
+        self,
+        now: Timestamp,
+    ) -> Result<(CertificateDer<'static>, Vec<CertificateDer<'static>>), Flaw> {
         let mut chain = CertificateDer::pem_slice_iter(self.certificate).flatten();
-        let own = chain.next().ok_or(Flaw::NoCertificate)?;
+        let leaf = chain.next().ok_or(Flaw::NoCertificate)?;
         let key = PrivateKeyDer::from_pem_slice(self.key).map_err(|_| Flaw::NoKey)?;
-        let certified = CertifiedKey::from_der(vec![own.clone()], key, &default_provider());
+        let certified = CertifiedKey::from_der(vec![leaf.clone()], key, &default_provider());
         if matches!(certified, Err(Error::InconsistentKeys(InconsistentKeys::KeyMismatch))) {
             return Err(Flaw::OtherKey);
         }
 
-        let valid = validity(&own).ok_or(Flaw::NoCertificate)?;
+        let valid = validity(&leaf).ok_or(Flaw::NoCertificate)?;
         let time = |second| Timestamp::from_second(second).unwrap_or(Timestamp::MAX);
         match now.as_second() {
             now if now > valid.not_after => Err(Flaw::Expired(time(valid.not_after))),
             now if now < valid.not_before => Err(Flaw::TooEarly(time(valid.not_before))),
-            _ => Ok((own, chain.collect())),
+            _ => Ok((leaf, chain.collect())),
         }
     }
 
@@ -105,14 +110,14 @@ impl Pair<'_> {
     }
 }
 
-fn unix(time: Timestamp) -> UnixTime {
+fn unix_time(time: Timestamp) -> UnixTime {
     UnixTime::since_unix_epoch(Duration::from_secs(time.as_second().unsigned_abs()))
 }
 
-fn flaw(error: Option<Error>, usage: &'static str, host: &str) -> Result<(), Flaw> {
+fn classify_error(error: Option<Error>, usage: &'static str, host: &str) -> Result<(), Flaw> {
     let Some(Error::InvalidCertificate(error)) = error else { return Ok(()) };
     match error {
-        // The certificate itself is valid now, so an expired one is of its chain.
+        // The certificate itself is valid now, so the expired certificate is an intermediate.
         CertificateError::UnknownIssuer
         | CertificateError::BadSignature
         | CertificateError::ExpiredContext { .. } => Err(Flaw::Untrusted),

@@ -1,7 +1,7 @@
-//! The CA of an etcd cluster's peers or clients, and the certificates that it issues.
+//! The CA of an etcd cluster's peers or clients, and the certificates that the CA issues.
 //!
-//! A CA certifies its successor. Certificates carry that link in their chain, so a client that only trusts the former CA accepts
-//! them, and no order has to be kept between members and clients.
+//! A CA cross-signs the next CA. Certificates carry that link in the chain, so a client that only trusts the former CA accepts
+//! the new certificates, and no order has to be kept between members and clients.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
@@ -17,7 +17,7 @@ use super::issue::{self, BACKDATED};
 use super::{inspect, issuer, names, validity};
 use crate::text::sha256;
 
-/// So many former CAs are linked to the present one.
+/// Maximum number of former CAs that are linked to the present CA.
 const LINKS_MAX: usize = 3;
 
 /// A CA, in PEM.
@@ -25,7 +25,7 @@ const LINKS_MAX: usize = 3;
 pub(crate) struct Authority {
     pub(crate) certificate: String,
     pub(crate) key: Zeroizing<String>,
-    /// The certificates by which former CAs have certified their successors, the newest first.
+    /// The certificates by which each former CA has cross-signed the next CA, the newest first.
     pub(crate) links: String,
     /// The former CAs that are still trusted.
     pub(crate) former: String,
@@ -34,14 +34,14 @@ pub(crate) struct Authority {
 /// What a certificate is for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Subject {
-    /// etcd takes it as the name of a user.
+    /// etcd uses the common name as the user name.
     pub(crate) common_name: String,
-    /// Host names and addresses. Without any, it is only for a client.
+    /// Host names and addresses. Without any, the certificate is only for a client.
     pub(crate) hosts: BTreeSet<String>,
 }
 
 impl Authority {
-    /// Creates a CA that also trusts `former`. With the key of its predecessor, it is linked to that.
+    /// Creates a CA that also trusts `former`. A predecessor that hasn't expired cross-signs the new CA.
     pub(crate) fn create(
         title: &str,
         former: &str,
@@ -49,17 +49,19 @@ impl Authority {
         now: Timestamp,
         life: Duration,
     ) -> Result<Self, rcgen::Error> {
-        let key = Zeroizing::new(issue::key()?);
-        // Chains are built by names, so each CA has its own.
+        let key = Zeroizing::new(issue::generate_key()?);
+        // Chains are built by names, so each CA has a unique name.
         let name = format!("{title} {:.8}", sha256(key.public_key_raw()));
-        let mut params = issue::named(&name, Vec::new(), now.into(), life)?;
+        let mut params = issue::certificate_params(&name, Vec::new(), now.into(), life)?;
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
 
         let certificate = params.self_signed(&*key)?.pem();
         let mut links = String::new();
-        if let Some(predecessor) = predecessor.filter(|predecessor| !predecessor.left(now).is_zero()) {
-            params.not_after = (SystemTime::from(now) + predecessor.left(now)).into();
+        if let Some(predecessor) =
+            predecessor.filter(|predecessor| !predecessor.remaining_life(now).is_zero())
+        {
+            params.not_after = (SystemTime::from(now) + predecessor.remaining_life(now)).into();
             params.use_authority_key_identifier_extension = true;
             links = predecessor.sign(&params, &key)?;
             links.extend(unexpired(&predecessor.links, now).take(LINKS_MAX - 1));
@@ -73,18 +75,18 @@ impl Authority {
         })
     }
 
-    /// Whether its key belongs to its certificate.
+    /// Whether the CA's key matches the CA's certificate.
     pub(crate) fn is_usable(&self) -> bool {
         let key = KeyPair::from_pem(&self.key).map(Zeroizing::new);
-        key.is_ok_and(|key| der(&self.certificate).is_some_and(|der| inspect::has_key(&der, &key)))
+        key.is_ok_and(|key| parse_pem(&self.certificate).is_some_and(|der| inspect::has_key(&der, &key)))
     }
 
-    /// Returns everything that is to be trusted.
+    /// Returns the CA bundle: this CA and the former CAs.
     pub(crate) fn bundle(&self) -> String {
         format!("{}{}", self.certificate, self.former)
     }
 
-    /// Returns it without what has expired.
+    /// Returns the CA without expired links and expired former CAs.
     pub(crate) fn pruned(&self, now: Timestamp) -> Self {
         Self {
             links: unexpired(&self.links, now).collect(),
@@ -93,34 +95,40 @@ impl Authority {
         }
     }
 
-    /// Whether it was created at this time or later.
+    /// Whether the CA was created at this time or later.
     pub(crate) fn is_newer_than(&self, time: Timestamp) -> bool {
-        period(&self.certificate).is_some_and(|(created, _)| created >= time.as_second())
+        read_period(&self.certificate).is_some_and(|(created, _)| created >= time.as_second())
     }
 
-    /// Whether it needs a successor: after two thirds of its life, or of the wanted one.
+    /// Whether the CA needs a successor: after two thirds of the actual or the wanted lifetime, whichever is shorter.
     pub(crate) fn is_due(&self, now: Timestamp, life: Duration) -> bool {
-        age(&self.certificate, now, life).is_none_or(|(age, life)| 3 * age >= 2 * life)
+        age_and_life(&self.certificate, now, life).is_none_or(|(age, life)| 3 * age >= 2 * life)
     }
 
-    /// Whether it has signed a certificate.
+    /// Whether a certificate names this CA as the issuer.
     pub(crate) fn has_signed(&self, certificate: &str) -> bool {
         issuer(self.certificate.as_bytes()) == issuer(certificate.as_bytes())
     }
 
-    /// Returns a certificate with its chain, and its key. It expires no later than this CA.
+    /// Returns a new certificate chain and the private key. The certificate expires no later than this CA.
     pub(crate) fn issue(
         &self,
         subject: &Subject,
         now: Timestamp,
         life: Duration,
     ) -> Result<(String, Zeroizing<String>), rcgen::Error> {
-        let (key, hosts) = (Zeroizing::new(issue::key()?), subject.hosts.iter().cloned().collect());
-        let mut params = issue::named(&subject.common_name, hosts, now.into(), life.min(self.left(now)))?;
+        let key = Zeroizing::new(issue::generate_key()?);
+        let hosts = subject.hosts.iter().cloned().collect();
+        let mut params = issue::certificate_params(
+            &subject.common_name,
+            hosts,
+            now.into(),
+            life.min(self.remaining_life(now)),
+        )?;
         params.use_authority_key_identifier_extension = true;
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
 
-        // etcd also connects with a serving certificate: to its peers, and to itself for the JSON gateway.
+        // etcd also connects with a serving certificate: to the peers, and to itself for the JSON gateway.
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
         if !subject.hosts.is_empty() {
             params.extended_key_usages.push(ExtendedKeyUsagePurpose::ServerAuth);
@@ -133,21 +141,23 @@ impl Authority {
         Ok(params.signed_by(key, &Issuer::from_ca_cert_pem(&self.certificate, &*own)?)?.pem())
     }
 
-    fn left(&self, now: Timestamp) -> Duration {
-        let seconds = period(&self.certificate).map_or(0, |(_, end)| end - now.as_second());
+    fn remaining_life(&self, now: Timestamp) -> Duration {
+        let seconds = read_period(&self.certificate).map_or(0, |(_, end)| end - now.as_second());
         Duration::from_secs(u64::try_from(seconds).unwrap_or_default())
     }
 }
 
 impl Subject {
-    /// Whether a certificate is valid for exactly this, and in the first half of its life and of the wanted one.
+    /// Whether a certificate is valid for exactly this subject, and is in the first half of both the actual and the wanted lifetime.
     pub(crate) fn is_served_by(&self, pair: Pair<'_>, now: Timestamp, life: Duration) -> bool {
         let certificate = String::from_utf8_lossy(pair.certificate);
         let found: BTreeSet<String> =
-            der(&certificate).map(|der| names(&der)).unwrap_or_default().into_iter().collect();
-        found
-            == self.hosts.iter().chain([&self.common_name]).filter(|name| !name.is_empty()).cloned().collect()
-            && age(&certificate, now, life).is_some_and(|(age, life)| 2 * age < life)
+            parse_pem(&certificate).map(|der| names(&der)).unwrap_or_default().into_iter().collect();
+        let wanted: BTreeSet<String> =
+            self.hosts.iter().chain([&self.common_name]).filter(|name| !name.is_empty()).cloned().collect();
+
+        found == wanted
+            && age_and_life(&certificate, now, life).is_some_and(|(age, life)| 2 * age < life)
             && pair.check_client(now).is_ok()
     }
 }
@@ -170,26 +180,26 @@ pub(crate) fn milestones(bundle: &[u8], lives: &[Duration], margin_seconds: i64)
     all
 }
 
-fn der(pem: &str) -> Option<CertificateDer<'static>> {
+fn parse_pem(pem: &str) -> Option<CertificateDer<'static>> {
     CertificateDer::from_pem_slice(pem.as_bytes()).ok()
 }
 
-/// Returns when a certificate was created and when it expires, in seconds since 1970.
-fn period(pem: &str) -> Option<(i64, i64)> {
-    let valid = validity(&der(pem)?)?;
+/// Returns the creation and the expiry of a certificate, in seconds since 1970.
+fn read_period(pem: &str) -> Option<(i64, i64)> {
+    let valid = validity(&parse_pem(pem)?)?;
     Some((valid.not_before.saturating_add_unsigned(BACKDATED.as_secs()), valid.not_after))
 }
 
-/// Returns the age of a certificate, and the shorter of its life and the wanted one, in seconds.
-fn age(pem: &str, now: Timestamp, life: Duration) -> Option<(i64, i64)> {
-    let (created, end) = period(pem)?;
+/// Returns the age of a certificate, and the shorter of the actual and the wanted lifetime, in seconds.
+fn age_and_life(pem: &str, now: Timestamp, life: Duration) -> Option<(i64, i64)> {
+    let (created, end) = read_period(pem)?;
     Some((now.as_second() - created, (end - created).min(i64::try_from(life.as_secs()).ok()?)))
 }
 
 /// Lists the certificates of a bundle that haven't expired.
 fn unexpired(bundle: &str, now: Timestamp) -> impl Iterator<Item = &str> {
     let all = bundle.split_inclusive("-----END CERTIFICATE-----\n");
-    all.filter(move |pem| period(pem).is_some_and(|(_, end)| end >= now.as_second()))
+    all.filter(move |pem| read_period(pem).is_some_and(|(_, end)| end >= now.as_second()))
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! The four files of a directory, and what can be wrong with them.
+//! Reads and writes the four certificate files of a directory.
 
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
@@ -28,11 +28,11 @@ pub enum Done {
     Made,
     /// The serving certificate had expired, and was renewed by the same CA.
     RenewedCertificate,
-    /// The CA had expired. Its certificate and the serving certificate were renewed with the same keys.
+    /// The CA had expired. The CA certificate and the serving certificate were renewed with the same keys.
     RenewedCa,
 }
 
-/// Why there are no certificates to serve with. Every message explains how to fix it.
+/// Why there are no certificates to serve with. Every message explains the fix.
 #[derive(Debug, thiserror::Error)]
 pub enum CertsError {
     /// A file or the directory can't be read, written or created.
@@ -56,7 +56,7 @@ pub enum CertsError {
     Foreign {
         /// The file.
         path: PathBuf,
-        /// What is wrong with it.
+        /// What is wrong with the file.
         fault: &'static str,
     },
     /// A key or certificate could not be created.
@@ -85,7 +85,7 @@ pub(super) fn read(path: &Path) -> Result<String, CertsError> {
     fs::read_to_string(path).map_err(|cause| unusable("read", path, cause))
 }
 
-/// Writes a new file next to `path`, with its mode from the first byte on, and renames it once it is complete.
+/// Writes a new file next to `path`, with the given mode from the first byte on, and renames the complete file to `path`.
 pub(super) fn write(path: &Path, content: &str, mode: u32) -> Result<(), CertsError> {
     let nanos = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().subsec_nanos();
     let new = path.with_extension(format!("new-{}-{nanos}", std::process::id()));
@@ -97,7 +97,7 @@ pub(super) fn write(path: &Path, content: &str, mode: u32) -> Result<(), CertsEr
         });
 
     written.map_err(|cause| {
-        // An incomplete file is useless. If it can't be removed, the first error is still the one to report.
+        // An incomplete file is useless. If the removal fails, the first error is still the one to report.
         let _ = fs::remove_file(&new);
         unusable("write", path, cause)
     })

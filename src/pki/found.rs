@@ -1,4 +1,4 @@
-//! Checks existing files: whether etcd-warden made them, and whether to renew them.
+//! Checks existing files: whether etcd-warden made the files, and whether to renew the certificates.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -15,8 +15,8 @@ use super::files::{CertsError, Done, Files, foreign, read, write};
 use super::issue::{self, CA_NAME, SERVER_NAME};
 use super::{Validity, inspect, validity};
 
-/// The four existing files, once it is known that etcd-warden made them.
-pub(super) struct Found {
+/// The content of the four files, verified to be made by etcd-warden.
+pub(super) struct ExistingFiles {
     ca_pem: String,
     ca_key: KeyPair,
     ca_validity: Validity,
@@ -24,14 +24,14 @@ pub(super) struct Found {
     validity: Validity,
 }
 
-impl Found {
+impl ExistingFiles {
     pub(super) fn read(files: &Files) -> Result<Self, CertsError> {
         let ca_pem = read(&files.ca_certificate)?;
-        let ca = certificate(&files.ca_certificate, &ca_pem, CA_NAME)?;
-        let ca_key = key(&files.ca_key, &ca, "does not belong to ca.crt")?;
-        let own = certificate(&files.certificate, &read(&files.certificate)?, SERVER_NAME)?;
-        let validity = check_chain(files, &ca, &own)?;
-        let key = key(&files.key, &own, "does not belong to tls.crt")?;
+        let ca = parse_certificate(&files.ca_certificate, &ca_pem, CA_NAME)?;
+        let ca_key = read_key(&files.ca_key, &ca, "does not belong to ca.crt")?;
+        let leaf = parse_certificate(&files.certificate, &read(&files.certificate)?, SERVER_NAME)?;
+        let validity = check_chain(files, &ca, &leaf)?;
+        let key = read_key(&files.key, &leaf, "does not belong to tls.crt")?;
         let ca_validity = validity_of(&files.ca_certificate, &ca)?;
         Ok(Self { ca_pem, ca_key, ca_validity, key, validity })
     }
@@ -44,9 +44,9 @@ impl Found {
             return Ok(Done::Reused);
         }
 
-        let ca_pem = if renew_ca { issue::ca(&self.ca_key, now)? } else { self.ca_pem };
+        let ca_pem = if renew_ca { issue::local_ca(&self.ca_key, now)? } else { self.ca_pem };
         let issuer = Issuer::from_ca_cert_pem(&ca_pem, self.ca_key)?;
-        let certificate = issue::server(&self.key, &issuer, now)?;
+        let certificate = issue::local_server_certificate(&self.key, &issuer, now)?;
         if renew_ca {
             write(&files.ca_certificate, &ca_pem, 0o644)?;
         }
@@ -56,7 +56,7 @@ impl Found {
     }
 }
 
-fn certificate(path: &Path, pem: &str, name: &str) -> Result<CertificateDer<'static>, CertsError> {
+fn parse_certificate(path: &Path, pem: &str, name: &str) -> Result<CertificateDer<'static>, CertsError> {
     let der = CertificateDer::from_pem_slice(pem.as_bytes());
     let der = der.map_err(|_| foreign(path, "holds no certificate"))?;
     let parsed = inspect::parse(&der).ok_or_else(|| foreign(path, "holds no readable certificate"))?;
@@ -66,18 +66,22 @@ fn certificate(path: &Path, pem: &str, name: &str) -> Result<CertificateDer<'sta
     Ok(der)
 }
 
-fn key(path: &Path, certificate: &CertificateDer<'_>, fault: &'static str) -> Result<KeyPair, CertsError> {
+fn read_key(
+    path: &Path,
+    certificate: &CertificateDer<'_>,
+    fault: &'static str,
+) -> Result<KeyPair, CertsError> {
     let key = KeyPair::from_pem(&read(path)?).map_err(|_| foreign(path, "holds no readable private key"))?;
     if inspect::has_key(certificate, &key) { Ok(key) } else { Err(foreign(path, fault)) }
 }
 
-/// Returns the validity of `own` after checking that `ca` signed it. Both may have expired.
+/// Returns the validity of `leaf` after checking the signature by `ca`. Both certificates may have expired.
 fn check_chain(
     files: &Files,
     ca: &CertificateDer<'static>,
-    own: &CertificateDer<'_>,
+    leaf: &CertificateDer<'_>,
 ) -> Result<Validity, CertsError> {
-    let validity = validity_of(&files.certificate, own)?;
+    let validity = validity_of(&files.certificate, leaf)?;
     let fault = || foreign(&files.certificate, "is not signed by ca.crt");
     let mut roots = RootCertStore::empty();
     roots.add(ca.clone()).map_err(|_| foreign(&files.ca_certificate, "is no usable CA certificate"))?;
@@ -86,12 +90,12 @@ fn check_chain(
     let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider).build();
     let name = ServerName::try_from("localhost").map_err(|_| fault())?;
     let signed =
-        verifier.map_err(|_| fault())?.verify_server_cert(own, &[], &name, &[], valid_time(validity));
+        verifier.map_err(|_| fault())?.verify_server_cert(leaf, &[], &name, &[], last_valid_time(validity));
     signed.map(|_| validity).map_err(|_| fault())
 }
 
-// The check is about who signed the certificate, not about whether it is valid today. So it uses the last valid second.
-fn valid_time(validity: Validity) -> UnixTime {
+// The check is about who signed the certificate, not about today's validity, and so uses the last valid second.
+fn last_valid_time(validity: Validity) -> UnixTime {
     UnixTime::since_unix_epoch(Duration::from_secs(u64::try_from(validity.not_after).unwrap_or_default()))
 }
 

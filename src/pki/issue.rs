@@ -21,46 +21,46 @@ pub(super) const BACKDATED: Duration = Duration::from_hours(1);
 
 const DAY: Duration = Duration::from_hours(24);
 
-/// Long, because users who put the CA into a webhook configuration should not have to do so again soon.
+/// The lifetime is long, because users who put the CA into a webhook configuration should not have to do so again soon.
 const CA_LIFE: Duration = DAY.saturating_mul(3650);
 
 /// Clients reject serving certificates that are valid for much longer than a year.
 const SERVER_LIFE: Duration = DAY.saturating_mul(365);
 
 /// Generates a key for ECDSA on P-256, which every API server and similar client supports.
-pub(super) fn key() -> Result<KeyPair, rcgen::Error> {
+pub(super) fn generate_key() -> Result<KeyPair, rcgen::Error> {
     KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)
 }
 
 /// Creates the certificate of this machine's own CA, as PEM.
-pub(super) fn ca(key: &KeyPair, now: SystemTime) -> Result<String, rcgen::Error> {
-    authority(CA_NAME, key, now, CA_LIFE)
+pub(super) fn local_ca(key: &KeyPair, now: SystemTime) -> Result<String, rcgen::Error> {
+    ca_certificate(CA_NAME, key, now, CA_LIFE)
 }
 
 /// Creates the certificate of a CA, as PEM.
-pub(super) fn authority(
+pub(super) fn ca_certificate(
     name: &str,
     key: &KeyPair,
     now: SystemTime,
     life: Duration,
 ) -> Result<String, rcgen::Error> {
-    let mut params = named(name, Vec::new(), now, life)?;
+    let mut params = certificate_params(name, Vec::new(), now, life)?;
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
     Ok(params.self_signed(key)?.pem())
 }
 
-/// Creates a serving certificate for this machine's names, signed by its own CA, as PEM.
-pub(super) fn server(
+/// Creates a serving certificate for this machine's names, signed by the local CA, as PEM.
+pub(super) fn local_server_certificate(
     key: &KeyPair,
     ca: &Issuer<'_, KeyPair>,
     now: SystemTime,
 ) -> Result<String, rcgen::Error> {
-    serving(SERVER_NAME, own_names(), key, ca, now, SERVER_LIFE)
+    serving_certificate(SERVER_NAME, local_names(), key, ca, now, SERVER_LIFE)
 }
 
 /// Creates a serving certificate, as PEM.
-pub(super) fn serving(
+pub(super) fn serving_certificate(
     name: &str,
     names: Vec<String>,
     key: &KeyPair,
@@ -68,14 +68,14 @@ pub(super) fn serving(
     now: SystemTime,
     life: Duration,
 ) -> Result<String, rcgen::Error> {
-    let mut params = named(name, names, now, life)?;
+    let mut params = certificate_params(name, names, now, life)?;
     params.use_authority_key_identifier_extension = true;
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
     Ok(params.signed_by(key, ca)?.pem())
 }
 
-pub(super) fn named(
+pub(super) fn certificate_params(
     name: &str,
     names: Vec<String>,
     now: SystemTime,
@@ -94,7 +94,7 @@ pub(super) fn named(
     Ok(params)
 }
 
-fn own_names() -> Vec<String> {
+fn local_names() -> Vec<String> {
     let mut names: Vec<String> = ["localhost", "127.0.0.1", "::1"].map(str::to_owned).into();
     names.extend(host_name().filter(|host| !names.contains(host)));
     names

@@ -8,7 +8,7 @@ use std::time::SystemTime;
 use rcgen::Issuer;
 
 use super::files::{CertsError, Done, Files, unusable, write};
-use super::found::Found;
+use super::found::ExistingFiles;
 use super::issue;
 
 /// Makes sure that `directory` contains a CA and a serving certificate that are valid at `now`. Uses existing files
@@ -17,18 +17,19 @@ pub fn ensure(directory: &Path, now: SystemTime) -> Result<(Files, Done), CertsE
     make_directory(directory)?;
     // Two servers that start at the same time must not create two CAs.
     let _lock = lock(directory)?;
+
     let files = Files::of(directory);
-    let missing = files.all().into_iter().filter(|path| !is_there(path)).collect::<Vec<_>>();
+    let missing = files.all().into_iter().filter(|path| !exists(path)).collect::<Vec<_>>();
     let done = match missing.first() {
-        None => Found::read(&files)?.renew(&files, now)?,
-        Some(_) if missing.len() == files.all().len() => make(&files, now)?,
+        None => ExistingFiles::read(&files)?.renew(&files, now)?,
+        Some(_) if missing.len() == files.all().len() => create_files(&files, now)?,
         Some(path) => return Err(CertsError::Missing { path: (*path).to_owned() }),
     };
     Ok((files, done))
 }
 
-// A dangling symbolic link counts as an existing file, because it must not be replaced.
-fn is_there(path: &Path) -> bool {
+// A dangling symbolic link counts as an existing file, because the link must not be replaced.
+fn exists(path: &Path) -> bool {
     fs::symlink_metadata(path).is_ok()
 }
 
@@ -45,11 +46,15 @@ fn lock(directory: &Path) -> Result<File, CertsError> {
     lock.map_err(|cause| unusable("read", directory, cause))
 }
 
-fn make(files: &Files, now: SystemTime) -> Result<Done, CertsError> {
-    let (ca_key, key) = (issue::key()?, issue::key()?);
-    let ca = issue::ca(&ca_key, now)?;
-    let (ca_key_pem, key_pem) = (ca_key.serialize_pem(), key.serialize_pem());
-    let certificate = issue::server(&key, &Issuer::from_ca_cert_pem(&ca, ca_key)?, now)?;
+fn create_files(files: &Files, now: SystemTime) -> Result<Done, CertsError> {
+    let ca_key = issue::generate_key()?;
+    let key = issue::generate_key()?;
+    let ca = issue::local_ca(&ca_key, now)?;
+    let ca_key_pem = ca_key.serialize_pem();
+    let key_pem = key.serialize_pem();
+
+    let certificate = issue::local_server_certificate(&key, &Issuer::from_ca_cert_pem(&ca, ca_key)?, now)?;
+
     write(&files.ca_key, &ca_key_pem, 0o600)?;
     write(&files.ca_certificate, &ca, 0o644)?;
     write(&files.key, &key_pem, 0o600)?;

@@ -11,8 +11,8 @@ use kube::runtime::watcher::watch_object;
 use kube::{Api, Client};
 
 use super::Settings;
-use super::hooks::{FIELD_MANAGER, Hooks, KINDS, Kind};
-use super::secret::{Authorities, Found, NotOurs, wipe};
+use super::hooks::{ConfigurationKind, FIELD_MANAGER, KINDS, WebhookConfiguration};
+use super::secret::{Authorities, CaSecret, NotOurs, wipe};
 use crate::kubernetes::{CallError, Target, causes};
 
 /// Access to the API server, and the names of the objects to manage.
@@ -25,7 +25,7 @@ pub struct Access {
 
 /// Why a request or a step failed.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum Problem {
+pub(super) enum CaError {
     #[error(transparent)]
     Call(#[from] CallError),
     #[error(transparent)]
@@ -60,23 +60,25 @@ impl Access {
         Self { client, settings, reporter }
     }
 
-    pub(super) async fn secret(&self) -> Result<Found, Problem> {
+    pub(super) async fn read_secret(&self) -> Result<CaSecret, CaError> {
         let Settings { namespace, secret: name, .. } = &self.settings;
         let target = Target::in_namespace("get", "secrets", namespace, name);
         let secret = target.call(self.secrets().get_opt(name)).await?;
-        Ok(secret.map(Found::from_secret).transpose()?.unwrap_or_default())
+        Ok(secret.map(CaSecret::from_secret).transpose()?.unwrap_or_default())
     }
 
-    /// Replaces the Secret at the resource version in `metadata`, or creates it if that is `None`.
-    pub(super) async fn write(
+    /// Replaces the Secret at the resource version in `metadata`, or creates the Secret if `metadata` is `None`.
+    pub(super) async fn write_secret(
         &self,
         authorities: &Authorities,
         metadata: Option<ObjectMeta>,
     ) -> Result<(), CallError> {
         let Settings { namespace, secret: name, .. } = &self.settings;
-        let (api, params) = (self.secrets(), PostParams::default());
+        let api = self.secrets();
+        let params = PostParams::default();
         let creates = metadata.is_none();
         let secret = authorities.secret(namespace, name, metadata);
+
         let target = |verb| Target::in_namespace(verb, "secrets", namespace, name);
         let written = if creates {
             target("create").call(api.create(&params, &secret)).await
@@ -87,39 +89,51 @@ impl Access {
         written.map(wipe)
     }
 
-    /// Returns both webhook configurations, each as `None` if it doesn't exist.
-    pub(super) async fn both(&self) -> Result<[Option<Hooks>; 2], CallError> {
+    /// Returns both webhook configurations, with `None` for a missing one.
+    pub(super) async fn read_configurations(&self) -> Result<[Option<WebhookConfiguration>; 2], CallError> {
         let [validating, mutating] = KINDS;
-        let (validating, mutating) = tokio::join!(self.hooks(validating), self.hooks(mutating));
+        let (validating, mutating) =
+            tokio::join!(self.read_configuration(validating), self.read_configuration(mutating));
         Ok([validating?, mutating?])
     }
 
-    async fn hooks(&self, kind: Kind) -> Result<Option<Hooks>, CallError> {
+    async fn read_configuration(
+        &self,
+        kind: ConfigurationKind,
+    ) -> Result<Option<WebhookConfiguration>, CallError> {
         let name = &self.settings.configuration;
         let target = Target::of_cluster("get", kind.resource, name);
         let Some(found) = target.clone().call(self.api(kind).get_opt(name)).await? else { return Ok(None) };
 
-        match another_service(&found, &self.settings) {
+        match find_foreign_service(&found, &self.settings) {
             Some(service) => Err(target.odd(format!(
                 "it belongs to another installation, whose Service is {service}: remove that one, or give this one a name of its \
                  own (--webhook-configuration)"
             ))),
-            None => Ok(Some(Hooks::from_object(found))),
+            None => Ok(Some(WebhookConfiguration::from_object(found))),
         }
     }
 
     /// Applies the CA bundle, and returns the resulting configuration.
-    pub(super) async fn apply(&self, kind: Kind, hooks: &Hooks, bundle: &str) -> Result<Hooks, CallError> {
+    pub(super) async fn apply_bundle(
+        &self,
+        kind: ConfigurationKind,
+        hooks: &WebhookConfiguration,
+        bundle: &str,
+    ) -> Result<WebhookConfiguration, CallError> {
         let name = &self.settings.configuration;
-        let patch = Patch::Apply(hooks.applied(kind, name, bundle));
+        let patch = Patch::Apply(hooks.bundle_patch(kind, name, bundle));
         let params = PatchParams::apply(FIELD_MANAGER).force();
         let target = Target::of_cluster("patch", kind.resource, name);
-        Ok(Hooks::from_object(target.call(self.api(kind).patch(name, &params, &patch)).await?))
+        Ok(WebhookConfiguration::from_object(target.call(self.api(kind).patch(name, &params, &patch)).await?))
     }
 
     /// Returns a stream with an item for every change of a configuration, and for every
-    /// failure to watch it. It never ends.
-    pub(super) fn changes(&self, kind: Kind) -> impl Stream<Item = Result<(), CallError>> + Send + use<> {
+    /// failure of the watch. The stream never ends.
+    pub(super) fn watch_configuration(
+        &self,
+        kind: ConfigurationKind,
+    ) -> impl Stream<Item = Result<(), CallError>> + Send + use<> {
         let name = self.settings.configuration.clone();
         let target = Target::of_cluster("list and watch", kind.resource, &name);
         watch_object(self.api(kind), &name).default_backoff().map(move |change| {
@@ -136,9 +150,9 @@ impl Access {
 
     /// Writes an event about a configuration to the namespace `default`, where events about
     /// cluster-scoped objects belong.
-    pub(super) async fn tell(&self, kind: Kind, uid: &str, note: String) {
+    pub(super) async fn publish_event(&self, kind: ConfigurationKind, uid: &str, note: String) {
         let about = ObjectReference {
-            api_version: Some(Kind::api_version()),
+            api_version: Some(ConfigurationKind::api_version()),
             kind: Some(kind.name.to_owned()),
             name: Some(self.settings.configuration.clone()),
             uid: Some(uid.to_owned()),
@@ -160,7 +174,7 @@ impl Access {
             name: None,
         };
 
-        // A new recorder for each event: a shared one only counts further events about the same object and drops their
+        // A new recorder for each event: a shared recorder only counts further events about the same object and drops the
         // notes, which may name another field manager.
         let recorder = Recorder::new(self.client.clone(), self.reporter.clone());
 
@@ -174,13 +188,13 @@ impl Access {
         Api::namespaced(self.client.clone(), &self.settings.namespace)
     }
 
-    fn api(&self, kind: Kind) -> Api<DynamicObject> {
+    fn api(&self, kind: ConfigurationKind) -> Api<DynamicObject> {
         Api::all_with(self.client.clone(), &kind.api_resource())
     }
 }
 
-/// Returns the Service that a webhook configuration leads to, if it isn't that of this installation.
-fn another_service(configuration: &DynamicObject, settings: &Settings) -> Option<String> {
+/// Returns the Service that a webhook configuration leads to, unless the Service belongs to this installation.
+fn find_foreign_service(configuration: &DynamicObject, settings: &Settings) -> Option<String> {
     let hooks = configuration.data.get("webhooks")?.as_array()?;
     let mut services = hooks.iter().filter_map(|hook| {
         let service = hook.pointer("/clientConfig/service")?;

@@ -1,4 +1,4 @@
-//! One CA: creates, reads and checks it, and computes when to renew it.
+//! Creates, reads and checks one CA, and computes the time of renewal.
 
 use std::fmt;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -11,7 +11,7 @@ use zeroize::Zeroizing;
 use crate::pki::issue::{self, BACKDATED, MANAGED_CA_NAME};
 use crate::pki::{Validity, inspect, validity};
 
-/// A certificate that clients trust, without its key.
+/// A certificate that clients trust, without the private key.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct Certificate {
     der: Vec<u8>,
@@ -26,12 +26,12 @@ pub(super) struct Authority {
     pub(super) key: Zeroizing<String>,
 }
 
-/// A serving certificate with its key, in PEM.
+/// A serving certificate with the private key, in PEM.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Leaf {
     /// The certificate.
     pub certificate: String,
-    /// Its key.
+    /// The private key.
     pub key: Zeroizing<String>,
     /// When the certificate is valid.
     pub validity: Validity,
@@ -80,8 +80,8 @@ impl Certificate {
 
 impl Authority {
     pub(super) fn make(now: SystemTime, life: Duration) -> Result<Self, rcgen::Error> {
-        let key = Zeroizing::new(issue::key()?);
-        let pem = issue::authority(MANAGED_CA_NAME, &key, now, life)?;
+        let key = Zeroizing::new(issue::generate_key()?);
+        let pem = issue::ca_certificate(MANAGED_CA_NAME, &key, now, life)?;
         Self::read(&pem, key.serialize_pem().into()).map_err(|_| rcgen::Error::CouldNotParseCertificate)
     }
 
@@ -99,20 +99,20 @@ impl Authority {
         Ok(Self { pem: certificate.pem(), certificate, key })
     }
 
-    /// Signs a leaf certificate with a new key. It expires no later than this CA.
+    /// Signs a leaf certificate with a new key. The leaf expires no later than this CA.
     pub(super) fn sign(&self, name: &str, now: SystemTime, life: Duration) -> Result<Leaf, rcgen::Error> {
         let ca_key = Zeroizing::new(KeyPair::from_pem(&self.key)?);
-        let key = Zeroizing::new(issue::key()?);
+        let key = Zeroizing::new(issue::generate_key()?);
         let issuer = Issuer::from_ca_cert_pem(&self.pem, &*ca_key)?;
-        let life = life.min(self.left(now));
-        let certificate = issue::serving(name, vec![name.to_owned()], &key, &issuer, now, life)?;
+        let life = life.min(self.remaining_life(now));
+        let certificate = issue::serving_certificate(name, vec![name.to_owned()], &key, &issuer, now, life)?;
         let validity =
             Certificate::read(&certificate).ok_or(rcgen::Error::CouldNotParseCertificate)?.validity;
         Ok(Leaf { certificate, key: key.serialize_pem().into(), validity })
     }
 
-    fn left(&self, now: SystemTime) -> Duration {
-        at(self.certificate.validity.not_after).duration_since(now).unwrap_or_default()
+    fn remaining_life(&self, now: SystemTime) -> Duration {
+        from_unix_seconds(self.certificate.validity.not_after).duration_since(now).unwrap_or_default()
     }
 }
 
@@ -139,12 +139,13 @@ impl Fault {
 /// Returns when two thirds of a certificate's lifetime are over. The lifetime counts from an hour after `not_before`,
 /// when the certificate was created.
 pub(super) fn two_thirds(validity: Validity) -> SystemTime {
-    let (made, end) = (at(validity.not_before) + BACKDATED, at(validity.not_after));
+    let made = from_unix_seconds(validity.not_before) + BACKDATED;
+    let end = from_unix_seconds(validity.not_after);
     made + end.duration_since(made).unwrap_or_default() * 2 / 3
 }
 
 /// Converts a certificate's time, in seconds since 1970.
-pub(super) fn at(seconds: i64) -> SystemTime {
+pub(super) fn from_unix_seconds(seconds: i64) -> SystemTime {
     UNIX_EPOCH + Duration::from_secs(u64::try_from(seconds).unwrap_or_default())
 }
 
@@ -172,7 +173,7 @@ mod tests {
         let ca = Authority::make(now, DAY).unwrap();
         for (life, expected) in [(DAY / 2, DAY / 2), (DAY * 9, DAY)] {
             let leaf = ca.sign("warden.shop.svc", now, life).unwrap();
-            let end = at(leaf.validity.not_after);
+            let end = from_unix_seconds(leaf.validity.not_after);
             let wrong = end.duration_since(now + expected).unwrap_or_else(|early| early.duration());
             assert!(wrong < Duration::from_secs(2), "{wrong:?}");
             let der = CertificateDer::from_pem_slice(leaf.certificate.as_bytes()).unwrap();
@@ -182,7 +183,7 @@ mod tests {
 
     #[test]
     fn two_thirds_counts_from_creation() {
-        let now = at(1_000_000);
+        let now = from_unix_seconds(1_000_000);
         let ca = Authority::make(now, Duration::from_secs(90)).unwrap();
         assert_eq!(two_thirds(ca.certificate.validity), now + Duration::from_mins(1));
     }

@@ -1,8 +1,8 @@
-//! The webhook configurations: reads their CA bundles, and applies that one field.
+//! Reads the CA bundles of the webhook configurations, and applies only that field.
 //!
 //! Server-side apply makes this field manager an owner of each webhook's entry. `kubectl apply` can still remove
 //! an entry. But the API server rejects `kubectl apply --server-side` of a configuration with one webhook less,
-//! because the entry would remain with nothing but its bundle. For such an upgrade, delete the entry with
+//! because the entry would remain with nothing but the bundle. For such an upgrade, delete the entry with
 //! `kubectl apply` or `kubectl edit`.
 
 use base64::Engine as _;
@@ -21,28 +21,28 @@ const VERSION: &str = "v1";
 
 /// A kind of webhook configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Kind {
+pub(super) struct ConfigurationKind {
     pub(super) name: &'static str,
-    /// The resource with its group, as an RBAC rule names them.
+    /// The resource and the API group, as named in an RBAC rule.
     pub(super) resource: &'static str,
     plural: &'static str,
 }
 
-/// Both kinds. The configurations for etcd-warden have the same name in each.
-pub(super) const KINDS: [Kind; 2] = [
-    Kind {
+/// Both kinds. The configurations for etcd-warden have the same name in each kind.
+pub(super) const KINDS: [ConfigurationKind; 2] = [
+    ConfigurationKind {
         name: "ValidatingWebhookConfiguration",
         resource: "validatingwebhookconfigurations.admissionregistration.k8s.io",
         plural: "validatingwebhookconfigurations",
     },
-    Kind {
+    ConfigurationKind {
         name: "MutatingWebhookConfiguration",
         resource: "mutatingwebhookconfigurations.admissionregistration.k8s.io",
         plural: "mutatingwebhookconfigurations",
     },
 ];
 
-impl Kind {
+impl ConfigurationKind {
     pub(super) fn api_resource(self) -> ApiResource {
         let kind = GroupVersionKind::gvk(GROUP, VERSION, self.name);
         ApiResource::from_gvk_with_plural(&kind, self.plural)
@@ -53,16 +53,16 @@ impl Kind {
     }
 }
 
-/// A webhook configuration, reduced to its CA bundles.
+/// A webhook configuration, reduced to the CA bundles.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Hooks {
+pub(super) struct WebhookConfiguration {
     pub(super) uid: String,
     /// Name and CA bundle of each webhook.
     bundles: Vec<(String, Vec<u8>)>,
     managed: Vec<ManagedFieldsEntry>,
 }
 
-impl Hooks {
+impl WebhookConfiguration {
     pub(super) fn from_object(object: DynamicObject) -> Self {
         let hooks = object.data.get("webhooks").and_then(Value::as_array);
         let bundles = hooks.into_iter().flatten().map(|hook| {
@@ -84,16 +84,16 @@ impl Hooks {
     }
 
     /// Whether every webhook trusts a certificate.
-    pub(super) fn trust(&self, certificate: &Certificate) -> bool {
+    pub(super) fn all_trust(&self, certificate: &Certificate) -> bool {
         self.bundles.iter().all(|(_, bundle)| Certificate::all(bundle).contains(certificate))
     }
 
     /// Whether every webhook has exactly this CA bundle.
-    pub(super) fn have(&self, bundle: &str) -> bool {
+    pub(super) fn all_have_bundle(&self, bundle: &str) -> bool {
         self.bundles.iter().all(|(_, found)| found == bundle.as_bytes())
     }
 
-    /// Returns the webhooks' names and bundles as bytes, to compare them with what was applied.
+    /// Returns the webhooks' names and bundles as bytes, for a comparison with what was applied.
     pub(super) fn fingerprint(&self) -> Vec<u8> {
         self.bundles
             .iter()
@@ -103,9 +103,9 @@ impl Hooks {
             .collect()
     }
 
-    /// Returns the patch to apply: the CA bundle of every webhook, and nothing else. The uid prevents it from creating
+    /// Returns the patch to apply: the CA bundle of every webhook, and nothing else. The uid prevents the patch from creating
     /// a configuration that was deleted in the meantime.
-    pub(super) fn applied(&self, kind: Kind, name: &str, bundle: &str) -> Value {
+    pub(super) fn bundle_patch(&self, kind: ConfigurationKind, name: &str, bundle: &str) -> Value {
         let bundle = STANDARD.encode(bundle);
         let hooks: Vec<Value> = self
             .bundles
@@ -114,15 +114,15 @@ impl Hooks {
             .collect();
 
         json!({
-            "apiVersion": Kind::api_version(),
+            "apiVersion": ConfigurationKind::api_version(),
             "kind": kind.name,
             "metadata": {"name": name, "uid": self.uid},
             "webhooks": hooks
         })
     }
 
-    /// Returns the field manager that last wrote a bundle, other than this one, and its operation. Returns `None` if
-    /// there is none, for example because it removed the field: it then doesn't own the field.
+    /// Returns the field manager that last wrote a bundle, other than [`FIELD_MANAGER`], with the operation. Returns `None` if
+    /// there is none, for example because the writer removed the field, and so doesn't own the field.
     pub(super) fn writer(&self) -> Option<String> {
         let others = self.managed.iter().filter(|entry| {
             entry.manager.as_deref() != Some(FIELD_MANAGER)
@@ -146,8 +146,8 @@ fn owns_bundle(fields: &Value) -> bool {
 mod tests {
     use super::*;
 
-    fn hooks(object: &Value) -> Hooks {
-        Hooks::from_object(serde_json::from_value(object.clone()).unwrap())
+    fn hooks(object: &Value) -> WebhookConfiguration {
+        WebhookConfiguration::from_object(serde_json::from_value(object.clone()).unwrap())
     }
 
     fn configuration(bundles: &[&str]) -> Value {
@@ -156,7 +156,7 @@ mod tests {
             .enumerate()
             .map(|(index, bundle)| json!({"name": format!("hook-{index}"), "clientConfig": {"caBundle": STANDARD.encode(bundle), "service": {"name": "s", "namespace": "n"}}}))
             .collect();
-        json!({"apiVersion": Kind::api_version(), "kind": KINDS[0].name, "metadata": {"name": "w", "uid": "u"}, "webhooks": webhooks})
+        json!({"apiVersion": ConfigurationKind::api_version(), "kind": KINDS[0].name, "metadata": {"name": "w", "uid": "u"}, "webhooks": webhooks})
     }
 
     #[test]
@@ -164,7 +164,7 @@ mod tests {
         let hooks = hooks(&configuration(&["one", "two"]));
         let bundle = STANDARD.encode("new");
         assert_eq!(
-            hooks.applied(KINDS[0], "w", "new"),
+            hooks.bundle_patch(KINDS[0], "w", "new"),
             json!({
                 "apiVersion": "admissionregistration.k8s.io/v1",
                 "kind": "ValidatingWebhookConfiguration",
@@ -179,10 +179,13 @@ mod tests {
 
     #[test]
     fn have_requires_bundle_in_every_webhook() {
-        assert!(hooks(&configuration(&["a", "a"])).have("a"));
-        assert!(!hooks(&configuration(&["a", "b"])).have("a"));
-        assert!(hooks(&configuration(&[])).have("a"));
-        assert!(!hooks(&json!({"metadata": {}, "webhooks": [{"name": "x", "clientConfig": {}}]})).have("a"));
+        assert!(hooks(&configuration(&["a", "a"])).all_have_bundle("a"));
+        assert!(!hooks(&configuration(&["a", "b"])).all_have_bundle("a"));
+        assert!(hooks(&configuration(&[])).all_have_bundle("a"));
+        assert!(
+            !hooks(&json!({"metadata": {}, "webhooks": [{"name": "x", "clientConfig": {}}]}))
+                .all_have_bundle("a")
+        );
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Every replica's task: signs its own leaf certificate, and renews it in time.
+//! Every replica's task: signs the replica's own leaf certificate, and renews the certificate in time.
 
 use std::io;
 use std::sync::Arc;
@@ -7,10 +7,10 @@ use std::time::{Duration, SystemTime};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-use super::access::{Access, Problem};
+use super::access::{Access, CaError};
 use super::authority::{Authority, Certificate, Leaf, two_thirds};
-use super::hooks::{Hooks, KINDS};
-use super::status::{Part, Status};
+use super::hooks::{KINDS, WebhookConfiguration};
+use super::status::{Status, Task};
 use crate::kubernetes::Backoff;
 use crate::pki::Validity;
 
@@ -22,23 +22,23 @@ pub struct Leaves<F> {
     access: Access,
     status: Arc<Status>,
     serve: F,
-    /// Validity of the served certificate, and the CA that signed it.
+    /// Validity of the served certificate, and the CA that signed the certificate.
     served: Option<(Validity, Certificate)>,
-    /// Whether the configurations have been seen to trust that CA.
+    /// Whether the configurations have been seen to trust the signing CA.
     trusted: bool,
 }
 
 /// What to do with the leaf certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Due {
+enum LeafAction {
     Keep,
     Renew,
-    /// Renew it with another CA than before.
+    /// Renew the leaf with another CA than before.
     Replace,
 }
 
 impl<F: FnMut(Leaf) + Send> Leaves<F> {
-    /// Creates the signer. It calls `serve` with each new leaf certificate.
+    /// Creates the signer, which calls `serve` with each new leaf certificate.
     pub fn new(access: Access, status: Arc<Status>, serve: F) -> Self {
         Self { access, status, serve, served: None, trusted: false }
     }
@@ -52,7 +52,7 @@ impl<F: FnMut(Leaf) + Send> Leaves<F> {
                 _ => self.pause(),
             };
             let fault = result.unwrap_or_else(|problem| Some(problem.to_string()));
-            self.status.set_fault(Part::Leaf, fault);
+            self.status.set_fault(Task::Leaf, fault);
             stop.run_until_cancelled(sleep(wait)).await;
         }
 
@@ -64,24 +64,24 @@ impl<F: FnMut(Leaf) + Send> Leaves<F> {
     }
 
     /// Checks the clock, the Secret and the configurations, and serves a new leaf certificate if one is due. Returns a
-    /// problem that needs attention although this succeeded.
-    async fn reconcile(&mut self) -> Result<Option<String>, Problem> {
+    /// problem that needs attention although the reconciliation succeeded.
+    async fn reconcile(&mut self) -> Result<Option<String>, CaError> {
         let now = SystemTime::now();
-        let authorities = self.access.secret().await?.authorities;
+        let authorities = self.access.read_secret().await?.authorities;
         let Some(current) = authorities.current else {
-            return Err(if authorities.next.is_some() { Problem::CaOnlyAnnounced } else { Problem::NoCa });
+            return Err(if authorities.next.is_some() { CaError::CaOnlyAnnounced } else { CaError::NoCa });
         };
 
-        let hooks = self.access.both().await;
-        let due = due(self.served.as_ref(), &current.certificate, now);
-        if due != Due::Keep {
-            self.sign(&current, due, hooks.as_ref().ok(), now)?;
+        let hooks = self.access.read_configurations().await;
+        let action = decide_action(self.served.as_ref(), &current.certificate, now);
+        if action != LeafAction::Keep {
+            self.sign(&current, action, hooks.as_ref().ok(), now)?;
         }
 
         let hooks = hooks?;
         self.check_trust(&current.certificate, &hooks)?;
         self.trusted = true;
-        self.status.is_trusted();
+        self.status.mark_trusted();
         Ok(current.certificate.validity.has_not_begun(now).then(|| {
             "the CA begins in the future: this machine's clock is behind, or the one of who made it is ahead".to_owned()
         }))
@@ -90,18 +90,18 @@ impl<F: FnMut(Leaf) + Send> Leaves<F> {
     fn sign(
         &mut self,
         current: &Authority,
-        due: Due,
-        hooks: Option<&[Option<Hooks>; 2]>,
+        action: LeafAction,
+        hooks: Option<&[Option<WebhookConfiguration>; 2]>,
         now: SystemTime,
-    ) -> Result<(), Problem> {
+    ) -> Result<(), CaError> {
         if current.certificate.validity.has_expired(now) {
-            return Err(Problem::CaExpired);
+            return Err(CaError::CaExpired);
         }
 
         let serves_valid = self.served.as_ref().is_some_and(|(validity, _)| !validity.has_expired(now));
-        let distrusted = hooks.is_none_or(|hooks| distrusting(hooks, &current.certificate).is_some());
-        if due == Due::Replace && serves_valid && distrusted {
-            return Err(Problem::NewCaUntrusted);
+        let distrusted = hooks.is_none_or(|hooks| find_distrusting(hooks, &current.certificate).is_some());
+        if action == LeafAction::Replace && serves_valid && distrusted {
+            return Err(CaError::NewCaUntrusted);
         }
 
         let settings = &self.access.settings;
@@ -115,57 +115,78 @@ impl<F: FnMut(Leaf) + Send> Leaves<F> {
         Ok(())
     }
 
-    fn check_trust(&self, current: &Certificate, hooks: &[Option<Hooks>; 2]) -> Result<(), Problem> {
+    fn check_trust(
+        &self,
+        current: &Certificate,
+        hooks: &[Option<WebhookConfiguration>; 2],
+    ) -> Result<(), CaError> {
         let signer = self.served.as_ref().map_or(current, |(_, signer)| signer);
-        match distrusting(hooks, signer) {
+        match find_distrusting(hooks, signer) {
             None => Ok(()),
             Some(kind) => {
-                Err(Problem::ReplicaUntrusted { kind, name: self.access.settings.configuration.clone() })
+                Err(CaError::ReplicaUntrusted { kind, name: self.access.settings.configuration.clone() })
             }
         }
     }
 }
 
 /// Returns the kind of the first existing configuration that doesn't trust a CA.
-fn distrusting(hooks: &[Option<Hooks>; 2], authority: &Certificate) -> Option<&'static str> {
-    let found =
-        KINDS.iter().zip(hooks).find(|(_, hooks)| hooks.as_ref().is_some_and(|h| !h.trust(authority)));
+fn find_distrusting(
+    hooks: &[Option<WebhookConfiguration>; 2],
+    authority: &Certificate,
+) -> Option<&'static str> {
+    let found = KINDS
+        .iter()
+        .zip(hooks)
+        .find(|(_, hooks)| hooks.as_ref().is_some_and(|hooks| !hooks.all_trust(authority)));
     found.map(|(kind, _)| kind.name)
 }
 
-fn due(served: Option<&(Validity, Certificate)>, current: &Certificate, now: SystemTime) -> Due {
+fn decide_action(
+    served: Option<&(Validity, Certificate)>,
+    current: &Certificate,
+    now: SystemTime,
+) -> LeafAction {
     match served {
-        None => Due::Renew,
-        Some((_, signer)) if signer != current => Due::Replace,
+        None => LeafAction::Renew,
+        Some((_, signer)) if signer != current => LeafAction::Replace,
         // After the clock was set back, the leaf certificate may not be valid yet.
-        Some((validity, _)) if now >= two_thirds(*validity) || validity.has_not_begun(now) => Due::Renew,
-        Some(_) => Due::Keep,
+        Some((validity, _)) if now >= two_thirds(*validity) || validity.has_not_begun(now) => {
+            LeafAction::Renew
+        }
+        Some(_) => LeafAction::Keep,
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::pki::managed::authority::at;
+    use crate::pki::managed::authority::from_unix_seconds;
 
     #[test]
     fn leaf_is_due_at_two_thirds_or_with_new_ca() {
         let life = Duration::from_mins(150);
-        let made = at(1_000_000);
+        let made = from_unix_seconds(1_000_000);
         let ca = Authority::make(made, life * 9).unwrap();
         let other = Authority::make(made, life * 9).unwrap().certificate;
         let leaf = ca.sign("warden.shop.svc", made, life).unwrap();
         let served = (leaf.validity, ca.certificate.clone());
 
-        assert_eq!(due(None, &ca.certificate, made), Due::Renew);
-        for (second, expected) in
-            [(0, Due::Keep), (5999, Due::Keep), (6000, Due::Renew), (99_999, Due::Renew)]
-        {
+        assert_eq!(decide_action(None, &ca.certificate, made), LeafAction::Renew);
+        for (second, expected) in [
+            (0, LeafAction::Keep),
+            (5999, LeafAction::Keep),
+            (6000, LeafAction::Renew),
+            (99_999, LeafAction::Renew),
+        ] {
             let now = made + Duration::from_secs(second);
-            assert_eq!(due(Some(&served), &ca.certificate, now), expected, "{second}");
+            assert_eq!(decide_action(Some(&served), &ca.certificate, now), expected, "{second}");
         }
 
-        assert_eq!(due(Some(&served), &ca.certificate, made - Duration::from_secs(3601)), Due::Renew);
-        assert_eq!(due(Some(&served), &other, made), Due::Replace);
+        assert_eq!(
+            decide_action(Some(&served), &ca.certificate, made - Duration::from_secs(3601)),
+            LeafAction::Renew
+        );
+        assert_eq!(decide_action(Some(&served), &other, made), LeafAction::Replace);
     }
 }

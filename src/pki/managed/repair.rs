@@ -5,16 +5,16 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// Repairs older than this no longer count.
-const WINDOW: Duration = Duration::from_mins(10);
+const COUNTING_WINDOW: Duration = Duration::from_mins(10);
 
-/// Number of repairs without a delay: enough for a person, or for a tool that applies its files again.
-const FREE: usize = 3;
+/// Number of repairs without a delay: enough for a person, or for a tool that applies the manifests again.
+const UNDELAYED_REPAIRS: usize = 3;
 
 /// The first delay if another writer overwrites the bundle again and again. Each further delay is twice as long.
-const FIRST: Duration = Duration::from_secs(5);
+const FIRST_DELAY: Duration = Duration::from_secs(5);
 
 /// The longest delay: API servers can't reach the webhook until the repair.
-const LONGEST: Duration = Duration::from_mins(2);
+const DELAY_MAX: Duration = Duration::from_mins(2);
 
 /// The recent repairs of one configuration.
 #[derive(Debug, Default)]
@@ -23,17 +23,21 @@ pub(super) struct Repairs(Vec<Instant>);
 impl Repairs {
     /// Returns when the next repair is due.
     pub(super) fn due(&self, now: Instant) -> Instant {
-        let recent = self.0.iter().filter(|at| now.saturating_duration_since(**at) < WINDOW).count();
-        let Some(last) = self.0.last().filter(|_| recent >= FREE) else { return now };
-        let doublings = u32::try_from(recent - FREE).unwrap_or(u32::MAX);
-        *last + FIRST.saturating_mul(2_u32.saturating_pow(doublings)).min(LONGEST)
+        let recent = self.0.iter().filter(|at| now.saturating_duration_since(**at) < COUNTING_WINDOW).count();
+        if recent < UNDELAYED_REPAIRS {
+            return now;
+        }
+
+        let Some(last) = self.0.last() else { return now };
+        let doublings = u32::try_from(recent - UNDELAYED_REPAIRS).unwrap_or(u32::MAX);
+        *last + FIRST_DELAY.saturating_mul(2_u32.saturating_pow(doublings)).min(DELAY_MAX)
     }
 
     /// Records a repair. Returns whether another writer overwrites the bundle again and again.
     pub(super) fn repaired(&mut self, now: Instant) -> bool {
-        self.0.retain(|at| now.saturating_duration_since(*at) < WINDOW);
+        self.0.retain(|at| now.saturating_duration_since(*at) < COUNTING_WINDOW);
         self.0.push(now);
-        self.0.len() > FREE
+        self.0.len() > UNDELAYED_REPAIRS
     }
 }
 
@@ -51,7 +55,7 @@ mod tests {
             assert_eq!(repairs.repaired(now), wait > 0);
         }
 
-        now += WINDOW;
+        now += COUNTING_WINDOW;
         assert_eq!(repairs.due(now), now, "a fight is forgotten");
     }
 }

@@ -10,8 +10,15 @@ use zeroize::{Zeroize, Zeroizing};
 
 use super::authority::{Authority, Certificate, Fault};
 
-const CURRENT: (&str, &str) = ("ca.crt", "ca.key");
-const NEXT: (&str, &str) = ("next.crt", "next.key");
+/// The keys of the Secret for one CA.
+#[derive(Clone, Copy)]
+struct CaKeys {
+    certificate: &'static str,
+    key: &'static str,
+}
+
+const CURRENT: CaKeys = CaKeys { certificate: "ca.crt", key: "ca.key" };
+const NEXT: CaKeys = CaKeys { certificate: "next.crt", key: "next.key" };
 const PREVIOUS: &str = "previous.crt";
 
 /// The CAs of a Secret.
@@ -19,36 +26,36 @@ const PREVIOUS: &str = "previous.crt";
 pub(super) struct Authorities {
     /// Signs leaf certificates.
     pub(super) current: Option<Authority>,
-    /// Signs them later, once it is trusted.
+    /// Signs leaf certificates later, once the configurations trust this CA.
     pub(super) next: Option<Authority>,
-    /// Still trusted, because leaf certificates that they signed may still be served.
+    /// Still trusted, because leaf certificates that these CAs signed may still be served.
     pub(super) previous: Vec<Certificate>,
     /// Keys that a later release has added.
-    pub(super) later: Later,
+    pub(super) unknown_keys: UnknownKeys,
 }
 
-/// Keys of the Secret that this release doesn't know. They are written back unchanged, so that a rollback
+/// Keys of the Secret that this release doesn't know. These keys are written back unchanged, so that a rollback
 /// to this release loses nothing.
 #[derive(Clone, Default, PartialEq, Eq)]
-pub(super) struct Later(BTreeMap<String, Zeroizing<Vec<u8>>>);
+pub(super) struct UnknownKeys(BTreeMap<String, Zeroizing<Vec<u8>>>);
 
-impl fmt::Debug for Later {
+impl fmt::Debug for UnknownKeys {
     // Prints only the names, because a value may be a private key.
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.debug_set().entries(self.0.keys()).finish()
     }
 }
 
-/// A Secret as it was read.
+/// The content and the metadata of the Secret.
 #[derive(Debug, Default)]
-pub(super) struct Found {
+pub(super) struct CaSecret {
     pub(super) authorities: Authorities,
     /// Metadata to keep when the content is replaced: the resource version, and other writers' labels and annotations.
     /// `None` if there is no Secret.
     pub(super) metadata: Option<ObjectMeta>,
 }
 
-/// A Secret that etcd-warden must not change, because the content isn't its own or is damaged.
+/// A Secret that etcd-warden must not change, because the content is foreign or damaged.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "Secret {name:?} in namespace {namespace:?}: {field} {fault}: it is left as it is; empty it (kubectl -n {namespace} patch secret {name} --type json --patch '[{{\"op\":\"remove\",\"path\":\"/data\"}}]') to have a new CA made, or give another name with --ca-secret"
@@ -83,11 +90,11 @@ impl InvalidField {
     }
 }
 
-impl Found {
-    /// Reads a Secret, and wipes the data that it was read from.
+impl CaSecret {
+    /// Reads a Secret, and wipes the raw data.
     pub(super) fn from_secret(mut secret: Secret) -> Result<Self, NotOurs> {
         let mut data = secret.data.take().unwrap_or_default();
-        let read = read(&data);
+        let read = read_authorities(&data);
         for value in data.values_mut() {
             value.0.zeroize();
         }
@@ -106,29 +113,30 @@ impl Found {
 
 type Data = BTreeMap<String, ByteString>;
 
-fn read(data: &Data) -> Result<Authorities, InvalidField> {
-    let known = [CURRENT.0, CURRENT.1, NEXT.0, NEXT.1, PREVIOUS];
+fn read_authorities(data: &Data) -> Result<Authorities, InvalidField> {
+    let known = [CURRENT.certificate, CURRENT.key, NEXT.certificate, NEXT.key, PREVIOUS];
     let mut others = data.iter().filter(|(field, _)| !known.contains(&field.as_str())).peekable();
-    if !data.contains_key(CURRENT.0)
+    if !data.contains_key(CURRENT.certificate)
         && let Some((field, _)) = others.peek()
     {
         return Err(InvalidField::new(field, FieldFault::Foreign));
     }
 
-    let later = others.map(|(field, value)| (field.clone(), Zeroizing::new(value.0.clone()))).collect();
+    let unknown_keys =
+        others.map(|(field, value)| (field.clone(), Zeroizing::new(value.0.clone()))).collect();
     Ok(Authorities {
-        later: Later(later),
-        current: authority(data, CURRENT)?,
-        next: authority(data, NEXT)?,
+        unknown_keys: UnknownKeys(unknown_keys),
+        current: read_authority(data, CURRENT)?,
+        next: read_authority(data, NEXT)?,
         previous: data.get(PREVIOUS).map(|bundle| Certificate::all(&bundle.0)).unwrap_or_default(),
     })
 }
 
-fn authority(data: &Data, (certificate, key): (&str, &str)) -> Result<Option<Authority>, InvalidField> {
-    let text = |field: &str| {
-        data.get(field).map(|value| Zeroizing::new(String::from_utf8_lossy(&value.0).into_owned()))
-    };
-    match (text(certificate), text(key)) {
+fn read_authority(
+    data: &Data,
+    CaKeys { certificate, key }: CaKeys,
+) -> Result<Option<Authority>, InvalidField> {
+    match (read_text(data, certificate), read_text(data, key)) {
         (None, None) => Ok(None),
         (Some(_), None) => Err(InvalidField::new(key, FieldFault::Missing)),
         (None, Some(_)) => Err(InvalidField::new(certificate, FieldFault::Missing)),
@@ -137,6 +145,10 @@ fn authority(data: &Data, (certificate, key): (&str, &str)) -> Result<Option<Aut
             InvalidField::new(field, FieldFault::InvalidCa(fault))
         }),
     }
+}
+
+fn read_text(data: &Data, field: &str) -> Option<Zeroizing<String>> {
+    data.get(field).map(|value| Zeroizing::new(String::from_utf8_lossy(&value.0).into_owned()))
 }
 
 impl Authorities {
@@ -150,11 +162,11 @@ impl Authorities {
         bundle.concat()
     }
 
-    /// Returns the Secret with these CAs. `metadata` is that of the existing Secret, if any.
+    /// Returns the Secret with these CAs. `metadata` is the metadata of the existing Secret, if any.
     /// Pass what was sent to [`wipe`].
     pub(super) fn secret(&self, namespace: &str, name: &str, metadata: Option<ObjectMeta>) -> Secret {
         let mut data = Data::new();
-        for ((certificate, key), authority) in [(CURRENT, &self.current), (NEXT, &self.next)] {
+        for (CaKeys { certificate, key }, authority) in [(CURRENT, &self.current), (NEXT, &self.next)] {
             let Some(authority) = authority else { continue };
             data.insert(certificate.to_owned(), ByteString(authority.pem.clone().into_bytes()));
             data.insert(key.to_owned(), ByteString(authority.key.as_bytes().to_vec()));
@@ -165,7 +177,9 @@ impl Authorities {
             data.insert(PREVIOUS.to_owned(), ByteString(bundle.into_bytes()));
         }
 
-        data.extend(self.later.0.iter().map(|(field, value)| (field.clone(), ByteString(value.to_vec()))));
+        data.extend(
+            self.unknown_keys.0.iter().map(|(field, value)| (field.clone(), ByteString(value.to_vec()))),
+        );
         let mut metadata = metadata.unwrap_or_default();
         metadata.name = Some(name.to_owned());
         metadata.namespace = Some(namespace.to_owned());
@@ -200,7 +214,7 @@ mod tests {
             current: Some(made()),
             next: Some(made()),
             previous: vec![made().certificate, made().certificate],
-            later: Later([("profile".to_owned(), Zeroizing::new(b"x".to_vec()))].into()),
+            unknown_keys: UnknownKeys([("profile".to_owned(), Zeroizing::new(b"x".to_vec()))].into()),
         }
     }
 
@@ -215,7 +229,7 @@ mod tests {
         };
 
         let secret = authorities.secret("ns", "ca", Some(metadata.clone()));
-        let found = Found::from_secret(secret).unwrap();
+        let found = CaSecret::from_secret(secret).unwrap();
         let kept = found.metadata.unwrap();
         assert_eq!(found.authorities, authorities);
         assert_eq!(
@@ -243,16 +257,16 @@ mod tests {
 
         for file in files {
             let secret: Secret = serde_json::from_str(&fs::read_to_string(&file).unwrap()).unwrap();
-            let Authorities { current, next, previous, later } =
-                Found::from_secret(secret).unwrap().authorities;
-            let found = (current.is_some(), next.is_some(), previous.len(), later.0.len());
+            let Authorities { current, next, previous, unknown_keys } =
+                CaSecret::from_secret(secret).unwrap().authorities;
+            let found = (current.is_some(), next.is_some(), previous.len(), unknown_keys.0.len());
             assert_eq!(found, (true, true, 2, 1), "{}", file.display());
         }
     }
 
     #[test]
     fn empty_secret_has_no_cas() {
-        assert_eq!(Found::from_secret(Secret::default()).unwrap().authorities, Authorities::default());
+        assert_eq!(CaSecret::from_secret(Secret::default()).unwrap().authorities, Authorities::default());
     }
 
     #[test]
@@ -292,7 +306,7 @@ mod tests {
         for (expected, spoil) in spoils {
             let mut secret = full().secret("ns", "ca", None);
             spoil(secret.data.as_mut().unwrap());
-            let error = Found::from_secret(secret).unwrap_err().to_string();
+            let error = CaSecret::from_secret(secret).unwrap_err().to_string();
             assert!(error.contains(expected), "{error}");
             assert!(error.contains("kubectl -n ns patch secret ca"), "{error}");
             assert!(error.contains("--ca-secret"), "{error}");

@@ -61,7 +61,7 @@ pub enum State {
 
 /// The task that reports a problem.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Part {
+pub(super) enum Task {
     Leaf,
     Keeper,
     Watch,
@@ -71,27 +71,27 @@ pub(super) enum Part {
 #[derive(Debug, Default)]
 pub struct Status {
     pub(super) metrics: Metrics,
-    inner: Mutex<Inner>,
+    health: Mutex<Health>,
 }
 
 #[derive(Debug, Default)]
-struct Inner {
+struct Health {
     /// Whether the configurations have been seen to trust this replica's leaf certificate.
     trusted: bool,
-    faults: Vec<(Part, String)>,
+    faults: Vec<(Task, String)>,
 }
 
 impl Status {
     /// Creates a status without known problems. This replica isn't trusted yet.
     pub fn new(metrics: Metrics) -> Self {
-        Self { metrics, inner: Mutex::default() }
+        Self { metrics, health: Mutex::default() }
     }
 
     /// Returns the current state.
     pub fn state(&self) -> State {
-        let inner = self.lock();
-        let faults: Vec<&str> = inner.faults.iter().map(|(_, fault)| fault.as_str()).collect();
-        match (inner.trusted, faults.join("; ")) {
+        let health = self.lock();
+        let faults: Vec<&str> = health.faults.iter().map(|(_, fault)| fault.as_str()).collect();
+        match (health.trusted, faults.join("; ")) {
             (true, faults) if faults.is_empty() => State::Good,
             (true, faults) => State::Degraded(faults),
             (false, faults) if faults.is_empty() => {
@@ -101,15 +101,17 @@ impl Status {
         }
     }
 
-    /// Marks this replica as ready: the configurations trust it, or there are no configurations.
-    pub(super) fn is_trusted(&self) {
+    /// Marks this replica as ready: the configurations trust the replica, or there are no configurations.
+    pub(super) fn mark_trusted(&self) {
         self.lock().trusted = true;
     }
 
     /// Sets or clears the problem of a task, and logs a change.
-    pub(super) fn set_fault(&self, part: Part, fault: Option<String>) {
-        let mut inner = self.lock();
-        let known = inner.faults.iter().position(|(of, _)| *of == part).map(|at| inner.faults.remove(at).1);
+    pub(super) fn set_fault(&self, part: Task, fault: Option<String>) {
+        let mut health = self.lock();
+        let position = health.faults.iter().position(|(reporter, _)| *reporter == part);
+        let known = position.map(|index| health.faults.remove(index)).map(|(_, fault)| fault);
+
         match &fault {
             Some(fault) if known.as_ref() != Some(fault) => {
                 self.metrics.errors.inc();
@@ -120,12 +122,12 @@ impl Status {
             None => {}
         }
 
-        inner.faults.extend(fault.map(|fault| (part, fault)));
+        health.faults.extend(fault.map(|fault| (part, fault)));
     }
 
-    // A poisoned lock is safe to use: no code that can panic runs while it is held.
-    fn lock(&self) -> MutexGuard<'_, Inner> {
-        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
+    // A poisoned lock is safe to use: no code that can panic runs while the lock is held.
+    fn lock(&self) -> MutexGuard<'_, Health> {
+        self.health.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -137,15 +139,15 @@ mod tests {
     fn state_waits_until_trusted_then_degrades() {
         let status = Status::default();
         assert!(matches!(status.state(), State::Waiting(_)));
-        status.set_fault(Part::Leaf, Some("no CA".to_owned()));
+        status.set_fault(Task::Leaf, Some("no CA".to_owned()));
         assert_eq!(status.state(), State::Waiting("no CA".to_owned()));
 
-        status.set_fault(Part::Leaf, None);
-        status.is_trusted();
+        status.set_fault(Task::Leaf, None);
+        status.mark_trusted();
         assert_eq!(status.state(), State::Good);
 
-        status.set_fault(Part::Keeper, Some("no permission".to_owned()));
-        status.set_fault(Part::Keeper, Some("no answer".to_owned()));
+        status.set_fault(Task::Keeper, Some("no permission".to_owned()));
+        status.set_fault(Task::Keeper, Some("no answer".to_owned()));
         assert_eq!(status.state(), State::Degraded("no answer".to_owned()));
         assert_eq!(status.metrics.errors.get(), 3);
     }
