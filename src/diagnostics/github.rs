@@ -3,7 +3,7 @@
 use super::{Finding, Source};
 use crate::text::escaped;
 
-/// Returns a finding as one line, without its line break.
+/// Returns a finding as one line, without a line break.
 pub fn line(source: &Source, finding: &Finding) -> String {
     let mut properties = vec![("file", escaped(&source.name))];
     if let Some(place) = finding.place {
@@ -21,12 +21,12 @@ pub fn line(source: &Source, finding: &Finding) -> String {
 
     properties.push(("title", finding.rule.clone()));
     let properties: Vec<String> =
-        properties.into_iter().map(|(name, value)| format!("{name}={}", property(&value))).collect();
-    format!("::{} {}::{}", finding.level.name(), properties.join(","), data(&message(finding)))
+        properties.into_iter().map(|(name, value)| format!("{name}={}", escape_property(&value))).collect();
+    format!("::{} {}::{}", finding.level.name(), properties.join(","), escape_data(&format_message(finding)))
 }
 
 /// Returns what is wrong, where, and the help.
-fn message(finding: &Finding) -> String {
+fn format_message(finding: &Finding) -> String {
     let field =
         finding.field.iter().filter(|field| !field.is_empty()).map(|field| format!("{}: ", escaped(field)));
     let help = finding.help.iter().map(|help| format!("\nhelp: {help}"));
@@ -34,11 +34,11 @@ fn message(finding: &Finding) -> String {
 }
 
 /// Escapes the message of a command.
-fn data(text: &str) -> String {
+fn escape_data(text: &str) -> String {
     text.replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A")
 }
 
 /// Escapes a property of a command.
-fn property(text: &str) -> String {
-    data(text).replace(':', "%3A").replace(',', "%2C")
+fn escape_property(text: &str) -> String {
+    escape_data(text).replace(':', "%3A").replace(',', "%2C")
 }

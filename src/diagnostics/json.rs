@@ -1,6 +1,7 @@
 //! Writes findings as JSON. The field names are part of the format, which `docs/json.md` describes.
 
 use super::{Finding, Source};
+use crate::manifest::Span;
 use serde::Serialize;
 
 /// One finding.
@@ -35,13 +36,16 @@ struct Region {
     end_column: usize,
 }
 
+impl Region {
+    fn new(source: &Source, span: Span) -> Self {
+        let super::Region { start, end } = source.region(span);
+        Self { line: start.line, column: start.column, end_line: end.line, end_column: end.column }
+    }
+}
+
 impl<'f> Entry<'f> {
     /// Returns the entry for a finding in a text.
     pub fn new(source: &'f Source, finding: &'f Finding) -> Self {
-        let region = |span| {
-            let super::Region { start, end } = source.region(span);
-            Region { line: start.line, column: start.column, end_line: end.line, end_column: end.column }
-        };
         Self {
             level: finding.level.name(),
             rule: &finding.rule,
@@ -51,8 +55,8 @@ impl<'f> Entry<'f> {
             pointer: finding.pointer.as_deref(),
             object: finding.object.as_deref(),
             file: &source.name,
-            region: finding.place.map(|place| region(place.span)),
-            alias: finding.place.and_then(|place| place.alias).map(region),
+            region: finding.place.map(|place| Region::new(source, place.span)),
+            alias: finding.place.and_then(|place| place.alias).map(|alias| Region::new(source, alias)),
         }
     }
 }

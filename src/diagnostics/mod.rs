@@ -1,7 +1,7 @@
 //! Shows findings in a text to people and to programs.
 //!
 //! [`text`] shows findings as a compiler does, with the value underlined; the other modules write what CI systems read.
-//! All of them escape untrusted text.
+//! All formats escape untrusted text.
 
 pub mod github;
 pub mod json;
@@ -28,7 +28,7 @@ pub enum Level {
 }
 
 impl Level {
-    /// Returns its name, which is the same in every format.
+    /// Returns the level's name, which is the same in every format.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Error => "error",
@@ -40,21 +40,21 @@ impl Level {
 /// A finding.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
-    /// Its severity.
+    /// The severity.
     pub level: Level,
     /// Id of the rule or warning.
     pub rule: String,
     /// What is wrong, without the rule's id.
     pub message: String,
-    /// How to fix it.
+    /// How to fix the problem.
     pub help: Option<String>,
-    /// Kubernetes field path, if it is about a field.
+    /// Kubernetes field path, if the finding is about a field.
     pub field: Option<String>,
-    /// The same as a JSON pointer (RFC 6901) into the object, if the text contains the object.
+    /// The field as a JSON pointer (RFC 6901) into the object, if the text contains the object.
     pub pointer: Option<String>,
-    /// The object that it is about, such as `Etcd prod/main`.
+    /// The object that the finding is about, such as `Etcd prod/main`.
     pub object: Option<String>,
-    /// Its place in the text; `None` if it is about the whole file.
+    /// The position in the text; `None` if the finding is about the whole file.
     pub place: Option<Location>,
 }
 
@@ -65,18 +65,18 @@ impl Finding {
         Self { level, rule, message, help, field: None, pointer: None, object: None, place: None }
     }
 
-    /// Names the object that it is about.
+    /// Names the object that the finding is about.
     pub(crate) fn about(self, object: &str) -> Self {
         Self { object: Some(object.to_owned()), ..self }
     }
 
-    /// Adds advice after the help that it has.
+    /// Adds advice after the existing help.
     pub(crate) fn add_help(&mut self, more: &str) {
         self.help = Some(self.help.take().map_or_else(|| more.to_owned(), |help| format!("{help}; {more}")));
     }
 
     /// Returns the finding of a rule about a field, from a message that is only text. `message` is the server's, with or
-    /// without the rule's id at its end.
+    /// without the rule's id at the end.
     pub fn of_field(level: Level, rule: &str, field: &str, message: &str, place: Location) -> Self {
         let message = message.strip_prefix(field).and_then(|rest| rest.strip_prefix(": ")).unwrap_or(message);
         let sentence = Sentence::read(message, rule);
@@ -93,20 +93,22 @@ impl Finding {
         place: Location,
     ) -> Self {
         let Sentence { what, help } = sentence;
-        let message = if what == sentence::REQUIRED_VALUE { required(field, place) } else { what };
+        let message = if what == sentence::REQUIRED_VALUE { describe_required(field, place) } else { what };
         Self { field: Some(field.to_owned()), place: Some(place), ..Self::new(level, rule, message, help) }
     }
 }
 
 /// Whether a message rejects the key in the brackets of the field, and not the value.
 pub(crate) fn is_about_its_key(field: &str, what: &str) -> bool {
-    let key = field.strip_suffix(']').and_then(|field| field.split_once('['));
-    let value = what.split_once("Invalid value: ").map(|(_, rest)| rest);
-    key.zip(value).is_some_and(|((_, key), value)| value.starts_with(&format!("{}: ", quoted(key))))
+    let Some((_, key)) = field.strip_suffix(']').and_then(|field| field.split_once('[')) else {
+        return false;
+    };
+    let Some((_, value)) = what.split_once("Invalid value: ") else { return false };
+    value.starts_with(&format!("{}: ", quoted(key)))
 }
 
 /// Returns the message for a required value that is missing or empty.
-fn required(field: &str, place: Location) -> String {
+fn describe_required(field: &str, place: Location) -> String {
     // A key of a map can have dots.
     let key = field.strip_suffix(']').and_then(|field| field.rsplit_once('[')).map(|(_, key)| key);
     let name = key.filter(|key| key.contains('.')).or_else(|| field.rsplit('.').next()).unwrap_or(field);

@@ -13,13 +13,13 @@ const SCHEMA: &str =
 /// The description of a rule in a log.
 #[derive(Clone, Copy, Debug)]
 pub struct Rule<'r> {
-    /// Its id.
+    /// The rule's id.
     pub id: &'r str,
-    /// What it demands, or when it is reported.
+    /// What the rule demands, or when the rule is reported.
     pub summary: &'r str,
-    /// Its explanation in Markdown.
+    /// The rule's explanation in Markdown.
     pub help: &'r str,
-    /// The level of its findings.
+    /// The level of the rule's findings.
     pub level: Level,
 }
 
@@ -28,7 +28,7 @@ pub struct Rule<'r> {
 pub fn log(reports: &[&Report], rules: &[Rule<'_>], successful: bool) -> Value {
     let results: Vec<SarifResult<'_>> = reports
         .iter()
-        .flat_map(|report| report.findings.iter().map(|finding| result(&report.source, finding, rules)))
+        .flat_map(|report| report.findings.iter().map(|finding| sarif_result(&report.source, finding, rules)))
         .collect();
     json!({
         "$schema": SCHEMA,
@@ -37,7 +37,7 @@ pub fn log(reports: &[&Report], rules: &[Rule<'_>], successful: bool) -> Value {
             "tool": {"driver": {
                 "name": env!("CARGO_PKG_NAME"),
                 "version": env!("CARGO_PKG_VERSION"),
-                "rules": rules.iter().map(described).collect::<Vec<_>>(),
+                "rules": rules.iter().map(describe_rule).collect::<Vec<_>>(),
             }},
             "invocations": [{"executionSuccessful": successful}],
             "columnKind": "unicodeCodePoints",
@@ -46,17 +46,17 @@ pub fn log(reports: &[&Report], rules: &[Rule<'_>], successful: bool) -> Value {
     })
 }
 
-fn described(rule: &Rule<'_>) -> Value {
+fn describe_rule(rule: &Rule<'_>) -> Value {
     json!({
         "id": rule.id,
-        "shortDescription": text(&rule.summary.replace('`', "\"")),
-        "fullDescription": text(&rule.summary.replace('`', "\"")),
+        "shortDescription": text_message(&rule.summary.replace('`', "\"")),
+        "fullDescription": text_message(&rule.summary.replace('`', "\"")),
         "help": {"text": rule.help, "markdown": rule.help},
         "defaultConfiguration": {"level": rule.level.name()},
     })
 }
 
-fn text(text: &str) -> Value {
+fn text_message(text: &str) -> Value {
     json!({"text": text})
 }
 
@@ -68,14 +68,14 @@ struct SarifResult<'f> {
     rule_index: Option<usize>,
     level: &'static str,
     message: Value,
-    locations: [Place; 1],
+    locations: [SarifLocation; 1],
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    related_locations: Vec<Place>,
+    related_locations: Vec<SarifLocation>,
 }
 
 #[derive(Default, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Place {
+struct SarifLocation {
     physical_location: Value,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     logical_locations: Vec<Value>,
@@ -83,37 +83,37 @@ struct Place {
     message: Option<Value>,
 }
 
-fn result<'f>(source: &Source, finding: &'f Finding, rules: &[Rule<'_>]) -> SarifResult<'f> {
+fn sarif_result<'f>(source: &Source, finding: &'f Finding, rules: &[Rule<'_>]) -> SarifResult<'f> {
     let field = finding.field.as_deref().filter(|field| !field.is_empty());
-    let place = Place {
-        physical_location: physical(source, finding.place.map(|place| place.span)),
+    let place = SarifLocation {
+        physical_location: physical_location(source, finding.place.map(|place| place.span)),
         logical_locations: field.map(|field| json!({"fullyQualifiedName": field})).into_iter().collect(),
-        ..Place::default()
+        ..SarifLocation::default()
     };
 
-    let alias = finding.place.and_then(|place| place.alias).map(|alias| Place {
-        physical_location: physical(source, Some(alias)),
-        message: Some(text("comes here by this alias")),
-        ..Place::default()
+    let alias = finding.place.and_then(|place| place.alias).map(|alias| SarifLocation {
+        physical_location: physical_location(source, Some(alias)),
+        message: Some(text_message("comes here by this alias")),
+        ..SarifLocation::default()
     });
     SarifResult {
         rule_id: &finding.rule,
         rule_index: rules.iter().position(|rule| rule.id == finding.rule),
         level: finding.level.name(),
-        message: text(&without_links(message(finding))),
+        message: text_message(&without_links(format_message(finding))),
         locations: [place],
         related_locations: alias.into_iter().collect(),
     }
 }
 
-fn message(finding: &Finding) -> String {
+fn format_message(finding: &Finding) -> String {
     match &finding.help {
         Some(help) => format!("{}. Help: {help}", finding.message),
         None => finding.message.clone(),
     }
 }
 
-/// Escapes the brackets of a message in which they would make a link, as in `[text](url)`.
+/// Escapes the brackets of a message that would otherwise contain a link, as in `[text](url)`.
 fn without_links(message: String) -> String {
     if !message.contains("](") {
         return message;
@@ -121,7 +121,7 @@ fn without_links(message: String) -> String {
     message.replace('\\', "\\\\").replace('[', "\\[").replace(']', "\\]")
 }
 
-fn physical(source: &Source, span: Option<Span>) -> Value {
+fn physical_location(source: &Source, span: Option<Span>) -> Value {
     let region = match span.map(|span| source.region(span)) {
         Some(Region { start, end }) => json!({
             "startLine": start.line,
@@ -129,22 +129,22 @@ fn physical(source: &Source, span: Option<Span>) -> Value {
             "endLine": end.line,
             "endColumn": end.column,
         }),
-        // GitHub shows only results with a region. A finding about a whole file is shown at its first line.
+        // GitHub shows only results with a region. A finding about a whole file is shown at line 1.
         None => json!({"startLine": 1}),
     };
-    json!({"artifactLocation": {"uri": uri(&source.name)}, "region": region})
+    json!({"artifactLocation": {"uri": path_to_uri(&source.name)}, "region": region})
 }
 
-/// Converts a path to a URI reference: relative as it is given, absolute with its scheme.
-fn uri(path: &str) -> String {
-    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~/".contains(&byte);
-    let scheme = if path.starts_with('/') { "file://" } else { "" };
-    path.bytes().fold(scheme.to_owned(), |mut uri, byte| {
-        if is_plain(byte) {
+/// Converts a path to a URI reference: a relative path as given, an absolute path with the scheme `file`.
+fn path_to_uri(path: &str) -> String {
+    let mut uri = String::from(if path.starts_with('/') { "file://" } else { "" });
+    for byte in path.bytes() {
+        if byte.is_ascii_alphanumeric() || b"-._~/".contains(&byte) {
             uri.push(char::from(byte));
         } else {
             let _ = write!(uri, "%{byte:02X}");
         }
-        uri
-    })
+    }
+
+    uri
 }

@@ -1,11 +1,11 @@
 //! Splits a message of an older audit log, whose records have problem and fix only as one text.
 
-/// What is wrong, and how to fix it.
+/// A problem and the fix.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Sentence {
     /// What is wrong.
     pub what: String,
-    /// How to fix it, if the message has a separate part for that.
+    /// The fix, if the message has a separate part for the fix.
     pub help: Option<String>,
 }
 
@@ -13,20 +13,21 @@ pub struct Sentence {
 const TYPE_RULE: &str = "type";
 
 /// The beginning of a message that contains only the fix.
-const REQUIRED: &str = "Required value: ";
-/// What is wrong in that case.
+const REQUIRED_PREFIX: &str = "Required value: ";
+/// The problem of a message that contains only the fix.
 pub(super) const REQUIRED_VALUE: &str = "Required value";
 
 impl Sentence {
-    /// Splits a message as the server returns it, with or without the rule's id at its end. In messages of the
+    /// Splits a message of the server, with or without the rule's id at the end. In messages of the
     /// catalogue, the fix is the last sentence, or follows the last semicolon. Nothing else follows `Required value`.
     pub fn read(message: &str, rule: &str) -> Self {
         let end = format!(" [{rule}]");
         let message = message.strip_suffix(end.as_str()).unwrap_or(message);
-        if let Some((before, what_to_do)) = last_outside_quotes(message, REQUIRED) {
+        if let Some((before, what_to_do)) = last_outside_quotes(message, REQUIRED_PREFIX) {
             return Self::new(&format!("{before}{REQUIRED_VALUE}"), Some(what_to_do));
         }
-        if let Some((what, found)) = last_outside_quotes(message, ": write ").filter(|_| rule == TYPE_RULE)
+        if rule == TYPE_RULE
+            && let Some((what, found)) = last_outside_quotes(message, ": write ")
             && let Some((expected, found)) = last_outside_quotes(found, "; ")
         {
             return Self::new(&format!("{what}: {found}"), Some(&format!("write {expected}")));
@@ -56,7 +57,8 @@ fn last_outside_quotes<'m>(message: &'m str, separator: &'m str) -> Option<(&'m 
 
 /// Returns the text before and after each separator outside of a quoted value.
 fn outside_quotes<'m>(message: &'m str, separator: &'m str) -> impl Iterator<Item = (&'m str, &'m str)> {
-    let (mut quoted, mut escaped) = (false, false);
+    let mut quoted = false;
+    let mut escaped = false;
     message.char_indices().filter_map(move |(at, character)| {
         match character {
             _ if escaped => escaped = false,
@@ -72,7 +74,7 @@ fn outside_quotes<'m>(message: &'m str, separator: &'m str) -> impl Iterator<Ite
     })
 }
 
-/// Writes the first letter in lower case, because help is no sentence of its own. Names keep their spelling.
+/// Writes the first letter in lower case, because help is no separate sentence. An acronym stays in upper case.
 fn lower_first(text: &str) -> String {
     let mut characters = text.chars();
     match (characters.next(), characters.next()) {

@@ -1,24 +1,24 @@
-//! A text with a name, and functions that find lines and columns in it.
+//! A named text, with the lookup of lines and columns.
 
 use crate::manifest::Span;
 
 /// Distance, in bytes, between positions whose number of preceding characters is stored. Thus a column in a line of a
 /// megabyte is found without counting the megabyte.
-const STEP: usize = 4096;
+const CHECKPOINT_BYTES: usize = 4096;
 
 /// A text with a name.
 #[derive(Clone, Debug)]
 pub struct Source {
-    /// Its name as given: a path, or a name such as `<stdin>`.
+    /// The name as given: a path, or a name such as `<stdin>`.
     pub name: String,
     text: String,
     /// Where each line begins.
     lines: Vec<usize>,
-    /// Positions, and the number of characters before each.
-    counted: Vec<(usize, usize)>,
+    /// Byte offsets, each with the number of characters before the offset.
+    checkpoints: Vec<(usize, usize)>,
 }
 
-/// A place in a text as an editor shows it.
+/// A line and a column in a text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Position {
     /// From 1.
@@ -27,12 +27,12 @@ pub struct Position {
     pub column: usize,
 }
 
-/// A piece of a text as an editor shows it.
+/// A range of a text, in lines and columns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Region {
-    /// Its first character.
+    /// The first character.
     pub start: Position,
-    /// The position after its last character.
+    /// The position after the last character.
     pub end: Position,
 }
 
@@ -46,8 +46,8 @@ impl Source {
 
         let breaks = text.match_indices('\n').map(|(at, _)| at + 1);
         let lines = std::iter::once(0).chain(breaks).collect();
-        let counted = counted(&text);
-        Self { name: name.into(), text, lines, counted }
+        let checkpoints = place_checkpoints(&text);
+        Self { name: name.into(), text, lines, checkpoints }
     }
 
     /// Returns the text.
@@ -69,8 +69,8 @@ impl Source {
     }
 
     fn characters_before(&self, at: usize) -> usize {
-        let known = self.counted.partition_point(|(place, _)| *place <= at).saturating_sub(1);
-        let (place, before) = self.counted.get(known).copied().unwrap_or_default();
+        let known = self.checkpoints.partition_point(|(place, _)| *place <= at).saturating_sub(1);
+        let (place, before) = self.checkpoints.get(known).copied().unwrap_or_default();
         before + self.text.get(place..at).unwrap_or_default().chars().count()
     }
 
@@ -84,7 +84,7 @@ impl Source {
         self.lines.get(line).copied().unwrap_or(self.text.len())
     }
 
-    /// Returns a line as a span without its line break. `line` counts from 0.
+    /// Returns a line as a span without the line break. `line` counts from 0.
     pub fn line(&self, line: usize) -> Span {
         let start = self.line_start(line);
         let text = Span::new(start, self.line_start(line + 1)).of(&self.text);
@@ -92,15 +92,17 @@ impl Source {
     }
 }
 
-fn counted(text: &str) -> Vec<(usize, usize)> {
-    let (mut at, mut characters, mut counted) = (0, 0, vec![(0, 0)]);
-    while at + STEP < text.len() {
-        let next = text.floor_char_boundary(at + STEP);
+fn place_checkpoints(text: &str) -> Vec<(usize, usize)> {
+    let mut checkpoints = vec![(0, 0)];
+    let mut at = 0;
+    let mut characters = 0;
+    while at + CHECKPOINT_BYTES < text.len() {
+        let next = text.floor_char_boundary(at + CHECKPOINT_BYTES);
         characters += text.get(at..next).unwrap_or_default().chars().count();
         at = next;
-        counted.push((at, characters));
+        checkpoints.push((at, characters));
     }
-    counted
+    checkpoints
 }
 
 #[cfg(test)]
@@ -109,14 +111,14 @@ mod tests {
 
     #[test]
     fn columns_are_counted_in_characters_however_long_a_line_is() {
-        let line = "aä日😀".repeat(3 * STEP);
+        let line = "aä日😀".repeat(3 * CHECKPOINT_BYTES);
         let source = Source::new("x", format!("short\n{line}\nä"));
         let start = "short\n".len();
         for (count, (at, _)) in line.char_indices().enumerate().step_by(997) {
             assert_eq!(source.position(start + at), Position { line: 2, column: count + 1 }, "{at}");
         }
 
-        let end = Position { line: 2, column: 4 * 3 * STEP + 1 };
+        let end = Position { line: 2, column: 4 * 3 * CHECKPOINT_BYTES + 1 };
         assert_eq!(source.position(start + line.len()), end);
         assert_eq!(source.position(usize::MAX), Position { line: 3, column: 2 });
     }

@@ -4,25 +4,27 @@ use super::{Finding, Level, Position, Source};
 use crate::manifest::{Location, Span};
 use crate::text::{escaped, replaced};
 use annotate_snippets::renderer::DecorStyle;
-use annotate_snippets::{Annotation, AnnotationKind, Group, Level as Shown, Origin, Renderer, Snippet};
+use annotate_snippets::{
+    Annotation, AnnotationKind, Group, Level as SnippetLevel, Origin, Renderer, Snippet,
+};
 use std::ops::{Range, RangeInclusive};
 
 /// Maximum width of a line if the output is no terminal, in columns.
-const WIDTH: usize = 140;
+const DEFAULT_WIDTH: usize = 140;
 /// Limits of the width, in columns. A narrower line shows nothing useful, and a wider one is too long to read.
-const WIDTHS: RangeInclusive<usize> = 40..=280;
+const WIDTH_RANGE: RangeInclusive<usize> = 40..=280;
 
-/// Number of bytes of a line that the renderer gets on each side of the underlined text. They fill the maximum width
+/// Number of bytes of a line that the renderer gets on each side of the underlined text. These bytes fill the maximum width
 /// even if a character of four bytes takes two columns. With whole lines, rendering a thousand findings in a line of a
 /// megabyte takes a minute.
-const BESIDE: usize = 560;
+const CONTEXT_BYTES: usize = 560;
 
-/// Maximum length of underlined text, in bytes. The beginning of a longer one is enough to recognize it.
+/// Maximum length of underlined text, in bytes. The beginning is enough to recognize a longer value.
 const UNDERLINED_MAX: usize = 1024;
 
-/// Maximum distance, in bytes, from a value to the alias that refers to it. An alias farther away is named but not
+/// Maximum distance, in bytes, from a value to an alias of the value. An alias farther away is named but not
 /// shown.
-const NEAR: usize = 8 * 1024;
+const ALIAS_DISTANCE_MAX: usize = 8 * 1024;
 
 /// Colours and width of the output.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,42 +35,43 @@ pub struct Style {
 
 impl Style {
     /// Without colours.
-    pub const PLAIN: Self = Self { coloured: false, width: WIDTH };
+    pub const PLAIN: Self = Self { coloured: false, width: DEFAULT_WIDTH };
     /// With colours, as ANSI escapes.
-    pub const COLOURED: Self = Self { coloured: true, width: WIDTH };
+    pub const COLOURED: Self = Self { coloured: true, width: DEFAULT_WIDTH };
 
     /// Adapts the style to a terminal with this number of columns. Longer lines are cut around the underlined text, so
-    /// that the terminal doesn't wrap them and all marks stay below their text.
+    /// that the terminal doesn't wrap a line and each mark stays below the marked text.
     pub fn for_terminal(self, columns: usize) -> Self {
-        Self { width: columns.clamp(*WIDTHS.start(), *WIDTHS.end()), ..self }
+        Self { width: columns.clamp(*WIDTH_RANGE.start(), *WIDTH_RANGE.end()), ..self }
     }
 }
 
-/// Renders one finding: what is wrong, its line with the value underlined, and the help. The text ends without a line
+/// Renders one finding: what is wrong, the line with the value underlined, and the help. The text ends without a line
 /// break.
 pub fn render(source: &Source, finding: &Finding, style: Style) -> String {
-    let title = level(finding.level).primary_title(escaped(&finding.message)).id(escaped(&finding.rule));
+    let title =
+        snippet_level(finding.level).primary_title(escaped(&finding.message)).id(escaped(&finding.rule));
     let mut group = match finding.place {
         Some(place) => title.element(snippet(source, place)),
         None => title.element(Origin::path(escaped(&source.name))),
     };
-    let far = finding.place.and_then(|place| far_alias(source, place));
-    for note in about(finding).into_iter().chain(far) {
-        group = group.element(Shown::NOTE.message(note));
+    let far = finding.place.and_then(|place| describe_far_alias(source, place));
+    for note in describe_subject(finding).into_iter().chain(far) {
+        group = group.element(SnippetLevel::NOTE.message(note));
     }
     if let Some(help) = &finding.help {
-        group = group.element(Shown::HELP.message(escaped(help)));
+        group = group.element(SnippetLevel::HELP.message(escaped(help)));
     }
 
     let shown = renderer(style).render(&[group]);
     match finding.place {
-        Some(place) => at_its_column(shown, source.position(clipped(source, place.span).start)),
+        Some(place) => correct_column(shown, source.position(clipped(source, place.span).start)),
         None => shown,
     }
 }
 
-/// Corrects the column in the line below the title. The renderer counts it in the part of the line that it got.
-fn at_its_column(mut shown: String, Position { line, column }: Position) -> String {
+/// Corrects the column in the line below the title. The renderer only gets a part of the line, and counts from the start of that part.
+fn correct_column(mut shown: String, Position { line, column }: Position) -> String {
     let below = shown.find('\n').map_or(0, |title| title + 1);
     let end = shown.get(below..).and_then(|rest| rest.find('\n')).map_or(shown.len(), |at| below + at);
     let mark = format!(":{line}:");
@@ -81,7 +84,7 @@ fn at_its_column(mut shown: String, Position { line, column }: Position) -> Stri
     shown
 }
 
-/// Renders the whole text with all findings underlined, each with its message next to it.
+/// Renders the whole text with all findings underlined, each next to the finding's message.
 pub fn annotated(source: &Source, findings: &[Finding], style: Style) -> String {
     let excerpt = Excerpt::new(source, Span::new(0, source.text().len()));
     let marks = findings.iter().filter_map(|finding| {
@@ -94,11 +97,11 @@ pub fn annotated(source: &Source, findings: &[Finding], style: Style) -> String 
     let worst = findings.iter().map(|finding| finding.level).min().unwrap_or(Level::Warning);
     let snippet =
         Snippet::source(excerpt.text.as_str()).line_start(excerpt.line).fold(false).annotations(marks);
-    renderer(style).render(&[Group::with_level(level(worst)).element(snippet)])
+    renderer(style).render(&[Group::with_level(snippet_level(worst)).element(snippet)])
 }
 
 /// Returns the field and the object that a finding is about.
-fn about(finding: &Finding) -> Option<String> {
+fn describe_subject(finding: &Finding) -> Option<String> {
     match (&finding.field, &finding.object) {
         (Some(field), Some(object)) => Some(escaped(&format!("{field} of {object}"))),
         (Some(one), None) | (None, Some(one)) => Some(escaped(one)),
@@ -106,10 +109,10 @@ fn about(finding: &Finding) -> Option<String> {
     }
 }
 
-fn level(level: Level) -> Shown<'static> {
+fn snippet_level(level: Level) -> SnippetLevel<'static> {
     match level {
-        Level::Error => Shown::ERROR,
-        Level::Warning => Shown::WARNING,
+        Level::Error => SnippetLevel::ERROR,
+        Level::Warning => SnippetLevel::WARNING,
     }
 }
 
@@ -118,7 +121,7 @@ fn renderer(style: Style) -> Renderer {
     renderer.term_width(style.width).decor_style(DecorStyle::Ascii)
 }
 
-/// Returns the lines of a value, with the value underlined. If an alias nearby refers to it, underlines that, too.
+/// Returns the lines of a value, with the value underlined. Also underlines a nearby alias of the value.
 fn snippet(source: &Source, place: Location) -> Snippet<'static, Annotation<'static>> {
     let value = clipped(source, place.span);
     let mut marks = vec![(AnnotationKind::Primary, value, place.missing.then_some("missing here"))];
@@ -128,7 +131,7 @@ fn snippet(source: &Source, place: Location) -> Snippet<'static, Annotation<'sta
 
     let first = marks.iter().map(|(_, span, _)| span.start).min().unwrap_or_default();
     let last = marks.iter().map(|(_, span, _)| span.end).max().unwrap_or_default();
-    let excerpt = Excerpt::new(source, around(source, Span::new(first, last)));
+    let excerpt = Excerpt::new(source, surrounding_lines(source, Span::new(first, last)));
     let annotations =
         marks.into_iter().map(|(kind, span, label)| kind.span(excerpt.range(span)).label(label));
     let annotations: Vec<Annotation<'static>> = annotations.collect();
@@ -140,11 +143,11 @@ fn snippet(source: &Source, place: Location) -> Snippet<'static, Annotation<'sta
 }
 
 fn is_near(value: Span, alias: Span) -> bool {
-    alias.start.abs_diff(value.start) <= NEAR
+    alias.start.abs_diff(value.start) <= ALIAS_DISTANCE_MAX
 }
 
-/// Describes an alias that is too far from its value to be shown with it.
-fn far_alias(source: &Source, place: Location) -> Option<String> {
+/// Describes an alias that is too far from the value to be shown in the same snippet.
+fn describe_far_alias(source: &Source, place: Location) -> Option<String> {
     let alias = place.alias.filter(|alias| !is_near(place.span, *alias))?;
     let Position { line, column } = source.position(alias.start);
     Some(format!("the alias at line {line}, column {column} brings it in"))
@@ -161,20 +164,22 @@ fn clipped(source: &Source, span: Span) -> Span {
 }
 
 /// Returns the lines of a span. Of long lines, returns only the part around the span.
-fn around(source: &Source, span: Span) -> Span {
+fn surrounding_lines(source: &Source, span: Span) -> Span {
     let text = source.text();
-    let (first, last) = (source.line_of(span.start), source.line_of(span.end));
-    let start = text.floor_char_boundary(span.start.saturating_sub(BESIDE));
-    let end = text.ceil_char_boundary((span.end + BESIDE).min(text.len()));
+    let first = source.line_of(span.start);
+    let last = source.line_of(span.end);
+
+    let start = text.floor_char_boundary(span.start.saturating_sub(CONTEXT_BYTES));
+    let end = text.ceil_char_boundary((span.end + CONTEXT_BYTES).min(text.len()));
     let start = start.max(source.line_start(first));
     Span::new(start, end.min(source.line(last).end).max(start))
 }
 
-/// A part of a text, in which visible characters replace those that would control a terminal.
+/// A part of a text, in which visible characters replace control characters.
 struct Excerpt<'s> {
     source: &'s Source,
     text: String,
-    /// Number of its first line, from 1.
+    /// Number of the first line, from 1.
     line: usize,
     /// Where each line begins, in the source and in `text`.
     starts: Vec<(usize, usize)>,
@@ -182,7 +187,9 @@ struct Excerpt<'s> {
 
 impl<'s> Excerpt<'s> {
     fn new(source: &'s Source, piece: Span) -> Self {
-        let (mut text, mut starts, mut at) = (String::new(), Vec::new(), piece.start);
+        let mut text = String::new();
+        let mut starts = Vec::new();
+        let mut at = piece.start;
         for line in piece.of(source.text()).split_inclusive('\n') {
             starts.push((at, text.len()));
             text += &replaced(line);
@@ -193,13 +200,15 @@ impl<'s> Excerpt<'s> {
 
     /// Converts a span of the source to a range in `text`.
     fn range(&self, span: Span) -> Range<usize> {
-        let at = |at: usize| {
-            let line = self.starts.partition_point(|(start, _)| *start <= at).saturating_sub(1);
-            let (start, shown) = self.starts.get(line).copied().unwrap_or_default();
-            let before = Span::new(start, at).of(self.source.text());
-            (shown + replaced(before).len()).min(self.text.len())
-        };
-        at(span.start)..at(span.end)
+        self.offset(span.start)..self.offset(span.end)
+    }
+
+    /// Converts a byte offset in the source to an offset in `text`.
+    fn offset(&self, at: usize) -> usize {
+        let line = self.starts.partition_point(|(start, _)| *start <= at).saturating_sub(1);
+        let (start, shown) = self.starts.get(line).copied().unwrap_or_default();
+        let before = Span::new(start, at).of(self.source.text());
+        (shown + replaced(before).len()).min(self.text.len())
     }
 }
 
@@ -223,8 +232,8 @@ mod tests {
             let source = Source::new("a.json", format!("first\n{half}VALUE{half}\nlast\n"));
             let start = "first\n".len() + half.len();
             let span = Span::new(start, start + "VALUE".len());
-            let excerpt = Excerpt::new(&source, around(&source, span));
-            assert!(excerpt.text.len() <= 2 * BESIDE + 16, "{} bytes", excerpt.text.len());
+            let excerpt = Excerpt::new(&source, surrounding_lines(&source, span));
+            assert!(excerpt.text.len() <= 2 * CONTEXT_BYTES + 16, "{} bytes", excerpt.text.len());
             assert_eq!(excerpt.text.get(excerpt.range(span)), Some("VALUE"));
 
             let column = half.chars().count() + 1;
@@ -258,21 +267,24 @@ mod tests {
         let span = Span::new(3, 3 + MEGABYTE);
         let shown = clipped(&source, span);
         assert_eq!(shown, Span::new(3, 3 + UNDERLINED_MAX));
-        assert_eq!(around(&source, shown), Span::new(0, 3 + UNDERLINED_MAX + BESIDE));
+        assert_eq!(surrounding_lines(&source, shown), Span::new(0, 3 + UNDERLINED_MAX + CONTEXT_BYTES));
 
         let shown = render(&source, &finding(&source, span, None), Style::PLAIN);
         assert!(shown.contains("a.json:1:4\n"), "{shown}");
         assert!(shown.contains("\n  |    ^^^^^^^^^^"), "{shown}");
-        assert!(shown.lines().all(|line| line.chars().count() <= WIDTH), "{shown}");
+        assert!(shown.lines().all(|line| line.chars().count() <= DEFAULT_WIDTH), "{shown}");
     }
 
     #[test]
     fn an_alias_far_away_is_named() {
-        let source = Source::new("a.yaml", format!("a: &x VALUE\n{}b: *x\n", "# comment\n".repeat(NEAR)));
+        let source = Source::new(
+            "a.yaml",
+            format!("a: &x VALUE\n{}b: *x\n", "# comment\n".repeat(ALIAS_DISTANCE_MAX)),
+        );
         let alias = source.text().len() - 3;
         let finding = finding(&source, Span::new(6, 11), Some(Span::new(alias, alias + 2)));
         let shown = render(&source, &finding, Style::PLAIN);
-        let note = format!("  = note: the alias at line {}, column 4 brings it in\n", NEAR + 2);
+        let note = format!("  = note: the alias at line {}, column 4 brings it in\n", ALIAS_DISTANCE_MAX + 2);
 
         assert!(shown.contains("a.yaml:1:7\n"), "{shown}");
         assert!(shown.contains(&note), "{shown}");

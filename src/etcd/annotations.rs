@@ -1,4 +1,4 @@
-//! The table of the annotations of an Etcd. Admission checks names and values by it, and the reference is generated from it.
+//! The table of the annotations of an Etcd. Admission checks names and values by this table, which also generates the reference.
 
 use jiff::Timestamp;
 
@@ -7,21 +7,21 @@ use crate::text::typos::is_similar;
 
 /// Beginning of the name of each annotation of this program.
 pub(crate) const PREFIX: &str = "etcd-warden.dev/";
-/// Annotation with the number of members of a cluster that etcd-druid has hibernated. Its status forgets them.
+/// Annotation with the number of members of a cluster that etcd-druid has hibernated. The status loses that number.
 pub(crate) const HIBERNATED_REPLICAS: &str = "etcd-warden.dev/hibernated-replicas";
 /// Annotation that, with the value `"true"`, says that the members of the source cluster were removed by hand.
 pub(crate) const SOURCES_REMOVED: &str = "etcd-warden.dev/sources-removed";
-/// Annotation with the source members that may leave although nothing proves that the others have their data.
+/// Annotation with the source members that may leave although nothing proves that the other members have the same data.
 pub(crate) const ALLOW_SOURCE_REMOVAL: &str = "etcd-warden.dev/allow-source-removal";
 
-/// Parses the value of that annotation.
+/// Parses the value of [`ALLOW_SOURCE_REMOVAL`].
 pub(crate) fn member_names(value: &str) -> impl Iterator<Item = &str> {
     value.split(',').map(str::trim)
 }
 
 /// Annotation that requests a comparison of all voters.
 pub(crate) const COMPARE: &str = "etcd-warden.dev/compare";
-/// Its value that accepts a pause of each member.
+/// The value of [`COMPARE`] that accepts a pause of each member.
 pub(crate) const ALLOW_PAUSE: &str = "allow-pause";
 
 /// Annotation with the id of the cluster that the controller is to take over from etcd-druid.
@@ -34,7 +34,7 @@ pub(crate) const FORMER_IMAGE: &str = "etcd-warden.dev/former-image";
 /// Annotation with the time that clients have to change over to certificates of another source.
 pub(crate) const CLIENT_CA_OVERLAP: &str = "etcd-warden.dev/client-ca-overlap";
 
-/// Parses the value of that annotation, into seconds.
+/// Parses the value of [`CLIENT_CA_OVERLAP`] into seconds.
 pub(crate) fn overlap_seconds(value: &str) -> Option<u64> {
     let time = super::checks::Duration::read_with_days(value)?;
     if time.is_zero() { Some(0) } else { time.seconds().filter(|seconds| *seconds <= 30 * 86_400) }
@@ -60,20 +60,20 @@ pub(crate) const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-config
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Annotation {
-    /// Its name.
+    /// The annotation's key.
     pub name: &'static str,
-    /// Its valid values, in words that follow "write".
+    /// The valid values, in words that follow "write".
     pub values: &'static str,
-    /// What it does, in Markdown.
+    /// What the annotation does, in Markdown.
     pub effect: &'static str,
-    /// Whether only etcd-warden's controller acts on it. Otherwise the admission server does.
+    /// Whether only etcd-warden's controller acts on the annotation. Otherwise the admission server does.
     pub needs_controller: bool,
     /// Whether a value is valid.
     pub(crate) accepts: fn(&str) -> bool,
 }
 
-const SWITCH: &str = "\"true\" or \"false\"";
-const TIME: &str = "a time such as \"2026-12-20T18:00:00Z\"";
+const SWITCH_VALUES: &str = "\"true\" or \"false\"";
+const TIME_VALUES: &str = "a time such as \"2026-12-20T18:00:00Z\"";
 
 fn is_switch(value: &str) -> bool {
     matches!(value, "true" | "false")
@@ -87,7 +87,7 @@ fn is_time(value: &str) -> bool {
 pub const ANNOTATIONS: &[Annotation] = &[
     Annotation {
         name: DELETION_PROTECTION,
-        values: SWITCH,
+        values: SWITCH_VALUES,
         effect: "`\"true\"` [rejects the deletion](rules/deletion-protected.md) of the Etcd. `\"false\"` allows it, even with \
                  `--deletion-protection`.",
         needs_controller: false,
@@ -95,7 +95,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
     },
     Annotation {
         name: ALLOW_QUORUM_LOSS,
-        values: SWITCH,
+        values: SWITCH_VALUES,
         effect: "`\"true\"` lets you [hibernate or delete a joined Etcd](rule-details.md#hibernate-or-delete-a-joined-etcd), and remove \
                  its finalizer `etcd-warden.dev/leave`, although the combined cluster loses its quorum. The controller then \
                  stops members [whose votes others need](operate.md#stop-an-etcd-that-shares-its-cluster), and stops waiting for \
@@ -105,7 +105,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
     },
     Annotation {
         name: SOURCES_REMOVED,
-        values: SWITCH,
+        values: SWITCH_VALUES,
         effect: "`\"true\"` ends a migration under etcd-druid 0.38, after you have removed all members of the source cluster by \
                  hand. The Etcd then counts as alone in its cluster. etcd-warden's controller sees that by itself.",
         needs_controller: false,
@@ -140,7 +140,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
         values: "\"latest\", a time, or a revision or an index with its cluster",
         effect: "A new cluster is [restored from this moment of its backup](restore-new.md).",
         needs_controller: true,
-        // The rule `restore` checks it.
+        // The rule `restore` checks the value.
         accepts: |_| true,
     },
     Annotation {
@@ -152,14 +152,14 @@ pub const ANNOTATIONS: &[Annotation] = &[
     },
     Annotation {
         name: RESTART,
-        values: TIME,
+        values: TIME_VALUES,
         effect: "[Restarts](operations.md) the members that are older than this time, one at a time.",
         needs_controller: true,
         accepts: is_time,
     },
     Annotation {
         name: DEFRAGMENT,
-        values: TIME,
+        values: TIME_VALUES,
         effect: "[Defragments](operations.md#defragment) all members, unless this time is over an hour ago.",
         needs_controller: true,
         accepts: is_time,
@@ -189,7 +189,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
     },
     Annotation {
         name: HAND_BACK,
-        values: SWITCH,
+        values: SWITCH_VALUES,
         effect: "`\"true\"` [leaves the cluster to etcd-druid](takeover.md#hand-it-back). `etcd-warden hand-back` writes it.",
         needs_controller: true,
         accepts: is_switch,

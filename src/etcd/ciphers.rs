@@ -1,9 +1,9 @@
-//! The cipher suites that etcd knows: those of Go's `crypto/tls`.
+//! The cipher suites that etcd knows: the suites of Go's `crypto/tls`.
 
 use crate::text::phrase::{Mistake, phrase, quote};
 use crate::text::typos::count_typos;
 
-/// HTTP/2 requires one of these, and etcd serves no client over TLS without.
+/// HTTP/2 requires one of these suites. Without one, etcd serves no client over TLS.
 pub(crate) const OF_HTTP2: [&str; 2] =
     ["TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256", "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256"];
 
@@ -37,7 +37,7 @@ pub(crate) const SUITES: &[&str] = &[
     "TLS_RSA_WITH_RC4_128_SHA",
 ];
 
-/// Names the first unknown suite in a list with commas, and the one that was probably meant.
+/// Names the first unknown suite in a list with commas, and the suite that was probably meant.
 pub(super) fn explain_unknown(list: &str) -> Option<Mistake> {
     let unknown = crate::text::shortened(list.split(',').find(|name| !SUITES.contains(name))?, 80);
     // OpenSSL has other names for the same suites.

@@ -1,4 +1,4 @@
-//! `spec.etcd.settings`: the table of etcd's further settings, and how each minor wants them in its configuration file.
+//! `spec.etcd.settings`: the table of etcd's further settings, and how each minor version spells a setting in the configuration file.
 
 use std::collections::BTreeMap;
 
@@ -23,13 +23,13 @@ pub(crate) const TLS_MINIMUM: &str = "tls-min-version";
 pub(crate) const TOKEN_LIFETIME: &str = "spec.security.authentication.tokenLifetime";
 
 /// etcd's defaults of the heartbeat interval and the election timeout, in milliseconds.
-const TIMES: [u64; 2] = [100, 1000];
-/// The election timeout is at least so many heartbeat intervals.
+const DEFAULT_MILLISECONDS: [u64; 2] = [100, 1000];
+/// The election timeout is at least this many heartbeat intervals.
 pub(crate) const HEARTBEATS: u64 = 5;
 
 const V3_6: Minor = Minor::new(3, 6);
 
-/// Settings by name, as the spec has them.
+/// The settings of the spec, by name.
 pub type Settings = BTreeMap<String, Value>;
 
 impl Schema for Settings {
@@ -42,7 +42,7 @@ impl Schema for Settings {
 
 /// The values of a setting.
 #[derive(Clone, Copy, Debug)]
-enum Values {
+enum AllowedValues {
     Number(u64, u64),
     Time(&'static str, &'static str),
     Word(&'static [&'static str]),
@@ -57,22 +57,22 @@ enum Spelling {
     Same,
     /// 3.5 has the prefix `experimental-`.
     Experimental,
-    /// The same, and from 3.6 on it is this feature gate.
+    /// 3.5 has the prefix `experimental-`, and from 3.6 on the setting is this feature gate.
     Gate(&'static str),
-    /// 3.5 doesn't have it.
+    /// 3.5 doesn't have the setting.
     New,
 }
 
+use AllowedValues::{Ciphers, Number, Switch, Time, Word};
 use Spelling::{Experimental, Gate, New, Same};
-use Values::{Ciphers, Number, Switch, Time, Word};
 
-/// `tests/agent/settings.rs` holds each row against the real etcd.
-const TABLE: &[(&str, Values, Spelling)] = &[
+/// `tests/agent/settings.rs` tests each row against the real etcd.
+const SUPPORTED_SETTINGS: &[(&str, AllowedValues, Spelling)] = &[
     (HEARTBEAT, Number(10, 2000), Same),
     // etcd decides a membership change within 5 s and two election timeouts. Agents count on an answer within 30 s.
     (ELECTION, Number(100, 10_000), Same),
     ("initial-election-tick-advance", Switch, Same),
-    // A request is one message between peers, and they drop one of 512 MiB.
+    // A request is one message between peers, and peers drop a message of 512 MiB.
     (REQUEST_BYTES, Number(65_536, 268_435_456), Same),
     ("max-txn-ops", Number(16, 65_536), Same),
     ("max-concurrent-streams", Number(100, 4_294_967_295), Same),
@@ -97,8 +97,8 @@ const TABLE: &[(&str, Values, Spelling)] = &[
     ("watch-progress-notify-interval", Time("1s", "24h"), Experimental),
 ];
 
-/// The beginnings of the settings that the agent owns, each with the field that decides them, if there is one.
-const OWNED: &[(&str, Option<&str>)] = &[
+/// The prefixes of the settings that the agent owns, each with the spec field to write instead, if there is one.
+const AGENT_SETTINGS: &[(&str, Option<&str>)] = &[
     ("quota-backend-bytes", Some("spec.etcd.quota")),
     ("snapshot-count", Some("spec.etcd.snapshotCount")),
     ("metrics", Some("spec.etcd.metrics")),
@@ -125,8 +125,8 @@ const OWNED: &[(&str, Option<&str>)] = &[
     ("log-outputs", None),
 ];
 
-impl Values {
-    /// Returns a value as the configuration file has it. Numbers, switches and lists may also be written as text.
+impl AllowedValues {
+    /// Converts a value for the configuration file. Numbers, switches and lists may also be written as text.
     fn read(self, value: &Value) -> Option<Value> {
         let text = text(value)?;
         match self {
@@ -167,7 +167,7 @@ impl Values {
     }
 }
 
-/// Returns a value as a flag of the agent has it.
+/// Formats a value for a flag of the agent.
 pub(crate) fn text(value: &Value) -> Option<String> {
     match value {
         Value::String(text) => Some(text.clone()),
@@ -179,7 +179,7 @@ pub(crate) fn text(value: &Value) -> Option<String> {
 
 /// Returns a JSON Schema for each setting, by name. Each value may also be written as text.
 pub(super) fn json_schema() -> Value {
-    let properties = TABLE.iter().map(|(name, values, _)| {
+    let properties = SUPPORTED_SETTINGS.iter().map(|(name, values, _)| {
         let description = format!("etcd's --{name}: {}.", values.describe());
         let schema = match values {
             Number(least, most) => json!({"description": description, "type": ["integer", "string"], "minimum": least, "maximum": most}),
@@ -193,18 +193,36 @@ pub(super) fn json_schema() -> Value {
     properties.collect()
 }
 
-/// Lists each setting with its allowed values in words, and the first and the last of them.
+/// Lists each setting with the allowed values in words, and the first and the last allowed value.
 pub fn known() -> impl Iterator<Item = (&'static str, String, [Value; 2])> {
-    TABLE.iter().map(|(name, values, _)| (*name, values.describe().to_string(), values.extremes()))
+    SUPPORTED_SETTINGS
+        .iter()
+        .map(|(name, values, _)| (*name, values.describe().to_string(), values.extremes()))
 }
 
-fn read(name: &str, value: &Value, minor: Option<Minor>) -> Result<(Value, Spelling), Mistake> {
-    let Some((_, values, spelling)) = TABLE.iter().find(|(known, ..)| *known == name) else {
-        return Err(unknown(name));
+/// Validates a setting. Returns the value for the configuration file, and how the minors spell the name.
+fn read_setting(name: &str, value: &Value, minor: Option<Minor>) -> Result<(Value, Spelling), Mistake> {
+    let Some((_, values, spelling)) = SUPPORTED_SETTINGS.iter().find(|(known, ..)| *known == name) else {
+        return Err(explain_unknown_setting(name));
     };
-    if let (New, Some(minor)) = (spelling, minor.filter(|minor| *minor < V3_6)) {
+    if matches!(spelling, New)
+        && let Some(minor) = minor
+        && minor < V3_6
+    {
         let fix = phrase!("{}, or write an image of {} or newer", removal("remove it"), plain(V3_6));
         return Err(Mistake::new(phrase!("etcd {} doesn't have it", plain(minor)), fix));
+    }
+
+    let converted = values.read(value).ok_or_else(|| explain_invalid_value(name, value, *values))?;
+    Ok((converted, *spelling))
+}
+
+fn explain_invalid_value(name: &str, value: &Value, allowed: AllowedValues) -> Mistake {
+    if name == CIPHERS
+        && let Some(suites) = text(value).filter(|suites| !suites.is_empty())
+        && let Some(mistake) = ciphers::explain_unknown(&suites)
+    {
+        return mistake;
     }
 
     let unit = match name {
@@ -212,21 +230,17 @@ fn read(name: &str, value: &Value, minor: Option<Minor>) -> Result<(Value, Spell
         REQUEST_BYTES => ", in bytes",
         _ => "",
     };
-    let explain = || {
-        let suites = text(value).filter(|suites| name == CIPHERS && !suites.is_empty());
-        suites
-            .as_deref()
-            .and_then(ciphers::explain_unknown)
-            .unwrap_or_else(|| Mistake::new("", phrase!("write {}{}", values.describe(), unit)))
-    };
-    Ok((values.read(value).ok_or_else(explain)?, *spelling))
+    Mistake::new("", phrase!("write {}{}", allowed.describe(), unit))
 }
 
-fn unknown(name: &str) -> Mistake {
+fn explain_unknown_setting(name: &str) -> Mistake {
     let bare = name.trim_start_matches('-').trim_start_matches("experimental-");
     let letters = |name: &str| name.replace(['-', '_'], "").to_lowercase();
-    let similar = TABLE.iter().find(|(known, ..)| count_typos(&letters(bare), &letters(known)) <= 2);
-    match (OWNED.iter().find(|(begin, _)| bare.starts_with(begin)), similar) {
+    let similar =
+        SUPPORTED_SETTINGS.iter().find(|(known, ..)| count_typos(&letters(bare), &letters(known)) <= 2);
+    let owned = AGENT_SETTINGS.iter().find(|(prefix, _)| bare.starts_with(prefix));
+
+    match (owned, similar) {
         (Some((_, Some(field))), _) => Mistake::new(
             "the agent sets it",
             phrase!("{}, and write {} instead", removal("remove it"), *field),
@@ -246,16 +260,26 @@ fn unknown(name: &str) -> Mistake {
 
 /// Returns the heartbeat interval and the election timeout, in milliseconds.
 pub(crate) fn times(settings: &Settings) -> [u64; 2] {
-    [(HEARTBEAT, TIMES[0]), (ELECTION, TIMES[1])].map(|(name, default)| {
-        settings.get(name).and_then(|value| read(name, value, None).ok()?.0.as_u64()).unwrap_or(default)
-    })
+    let [heartbeat, election] = DEFAULT_MILLISECONDS;
+    [
+        read_number(settings, HEARTBEAT).unwrap_or(heartbeat),
+        read_number(settings, ELECTION).unwrap_or(election),
+    ]
 }
 
-/// Lists the settings that can't be used, each with the reason. Without a minor, those of all minors can.
+/// Returns the value of a numeric setting, if the value is valid.
+fn read_number(settings: &Settings, name: &str) -> Option<u64> {
+    let (value, _) = read_setting(name, settings.get(name)?, None).ok()?;
+    value.as_u64()
+}
+
+/// Lists the settings that can't be used, each with the reason. Without a minor, the settings of every minor are accepted.
 pub(crate) fn faults(settings: &Settings, minor: Option<Minor>) -> Vec<(&str, Mistake)> {
     let set = || settings.iter().filter(|(_, value)| !value.is_null());
-    let mut found: Vec<(&str, Mistake)> =
-        set().filter_map(|(name, value)| Some((name.as_str(), read(name, value, minor).err()?))).collect();
+    let mut found: Vec<(&str, Mistake)> = set()
+        .filter_map(|(name, value)| Some((name.as_str(), read_setting(name, value, minor).err()?)))
+        .collect();
+
     let [heartbeat, election] = times(settings);
     if election < HEARTBEATS * heartbeat
         && found.iter().all(|(name, _)| ![HEARTBEAT, ELECTION].contains(name))
@@ -281,12 +305,13 @@ pub(crate) fn faults(settings: &Settings, minor: Option<Minor>) -> Vec<(&str, Mi
     found
 }
 
-/// Returns the entries of the configuration file for a minor of etcd. The error names a setting that it doesn't accept.
+/// Returns the entries of the configuration file for a minor of etcd. The error names a setting that the minor doesn't accept.
 pub fn entries(settings: &Settings, minor: Minor) -> Result<Map<String, Value>, String> {
-    let (mut file, mut gates) = (Map::new(), Vec::new());
+    let mut file = Map::new();
+    let mut gates = Vec::new();
     for (name, value) in settings {
-        let (value, spelling) =
-            read(name, value, Some(minor)).map_err(|why| format!("spec.etcd.settings.{name}: {why}"))?;
+        let (value, spelling) = read_setting(name, value, Some(minor))
+            .map_err(|why| format!("spec.etcd.settings.{name}: {why}"))?;
         let key = match spelling {
             Experimental | Gate(_) if minor < V3_6 => format!("experimental-{name}"),
             Gate(gate) => {
@@ -298,7 +323,9 @@ pub fn entries(settings: &Settings, minor: Minor) -> Result<Map<String, Value>, 
         file.insert(key, value);
     }
 
-    file.extend((!gates.is_empty()).then(|| ("feature-gates".to_owned(), gates.join(",").into())));
+    if !gates.is_empty() {
+        file.insert("feature-gates".to_owned(), gates.join(",").into());
+    }
     Ok(file)
 }
 

@@ -1,4 +1,4 @@
-//! Builds values with their positions from a parser's events.
+//! Builds values with positions from a parser's events.
 
 use super::node::{Child, Content, Node, Span};
 use super::{Comment, DEPTH_MAX, Document, Duplicate, REPLACE_VARIABLES, SyntaxError, scalar};
@@ -11,28 +11,28 @@ use std::rc::Rc;
 const ALIASED_MAX: usize = 400_000;
 /// Maximum length of the text that aliases may add to a file, in bytes. An API server accepts requests of 3 MiB.
 const ALIASED_BYTES_MAX: usize = 16 * 1024 * 1024;
-/// Maximum number of keys, values and comments in a file, with those that aliases repeat. Each takes up to 200 bytes.
+/// Maximum number of keys, values and comments in a file, with those that aliases repeat. Each item takes up to 200 bytes.
 const VALUES_MAX: usize = 1_000_000;
 /// Maximum length of a key in JSON, in characters. YAML allows 1,024, and an annotation's key has at most 317.
 const JSON_KEY_MAX: usize = 64 * 1024;
 
-/// What the documents of a file have taken so far.
+/// How much of a file's limits the documents have used so far.
 #[derive(Debug, Default)]
-pub(super) struct Spent {
+pub(super) struct Budget {
     values: usize,
     /// Length of the text that aliases have repeated, in bytes.
     repeated: usize,
 }
 
-impl Spent {
-    /// Whether no further document is read.
-    pub(super) const fn is_too_much(&self) -> bool {
+impl Budget {
+    /// Whether a limit is exceeded, so that no further document is read.
+    pub(super) const fn is_exhausted(&self) -> bool {
         self.values > VALUES_MAX || self.repeated > ALIASED_BYTES_MAX
     }
 }
 
 /// What one document's text contains.
-pub(super) struct Built {
+pub(super) struct BuiltDocument {
     /// The document, or `None` if there are only comments.
     pub(super) document: Option<Document>,
     /// Text after the document's end, which kubectl ignores.
@@ -41,7 +41,7 @@ pub(super) struct Built {
     pub(super) loose: Vec<Comment>,
 }
 
-impl Built {
+impl BuiltDocument {
     /// Whether the document is neither a list nor a mapping.
     pub(super) fn is_scalar(&self) -> bool {
         let content = self.document.as_ref().map(|document| &document.root.node.content);
@@ -50,20 +50,20 @@ impl Built {
 }
 
 /// Reads the document in a part of a text.
-pub(super) fn build(text: &str, chunk: Span, spent: &mut Spent) -> Result<Built, SyntaxError> {
-    let mut builder = Builder::new(text, chunk, spent)?;
-    let root = builder.document()?;
+pub(super) fn build(text: &str, chunk: Span, budget: &mut Budget) -> Result<BuiltDocument, SyntaxError> {
+    let mut builder = Builder::new(text, chunk, budget)?;
+    let root = builder.read_document()?;
     let unread = match &root {
-        Some(root) => builder.rest(root)?,
+        Some(root) => builder.read_rest(root)?,
         None => None,
     };
 
     let Builder { comments, mut duplicates, .. } = builder;
     duplicates.sort_by_key(|duplicate| duplicate.second);
-    let Some(node) = root else { return Ok(Built { document: None, unread, loose: comments }) };
+    let Some(node) = root else { return Ok(BuiltDocument { document: None, unread, loose: comments }) };
 
     let root = Child { key: None, alias: None, node };
-    Ok(Built { document: Some(Document { root, comments, duplicates }), unread, loose: Vec::new() })
+    Ok(BuiltDocument { document: Some(Document { root, comments, duplicates }), unread, loose: Vec::new() })
 }
 
 struct Builder<'t> {
@@ -75,14 +75,14 @@ struct Builder<'t> {
     duplicates: Vec<Duplicate>,
     /// Number of values read so far. Values that an alias repeats don't count.
     written: usize,
-    spent: &'t mut Spent,
+    budget: &'t mut Budget,
 }
 
-/// An event, and its position in the whole text.
-type Step<'t> = (Event<'t>, Span);
+/// A parser event, with a position in the whole text.
+type SpannedEvent<'t> = (Event<'t>, Span);
 
 impl<'t> Builder<'t> {
-    fn new(text: &'t str, chunk: Span, spent: &'t mut Spent) -> Result<Self, SyntaxError> {
+    fn new(text: &'t str, chunk: Span, budget: &'t mut Budget) -> Result<Self, SyntaxError> {
         let part = chunk.of(text);
         if let Some((at, character)) = part.char_indices().find(|(_, character)| is_forbidden(*character)) {
             let message = format!("control character U+{:04X} can't stand in YAML", u32::from(character));
@@ -92,17 +92,17 @@ impl<'t> Builder<'t> {
         Ok(Self {
             text,
             chunk,
-            parser: Parser::new_from_str_with_options(part, options(super::is_json(part))),
+            parser: Parser::new_from_str_with_options(part, parser_options(super::is_json(part))),
             anchors: HashMap::new(),
             comments: Vec::new(),
             duplicates: Vec::new(),
             written: 0,
-            spent,
+            budget,
         })
     }
 
     /// Returns the next event that isn't a comment.
-    fn step(&mut self) -> Result<Step<'t>, SyntaxError> {
+    fn next_event(&mut self) -> Result<SpannedEvent<'t>, SyntaxError> {
         loop {
             let next = self
                 .parser
@@ -113,9 +113,9 @@ impl<'t> Builder<'t> {
             let span = Span::new(self.chunk.start + bytes.start, self.chunk.start + bytes.end);
 
             match event {
-                _ if self.spent.values > VALUES_MAX => return Err(self.too_many(span)),
+                _ if self.budget.values > VALUES_MAX => return Err(self.too_many_values(span)),
                 Event::Comment(text, _) => {
-                    self.spent.values += 1;
+                    self.budget.values += 1;
                     self.comments.push(Comment { span, text: text.into_owned() });
                 }
                 event => return Ok((event, span)),
@@ -123,7 +123,7 @@ impl<'t> Builder<'t> {
         }
     }
 
-    fn too_many(&self, at: Span) -> SyntaxError {
+    fn too_many_values(&self, at: Span) -> SyntaxError {
         let message = format!("the file has more than {VALUES_MAX} keys, values and comments");
         SyntaxError::at(self.text, at.start, message).with_help("split it into several files")
     }
@@ -143,7 +143,7 @@ impl<'t> Builder<'t> {
         SyntaxError { help, ..found }
     }
 
-    /// Returns help for a directive. kubectl splits the text at `---`, so it reads a directive as a
+    /// Returns help for a directive. kubectl splits the text at `---`, and so reads a directive as a
     /// separate document, and fails.
     fn directive_help(&self) -> Option<String> {
         let line = self.chunk.of(self.text).trim_start().lines().next()?;
@@ -152,21 +152,21 @@ impl<'t> Builder<'t> {
     }
 
     /// Returns the value of the first document.
-    fn document(&mut self) -> Result<Option<Rc<Node>>, SyntaxError> {
+    fn read_document(&mut self) -> Result<Option<Rc<Node>>, SyntaxError> {
         loop {
-            match self.step()? {
+            match self.next_event()? {
                 (Event::StreamStart | Event::DocumentStart(..), _) => {}
                 (Event::StreamEnd, _) => return Ok(None),
                 (event, span) => {
-                    self.no_tab_before(span)?;
-                    return self.child(event, span, None).map(|child| Some(child.node));
+                    self.check_no_tab_before(span)?;
+                    return self.read_child(event, span, None).map(|child| Some(child.node));
                 }
             }
         }
     }
 
     /// Returns an error if a tab indents the first line of a block. The parser reports this only for the other lines.
-    fn no_tab_before(&self, first: Span) -> Result<(), SyntaxError> {
+    fn check_no_tab_before(&self, first: Span) -> Result<(), SyntaxError> {
         let before = Span::new(self.chunk.start, first.start).of(self.text);
         let indentation = before.rsplit('\n').next().unwrap_or_default();
         let is_json = Span::new(first.start, self.chunk.end).of(self.text).starts_with(['{', '[']);
@@ -180,13 +180,13 @@ impl<'t> Builder<'t> {
     }
 
     /// Returns what follows the end of the document, if anything does.
-    fn rest(&mut self, root: &Node) -> Result<Option<Span>, SyntaxError> {
+    fn read_rest(&mut self, root: &Node) -> Result<Option<Span>, SyntaxError> {
         let start = loop {
-            match self.step() {
+            match self.next_event() {
                 Ok((Event::DocumentEnd, _)) => {}
                 Ok((Event::StreamEnd, _)) => return Ok(None),
                 Ok((_, span)) => break span.start,
-                // Mostly `name value` instead of `name: value`. The parser reads that as a whole
+                // Mostly `name value` instead of `name: value`. The parser reads such a line as a whole
                 // document, but not as an object.
                 Err(error) if !is_object(root) && !self.is_ended(root.span.end, error.span.start) => {
                     return Err(error);
@@ -204,54 +204,55 @@ impl<'t> Builder<'t> {
         between.lines().skip(1).any(|line| line.starts_with("..."))
     }
 
-    fn child(&mut self, event: Event<'t>, span: Span, key: Option<Span>) -> Result<Child, SyntaxError> {
+    fn read_child(&mut self, event: Event<'t>, span: Span, key: Option<Span>) -> Result<Child, SyntaxError> {
         self.written += 1;
-        self.spent.values += 1;
+        self.budget.values += 1;
         if let Event::Alias(id) = event {
             let node = self.anchors.get(&id).cloned();
             let node = node.ok_or_else(|| SyntaxError::new(span, "the anchor's value contains itself"))?;
-            self.spent.repeated += node.bytes;
-            self.spent.values += node.size;
-            return self.bounded(Child { key, alias: Some(span), node });
+            self.budget.repeated += node.bytes;
+            self.budget.values += node.size;
+            return self.check_limits(Child { key, alias: Some(span), node });
         }
 
         let anchor = event.anchor_id();
         let node = Rc::new(match event {
-            Event::Scalar(text, style, _, tag) => self.scalar(&text, style, tag.as_deref(), span)?,
-            Event::SequenceStart(style, ..) => self.list(style, span)?,
-            Event::MappingStart(style, ..) => self.object(style, span)?,
+            Event::Scalar(text, style, _, tag) => self.read_scalar(&text, style, tag.as_deref(), span)?,
+            Event::SequenceStart(style, ..) => self.read_list(style, span)?,
+            Event::MappingStart(style, ..) => self.read_object(style, span)?,
             _ => return Err(SyntaxError::new(span, "no value stands here")),
         });
 
         if let Some(id) = anchor {
             self.anchors.insert(id, Rc::clone(&node));
         }
-        self.bounded(Child { key, alias: None, node })
+        self.check_limits(Child { key, alias: None, node })
     }
 
-    fn bounded(&self, child: Child) -> Result<Child, SyntaxError> {
+    fn check_limits(&self, child: Child) -> Result<Child, SyntaxError> {
         let place = child.place();
-        let error = |message, help| SyntaxError::at(self.text, place.start, message).with_help(help);
+
         if child.node.depth > DEPTH_MAX {
             return Err(SyntaxError::too_deep(self.text, place.start));
         }
         if child.node.size.saturating_sub(self.written) > ALIASED_MAX {
             let help = "kubectl rejects that too: use fewer aliases of values that contain aliases";
-            return Err(error(format!("aliases repeat more than {ALIASED_MAX} values"), help));
+            let message = format!("aliases repeat more than {ALIASED_MAX} values");
+            return Err(SyntaxError::at(self.text, place.start, message).with_help(help));
         }
-        if self.spent.repeated > ALIASED_BYTES_MAX {
+        if self.budget.repeated > ALIASED_BYTES_MAX {
             let help = "no API server accepts such an object: use fewer aliases of long values";
             let message = format!("aliases repeat more than {} MiB of text", ALIASED_BYTES_MAX >> 20);
-            return Err(error(message, help));
+            return Err(SyntaxError::at(self.text, place.start, message).with_help(help));
         }
-        if self.spent.values > VALUES_MAX {
-            return Err(self.too_many(place));
+        if self.budget.values > VALUES_MAX {
+            return Err(self.too_many_values(place));
         }
 
         Ok(child)
     }
 
-    fn scalar(
+    fn read_scalar(
         &self,
         text: &str,
         style: ScalarStyle,
@@ -265,25 +266,25 @@ impl<'t> Builder<'t> {
         Ok(Node::new(span.trim_end(self.text), Content::Scalar(value), true))
     }
 
-    fn list(&mut self, style: StructureStyle, start: Span) -> Result<Node, SyntaxError> {
+    fn read_list(&mut self, style: StructureStyle, start: Span) -> Result<Node, SyntaxError> {
         let mut items = Vec::new();
         loop {
-            let (event, span) = self.step()?;
+            let (event, span) = self.next_event()?;
             if matches!(event, Event::SequenceEnd) {
-                let covered = covered(style, start, span, items.last(), self.text);
+                let covered = collection_span(style, start, span, items.last(), self.text);
                 items.shrink_to_fit();
                 return Ok(Node::new(covered, Content::List(items), style == StructureStyle::Flow));
             }
-            items.push(self.child(event, span, None)?);
+            items.push(self.read_child(event, span, None)?);
         }
     }
 
-    fn object(&mut self, style: StructureStyle, start: Span) -> Result<Node, SyntaxError> {
+    fn read_object(&mut self, style: StructureStyle, start: Span) -> Result<Node, SyntaxError> {
         let mut mapping = Mapping::default();
         loop {
-            let (event, key) = self.step()?;
+            let (event, key) = self.next_event()?;
             if matches!(event, Event::MappingEnd) {
-                let covered = covered(style, start, key, mapping.last.as_ref(), self.text);
+                let covered = collection_span(style, start, key, mapping.last.as_ref(), self.text);
                 self.duplicates.append(&mut mapping.duplicates);
                 let content = Content::Object(mapping.fields.into_iter().collect());
                 return Ok(Node::new(covered, content, style == StructureStyle::Flow));
@@ -291,9 +292,9 @@ impl<'t> Builder<'t> {
 
             let is_merge = matches!(&event, Event::Scalar(text, style, _, tag)
                 if scalar::is_merge(text, *style, tag.as_deref()));
-            let name = if is_merge { None } else { Some(self.key(event, key)?) };
-            let (event, span) = self.step()?;
-            let value = self.child(event, span, Some(key))?;
+            let name = if is_merge { None } else { Some(self.read_key(event, key)?) };
+            let (event, span) = self.next_event()?;
+            let value = self.read_child(event, span, Some(key))?;
             mapping.last = Some(value.clone());
 
             match name {
@@ -303,10 +304,10 @@ impl<'t> Builder<'t> {
         }
     }
 
-    fn key(&mut self, event: Event<'t>, span: Span) -> Result<String, SyntaxError> {
-        let child = self.child(event, span, None)?;
+    fn read_key(&mut self, event: Event<'t>, span: Span) -> Result<String, SyntaxError> {
+        let child = self.read_child(event, span, None)?;
         let place = child.place();
-        scalar::key(child.node.value()).map_err(|error| SyntaxError {
+        scalar::key_to_text(child.node.value()).map_err(|error| SyntaxError {
             span: place,
             message: error.to_string(),
             help: self.template_help(place.start),
@@ -333,7 +334,7 @@ fn is_object(node: &Node) -> bool {
     matches!(node.content, Content::Object(_))
 }
 
-/// Returns the error for an alias without an anchor. It is often a text that was meant to begin with `*`.
+/// Returns the error for an alias without an anchor. Such an alias is often a text that was meant to begin with `*`.
 fn unknown_anchor(text: &str, at: usize) -> SyntaxError {
     let rest = text.get(at + 1..).unwrap_or_default();
     let is_end = |character: char| character.is_whitespace() || ",[]{}".contains(character);
@@ -354,14 +355,14 @@ fn unknown_anchor(text: &str, at: usize) -> SyntaxError {
 #[derive(Default)]
 struct Mapping {
     fields: BTreeMap<String, Child>,
-    /// Keys of the mapping itself, without merged ones, and their positions.
+    /// Keys of the mapping itself, without merged keys, each with a position.
     own: HashMap<String, Span>,
     duplicates: Vec<Duplicate>,
     last: Option<Child>,
 }
 
 impl Mapping {
-    /// Adds a field. If a key is repeated, its last value counts.
+    /// Adds a field. If a key is repeated, the last value counts.
     fn insert(&mut self, name: String, value: Child, key: Span) {
         if let Some(first) = self.own.insert(name.clone(), key) {
             self.duplicates.push(Duplicate { name: name.clone(), first, second: key });
@@ -370,15 +371,15 @@ impl Mapping {
     }
 
     /// Adds the fields of a merge. Adds the later mappings of a list first, so that the earlier ones take precedence.
-    /// As for kubectl, merged fields replace those that the mapping itself has before the merge.
+    /// As for kubectl, merged fields replace the fields that the mapping itself has before the merge.
     fn merge_from(&mut self, value: &Child, key: Span) -> Result<(), SyntaxError> {
         let wrong = || SyntaxError::new(value.place(), "\"<<\" takes a mapping, or a list of mappings");
         match &value.node.content {
-            Content::Object(fields) => self.take_over(fields, value.alias, key),
+            Content::Object(fields) => self.merge_fields(fields, value.alias, key),
             Content::List(items) if value.alias.is_none() => {
                 for item in items.iter().rev() {
                     let Content::Object(fields) = &item.node.content else { return Err(wrong()) };
-                    self.take_over(fields, item.alias, key);
+                    self.merge_fields(fields, item.alias, key);
                 }
             }
             Content::List(_) | Content::Scalar(_) => return Err(wrong()),
@@ -387,7 +388,7 @@ impl Mapping {
         Ok(())
     }
 
-    fn take_over(&mut self, fields: &[(String, Child)], alias: Option<Span>, key: Span) {
+    fn merge_fields(&mut self, fields: &[(String, Child)], alias: Option<Span>, key: Span) {
         for (name, field) in fields {
             if let Some(first) = self.own.get(name) {
                 self.duplicates.push(Duplicate { name: name.clone(), first: *first, second: key });
@@ -398,8 +399,8 @@ impl Mapping {
     }
 }
 
-/// Returns the span of a collection. It includes the brackets of a flow collection; a block ends with its last value.
-fn covered(style: StructureStyle, start: Span, end: Span, last: Option<&Child>, text: &str) -> Span {
+/// Returns the span of a collection. The span includes the brackets of a flow collection; a block ends with the last value.
+fn collection_span(style: StructureStyle, start: Span, end: Span, last: Option<&Child>, text: &str) -> Span {
     if style == StructureStyle::Flow {
         return Span::new(start.start, end.end);
     }
@@ -413,7 +414,7 @@ fn is_forbidden(character: char) -> bool {
         | '\u{86}'..='\u{9f}' | '\u{fffe}' | '\u{ffff}')
 }
 
-fn options(is_json: bool) -> Options {
+fn parser_options(is_json: bool) -> Options {
     granit_parser::options! {
         simple_key_max_lookahead: if is_json { JSON_KEY_MAX } else { 1024 },
         // Comments at the top of a file can exceed the default, and the buffered text is in memory anyway.

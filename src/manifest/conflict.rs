@@ -3,12 +3,12 @@
 use super::SyntaxError;
 use super::node::Span;
 
-/// Beginnings of the lines that Git writes around the two sides of a conflict, and between them.
-const SIDES: [&str; 2] = ["<<<<<<<", ">>>>>>>"];
-const BETWEEN: &str = "=======";
+/// Beginnings of the lines that Git writes around the two sides of a conflict, and between the sides.
+const SIDE_MARKERS: [&str; 2] = ["<<<<<<<", ">>>>>>>"];
+const MIDDLE_MARKER: &str = "=======";
 
-/// Returns the first line of a merge conflict in a part of a text. Only call this if that part isn't valid YAML.
-pub(super) fn found(text: &str, chunk: Span) -> Option<SyntaxError> {
+/// Returns the first line of a merge conflict in a part of a text. Only call this function for a part that isn't valid YAML.
+pub(super) fn find_conflict(text: &str, chunk: Span) -> Option<SyntaxError> {
     let mut at = chunk.start;
     for line in chunk.of(text).split_inclusive('\n') {
         let content = line.trim_end();
@@ -25,7 +25,6 @@ pub(super) fn found(text: &str, chunk: Span) -> Option<SyntaxError> {
 }
 
 fn is_marker(line: &str) -> bool {
-    let is_side =
-        |side: &&str| line.strip_prefix(*side).is_some_and(|name| name.is_empty() || name.starts_with(' '));
-    line == BETWEEN || SIDES.iter().any(is_side)
+    let mut labels = SIDE_MARKERS.iter().filter_map(|marker| line.strip_prefix(*marker));
+    line == MIDDLE_MARKER || labels.any(|label| label.is_empty() || label.starts_with(' '))
 }

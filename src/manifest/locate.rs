@@ -9,11 +9,11 @@ use std::borrow::Cow;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Location {
     /// What to underline: a scalar or a flow collection on one line, otherwise the key. If the value is missing, the
-    /// key of the value that should contain it.
+    /// key of the value that should contain the missing one.
     pub span: Span,
     /// The alias that refers to the value, if the value itself is elsewhere.
     pub alias: Option<Span>,
-    /// The key of the value, if it has one.
+    /// The key of the value, if the value is a field.
     pub key: Option<Span>,
     /// Whether the requested value is missing.
     pub missing: bool,
@@ -26,7 +26,7 @@ impl Location {
     }
 }
 
-/// A value in a document: the whole document, or a part of it.
+/// A value in a document: the whole document, or a nested value.
 #[derive(Clone, Copy, Debug)]
 pub struct Part<'d> {
     pub(super) child: &'d Child,
@@ -39,7 +39,7 @@ impl<'d> Part<'d> {
         self.child.node.value()
     }
 
-    /// Returns the number of values in it, including all that aliases repeat.
+    /// Returns the number of nested values, including all that aliases repeat.
     pub(crate) fn size(&self) -> usize {
         self.child.node.size
     }
@@ -54,7 +54,7 @@ impl<'d> Part<'d> {
         span.of(self.text)
     }
 
-    /// Returns the value's own text, as it is written.
+    /// Returns the value's own text in the file.
     pub fn source(&self) -> &'d str {
         self.span().of(self.text)
     }
@@ -69,7 +69,7 @@ impl<'d> Part<'d> {
         matches!(self.child.node.content, Content::List(_))
     }
 
-    /// Returns the value if it is neither a list nor an object.
+    /// Returns the value, or `None` for a list or an object.
     pub fn scalar(&self) -> Option<&'d serde_json::Value> {
         match &self.child.node.content {
             Content::Scalar(value) => Some(value),
@@ -79,35 +79,35 @@ impl<'d> Part<'d> {
 
     /// Returns a field of the value.
     pub fn field(&self, name: &str) -> Option<Self> {
-        self.child.node.field(name).map(|child| self.with(child))
+        self.child.node.field(name).map(|child| self.with_child(child))
     }
 
-    /// Returns the value's fields with their names.
+    /// Returns the value's fields, each with the name.
     pub fn fields(&self) -> impl Iterator<Item = (&'d str, Self)> + use<'d> {
         let part = *self;
         let fields = match &self.child.node.content {
             Content::Object(fields) => Some(fields),
             Content::Scalar(_) | Content::List(_) => None,
         };
-        fields.into_iter().flatten().map(move |(name, child)| (name.as_str(), part.with(child)))
+        fields.into_iter().flatten().map(move |(name, child)| (name.as_str(), part.with_child(child)))
     }
 
-    /// Returns the value's items if it is a list.
+    /// Returns the items of a list. Any other value has none.
     pub fn items(&self) -> impl Iterator<Item = Self> + use<'d> {
         let part = *self;
         let items = match &self.child.node.content {
             Content::List(items) => Some(items),
             Content::Scalar(_) | Content::Object(_) => None,
         };
-        items.into_iter().flatten().map(move |child| part.with(child))
+        items.into_iter().flatten().map(move |child| part.with_child(child))
     }
 
-    /// Returns the value if it is a string.
+    /// Returns the text of a string, or `None` for any other value.
     pub fn text(&self) -> Option<&'d str> {
         self.scalar().and_then(serde_json::Value::as_str)
     }
 
-    /// Returns a field of the value if that is a string.
+    /// Returns the text of a field whose value is a string.
     pub(crate) fn text_of(&self, name: &str) -> Option<&'d str> {
         self.field(name)?.text()
     }
@@ -119,26 +119,28 @@ impl<'d> Part<'d> {
 
     /// Returns the position of the value at a JSON pointer.
     pub fn at_pointer(&self, pointer: &Pointer) -> Location {
-        self.at(pointer.tokens().map(|token| token.decoded().into_owned()))
+        self.locate_steps(pointer.tokens().map(|token| token.decoded().into_owned()))
     }
 
     /// Returns the position of the value at a Kubernetes field path, such as
     /// `spec.etcd.peerUrls[0]` or `spec.labels[a.b/c]`.
     pub fn at_field(&self, path: &str) -> Location {
-        self.at(self.steps(path))
+        self.locate_steps(self.split_path(path))
     }
 
     /// Converts a Kubernetes field path to a JSON pointer.
     pub fn pointer(&self, path: &str) -> PointerBuf {
-        PointerBuf::from_tokens(self.steps(path).iter().map(AsRef::<str>::as_ref))
+        PointerBuf::from_tokens(self.split_path(path).iter().map(AsRef::<str>::as_ref))
     }
 
-    fn with(self, child: &'d Child) -> Self {
+    fn with_child(self, child: &'d Child) -> Self {
         Self { child, text: self.text }
     }
 
-    fn at(&self, steps: impl IntoIterator<Item = impl AsRef<str>>) -> Location {
-        let (mut child, mut alias, mut key) = (self.child, self.child.alias, self.child.key);
+    fn locate_steps(&self, steps: impl IntoIterator<Item = impl AsRef<str>>) -> Location {
+        let mut child = self.child;
+        let mut alias = child.alias;
+        let mut key = child.key;
         for step in steps {
             let Some(next) = step_into(&child.node, step.as_ref()) else {
                 return locate(self.text, child, alias, key, true);
@@ -151,15 +153,16 @@ impl<'d> Part<'d> {
         locate(self.text, child, alias, key, false)
     }
 
-    /// Splits a field path into its steps. Brackets contain either an index, or a map key that takes up the rest of the
-    /// path. The value at that position decides which of the two it is.
-    fn steps<'p>(&self, path: &'p str) -> Vec<Cow<'p, str>> {
+    /// Splits a field path into steps. Brackets contain either an index, or a map key that takes up the rest of the
+    /// path. The value at that position decides between the two.
+    fn split_path<'p>(&self, path: &'p str) -> Vec<Cow<'p, str>> {
         let mut steps = Vec::new();
-        let (mut node, mut rest): (Option<&Node>, &str) = (Some(&self.child.node), path);
+        let mut node: Option<&Node> = Some(&self.child.node);
+        let mut rest = path;
         while !rest.is_empty() {
             let (step, behind) = match rest.strip_prefix('[') {
-                Some(inner) => in_brackets(node, inner),
-                None => name(rest),
+                Some(inner) => split_brackets(node, inner),
+                None => split_name(rest),
             };
             node = node.and_then(|node| step_into(node, &step)).map(|child| &*child.node);
             steps.push(step);
@@ -170,18 +173,21 @@ impl<'d> Part<'d> {
     }
 }
 
-fn name(rest: &str) -> (Cow<'_, str>, &str) {
+fn split_name(rest: &str) -> (Cow<'_, str>, &str) {
     let name = rest.strip_prefix('.').unwrap_or(rest);
     let (name, behind) = name.split_at(name.find(['.', '[']).unwrap_or(name.len()));
     (Cow::Borrowed(name), behind)
 }
 
-fn in_brackets<'p>(node: Option<&Node>, inner: &'p str) -> (Cow<'p, str>, &'p str) {
+fn split_brackets<'p>(node: Option<&Node>, inner: &'p str) -> (Cow<'p, str>, &'p str) {
     if let Some(Content::Object(fields)) = node.map(|node| &node.content) {
         let shown = inner.strip_suffix(']').unwrap_or(inner);
+        if node.and_then(|node| node.field(shown)).is_some() {
+            return (Cow::Borrowed(shown), "");
+        }
+
         // Messages contain keys in escaped form.
-        let key = || fields.iter().map(|(key, _)| key).find(|key| escaped(key) == shown);
-        let key = if node.and_then(|node| node.field(shown)).is_some() { None } else { key() };
+        let key = fields.iter().map(|(key, _)| key).find(|key| escaped(key) == shown);
         return (key.map_or(Cow::Borrowed(shown), |key| Cow::Owned(key.clone())), "");
     }
 

@@ -1,11 +1,11 @@
 //! Reads manifests as kubectl does, and keeps the position of every value.
 //!
-//! [`read`] splits the text of a file into documents. A document returns its value as JSON, and the position
-//! of the value at a JSON pointer or a Kubernetes field path. This module is pure: it takes text, and
-//! returns documents and errors.
+//! [`read`] splits the text of a file into documents. A document returns the whole value as JSON, and the position
+//! of the value at a JSON pointer or a Kubernetes field path. This module is pure, and only
+//! turns text into documents and errors.
 //!
 //! kubectl reads manifests with `k8s.io/apimachinery/pkg/util/yaml` and `sigs.k8s.io/yaml`, which is based on go-yaml
-//! v2. A table in the tests contains their results for unusual texts. `docs/lint-reference.md` lists the differences.
+//! v2. A table in the tests contains these libraries' results for unusual texts. `docs/lint-reference.md` lists the differences.
 
 mod build;
 mod conflict;
@@ -49,7 +49,7 @@ pub struct Document {
     root: Child,
     /// The document's comments, in order.
     pub comments: Vec<Comment>,
-    /// Keys that occur twice in one mapping, in the order of their second occurrence.
+    /// Keys that occur twice in one mapping, in the order of the second occurrence.
     pub duplicates: Vec<Duplicate>,
 }
 
@@ -62,14 +62,14 @@ pub struct Comment {
     pub text: String,
 }
 
-/// A key that occurs twice in one mapping. Its second value counts.
+/// A key that occurs twice in one mapping. The second value counts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Duplicate {
     /// The key.
     pub name: String,
     /// Position of the first occurrence.
     pub first: Span,
-    /// Position of the second occurrence, or of the merge that adds it.
+    /// Position of the second occurrence, or of the merge that adds the key.
     pub second: Span,
 }
 
@@ -80,7 +80,7 @@ pub struct SyntaxError {
     pub span: Span,
     /// What is wrong.
     pub message: String,
-    /// How to fix it.
+    /// How to fix the error.
     pub help: Option<String>,
 }
 
@@ -113,29 +113,29 @@ impl Document {
     }
 }
 
-/// Reads a file. A document that can't be read doesn't prevent the others from being read.
+/// Reads a file. A document that can't be read doesn't prevent the other documents from being read.
 pub fn read(text: &str) -> File {
     let (chunks, errors) = stream::split(text);
     let mut file = File { errors, ..File::default() };
-    let mut spent = build::Spent::default();
+    let mut budget = build::Budget::default();
     for chunk in chunks {
         // The document that went past the limit has the error.
-        if spent.is_too_much() && !file.errors.is_empty() {
+        if budget.is_exhausted() && !file.errors.is_empty() {
             break;
         }
 
-        let conflict = || conflict::found(text, chunk.span);
-        match build::build(text, chunk.span, &mut spent) {
-            // If a conflict marker is alone between two `---`, it is valid YAML: a string.
+        let conflict = || conflict::find_conflict(text, chunk.span);
+        match build::build(text, chunk.span, &mut budget) {
+            // A conflict marker that is alone between two `---` is valid YAML: a string.
             Ok(built) if built.is_scalar() && conflict().is_some() => file.errors.extend(conflict()),
             Ok(built) => {
                 file.documents.extend(built.document);
                 file.loose.extend(built.loose);
                 file.unread.extend(built.unread);
             }
-            // If the text looks like JSON, report why it isn't JSON.
+            // If the text looks like JSON, report the JSON parser's error.
             Err(error) => {
-                let not_json = chunk.not_json.filter(|_| is_json(chunk.span.of(text)));
+                let not_json = if is_json(chunk.span.of(text)) { chunk.not_json } else { None };
                 let error = not_json.unwrap_or(error);
                 file.errors.push(conflict().unwrap_or(error));
             }

@@ -1,4 +1,4 @@
-//! A value, with the position of everything in it.
+//! A value, with the position of each nested value.
 
 use serde_json::Value;
 use std::rc::Rc;
@@ -28,22 +28,22 @@ impl Span {
         text.get(self.start..self.end).unwrap_or_default()
     }
 
-    /// Returns the span up to the end of its first line.
+    /// Returns the span up to the end of the first line.
     pub(crate) fn first_line(self, text: &str) -> Self {
         let line = self.of(text).lines().next().unwrap_or_default();
         Self::new(self.start, self.start + line.len())
     }
 
-    /// Returns the span without the white space at its end.
+    /// Returns the span without trailing white space.
     pub(super) fn trim_end(self, text: &str) -> Self {
         Self::new(self.start, self.start + self.of(text).trim_end().len())
     }
 }
 
-/// A value, and its position. Aliases share the value that they repeat.
+/// A value with a position. An alias shares the node of the repeated value.
 #[derive(Debug)]
 pub(super) struct Node {
-    /// The value without anchor, tag and block header. A block collection spans from its first to its last value.
+    /// The value without anchor, tag and block header. A block collection spans from the first to the last value.
     pub(super) span: Span,
     pub(super) content: Content,
     /// Whether the value is a scalar or a flow collection.
@@ -52,7 +52,7 @@ pub(super) struct Node {
     pub(super) depth: usize,
     /// Number of values, including all that aliases repeat.
     pub(super) size: usize,
-    /// Length of its keys and strings in bytes, including all that aliases repeat.
+    /// Length of the keys and strings in bytes, including all that aliases repeat.
     pub(super) bytes: usize,
 }
 
@@ -62,6 +62,15 @@ pub(super) enum Content {
     List(Vec<Child>),
     /// Sorted by name. A map would take a kilobyte for the smallest object.
     Object(Vec<(String, Child)>),
+}
+
+impl Content {
+    /// Lists the values of a collection, each with the key. The key of a list's item is empty.
+    fn children(&self) -> impl Iterator<Item = (&str, &Child)> {
+        let items = if let Self::List(items) = self { items.as_slice() } else { &[] };
+        let fields = if let Self::Object(fields) = self { fields.as_slice() } else { &[] };
+        items.iter().map(|item| ("", item)).chain(fields.iter().map(|(key, field)| (key.as_str(), field)))
+    }
 }
 
 /// A value in a collection.
@@ -75,7 +84,7 @@ pub(super) struct Child {
 }
 
 impl Child {
-    /// Returns where it is written: its alias, or the value itself.
+    /// Returns the span of the alias, or of the value if there is no alias.
     pub(super) fn place(&self) -> Span {
         self.alias.unwrap_or(self.node.span)
     }
@@ -83,24 +92,20 @@ impl Child {
 
 impl Node {
     pub(super) fn new(span: Span, content: Content, compact: bool) -> Self {
-        let sum = |children: &mut dyn Iterator<Item = &Child>| {
-            children.fold((0, 1_usize), |(depth, size), child| {
-                (depth.max(child.node.depth), size.saturating_add(child.node.size))
-            })
-        };
-        let (depth, size) = match &content {
-            Content::Scalar(_) => (0, 1),
-            Content::List(items) => sum(&mut items.iter()),
-            Content::Object(fields) => sum(&mut fields.iter().map(|(_, field)| field)),
-        };
+        let mut depth = 0;
+        let mut size = 1_usize;
+        let mut bytes = 0;
+        for (key, child) in content.children() {
+            depth = depth.max(child.node.depth);
+            size = size.saturating_add(child.node.size);
+            bytes += key.len() + child.node.bytes;
+        }
 
-        let own_level = usize::from(!matches!(content, Content::Scalar(_)));
-        let bytes = match &content {
-            Content::Scalar(value) => value.as_str().map_or(0, str::len),
-            Content::List(items) => items.iter().map(|item| item.node.bytes).sum(),
-            Content::Object(fields) => fields.iter().map(|(key, field)| key.len() + field.node.bytes).sum(),
-        };
-        Self { span, content, compact, depth: depth + own_level, size, bytes }
+        match &content {
+            Content::Scalar(value) => bytes = value.as_str().map_or(0, str::len),
+            Content::List(_) | Content::Object(_) => depth += 1,
+        }
+        Self { span, content, compact, depth, size, bytes }
     }
 
     /// Returns the value as JSON.

@@ -1,4 +1,4 @@
-//! Resolves scalars as kubectl does: like go-yaml v2, on which sigs.k8s.io/yaml is based, and its conversion to JSON.
+//! Resolves scalars as kubectl does: like go-yaml v2, on which sigs.k8s.io/yaml is based, and like that library's conversion to JSON.
 //! This is YAML 1.1 with deviations: booleans have eleven spellings, `010` is 8, and `08` is 8, too.
 
 use crate::text::quoted;
@@ -8,10 +8,11 @@ use granit_parser::{ScalarStyle, Tag};
 use serde_json::{Number, Value};
 use std::borrow::Cow;
 
-const TRUE: [&str; 11] = ["y", "Y", "yes", "Yes", "YES", "true", "True", "TRUE", "on", "On", "ON"];
-const FALSE: [&str; 11] = ["n", "N", "no", "No", "NO", "false", "False", "FALSE", "off", "Off", "OFF"];
-const NULL: [&str; 5] = ["", "~", "null", "Null", "NULL"];
-const NOT_JSON: [&str; 12] =
+const TRUE_SPELLINGS: [&str; 11] = ["y", "Y", "yes", "Yes", "YES", "true", "True", "TRUE", "on", "On", "ON"];
+const FALSE_SPELLINGS: [&str; 11] =
+    ["n", "N", "no", "No", "NO", "false", "False", "FALSE", "off", "Off", "OFF"];
+const NULL_SPELLINGS: [&str; 5] = ["", "~", "null", "Null", "NULL"];
+const NON_FINITE_SPELLINGS: [&str; 12] =
     [".nan", ".NaN", ".NAN", ".inf", ".Inf", ".INF", "+.inf", "+.Inf", "+.INF", "-.inf", "-.Inf", "-.INF"];
 
 /// Types that YAML's own tags can request.
@@ -35,11 +36,11 @@ pub(super) enum ScalarError {
 /// Returns the value of a scalar.
 pub(super) fn resolve(text: &str, style: ScalarStyle, tag: Option<&Tag>) -> Result<Value, ScalarError> {
     let Some(tag) = tag else {
-        return if style == ScalarStyle::Plain { plain(text) } else { Ok(text.into()) };
+        return if style == ScalarStyle::Plain { resolve_plain(text) } else { Ok(text.into()) };
     };
     match yaml_type(tag).as_deref() {
-        Some("binary") => binary(text),
-        Some(wanted) if TYPED_TAGS.contains(&wanted) => typed(text, wanted),
+        Some("binary") => decode_binary(text),
+        Some(wanted) if TYPED_TAGS.contains(&wanted) => resolve_tagged(text, wanted),
         // `!!str`, `!!timestamp`, `!`, and application-specific tags.
         _ => Ok(text.into()),
     }
@@ -60,7 +61,7 @@ fn yaml_type(tag: &Tag) -> Option<Cow<'_, str>> {
 }
 
 /// Converts a key to text, because JSON has no other keys.
-pub(super) fn key(value: Value) -> Result<String, ScalarError> {
+pub(super) fn key_to_text(value: Value) -> Result<String, ScalarError> {
     match value {
         Value::String(text) => Ok(text),
         Value::Bool(value) => Ok(value.to_string()),
@@ -70,51 +71,55 @@ pub(super) fn key(value: Value) -> Result<String, ScalarError> {
     }
 }
 
-fn plain(text: &str) -> Result<Value, ScalarError> {
-    if NULL.contains(&text) {
+fn resolve_plain(text: &str) -> Result<Value, ScalarError> {
+    if NULL_SPELLINGS.contains(&text) {
         return Ok(Value::Null);
     }
-    if TRUE.contains(&text) || FALSE.contains(&text) {
-        return Ok(TRUE.contains(&text).into());
+    if TRUE_SPELLINGS.contains(&text) || FALSE_SPELLINGS.contains(&text) {
+        return Ok(TRUE_SPELLINGS.contains(&text).into());
     }
-    if NOT_JSON.contains(&text) {
+    if NON_FINITE_SPELLINGS.contains(&text) {
         return Err(ScalarError::NotFinite(text.to_owned()));
     }
 
-    Ok(number(text).map_or_else(|| text.into(), Value::Number))
+    Ok(parse_number(text).map_or_else(|| text.into(), Value::Number))
 }
 
-fn number(text: &str) -> Option<Number> {
+fn parse_number(text: &str) -> Option<Number> {
     match text.as_bytes().first()? {
-        b'.' => float(text),
+        b'.' => parse_float(text),
         b'+' | b'-' | b'0'..=b'9' => {
             let digits = text.replace('_', "");
-            integer(&digits).or_else(|| decimal(&digits)).or_else(|| signed_binary(&digits))
+            parse_integer(&digits).or_else(|| parse_decimal(&digits)).or_else(|| parse_signed_binary(&digits))
         }
         _ => None,
     }
 }
 
-/// Parses an integer like a Go literal of base 0. It must fit into an `i64`, or into a `u64` if it has no sign.
-fn integer(text: &str) -> Option<Number> {
+/// Parses an integer like a Go literal of base 0. The number must fit into an `i64` or, without a sign, into a `u64`.
+fn parse_integer(text: &str) -> Option<Number> {
     let (sign, digits) = match text.as_bytes().first()? {
         b'-' => ("-", text.get(1..)?),
         b'+' => ("", text.get(1..)?),
         _ => ("", text),
     };
-    let (radix, digits) = radix(digits);
+    let (radix, digits) = split_radix(digits);
 
     // Rust's `from_str_radix` would accept a second sign here.
     if !digits.bytes().all(|digit| digit.is_ascii_alphanumeric()) {
         return None;
     }
 
-    let signed = i64::from_str_radix(&format!("{sign}{digits}"), radix).ok().map(Number::from);
-    let has_sign = text.starts_with(['+', '-']);
-    signed.or_else(|| u64::from_str_radix(digits, radix).ok().filter(|_| !has_sign).map(Number::from))
+    if let Ok(signed) = i64::from_str_radix(&format!("{sign}{digits}"), radix) {
+        return Some(signed.into());
+    }
+    if text.starts_with(['+', '-']) {
+        return None;
+    }
+    u64::from_str_radix(digits, radix).ok().map(Number::from)
 }
 
-fn radix(digits: &str) -> (u32, &str) {
+fn split_radix(digits: &str) -> (u32, &str) {
     let prefixed = |prefixes: [&str; 2]| prefixes.iter().find_map(|prefix| digits.strip_prefix(prefix));
     if let Some(rest) = prefixed(["0x", "0X"]) {
         (16, rest)
@@ -131,34 +136,35 @@ fn radix(digits: &str) -> (u32, &str) {
 }
 
 /// Parses a number with an optional sign, point and exponent.
-fn decimal(text: &str) -> Option<Number> {
+fn parse_decimal(text: &str) -> Option<Number> {
     let unsigned = text.strip_prefix(['+', '-']).unwrap_or(text);
     let is_digits = |part: &str| part.bytes().all(|byte| byte.is_ascii_digit());
     let (mantissa, exponent) = unsigned.split_once(['e', 'E']).unwrap_or((unsigned, "0"));
     let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
     let exponent = exponent.strip_prefix(['+', '-']).unwrap_or(exponent);
+
     let parts = [whole, fraction, exponent];
     let is_number = parts.into_iter().all(is_digits) && whole.len() + fraction.len() > 0;
-    (is_number && !exponent.is_empty()).then(|| float(text)).flatten()
+    if is_number && !exponent.is_empty() { parse_float(text) } else { None }
 }
 
-/// Parses a 64-bit floating-point number. A number beyond its range stays a string. A whole number becomes an integer,
+/// Parses a 64-bit floating-point number. A number out of range stays a string. A whole number becomes an integer,
 /// as in the conversion to JSON.
-fn float(text: &str) -> Option<Number> {
+fn parse_float(text: &str) -> Option<Number> {
     let number: f64 = text.parse().ok().filter(|number: &f64| number.is_finite())?;
     number.to_string().parse::<i64>().map_or_else(|_| Number::from_f64(number), |whole| Some(whole.into()))
 }
 
 /// Parses a binary number with a sign after `0b`, which go-yaml accepts.
-fn signed_binary(text: &str) -> Option<Number> {
+fn parse_signed_binary(text: &str) -> Option<Number> {
     i64::from_str_radix(text.strip_prefix("0b")?, 2).ok().map(Number::from)
 }
 
-fn typed(text: &str, wanted: &str) -> Result<Value, ScalarError> {
-    let value = plain(text)?;
+fn resolve_tagged(text: &str, wanted: &str) -> Result<Value, ScalarError> {
+    let value = resolve_plain(text)?;
     let fits = match (&value, wanted) {
         (Value::Bool(_), "bool") | (Value::Null, "null") | (Value::Number(_), "float") => true,
-        (Value::Number(_), "int") => integer(&text.replace('_', "")).is_some(),
+        (Value::Number(_), "int") => parse_integer(&text.replace('_', "")).is_some(),
         _ => false,
     };
     if fits {
@@ -168,7 +174,7 @@ fn typed(text: &str, wanted: &str) -> Result<Value, ScalarError> {
     }
 }
 
-fn binary(text: &str) -> Result<Value, ScalarError> {
+fn decode_binary(text: &str) -> Result<Value, ScalarError> {
     let digits: String = text.chars().filter(|character| !character.is_ascii_whitespace()).collect();
     let bytes = STANDARD.decode(digits).map_err(|_| ScalarError::InvalidBase64)?;
     Ok(String::from_utf8_lossy(&bytes).into())

@@ -1,6 +1,6 @@
 //! Splits a file into documents like kubectl's decoder (`k8s.io/apimachinery/pkg/util/yaml`).
 //!
-//! A file that begins with `{` is read as a stream of JSON values until that fails. The rest, or the whole file if it
+//! A file that begins with `{` is read as a stream of JSON values until the first error. The rest, or a whole file that
 //! doesn't begin with `{`, is split at lines that begin with `---`.
 
 use super::SyntaxError;
@@ -16,7 +16,7 @@ const DOCUMENTS_MAX: usize = 100_000;
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Chunk {
     pub(super) span: Span,
-    /// Why the text isn't JSON, if it begins like JSON.
+    /// The JSON parser's error, if the text begins like JSON.
     pub(super) not_json: Option<SyntaxError>,
 }
 
@@ -24,17 +24,21 @@ impl Chunk {
     fn new(start: usize, end: usize) -> Self {
         Self { span: Span::new(start, end), not_json: None }
     }
+
+    fn unless_blank(text: &str, start: usize, end: usize) -> Option<Self> {
+        Some(Self::new(start, end)).filter(|chunk| !chunk.span.of(text).trim().is_empty())
+    }
 }
 
 /// Splits a file into documents. A separator that kubectl doesn't accept is an error, but
 /// still separates documents here.
 pub(super) fn split(text: &str) -> (Vec<Chunk>, Vec<SyntaxError>) {
-    let (mut chunks, at, not_json) = json_values(text);
+    let (mut chunks, at, not_json) = split_json_values(text);
     let begins_with_json = !chunks.is_empty();
     let mut errors = Vec::new();
-    yaml_documents(text, at, &mut chunks, &mut errors);
+    split_yaml_documents(text, at, &mut chunks, &mut errors);
 
-    if let Some(first) = chunks.first_mut().filter(|_| !begins_with_json) {
+    if !begins_with_json && let Some(first) = chunks.first_mut() {
         first.not_json = not_json;
     }
 
@@ -45,8 +49,8 @@ pub(super) fn split(text: &str) -> (Vec<Chunk>, Vec<SyntaxError>) {
     (chunks, errors)
 }
 
-/// Returns the JSON values at the beginning of a file, where they end, and why the rest isn't JSON.
-fn json_values(text: &str) -> (Vec<Chunk>, usize, Option<SyntaxError>) {
+/// Returns the JSON values at the beginning of a file, the offset after the last value, and why the rest isn't JSON.
+fn split_json_values(text: &str) -> (Vec<Chunk>, usize, Option<SyntaxError>) {
     let mut chunks = Vec::new();
     if !text.trim_start().starts_with('{') {
         return (chunks, 0, None);
@@ -68,29 +72,32 @@ fn json_values(text: &str) -> (Vec<Chunk>, usize, Option<SyntaxError>) {
 }
 
 fn json_error(text: &str, error: &serde_json::Error) -> SyntaxError {
-    let line_start = |number: usize| match number {
-        0 | 1 => 0,
-        _ => text.match_indices('\n').nth(number - 2).map_or(text.len(), |(at, _)| at + 1),
-    };
-    let at = (line_start(error.line()) + error.column().saturating_sub(1)).min(text.len());
+    let at = (line_start(text, error.line()) + error.column().saturating_sub(1)).min(text.len());
 
     let sentence = error.to_string();
     match sentence.rsplit_once(" at line ").map_or(&*sentence, |(sentence, _)| sentence) {
-        // serde_json has no error category for this.
+        // serde_json has no error category for the nesting limit.
         "recursion limit exceeded" => SyntaxError::too_deep(text, at),
         sentence => SyntaxError::at(text, at, sentence.to_owned()),
     }
 }
 
-fn yaml_documents(text: &str, from: usize, chunks: &mut Vec<Chunk>, errors: &mut Vec<SyntaxError>) {
-    let document =
-        |start, end| Some(Chunk::new(start, end)).filter(|chunk| !chunk.span.of(text).trim().is_empty());
-    let (mut start, mut at) = (from, from);
+/// Returns the offset of a line. `number` counts from 1.
+fn line_start(text: &str, number: usize) -> usize {
+    match number {
+        0 | 1 => 0,
+        _ => text.match_indices('\n').nth(number - 2).map_or(text.len(), |(at, _)| at + 1),
+    }
+}
+
+fn split_yaml_documents(text: &str, from: usize, chunks: &mut Vec<Chunk>, errors: &mut Vec<SyntaxError>) {
+    let mut start = from;
+    let mut at = from;
     for line in text.get(from..).unwrap_or_default().split_inclusive('\n') {
         if let Some(rest) = line.strip_prefix(SEPARATOR) {
-            chunks.extend(document(start, at));
+            chunks.extend(Chunk::unless_blank(text, start, at));
             start = at + line.len();
-            errors.extend(bad_separator(rest, at));
+            errors.extend(check_separator(rest, at));
             if chunks.len() + errors.len() > DOCUMENTS_MAX {
                 return;
             }
@@ -98,11 +105,11 @@ fn yaml_documents(text: &str, from: usize, chunks: &mut Vec<Chunk>, errors: &mut
         at += line.len();
     }
 
-    chunks.extend(document(start, text.len()));
+    chunks.extend(Chunk::unless_blank(text, start, text.len()));
 }
 
-/// Returns an error if a document begins on the line of `---`. YAML allows that, but kubectl doesn't.
-fn bad_separator(rest: &str, line: usize) -> Option<SyntaxError> {
+/// Returns an error if a document begins on the line of `---`. YAML allows such a line, but kubectl doesn't.
+fn check_separator(rest: &str, line: usize) -> Option<SyntaxError> {
     let content = rest.trim();
     if content.is_empty() || content.starts_with('#') {
         return None;

@@ -199,7 +199,8 @@ fn nesting_is_bounded() {
     for level in 1..200 {
         let _ = writeln!(text, "a{level}: &a{level} [*a{}]", level - 1);
     }
-    assert_eq!(error(&text).0, "lists and mappings are nested deeper than 128");
+    let (message, _) = error(&text);
+    assert_eq!(message, "lists and mappings are nested deeper than 128");
 }
 
 #[test]

@@ -20,7 +20,7 @@ pub(crate) const WOULD_BE_REJECTED: &str = "would be rejected: ";
 /// Begins the warning about a violation of a rule with the level `warn`.
 pub(crate) const ONLY_A_WARNING: &str = "only a warning here: ";
 
-/// Cuts a value to [`VALUE_MAX`] characters, escapes it and puts it in quotes.
+/// Returns a value in quotes, escaped and cut to [`VALUE_MAX`] characters.
 pub fn quoted(value: &str) -> String {
     let shown = shortened(value, VALUE_MAX);
     format!("\"{}\"", escaped(&shown).replace('"', "\\\""))
@@ -87,7 +87,7 @@ pub fn replaced(text: &str) -> String {
         .collect()
 }
 
-/// Whether a terminal, a log or an HTTP header would interpret a character instead of showing it.
+/// Whether a terminal, a log or an HTTP header would interpret a character as a command or as formatting.
 pub(crate) fn is_unsafe(character: char) -> bool {
     character.is_control()
         || matches!(character,
@@ -95,7 +95,7 @@ pub(crate) fn is_unsafe(character: char) -> bool {
             | '\u{2060}'..='\u{206f}' | '\u{feff}' | '\u{fff9}'..='\u{fffb}')
 }
 
-/// Returns an error with all its causes, each once.
+/// Returns an error with all causes, each once.
 pub fn causes(error: &dyn Error) -> String {
     let mut text = error.to_string();
     let mut cause = error.source();
@@ -122,7 +122,7 @@ pub fn hexadecimal(bytes: &[u8]) -> String {
     digits.filter_map(|digit| char::from_digit(digit.into(), 16)).collect()
 }
 
-/// Cuts text to at most `max` characters: keeps both ends, with an ellipsis between them.
+/// Cuts text to at most `max` characters: keeps both ends, with an ellipsis in the middle.
 pub fn shortened(text: &str, max: usize) -> String {
     // A text has at most as many characters as bytes, so nearly every text needs no count.
     if text.len() <= max || text.chars().count() <= max {
@@ -130,34 +130,34 @@ pub fn shortened(text: &str, max: usize) -> String {
     }
 
     let kept = max.saturating_sub(1);
-    let (head, tail) = (kept - kept / 2, kept / 2);
+    let tail = kept / 2;
+    let head = kept - tail;
+
     let tail_start = text.char_indices().rev().nth(tail.saturating_sub(1)).map_or(text.len(), |(at, _)| at);
     let start: String = text.chars().take(head).collect();
     let end = if tail == 0 { "" } else { text.get(tail_start..).unwrap_or_default() };
     format!("{start}…{end}")
 }
 
-/// Returns a number with its noun, such as `1 key` or `2 keys`.
+/// Returns a number with a noun, such as `1 key` or `2 keys`.
 pub(crate) fn counted<N: Copy + Display + PartialEq + From<u8>>(count: N, noun: &str) -> String {
     if count == N::from(1) { format!("1 {noun}") } else { format!("{count} {noun}s") }
 }
 
 /// Units of sizes, from 1024 bytes on.
-const UNITS: [&str; 4] = ["KiB", "MiB", "GiB", "TiB"];
+const SIZE_UNITS: [&str; 4] = ["KiB", "MiB", "GiB", "TiB"];
 
 /// Formats bytes in the largest unit of which there is at least one, with one decimal.
 pub fn size(bytes: u64) -> String {
     const STEP: u64 = 1024;
 
-    let powers = UNITS.iter().zip([STEP, STEP.pow(2), STEP.pow(3), STEP.pow(4)]);
-    let largest = powers.rev().find(|(_, unit)| bytes >= *unit);
-    largest.map_or_else(
-        || format!("{bytes} B"),
-        |(name, unit)| {
-            let tenths = u128::from(bytes) * 10 / u128::from(unit);
-            format!("{}.{} {name}", tenths / 10, tenths % 10)
-        },
-    )
+    let powers = SIZE_UNITS.iter().zip([STEP, STEP.pow(2), STEP.pow(3), STEP.pow(4)]);
+    let Some((name, unit)) = powers.rev().find(|(_, unit)| bytes >= *unit) else {
+        return format!("{bytes} B");
+    };
+
+    let tenths = u128::from(bytes) * 10 / u128::from(unit);
+    format!("{}.{} {name}", tenths / 10, tenths % 10)
 }
 
 /// Quotes text for a shell, if necessary.

@@ -1,7 +1,7 @@
-//! Builds the parts of a message. Each knows which of its words quote a manifest, and which name a value to write.
+//! Builds the parts of a message. Each part records which words quote a manifest, and which name a value to write.
 //!
 //! The audit log looks for credentials only in the quotes, and a test writes each value into the manifest. Text that is
-//! borrowed from a manifest isn't `'static`, so it gets into a phrase only through a function such as [`quote`].
+//! borrowed from a manifest isn't `'static`, and so gets into a phrase only through a function such as [`quote`].
 
 use std::borrow::Cow;
 use std::fmt::{self, Display};
@@ -27,7 +27,7 @@ pub(crate) use phrase;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Phrase {
     text: Cow<'static, str>,
-    /// The quotes among them are in the order of the text.
+    /// The marks of quotes are in the order of the text.
     marks: Vec<Mark>,
 }
 
@@ -40,9 +40,9 @@ struct Mark {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 enum Role {
-    /// They quote a manifest.
+    /// The words quote a manifest.
     Quote,
-    /// They are the value or the key of an edit, as YAML.
+    /// The words are the value or the key of an edit, as YAML.
     Suggestion(Suggestion),
 }
 
@@ -50,27 +50,27 @@ enum Role {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Suggestion {
     pub(crate) action: Action,
-    /// The field to edit, if it isn't the one that the message is about.
+    /// The field to edit, if the message is about another field.
     pub(crate) field: Option<Cow<'static, str>>,
 }
 
-/// What a suggestion does to its field.
+/// What a suggestion does to the field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Action {
     /// Writes a value.
     Write,
-    /// Writes one of all values that the field allows. Most need other fields to match.
+    /// Writes one of all values that the field allows. Most of these values need other fields to match.
     Choose,
-    /// Gives it another key.
+    /// Gives the field another key.
     Rename,
-    /// Removes it.
+    /// Removes the field.
     Remove,
 }
 
-/// What is wrong, and what to do about it.
+/// A problem and the fix.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Mistake {
-    /// Empty if the value says it all.
+    /// Empty if the rejected value needs no explanation.
     pub(crate) problem: Phrase,
     pub(crate) fix: Phrase,
 }
@@ -142,12 +142,12 @@ impl Phrase {
         self.text.is_empty()
     }
 
-    /// Whether it quotes a manifest.
+    /// Whether the phrase quotes a manifest.
     pub(crate) fn has_quotes(&self) -> bool {
         self.quotes().next().is_some()
     }
 
-    /// Returns its quotes without our words between them.
+    /// Returns only the quotes, concatenated.
     pub(crate) fn quoted_text(&self) -> String {
         self.quotes().filter_map(|range| self.text.get(range.clone())).collect()
     }
@@ -163,7 +163,7 @@ impl Phrase {
         Self { text: text.into(), ..Self::default() }
     }
 
-    /// Lists the edits that it names, each with its words.
+    /// Lists the edits that the phrase names, each with the marked words.
     #[cfg(test)]
     pub(crate) fn suggestions(&self) -> impl Iterator<Item = (&Suggestion, &str)> {
         self.marks.iter().filter_map(|mark| match &mark.role {
@@ -172,7 +172,7 @@ impl Phrase {
         })
     }
 
-    /// Says that its edits are for another field than the one that the message is about.
+    /// Says that the phrase's edits are for another field than the one that the message is about.
     pub(crate) fn at(mut self, field: impl Into<Cow<'static, str>>) -> Self {
         let field = field.into();
         for mark in &mut self.marks {
@@ -237,14 +237,14 @@ pub(crate) const fn count_holes(template: &str) -> usize {
     count
 }
 
-/// Quotes a text of the manifest, or one that is derived from it, in quotation marks.
+/// Quotes a text that is taken or derived from the manifest, in quotation marks.
 pub(crate) fn quote(text: &str) -> Phrase {
     let shown = quoted(text);
     let within_marks = 1..shown.len() - 1;
     Phrase::quoting(shown, within_marks)
 }
 
-/// Does the same without quotation marks.
+/// Quotes like [`quote`], but without quotation marks.
 pub(crate) fn bare(text: impl Display) -> Phrase {
     let shown = escaped(&shortened(&text.to_string(), VALUE_MAX));
     let whole = 0..shown.len();

@@ -9,15 +9,15 @@ use crate::text::phrase::plain;
 use crate::text::typos::count_typos;
 use crate::util::tree::Tree;
 
-/// Most unknown fields that are examined in a review. Each takes a search in all known ones.
+/// Most unknown fields that are examined in a review. Each field takes a search in all known fields.
 const UNKNOWN_MAX: usize = 100;
 /// No longer name is similar to a known one.
 const NAME_MAX: usize = 64;
-/// A longer name is too specific to be that of a newer field, however far it is from its place.
+/// A known name that is longer than this counts as misplaced at any distance: a newer field wouldn't reuse the name.
 const GENERIC_NAME_MAX: usize = 10;
 
-pub(super) fn find(body: &str) -> Vec<Finding> {
-    let mut search = Search::default();
+pub(super) fn find_typos(body: &str) -> Vec<Finding> {
+    let mut search = TypoSearch::default();
     if let Ok(review) = serde_json::from_str(body) {
         search.visit(&review, &REVIEW, &Path::Root);
     }
@@ -25,14 +25,14 @@ pub(super) fn find(body: &str) -> Vec<Finding> {
 }
 
 #[derive(Default)]
-struct Search {
+struct TypoSearch {
     /// The names that lead to the visited value.
     parents: Vec<&'static str>,
-    unknown: usize,
+    unknown_count: usize,
     found: Vec<Finding>,
 }
 
-impl Search {
+impl TypoSearch {
     fn visit(&mut self, value: &Tree<'_>, known: &'static KnownFields, path: &Path<'_>) {
         if known.fields.is_empty() {
             return;
@@ -60,8 +60,8 @@ impl Search {
     }
 
     fn examine(&mut self, name: &str, value: &Tree<'_>, siblings: &KnownFields, parent: &Path<'_>) {
-        self.unknown += 1;
-        if self.unknown > UNKNOWN_MAX || name.len() > NAME_MAX {
+        self.unknown_count += 1;
+        if self.unknown_count > UNKNOWN_MAX || name.len() > NAME_MAX {
             return;
         }
 
@@ -95,7 +95,7 @@ fn advise_name(name: &str, value: &Tree<'_>, siblings: &KnownFields) -> Option<S
     Some(format!("write \"{meant}\"{}", if lacks_list { ", with a list" } else { "" }))
 }
 
-/// Returns the number of wrong letters, or `None` if that is too many for a typo.
+/// Returns the number of wrong letters, or `None` if there are too many for a typo.
 fn count_tolerated_typos(typed: &str, known: &str) -> Option<usize> {
     let wrong = count_typos(typed, known);
     let tolerated = match known.len() {
@@ -110,12 +110,12 @@ fn count_tolerated_typos(typed: &str, known: &str) -> Option<usize> {
 
 /// Completes the first or the last word of a name, such as `bootstrap` or `tls`.
 fn advise_longer_name(name: &str, siblings: &KnownFields) -> Option<String> {
-    let has_word = |known: &&String| {
-        let mut splits = known.match_indices(char::is_uppercase).map(|(at, _)| known.split_at(at));
-        splits.any(|(start, end)| start.eq_ignore_ascii_case(name) || end.eq_ignore_ascii_case(name))
-    };
-    let meant: Vec<String> =
-        siblings.fields.keys().filter(has_word).map(|known| format!("\"{known}\"")).collect();
+    let meant: Vec<String> = siblings
+        .fields
+        .keys()
+        .filter(|known| has_outer_words(known, name))
+        .map(|known| format!("\"{known}\""))
+        .collect();
     if meant.is_empty() {
         return None;
     }
@@ -123,22 +123,30 @@ fn advise_longer_name(name: &str, siblings: &KnownFields) -> Option<String> {
     Some(format!("write {}", meant.join(" or ")))
 }
 
-/// Names the nearest places of a field, if they are at most `levels_max` levels up and down from its parents.
+/// Whether a name in camel case begins or ends with these whole words.
+fn has_outer_words(known: &str, words: &str) -> bool {
+    let mut splits = known.match_indices(char::is_uppercase).map(|(at, _)| known.split_at(at));
+    splits.any(|(start, end)| start.eq_ignore_ascii_case(words) || end.eq_ignore_ascii_case(words))
+}
+
+/// Names the nearest known paths of a field that are at most `levels_max` levels up and down from `parents`.
 fn advise_place(name: &str, parents: &[&str], levels_max: usize) -> Option<String> {
     let other_object = if parents.contains(&"oldObject") { "object" } else { "oldObject" };
     let mut places = REVIEW.find_paths(name);
     places.retain(|place| !matches!(place.as_slice(), [_, object, _, ..] if *object == other_object));
-    let levels_to = |place: &Vec<&str>| {
-        let shared = place.iter().zip(parents).take_while(|(one, other)| one == other).count();
-        (parents.len() + place.len()).saturating_sub(2 * shared + 1)
-    };
 
-    let fewest = places.iter().map(levels_to).min()?;
+    let fewest = places.iter().map(|place| count_levels(parents, place)).min()?;
     if fewest > levels_max {
         return None;
     }
 
-    places.retain(|place| levels_to(place) == fewest);
+    places.retain(|place| count_levels(parents, place) == fewest);
     let paths: Vec<String> = places.iter().take(2).map(|place| place.join(".")).collect();
     Some(format!("move it to {}", paths.join(" or ")))
+}
+
+/// Counts the levels up and down from `parents` to the parent of the field at `place`.
+fn count_levels(parents: &[&str], place: &[&str]) -> usize {
+    let shared = place.iter().zip(parents).take_while(|(one, other)| one == other).count();
+    (parents.len() + place.len()).saturating_sub(2 * shared + 1)
 }

@@ -1,4 +1,4 @@
-//! The annotations of this program, of which a mistyped one would silently do nothing, and those of pods that the API
+//! The annotations of this program, where a typo would silently do nothing, and the pod annotations that the API
 //! server validates itself.
 
 use std::borrow::Cow;
@@ -18,11 +18,11 @@ const CONTAINER_SECCOMP: &str = "container.seccomp.security.alpha.kubernetes.io/
 const DELETION_COST: &str = "controller.kubernetes.io/pod-deletion-cost";
 const MIRROR: &str = "kubernetes.io/config.mirror";
 
-/// Checks the names and values of the annotations, and that none of this program's is in another map.
+/// Checks the names and values of the annotations, and that no annotation of this program is in another map.
 pub(super) fn annotations(view: &View<'_>, settings: &Settings, report: &mut Report) {
     if let Some(metadata) = view.etcd.metadata.get() {
         for (name, value) in entries(&metadata.annotations) {
-            report.add(check_own(name, value.text(), view));
+            report.add(check_own_annotation(name, value.text(), view));
         }
         check_labels("metadata.labels", &metadata.labels, report);
     }
@@ -30,7 +30,7 @@ pub(super) fn annotations(view: &View<'_>, settings: &Settings, report: &mut Rep
     let Some(spec) = view.spec() else { return };
     check_labels("spec.labels", &spec.labels, report);
     for (name, value) in entries(&spec.annotations) {
-        report.add(check_for_pods(name, value.text(), view, settings));
+        report.add(check_pod_annotation(name, value.text(), view, settings));
     }
 }
 
@@ -38,7 +38,7 @@ fn entries<'m, 'a>(map: &'m Field<StringMap<'a>>) -> &'m [(Cow<'a, str>, Field<T
     map.get().map_or(&[], |StringMap(entries)| entries)
 }
 
-fn check_own(name: &str, value: Option<&str>, view: &View<'_>) -> Option<Finding> {
+fn check_own_annotation(name: &str, value: Option<&str>, view: &View<'_>) -> Option<Finding> {
     let field = format_args!("metadata.annotations[{name}]");
     if let Some(known) = ANNOTATIONS.iter().find(|known| known.name == name) {
         let value = value.filter(|value| !(known.accepts)(value))?;
@@ -46,7 +46,7 @@ fn check_own(name: &str, value: Option<&str>, view: &View<'_>) -> Option<Finding
         return Some(draft.fix(phrase!("write {}", known.values)));
     }
 
-    let fix = match meant(name) {
+    let fix = match find_similar_annotation(name) {
         Some(meant) if meant.name == RESTORE && view.store().is_none() => {
             phrase!(
                 "write \"{}\" and name its backup in {}, or {}",
@@ -70,7 +70,7 @@ fn short_name(annotation: &Annotation) -> &'static str {
 }
 
 /// Returns the annotation whose domain and name are similar to a key's. Of two equally similar ones, the later one wins.
-fn meant(key: &str) -> Option<&'static Annotation> {
+fn find_similar_annotation(key: &str) -> Option<&'static Annotation> {
     if !has_similar_domain(key) {
         return None;
     }
@@ -93,13 +93,18 @@ fn misplaced(field: impl Display, name: &str, problem: &'static str) -> Finding 
     invalid(field, name).because(problem).fix("write it in metadata.annotations").at_key()
 }
 
-/// Checks an entry of `spec.annotations`. The API server rejects the StatefulSet because of those that it knows.
-fn check_for_pods(name: &str, value: Option<&str>, view: &View<'_>, settings: &Settings) -> Option<Finding> {
+/// Checks an entry of `spec.annotations`. The API server rejects the StatefulSet if a well-known annotation is invalid.
+fn check_pod_annotation(
+    name: &str,
+    value: Option<&str>,
+    view: &View<'_>,
+    settings: &Settings,
+) -> Option<Finding> {
     let field = format_args!("spec.annotations[{name}]");
     if name.starts_with(PREFIX) {
         Some(misplaced(field, name, "these are the pods' annotations"))
     } else if let Some(container) = name.strip_prefix(APP_ARMOR) {
-        let containers = containers(view, settings);
+        let containers = container_names(view, settings);
         if containers.contains(&container) {
             return check_profile(field, value?, "");
         }
@@ -112,7 +117,7 @@ fn check_for_pods(name: &str, value: Option<&str>, view: &View<'_>, settings: &S
     } else if name == POD_SECCOMP || name.starts_with(CONTAINER_SECCOMP) {
         check_profile(field, value?, "docker/default")
     } else if name == DELETION_COST {
-        let cost = value.filter(|cost| !is_cost(cost))?;
+        let cost = value.filter(|cost| !is_deletion_cost(cost))?;
         Some(invalid(field, cost).fix("write a whole number that fits 32 bits, without + and leading zeros"))
     } else if name == MIRROR {
         Some(forbidden(field).because("only a kubelet's static pods can have it").fix(removal("remove it")))
@@ -121,7 +126,7 @@ fn check_for_pods(name: &str, value: Option<&str>, view: &View<'_>, settings: &S
     }
 }
 
-/// Checks the name of a profile of `AppArmor` or seccomp. Each of the two accepts one further name.
+/// Checks the name of a profile of `AppArmor` or seccomp. `further` is the one name that only this kind of profile accepts.
 fn check_profile(field: impl Display, profile: &str, further: &str) -> Option<Finding> {
     if ["runtime/default", "unconfined", further].contains(&profile) || profile.starts_with("localhost/") {
         return None;
@@ -135,12 +140,12 @@ fn check_profile(field: impl Display, profile: &str, further: &str) -> Option<Fi
     Some(unsupported(field, profile).fix(fix))
 }
 
-fn is_cost(text: &str) -> bool {
+fn is_deletion_cost(text: &str) -> bool {
     text.parse::<i32>().is_ok() && (text == "0" || !text.starts_with(['+', '0']))
 }
 
 /// Returns the names of the containers that the operator gives each pod.
-fn containers(view: &View<'_>, settings: &Settings) -> Vec<&'static str> {
+fn container_names(view: &View<'_>, settings: &Settings) -> Vec<&'static str> {
     let store = view.store_type();
     let mut containers = vec![CONTAINER];
     match settings.operator() {

@@ -1,4 +1,4 @@
-//! `spec.security`: certificates must be possible to issue, and a source cluster must accept them and the password.
+//! `spec.security`: certificates must be possible to issue, and a source cluster must accept the certificates and the password.
 
 use std::net::IpAddr;
 
@@ -74,6 +74,7 @@ fn check_issued(view: &View<'_>, tls: &IssuedTls<'_>, report: &mut Report) {
         let fix = phrase!("write another name, or {}", removal("remove the field"));
         report.add(draft.fix(fix).reads(&[PEER_AUTO_TLS, CLIENT_AUTO_TLS]));
     }
+
     check_issuer(Port::Clients.issuer_field(), &tls.issuer_ref, report);
     check_issuer(Port::Peers.issuer_field(), &tls.peer_issuer_ref, report);
     for (index, name) in items(&tls.extra_names).filter(|(_, name)| !is_host(name)) {
@@ -82,11 +83,8 @@ fn check_issued(view: &View<'_>, tls: &IssuedTls<'_>, report: &mut Report) {
     }
 
     let has_issuer = tls.issuer_ref.is_set() || tls.peer_issuer_ref.is_set();
-    report.add(check_lifetime(
-        "certificateLifetime",
-        &tls.certificate_lifetime,
-        if has_issuer { 60 } else { 10 },
-    ));
+    let minutes_min = if has_issuer { 60 } else { 10 };
+    report.add(check_lifetime("certificateLifetime", &tls.certificate_lifetime, minutes_min));
     report.add(check_lifetime("caLifetime", &tls.ca_lifetime, 30));
 
     let has_own_client_ca = tls.issuer_ref.is_absent() && view.is_issued(Port::Clients);
@@ -103,7 +101,7 @@ fn check_name(field: &str, name: &Field<Text<'_>>) -> Option<Finding> {
     Some(invalid(field, name).because("no object can have this name").fix("write a-z, 0-9, - and ."))
 }
 
-/// Whether the controller writes other things to a Secret, or pods mount it.
+/// Whether the controller writes other things to a Secret, or pods mount the Secret.
 fn has_other_use(view: &View<'_>, secret: &str) -> bool {
     let security = view.security().and_then(|security| security.own(None)).unwrap_or_default();
     let spec = OwnedSpec { security, ..OwnedSpec::default() };
