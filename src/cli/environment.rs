@@ -15,12 +15,12 @@ use crate::util::renamed::former_variable;
 /// Prefix of every flag's variable.
 const PREFIX: &str = "ETCD_WARDEN_";
 
-/// Never suggested: it starts an operator, which must not run next to etcd-druid.
-const CONTROLLER: &str = "ETCD_WARDEN_CONTROLLER";
+/// Never suggested: this variable starts an operator, which must not run next to etcd-druid.
+const CONTROLLER_VARIABLE: &str = "ETCD_WARDEN_CONTROLLER";
 
 /// A variable with our prefix that belongs to no flag.
 #[derive(Debug, PartialEq, Eq)]
-struct Unknown {
+struct UnknownVariable {
     name: String,
     /// The most similar variable of a flag; `None` if none is similar enough.
     nearest: Option<String>,
@@ -30,7 +30,7 @@ struct Unknown {
 pub(super) fn warn_of_unknown(command: &Command) {
     let set = std::env::vars_os().filter(|(_, value)| !value.is_empty());
     let names = set.map(|(name, _)| name.to_string_lossy().into_owned()).collect();
-    for Unknown { name, nearest } in unknown(&names, &variables(command)) {
+    for UnknownVariable { name, nearest } in find_unknown(&names, &flag_variables(command)) {
         let variable = escaped(&name);
         match nearest {
             Some(meant) => {
@@ -44,47 +44,57 @@ pub(super) fn warn_of_unknown(command: &Command) {
 }
 
 /// Returns the variables of a command's flags.
-fn variables(command: &Command) -> BTreeSet<String> {
+fn flag_variables(command: &Command) -> BTreeSet<String> {
     let variables = command.get_arguments().filter_map(|argument| argument.get_env());
     variables.map(|variable| variable.to_string_lossy().into_owned()).collect()
 }
 
-fn unknown(names: &BTreeSet<String>, variables: &BTreeSet<String>) -> Vec<Unknown> {
-    let is_known =
-        |name: &str| variables.iter().any(|known| known == name || former_variable(known) == Some(name));
-    let ours = names.iter().filter(|name| name.starts_with(PREFIX) && !is_known(name));
+fn find_unknown(names: &BTreeSet<String>, variables: &BTreeSet<String>) -> Vec<UnknownVariable> {
+    let ours = names.iter().filter(|name| name.starts_with(PREFIX) && !is_known(name, variables));
     let unknown = ours.filter(|name| !is_service_link(name, names));
-    unknown.map(|name| Unknown { name: name.clone(), nearest: suggest_variable(name, variables) }).collect()
+    unknown
+        .map(|name| UnknownVariable { name: name.clone(), nearest: suggest_variable(name, variables) })
+        .collect()
+}
+
+/// Whether a name is a flag's variable, or the former name of such a variable.
+fn is_known(name: &str, variables: &BTreeSet<String>) -> bool {
+    variables.iter().any(|known| known == name || former_variable(known) == Some(name))
 }
 
 /// Whether Kubernetes set a variable for a Service, in a pod with `enableServiceLinks`. For a Service called
-/// `etcd-warden` and its port 443 these are `ETCD_WARDEN_SERVICE_HOST`, `…_SERVICE_PORT`, `…_SERVICE_PORT_<name>`,
+/// `etcd-warden` with port 443, the variables are `ETCD_WARDEN_SERVICE_HOST`, `…_SERVICE_PORT`, `…_SERVICE_PORT_<name>`,
 /// `…_PORT`, and `…_PORT_443_TCP` with `_PROTO`, `_PORT` and `_ADDR`.
 fn is_service_link(name: &str, names: &BTreeSet<String>) -> bool {
-    type Fits = fn(&str) -> bool;
-    let marks: [(&str, Fits); 3] = [
-        ("_SERVICE_HOST", str::is_empty),
-        ("_SERVICE_PORT", |rest| rest.is_empty() || rest.starts_with('_')),
-        ("_PORT", |rest| {
-            rest.is_empty() || rest.trim_start_matches('_').starts_with(|c: char| c.is_ascii_digit())
-        }),
-    ];
-
-    marks.iter().any(|(mark, fits)| {
+    ["_SERVICE_HOST", "_SERVICE_PORT", "_PORT"].into_iter().any(|mark| {
         name.match_indices(mark).any(|(at, _)| {
             let (service, rest) = name.split_at(at);
-            let rest = rest.strip_prefix(mark).unwrap_or_default();
-            fits(rest) && names.contains(&format!("{service}_SERVICE_HOST"))
+            let suffix = rest.strip_prefix(mark).unwrap_or_default();
+            is_link_suffix(mark, suffix) && names.contains(&format!("{service}_SERVICE_HOST"))
         })
     })
 }
 
+/// Whether `suffix` may follow `mark` in the name of a Service's variable.
+fn is_link_suffix(mark: &str, suffix: &str) -> bool {
+    match mark {
+        _ if suffix.is_empty() => true,
+        "_SERVICE_PORT" => suffix.starts_with('_'),
+        "_PORT" => suffix.trim_start_matches('_').starts_with(|c: char| c.is_ascii_digit()),
+        _ => false,
+    }
+}
+
 /// Returns the variable that was probably meant. Of two equally similar variables, the later one wins.
 fn suggest_variable(name: &str, variables: &BTreeSet<String>) -> Option<String> {
-    let harmless = variables.iter().rev().filter(|variable| *variable != CONTROLLER);
-    let suffixes = harmless.filter_map(|variable| variable.strip_prefix(PREFIX));
-    let similar = rank_similar(name.strip_prefix(PREFIX)?, suffixes);
-    similar.first().map(|suffix| format!("{PREFIX}{suffix}"))
+    let harmless = variables.iter().rev().filter(|variable| *variable != CONTROLLER_VARIABLE);
+    let similar = rank_similar(without_prefix(name), harmless.map(|variable| without_prefix(variable)));
+    let best = *similar.first()?;
+    variables.iter().rfind(|variable| without_prefix(variable) == best).cloned()
+}
+
+fn without_prefix(variable: &str) -> &str {
+    variable.strip_prefix(PREFIX).unwrap_or(variable)
 }
 
 /// Adds to an error the variable that the value came from, if the flag isn't on the command line.
@@ -97,7 +107,7 @@ pub(super) fn with_variable(mut error: Error, command: &Command, arguments: &[Os
     };
 
     let is_given = |argument: &OsString| argument.to_string_lossy().starts_with(&shown);
-    let Some(variable) = variable_of(command, shown.trim_start_matches('-')) else { return error };
+    let Some(variable) = find_flag_variable(command, shown.trim_start_matches('-')) else { return error };
     if !shown.starts_with("--") || arguments.iter().any(is_given) || std::env::var_os(&variable).is_none() {
         return error;
     }
@@ -108,10 +118,10 @@ pub(super) fn with_variable(mut error: Error, command: &Command, arguments: &[Os
 }
 
 /// Returns the variable of a flag. Searches subcommands, too.
-fn variable_of(command: &Command, flag: &str) -> Option<String> {
+fn find_flag_variable(command: &Command, flag: &str) -> Option<String> {
     let mut own = command.get_arguments().filter(|argument| argument.get_long() == Some(flag));
     let own = own.find_map(|argument| argument.get_env()).map(|name| name.to_string_lossy().into_owned());
-    own.or_else(|| command.get_subcommands().find_map(|below| variable_of(below, flag)))
+    own.or_else(|| command.get_subcommands().find_map(|below| find_flag_variable(below, flag)))
 }
 
 #[cfg(test)]
@@ -124,7 +134,7 @@ mod tests {
     }
 
     fn serve() -> BTreeSet<String> {
-        variables(command().find_subcommand("serve").unwrap())
+        flag_variables(command().find_subcommand("serve").unwrap())
     }
 
     #[test]
@@ -136,9 +146,9 @@ mod tests {
             ("ETCD_WARDEN_PORT", None),
             ("ETCD_WARDEN_LISTEN_PORT", None),
         ] {
-            let found = unknown(&set(&[name, "ETCD_WARDEN_LISTEN", "PATH", "ETCD_WARDENER"]), &serve());
+            let found = find_unknown(&set(&[name, "ETCD_WARDEN_LISTEN", "PATH", "ETCD_WARDENER"]), &serve());
             let nearest = nearest.map(str::to_owned);
-            assert_eq!(found, [Unknown { name: name.to_owned(), nearest }]);
+            assert_eq!(found, [UnknownVariable { name: name.to_owned(), nearest }]);
         }
     }
 
@@ -160,7 +170,7 @@ mod tests {
 
     #[test]
     fn service_variables_are_ignored_and_no_flag_has_them() {
-        assert_eq!(unknown(&set(&LINKS), &serve()), []);
+        assert_eq!(find_unknown(&set(&LINKS), &serve()), []);
         for variable in serve() {
             let with_links = &set(&LINKS) | &set(&[&variable]);
             assert!(!is_service_link(&variable, &with_links), "{variable} may come from Kubernetes");

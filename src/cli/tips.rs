@@ -5,51 +5,55 @@ use std::ffi::OsString;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Command, Error};
 
-/// The command and the flag that start an operator. No tip names them: next to etcd-druid, two operators would undo each
+/// The command and the flag that start an operator. No tip names either: next to etcd-druid, two operators would undo each
 /// other's work.
 const CONTROLLER: &str = "controller";
 const CONTROLLER_FLAG: &str = "--controller";
 
-/// Commands that people try, and the one that they mean.
-const COMMANDS: [(&[&str], &str); 3] = [
+/// Commands that people try, each group with the command that is meant.
+const COMMAND_SYNONYMS: [(&[&str], &str); 3] = [
     (&["webhook", "admission", "server", "run", "start"], "serve"),
     (&["validate", "check"], "lint"),
     (&["rules", "rule", "docs"], "explain"),
 ];
 
 /// Flags that people try, and what to write instead.
-struct Slip {
+struct FlagTip {
     tried: &'static [&'static str],
     /// The tip applies to each command that has this flag.
     flag: &'static str,
     tip: &'static str,
 }
 
-const WARN_ONLY: &[&str] = &["--warn-only", "--warn", "--dry-run", "--audit-only", "--enforcement"];
+const WARN_ONLY_FLAGS: &[&str] = &["--warn-only", "--warn", "--dry-run", "--audit-only", "--enforcement"];
 
 /// The first row that applies gives the tip.
-const FLAGS: [Slip; 6] = [
-    Slip { tried: WARN_ONLY, flag: "enforcement", tip: "for warn-only mode, write '--enforcement warn'" },
-    Slip {
-        tried: WARN_ONLY,
+const FLAG_TIPS: [FlagTip; 6] = [
+    FlagTip {
+        tried: WARN_ONLY_FLAGS,
+        flag: "enforcement",
+        tip: "for warn-only mode, write '--enforcement warn'",
+    },
+    FlagTip {
+        tried: WARN_ONLY_FLAGS,
         flag: "rule-levels",
         tip: "to turn rejections into warnings, write --rule-levels '*=warn'",
     },
-    Slip {
+    FlagTip {
         tried: &["--controller-user", CONTROLLER_FLAG],
         flag: "with-controller",
         tip: "if etcd-warden's controller runs your Etcds, write '--with-controller', which takes no value",
     },
-    Slip {
+    FlagTip {
         tried: &["--port", "--address", "--host", "--bind"],
         flag: "listen",
         tip: "write address and port together: '--listen 127.0.0.1:9443'",
     },
-    Slip { tried: &["--json"], flag: "format", tip: "write '--format json'" },
-    Slip { tried: &["--json"], flag: "output", tip: "write '--output json'" },
+    FlagTip { tried: &["--json"], flag: "format", tip: "write '--format json'" },
+    FlagTip { tried: &["--json"], flag: "output", tip: "write '--output json'" },
 ];
 
-/// Replaces clap's suggestions where a table knows better, and removes those that would start an operator.
+/// Replaces clap's suggestions where a table knows better, and removes the suggestions that would start an operator.
 pub(super) fn improve(mut error: Error, root: &Command, arguments: &[OsString]) -> Error {
     match error.kind() {
         ErrorKind::InvalidSubcommand => suggest_command(&mut error, root),
@@ -60,10 +64,10 @@ pub(super) fn improve(mut error: Error, root: &Command, arguments: &[OsString]) 
 }
 
 fn suggest_command(error: &mut Error, root: &Command) {
-    let tried = context(error, ContextKind::InvalidSubcommand);
+    let tried = context_text(error, ContextKind::InvalidSubcommand);
     let groups = root.get_subcommands().filter(|group| group.find_subcommand(&tried).is_some());
     let mut meant: Vec<String> = groups.map(|group| format!("{group} {tried}")).collect();
-    for (words, command) in COMMANDS {
+    for (words, command) in COMMAND_SYNONYMS {
         if words.contains(&tried.as_str()) {
             meant.insert(0, command.to_owned());
         }
@@ -81,30 +85,30 @@ fn suggest_command(error: &mut Error, root: &Command) {
 }
 
 fn suggest_flag(error: &mut Error, command: &Command) {
-    let mut tried = context(error, ContextKind::InvalidArg);
-    let is_like_controller = context(error, ContextKind::SuggestedArg) == CONTROLLER_FLAG;
+    let mut tried = context_text(error, ContextKind::InvalidArg);
+    let is_like_controller = context_text(error, ContextKind::SuggestedArg) == CONTROLLER_FLAG;
     if is_like_controller {
         CONTROLLER_FLAG.clone_into(&mut tried);
     }
 
     let has_flag = |name: &str| command.get_arguments().any(|flag| flag.get_long() == Some(name));
-    let slip = FLAGS.iter().find(|slip| slip.tried.contains(&tried.as_str()) && has_flag(slip.flag));
-    if slip.is_some() || is_like_controller {
+    let row = FLAG_TIPS.iter().find(|row| row.tried.contains(&tried.as_str()) && has_flag(row.flag));
+    if row.is_some() || is_like_controller {
         error.remove(ContextKind::SuggestedArg);
-        // clap writes its suggestion into the usage, too.
+        // clap writes the suggestion into the usage, too.
         error.remove(ContextKind::Usage);
     }
 
-    // clap's tip to pass the flag as a value would make it the name of a file.
+    // clap's tip to pass the flag as a value would make the flag the name of a file.
     if command.get_name() != "etcdctl" && !command.has_subcommands() {
         error.remove(ContextKind::Suggested);
     }
-    if let Some(slip) = slip {
-        error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![slip.tip.into()]));
+    if let Some(row) = row {
+        error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![row.tip.into()]));
     }
 }
 
-fn context(error: &Error, kind: ContextKind) -> String {
+fn context_text(error: &Error, kind: ContextKind) -> String {
     error.get(kind).map(ToString::to_string).unwrap_or_default()
 }
 

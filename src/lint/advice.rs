@@ -7,25 +7,29 @@ use crate::rules::{Findings, Settings, list_enforcers};
 use crate::text::quoted;
 use std::collections::{HashMap, HashSet};
 
-/// Reports a mistyped required field once, at its place. Otherwise there would be an error about the missing field, and
+/// Reports a mistyped required field once, at the typo. Otherwise there would be an error about the missing field, and
 /// one about the unknown one. Adds the other unknown fields to the findings.
 pub(super) fn merge_mistyped(findings: &mut Vec<Finding>, unknown: Vec<UnknownField>) {
     let missing =
         findings.iter().enumerate().filter(|(_, finding)| finding.place.is_some_and(|place| place.missing));
     let mut missing: HashMap<String, usize> =
         missing.rev().filter_map(|(at, finding)| Some((finding.field.clone()?, at))).collect();
+
     for UnknownField { finding, typo } in unknown {
-        let pair = typo.and_then(|typo| Some((findings.get_mut(missing.remove(&typo.meant)?)?, typo.name)));
-        if let Some((missing, name)) = pair {
-            missing.message = format!("{}: {} is no field", missing.message, quoted(&name));
-            (missing.place, missing.help) = (finding.place, finding.help);
+        if let Some(typo) = typo
+            && let Some(index) = missing.remove(&typo.meant)
+            && let Some(required) = findings.get_mut(index)
+        {
+            required.message = format!("{}: {} is no field", required.message, quoted(&typo.name));
+            required.place = finding.place;
+            required.help = finding.help;
         } else {
             findings.push(finding);
         }
     }
 }
 
-/// Keeps one warning for each unknown value, however many rules read it.
+/// Keeps one warning for each unknown value, however many rules read the value.
 pub(super) fn merge_variables(findings: &mut Vec<Finding>) {
     let mut seen = HashSet::new();
     findings.retain(|finding| {
@@ -40,7 +44,7 @@ pub(super) fn merge_encrypted(findings: &mut Vec<Finding>) {
         .retain(|finding| finding.message != own::ENCRYPTED || !std::mem::replace(&mut is_reported, true));
 }
 
-/// Names `--with-controller` at the findings that are only about etcd-druid: those that the rules have for it, and not for the controller.
+/// Names `--with-controller` at the findings that are only about etcd-druid: the findings in `for_druid` that `for_controller` lacks.
 pub(super) fn name_controller_flag(
     findings: &mut [Finding],
     for_druid: &Findings,
@@ -59,7 +63,7 @@ pub(super) fn name_controller_flag(
     }
 }
 
-/// Adds to each finding of a lowered rule who may reject it all the same.
+/// Adds to each finding of a lowered rule who may still reject the manifest.
 pub(super) fn name_enforcers(violations: &mut [Finding], settings: &Settings) {
     for finding in violations.iter_mut().filter(|finding| finding.level == Level::Warning) {
         let Some(by) = list_enforcers(&finding.rule, settings).next() else { continue };

@@ -4,32 +4,36 @@ use super::Linted;
 use super::own::OWN;
 use crate::diagnostics::{Finding, Level};
 
-const ADVICE: &str = "if an overlay sets it, lint the result of kustomize build";
+const OVERLAY_ADVICE: &str = "if an overlay sets it, lint the result of kustomize build";
 
 /// Removes the findings about missing fields that one of these patches names. Adds advice to the errors that an overlay may
-/// fix, too. Returns whether it has removed a finding.
+/// fix, too. Returns whether a finding was removed.
 pub(crate) fn complete_base(linted: &mut Linted, patches: &[String]) -> bool {
-    let is_missing = |finding: &Finding| finding.place.is_some_and(|place| place.missing);
-    let is_patched = |finding: &Finding| {
-        let name = finding.field.as_deref().and_then(|field| field.rsplit('.').next()?.split('[').next());
-        let is_of_rules = OWN.iter().all(|own| own.id != finding.rule);
-        is_of_rules && name.is_some_and(|name| patches.iter().any(|patch| has_key(patch, name)))
-    };
-
     let findings = &mut linted.report.findings;
     let before = findings.len();
-    findings.retain(|finding| !(is_missing(finding) && is_patched(finding)));
+    findings.retain(|finding| !(is_missing(finding) && is_patched(finding, patches)));
     for finding in findings.iter_mut().filter(|finding| finding.level == Level::Error) {
-        if is_missing(finding) || is_patched(finding) {
-            finding.add_help(ADVICE);
+        if is_missing(finding) || is_patched(finding, patches) {
+            finding.add_help(OVERLAY_ADVICE);
         }
     }
 
     findings.len() < before
 }
 
+fn is_missing(finding: &Finding) -> bool {
+    finding.place.is_some_and(|place| place.missing)
+}
+
+/// Whether a finding of the catalogue is about a field that one of the patches names.
+fn is_patched(finding: &Finding, patches: &[String]) -> bool {
+    let name = finding.field.as_deref().and_then(|field| field.rsplit('.').next()?.split('[').next());
+    let is_of_catalogue = OWN.iter().all(|own| own.id != finding.rule);
+    is_of_catalogue && name.is_some_and(|name| patches.iter().any(|patch| has_key(patch, name)))
+}
+
 /// Whether a patch has a word, as a key or in a path.
 fn has_key(patch: &str, name: &str) -> bool {
-    // A patch that is written in place is quoted.
+    // An inline patch is a JSON string, with escaped line breaks.
     patch.replace("\\n", " ").split(|character: char| !character.is_alphanumeric()).any(|word| word == name)
 }

@@ -1,4 +1,4 @@
-//! Finds rules and warnings by id: those of the catalogue, and those that only `lint` has.
+//! Finds rules and warnings by id, in the catalogue and among the rules that only `lint` has.
 
 use super::own::OWN;
 use crate::rules::{self, Entry};
@@ -7,7 +7,7 @@ use crate::text::typos::rank_similar;
 
 /// Maximum number of ids that are suggested for an unknown one. More would be a list, which `etcd-warden explain`
 /// prints.
-const OFFERED_MAX: usize = 5;
+const SUGGESTIONS_MAX: usize = 5;
 
 /// Returns every rule, then every warning, then what only `lint` has, in the order of the tables.
 pub fn entries() -> impl Iterator<Item = Entry> {
@@ -16,33 +16,42 @@ pub fn entries() -> impl Iterator<Item = Entry> {
 
 /// An id that no rule or warning has.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("no rule or warning is called {}{}", quoted(asked), remedy(offered))]
+#[error("no rule or warning is called {}{}", quoted(asked), format_suggestions(offered))]
 pub struct UnknownId {
     asked: String,
     /// The most similar ids.
     offered: Vec<&'static str>,
 }
 
-/// Finds the rule or warning with an id. Accepts the brackets that messages have around it.
+/// Finds the rule or warning with an id. Accepts the brackets that messages have around the id.
 pub fn find(asked: &str) -> Result<Entry, UnknownId> {
     let id = without_brackets(asked);
     let found = entries().find(|entry| entry.id == id);
-    found.ok_or_else(|| UnknownId { asked: id.to_owned(), offered: offered(id) })
+    found.ok_or_else(|| UnknownId { asked: id.to_owned(), offered: suggest_ids(id) })
 }
 
-/// Finds the rules and warnings that contain all words: in their ids, otherwise in their summaries, otherwise on their
-/// pages.
+/// Finds the rules and warnings that contain all words: in the id, otherwise in the summary, otherwise on the page.
 pub fn search(words: &str) -> Vec<Entry> {
     let words: Vec<String> = words.split_whitespace().map(str::to_lowercase).collect();
-    let contains_all = |text: &str| {
-        let text = text.to_lowercase();
-        !words.is_empty() && words.iter().all(|word| text.contains(word))
-    };
-    let places: [fn(&Entry) -> &'static str; 3] = [|entry| entry.id, |entry| entry.summary, Entry::text];
-    let found = |place: fn(&Entry) -> &'static str| -> Vec<Entry> {
-        entries().filter(|entry| contains_all(place(entry))).collect()
-    };
-    places.into_iter().map(found).find(|found| !found.is_empty()).unwrap_or_default()
+    if words.is_empty() {
+        return Vec::new();
+    }
+
+    let texts: [fn(&Entry) -> &'static str; 3] = [|entry| entry.id, |entry| entry.summary, Entry::text];
+    for text_of in texts {
+        let found: Vec<Entry> = entries().filter(|entry| contains_all(text_of(entry), &words)).collect();
+        if !found.is_empty() {
+            return found;
+        }
+    }
+
+    Vec::new()
+}
+
+/// Whether a text, in any letter case, contains each of these lower-case words.
+fn contains_all(text: &str, words: &[String]) -> bool {
+    let text = text.to_lowercase();
+    words.iter().all(|word| text.contains(word))
 }
 
 /// Removes the brackets that messages have around an id.
@@ -50,7 +59,7 @@ pub fn without_brackets(asked: &str) -> &str {
     asked.trim().trim_start_matches('[').trim_end_matches(']')
 }
 
-fn remedy(offered: &[&str]) -> String {
+fn format_suggestions(offered: &[&str]) -> String {
     const LIST: &str = "`etcd-warden explain` lists all";
     match offered {
         [] => format!("; {LIST}"),
@@ -58,13 +67,13 @@ fn remedy(offered: &[&str]) -> String {
     }
 }
 
-/// Returns the ids that were probably meant: those that contain the given text, else the most similar ones first.
-fn offered(asked: &str) -> Vec<&'static str> {
+/// Returns the ids that were probably meant: the ids that contain the given text, otherwise the most similar ids.
+fn suggest_ids(asked: &str) -> Vec<&'static str> {
     let asked = asked.to_lowercase().replace(['_', ' '], "-");
     let ids = || entries().map(|entry| entry.id);
-    let holding: Vec<&str> = ids().filter(|id| asked.len() > 2 && id.contains(&asked)).collect();
-    if (1..=OFFERED_MAX).contains(&holding.len()) {
-        return holding;
+    let containing: Vec<&str> = ids().filter(|id| asked.len() > 2 && id.contains(&asked)).collect();
+    if (1..=SUGGESTIONS_MAX).contains(&containing.len()) {
+        return containing;
     }
 
     rank_similar(&asked, ids()).into_iter().take(3).collect()
@@ -88,7 +97,7 @@ mod tests {
             ("xyzzy", None),
             ("", None),
         ] {
-            assert_eq!(offered(asked).first().copied(), first, "{asked}");
+            assert_eq!(suggest_ids(asked).first().copied(), first, "{asked}");
         }
     }
 

@@ -1,5 +1,5 @@
-//! Finds fields that the resource doesn't have. The API server rejects or drops them before it calls a webhook, so no
-//! webhook can report them.
+//! Finds fields that the resource doesn't have. The API server rejects or prunes such fields before calling a webhook, so no
+//! webhook can report an unknown field.
 
 use super::own::{self, UNKNOWN_FIELD};
 use super::placeholder;
@@ -12,8 +12,8 @@ use crate::text::quoted;
 use crate::text::typos::nearest;
 use std::sync::LazyLock;
 
-/// Fields of earlier releases of etcd-druid, which older charts still write: their parent, their name, and the fix.
-const FORMER: [(&str, &str, &str); 2] = [
+/// Fields of earlier releases of etcd-druid, which older charts still write: the parent's path, the name, and the fix.
+const FORMER_FIELDS: [(&str, &str, &str); 2] = [
     ("spec.etcd", "tls", "write clientUrlTls"),
     ("spec.backup", "compactionResources", "write it as resources below snapshotCompaction"),
 ];
@@ -24,10 +24,10 @@ pub(super) struct UnknownField {
     pub(super) typo: Option<Typo>,
 }
 
-/// A name that is probably that of another field of the same object.
+/// A name that is probably a typo of another field of the same object.
 pub(super) struct Typo {
     pub(super) name: String,
-    /// The path of that other field.
+    /// The path of the field that was meant.
     pub(super) meant: String,
 }
 
@@ -93,7 +93,9 @@ fn check_object(object: Part<'_>, known: &KnownFields, path: &str, found: &mut V
 
 /// Reports an unknown field of the object at `path`, with the most specific help.
 fn explain_unknown(part: Part<'_>, name: &str, path: &str, siblings: &KnownFields) -> UnknownField {
-    if let Some((.., help)) = FORMER.iter().find(|(parent, former, _)| *parent == path && *former == name) {
+    if let Some((.., help)) =
+        FORMER_FIELDS.iter().find(|(parent, former, _)| *parent == path && *former == name)
+    {
         return unknown_field(part, name, path, Some((*help).to_owned())).into();
     }
     if matches!(name, "enabled" | "enable" | "disabled") && switches().contains(&path) {
@@ -135,7 +137,7 @@ fn suggest_nearest<'k>(
         return finding.into();
     }
 
-    let typo = meant.map(|known| Typo { name: name.to_owned(), meant: join(path, known) });
+    let typo = meant.map(|known| Typo { name: name.to_owned(), meant: join_path(path, known) });
     UnknownField { finding, typo }
 }
 
@@ -151,13 +153,13 @@ fn find_only_path(name: &str) -> Option<String> {
     let mut known = spec;
     for parent in parents {
         known = known.fields.get(*parent)?;
-        path = join(&path, parent);
+        path = join_path(&path, parent);
         if known.is_list {
             path.push_str("[]");
         }
     }
 
-    Some(join(&path, name))
+    Some(join_path(&path, name))
 }
 
 fn unknown_field(part: Part<'_>, name: &str, path: &str, help: Option<String>) -> Finding {
@@ -170,12 +172,12 @@ fn unknown_field(part: Part<'_>, name: &str, path: &str, help: Option<String>) -
     let message = format!("{} is no field of {parent}: kubectl rejects it", quoted(name));
     let help = help.unwrap_or_else(|| "remove it, or look for its name with kubectl explain etcd".to_owned());
     Finding {
-        field: Some(join(path, name)),
+        field: Some(join_path(path, name)),
         ..own::at(Level::Error, UNKNOWN_FIELD, span, message, Some(help))
     }
 }
 
 /// Returns the path of a field of the object at `path`.
-fn join(path: &str, name: &str) -> String {
+fn join_path(path: &str, name: &str) -> String {
     if path.is_empty() { name.to_owned() } else { format!("{path}.{name}") }
 }

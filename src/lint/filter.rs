@@ -6,31 +6,31 @@ use super::own::ALWAYS;
 use crate::admission::ReviewSettings;
 use crate::rules::Entry;
 
-/// Selects the rules that are applied. The default is all of them.
+/// Selects the rules that are applied. Default: all rules.
 #[derive(Clone, Debug, Default)]
 pub struct Filter {
     only: Vec<&'static str>,
     skipped: Vec<&'static str>,
-    /// The levels of the rules, and what the controller allows. [`super::Lint::settings`] replaces its `rules`.
+    /// The levels of the rules, and what the controller allows. [`super::Lint::settings`] replaces the field `rules`.
     pub(crate) settings: ReviewSettings,
     stricter: OnceLock<Vec<(String, Vec<&'static str>)>>,
 }
 
 impl Filter {
-    /// Selects the rules in `only`, or all if it is empty, except those in `skipped`.
+    /// Selects the rules in `only`, or all rules if `only` is empty, except the rules in `skipped`.
     pub fn new(only: &[Entry], skipped: &[Entry]) -> Self {
         let ids = |entries: &[Entry]| entries.iter().map(|entry| entry.id).collect();
         Self { only: ids(only), skipped: ids(skipped), ..Self::default() }
     }
 
-    /// Lists the namespaces in which something rejects that doesn't elsewhere, each with these ids.
+    /// Lists the namespaces with stricter levels, each with the ids of the rules that reject there and not elsewhere.
     pub(super) fn stricter_namespaces(&self) -> &[(String, Vec<&'static str>)] {
         let found = || self.settings.levels.stricter_namespaces();
         self.stricter.get_or_init(|| found().map(|(namespace, ids)| (namespace.to_owned(), ids)).collect())
     }
 
-    /// Whether the findings of a rule are shown. Those about unreadable, unvalidated or omitted parts always are.
-    pub(super) fn lets(&self, rule: &str) -> bool {
+    /// Whether the findings of a rule are shown. Findings about unreadable, unvalidated or omitted parts are always shown.
+    pub(super) fn shows(&self, rule: &str) -> bool {
         ALWAYS.contains(&rule)
             || ((self.only.is_empty() || self.only.contains(&rule)) && !self.skipped.contains(&rule))
     }
@@ -45,8 +45,8 @@ mod tests {
     fn rules_are_chosen_and_left_out() {
         let entries = |ids: &[&str]| ids.iter().map(|id| find(id).unwrap()).collect::<Vec<_>>();
         let filter = Filter::new(&entries(&["ports", "labels"]), &entries(&["labels", "left-out"]));
-        let shown = ["ports", "labels", "name", "syntax", "left-out"].map(|rule| filter.lets(rule));
+        let shown = ["ports", "labels", "name", "syntax", "left-out"].map(|rule| filter.shows(rule));
         assert_eq!(shown, [true, false, false, true, true]);
-        assert!(Filter::default().lets("name"));
+        assert!(Filter::default().shows("name"));
     }
 }

@@ -1,10 +1,10 @@
-//! Gives a finding of the rules its place in a text.
+//! Locates a finding of the rules in a text.
 
 use crate::diagnostics::{Finding, Level, Sentence};
 use crate::manifest::Part;
 use crate::rules;
 
-/// Returns a finding in the object `part`.
+/// Converts a rule's finding about the object `part` to a diagnostic with a position.
 pub(super) fn locate(found: &rules::Finding, part: Part<'_>) -> Finding {
     let level = if found.level == rules::Level::Reject { Level::Error } else { Level::Warning };
     let place = part.at_field(&found.field);

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use serde_json::Value;
 
 use super::locate::locate;
-use super::select::described;
+use super::select::describe_etcd;
 use super::unknown::Unknowns;
 use super::{Lint, Validated, advice, metadata, own, placeholder};
 use crate::admission::{ReviewSettings, find_mistyped_status, rewrite, validate_write};
@@ -17,14 +17,14 @@ use crate::manifest::Part;
 use crate::rules::{self, Findings, NAMESPACE, View, bare_keys, overlapping_prefix};
 use crate::text::phrase::{Mistake, phrase, plain, quote};
 
-/// The metadata that an update keeps if the manifest doesn't contain it: the API server's own fields, and finalizers,
-/// because `kubectl apply` doesn't remove those of others.
-const KEPT: [&str; 4] = ["finalizers", "deletionTimestamp", "uid", "generation"];
+/// The metadata that an update keeps if the manifest omits the field: the API server's own fields, and finalizers,
+/// because `kubectl apply` doesn't remove other clients' finalizers.
+const KEPT_METADATA: [&str; 4] = ["finalizers", "deletionTimestamp", "uid", "generation"];
 
 impl Lint {
-    /// Returns the findings in an Etcd. `old` is the stored object that it replaces, if there is one. `backups` has the
-    /// places of other Etcds' backups, and `found_backups` gets that of this one.
-    pub(super) fn manifest(
+    /// Returns the findings in an Etcd. `old` is the stored object that the Etcd replaces, if there is one. `backups` has the
+    /// places of other Etcds' backups, and `found_backups` gets the place of this Etcd's backup.
+    pub(super) fn validate_manifest(
         &self,
         settings: &ReviewSettings,
         part: Part<'_>,
@@ -39,15 +39,11 @@ impl Lint {
             old
         });
         let validate_with = |settings: &ReviewSettings, manifest: Value| {
-            find(settings, as_sent(manifest, old.as_ref()), old.as_ref(), &namespace, backups)
+            validate_as_sent(settings, as_sent(manifest, old.as_ref()), old.as_ref(), &namespace, backups)
         };
-        if manifest.pointer("/spec/backup/store").is_some() {
-            let text = manifest.to_string();
-            let etcd = Etcd::parse(&text);
-            let place = etcd.as_ref().and_then(|etcd| BackupPlace::of(etcd, &namespace));
-            let name = etcd.as_ref().map(|etcd| name(&View::new(etcd, &namespace)));
-            found_backups.extend(place.zip(name));
-        }
+
+        found_backups.extend(find_backup_place(&manifest, &namespace));
+
         let mut found = validate_with(settings, manifest);
         if namespace.is_empty() {
             found.all.retain(|finding| !finding.is_violation() || finding.related != Some(NAMESPACE));
@@ -55,7 +51,7 @@ impl Lint {
         found.all.extend(check_metadata(part));
         advise_quotes(&mut found, part, |manifest| validate_with(settings, manifest));
 
-        let object = described(part, self.namespace.as_deref());
+        let object = describe_etcd(part, self.namespace.as_deref());
         let locate = |finding| locate(finding, part).about(&object);
         let mut findings: Vec<Finding> = found.violations().map(locate).collect();
         advice::name_enforcers(&mut findings, &self.settings);
@@ -64,6 +60,7 @@ impl Lint {
             findings.extend(stricter.map(|finding| finding.about(&object)));
         }
         findings.extend(found.warnings().map(locate));
+
         if self.settings.operator() == Operator::Druid && !findings.is_empty() {
             let mut ours = settings.clone();
             ours.rules.controller_user = Some(String::new());
@@ -71,6 +68,7 @@ impl Lint {
             for_controller.all.extend(check_metadata(part));
             advice::name_controller_flag(&mut findings, &found, &for_controller);
         }
+
         Validated { findings, left_out: found.left_out, is_rejected: false }
     }
 
@@ -82,14 +80,20 @@ impl Lint {
         old: Option<&Value>,
     ) -> Option<Finding> {
         self.filter.stricter_namespaces().iter().find_map(|(namespace, raised)| {
-            let found = find(settings, as_sent(part.value(), old), old, namespace, &BackupPlaces::default());
+            let found = validate_as_sent(
+                settings,
+                as_sent(part.value(), old),
+                old,
+                namespace,
+                &BackupPlaces::default(),
+            );
             let mut broken = found.rejecting().map(|finding| finding.id);
-            let rule = broken.find(|rule| raised.contains(rule) && self.filter.lets(rule))?;
+            let rule = broken.find(|rule| raised.contains(rule) && self.filter.shows(rule))?;
             Some(own::level_unknown(part, namespace, rule))
         })
     }
 
-    /// Returns the namespace of a manifest, or an empty text if it isn't known.
+    /// Returns the namespace of a manifest, or an empty text if the namespace isn't known.
     fn namespace_of(&self, manifest: &Value) -> String {
         let own =
             manifest.pointer("/metadata/namespace").and_then(Value::as_str).filter(|text| !text.is_empty());
@@ -97,8 +101,18 @@ impl Lint {
     }
 }
 
-/// Validates a manifest as the API server sends it.
-fn find(
+/// Returns where an Etcd stores backups, with the Etcd's qualified name.
+fn find_backup_place(manifest: &Value, namespace: &str) -> Option<(BackupPlace, String)> {
+    manifest.pointer("/spec/backup/store")?;
+
+    let text = manifest.to_string();
+    let etcd = Etcd::parse(&text)?;
+    let place = BackupPlace::of(&etcd, namespace)?;
+    Some((place, qualified_name(&View::new(&etcd, namespace))))
+}
+
+/// Mutates and validates a manifest in the form that [`as_sent`] returns.
+fn validate_as_sent(
     settings: &ReviewSettings,
     mut new: Value,
     old: Option<&Value>,
@@ -117,7 +131,7 @@ fn find(
     let old_view = old_etcd.as_ref().map(|old| View::new(old, namespace));
     let mut more_warnings = Vec::new();
     if let Some(place) = view.new_backup_place(old_view.as_ref()) {
-        let own = name(&view);
+        let own = qualified_name(&view);
         view.backup_place_of =
             backups.names_at(&place).find(|other| !placeholder::may_equal(other, &own)).cloned();
         if settings.rules.operator() == Operator::Druid {
@@ -134,6 +148,7 @@ fn find(
         found.remove_ratcheted();
     }
     found.all.splice(..0, mutation.warnings);
+
     Unknowns::new(&new, old).excuse(&mut found, || validate_write(&view, None, "", settings, Vec::new()));
     found.enforce();
     found
@@ -141,7 +156,7 @@ fn find(
 
 /// Finds the wrong types in the metadata that no rule reads.
 fn check_metadata(part: Part<'_>) -> impl Iterator<Item = rules::Finding> {
-    metadata::wrong_types(part).into_iter().map(move |finding| {
+    metadata::find_wrong_types(part).into_iter().map(move |finding| {
         match placeholder::find(part.written(part.at_field(&finding.field).span)) {
             Some(placeholder) => own::variable_at(&finding.field, own::not_replaced(placeholder)),
             None => finding,
@@ -149,15 +164,15 @@ fn check_metadata(part: Part<'_>) -> impl Iterator<Item = rules::Finding> {
     })
 }
 
-/// Returns namespace and name of an Etcd, or its name if the namespace isn't known.
-fn name(view: &View<'_>) -> String {
+/// Returns namespace and name of an Etcd, or only the name if the namespace isn't known.
+fn qualified_name(view: &View<'_>) -> String {
     match view.namespace {
         "" => view.name().to_owned(),
         namespace => format!("{namespace}/{}", view.name()),
     }
 }
 
-/// Returns a manifest as the API server sends it to a webhook: with the stored status instead of its own, and with
+/// Returns a manifest in the form that the API server sends to a webhook: with the stored status instead of the manifest's, and with
 /// defaults.
 pub(super) fn as_sent(mut manifest: Value, old: Option<&Value>) -> Value {
     let Value::Object(fields) = &mut manifest else { return manifest };
@@ -167,12 +182,8 @@ pub(super) fn as_sent(mut manifest: Value, old: Option<&Value>) -> Value {
             fields.insert("status".to_owned(), status.clone());
         }
 
-        if let (Some(Value::Object(new)), Some(old)) = (fields.get_mut("metadata"), old.get("metadata")) {
-            for name in KEPT {
-                if let (None, Some(stored)) = (new.get(name), old.get(name)) {
-                    new.insert(name.to_owned(), stored.clone());
-                }
-            }
+        if let Some(Value::Object(metadata)) = fields.get_mut("metadata") {
+            keep_server_metadata(metadata, at(old, "metadata"));
         }
         keep_annotations_of_others(&mut manifest, old);
     }
@@ -181,7 +192,16 @@ pub(super) fn as_sent(mut manifest: Value, old: Option<&Value>) -> Value {
     manifest
 }
 
-/// Adds the stored annotations that `kubectl apply` keeps, because it hasn't written them.
+/// Adds each of [`KEPT_METADATA`] that only the stored object has.
+fn keep_server_metadata(metadata: &mut serde_json::Map<String, Value>, stored: &Value) {
+    for name in KEPT_METADATA {
+        if let Some(value) = stored.get(name) {
+            metadata.entry(name).or_insert_with(|| value.clone());
+        }
+    }
+}
+
+/// Adds the stored annotations that other clients wrote, which `kubectl apply` keeps.
 fn keep_annotations_of_others(manifest: &mut Value, old: &Value) {
     let Some(stored) = at(old, "metadata.annotations").as_object() else { return };
     let Some(applied) = stored.get(LAST_APPLIED).and_then(Value::as_str) else { return };

@@ -1,14 +1,15 @@
-//! Checks the types of the metadata that no rule reads. The API server rejects them before it calls a webhook.
+//! Checks the types of the metadata that no rule reads. The API server rejects a wrong type there before calling a webhook.
 
 use crate::etcd::Path;
 use crate::etcd::shape::{Misfit, Shape};
 use crate::manifest::Part;
 use crate::rules::{Finding, TYPE, wrong_type};
 
-/// Returns what the rule `type` would find in them.
-pub(super) fn wrong_types(etcd: Part<'_>) -> Vec<Finding> {
+/// Returns what the rule `type` would find in `metadata.ownerReferences`.
+pub(super) fn find_wrong_types(etcd: Part<'_>) -> Vec<Finding> {
     let owners = etcd.field("metadata").and_then(|metadata| metadata.field("ownerReferences"));
     let Some(owners) = owners.filter(|owners| !owners.is_null()) else { return Vec::new() };
+
     let shape = Shape::List(Shape::Map(Shape::Any.into()).into());
     let field = Path::Field(&Path::Root, "metadata.ownerReferences");
     let mut found = Vec::new();

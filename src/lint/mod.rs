@@ -2,8 +2,8 @@
 //!
 //! Takes texts and stored objects, and returns findings. Only `discovery` and `batch` read files and Git.
 //!
-//! An `Etcd` is processed as in a cluster: its status is dropped, defaults are filled in, URLs are rewritten as the
-//! mutating webhook does, and then it is validated. An AdmissionReview is validated as the server validates it.
+//! An `Etcd` is processed as in a cluster: the status is dropped, defaults are filled in, URLs are rewritten as the
+//! mutating webhook does, and then the result is validated. An AdmissionReview is validated as in the server.
 
 mod advice;
 mod allow;
@@ -32,7 +32,7 @@ mod wrapped;
 
 pub use entries::{UnknownId, entries, find, search, without_brackets};
 pub use filter::Filter;
-pub(crate) use moves::{Moved, Moves};
+pub(crate) use moves::{Move, Moved, Moves};
 pub use own::{OWN, OwnRule};
 pub(crate) use removed::Removed;
 pub(crate) use stored::Key;
@@ -47,12 +47,12 @@ use crate::rules::{ANNOUNCEMENTS, Settings};
 use select::{Manifest, Subject};
 use std::collections::{BTreeMap, HashSet};
 
-/// Number of findings in a text after which its further objects aren't validated.
+/// Number of findings in a text after which further objects aren't validated.
 const FINDINGS_MAX: usize = 50_000;
-/// Most stored objects that a manifest with an unknown name is compared with. Each takes a validation.
+/// Most stored objects that a manifest with an unknown name is compared with. Each comparison takes a validation.
 const CANDIDATES_MAX: usize = 8;
 /// The name under which the texts are counted that [`is_bulk`] skips.
-const BULK: &str = "large file without an Etcd";
+const BULK_LABEL: &str = "large file without an Etcd";
 
 /// Whether a text is larger than any request to an API server, and names neither the kind nor the group.
 fn is_bulk(text: &str) -> bool {
@@ -69,7 +69,7 @@ fn is_helm_values(path: &str) -> bool {
 pub struct Lint {
     /// The administrator's settings for the rules.
     pub settings: Settings,
-    /// The namespace of manifests that name none, if it is known.
+    /// The namespace of manifests that name none, if known.
     pub namespace: Option<String>,
     /// The rules that are applied.
     pub filter: Filter,
@@ -82,20 +82,20 @@ pub struct Lint {
 pub struct Linted {
     /// The findings.
     pub report: Report,
-    /// The numbers of its objects, by what was done with them.
+    /// The numbers of the text's objects, by outcome.
     pub counts: Counts,
     /// Whether a part of the text could not be read.
     pub unreadable: bool,
 }
 
-/// Numbers of objects, by what was done with them.
+/// Numbers of objects, by outcome.
 #[derive(Debug, Default)]
 pub struct Counts {
     /// How many Etcds and reviews were validated.
     pub validated: usize,
-    /// How many of them are Etcds that replace a stored one.
+    /// How many validated Etcds replace a stored Etcd.
     pub updates: usize,
-    /// How many of them are Etcds that replace none.
+    /// How many validated Etcds replace no stored Etcd.
     pub creations: usize,
     /// How many Etcds and reviews could not be validated.
     pub not_validated: usize,
@@ -103,7 +103,7 @@ pub struct Counts {
     pub left_out: usize,
     /// How many Etcds are kustomize patches, and so can't be validated.
     pub patches: usize,
-    /// How many templates there are, which can't be validated before they are filled in.
+    /// How many templates there are, which can't be validated before Helm renders the chart.
     pub templates: usize,
     /// Objects of other kinds, by kind.
     pub passed_over: BTreeMap<String, usize>,
@@ -115,30 +115,31 @@ impl Lint {
         Self { settings, filter, ..Self::default() }
     }
 
-    /// Validates a text. `stored` contains the objects that its manifests replace.
+    /// Validates a text. `stored` contains the objects that the text's manifests replace.
     pub fn text(&self, source: Source, stored: &Stored) -> Linted {
         self.text_with_keys(source, stored).0
     }
 
-    /// Does the same, and also returns the keys of the text's Etcds.
+    /// Validates like [`Self::text`], and also returns the keys of the text's Etcds.
     pub(crate) fn text_with_keys(&self, source: Source, stored: &Stored) -> (Linted, Vec<Key>) {
         if is_bulk(source.text()) {
-            let counts = Counts { passed_over: [(BULK.to_owned(), 1)].into(), ..Counts::default() };
+            let counts = Counts { passed_over: [(BULK_LABEL.to_owned(), 1)].into(), ..Counts::default() };
             let report = Report { source, findings: Vec::new() };
             return (Linted { report, counts, unreadable: false }, Vec::new());
         }
 
         let file = reader::read(source.text());
         let none = BackupPlaces::default();
-        let Run { mut findings, mut counts, mut found_backups, keys, .. } =
-            Run::validate_text(self, &file, &source, stored, &none);
+        let TextValidation { mut findings, mut counts, mut found_backups, keys, .. } =
+            TextValidation::validate_text(self, &file, &source, stored, &none);
         if found_backups.compare() {
-            Run { findings, counts, .. } = Run::validate_text(self, &file, &source, stored, &found_backups);
+            TextValidation { findings, counts, .. } =
+                TextValidation::validate_text(self, &file, &source, stored, &found_backups);
         }
         (self.report(source, findings, counts, &file), keys)
     }
 
-    /// Validates only the syntax of a text with patches: they contain parts of objects.
+    /// Validates only the syntax of a text with patches, since patches contain only parts of objects.
     pub fn patch(&self, source: Source) -> Linted {
         let mut linted = self.text(source, &Stored::default());
         linted.report.findings.retain(|finding| finding.rule == own::SYNTAX);
@@ -147,7 +148,7 @@ impl Lint {
         Linted { counts: Counts { patches, passed_over: counts.passed_over, ..Counts::default() }, ..linted }
     }
 
-    /// Returns the result for a template. It isn't validated, since it isn't YAML yet.
+    /// Returns the result for a Helm template, which isn't YAML yet and so isn't validated.
     pub fn template(&self, source: Source) -> Linted {
         let report = Report { source, findings: Vec::new() };
         Linted { report, counts: Counts { templates: 1, ..Counts::default() }, unreadable: false }
@@ -159,7 +160,7 @@ impl Lint {
         Linted { report, counts: Counts::default(), unreadable: true }
     }
 
-    /// Returns the result for a text: the findings and those of the parser, filtered and sorted.
+    /// Returns the result for a text: the given findings and the parser's, filtered and sorted.
     fn report(
         &self,
         source: Source,
@@ -169,7 +170,7 @@ impl Lint {
     ) -> Linted {
         findings.extend(file.unread.iter().map(|span| own::text_after_end(*span, source.text())));
         findings.extend(file.errors.iter().map(own::syntax));
-        findings.retain(|finding| self.filter.lets(&finding.rule));
+        findings.retain(|finding| self.filter.shows(&finding.rule));
         findings.sort_by_key(|finding| finding.place.map(|place| (place.span, place.alias)));
         advice::merge_encrypted(&mut findings);
 
@@ -183,18 +184,18 @@ impl Lint {
 }
 
 /// The state while one text is validated.
-struct Run<'l> {
+struct TextValidation<'l> {
     lint: &'l Lint,
     settings: ReviewSettings,
     stored: &'l Stored,
-    /// The places of all backups in the text, once it is known that two Etcds share one. Manifests in different files may be
+    /// The places of all backups in the text, if a first pass found that two Etcds share a place. Manifests in different files may be
     /// for different clusters, where equal names of Secrets mean nothing.
     backups: &'l BackupPlaces,
     found_backups: BackupPlaces,
     keys: Vec<Key>,
     findings: Vec<Finding>,
     counts: Counts,
-    /// Whether it has reported that there are too many findings.
+    /// Whether the finding about too many findings was reported.
     is_full: bool,
 }
 
@@ -203,7 +204,7 @@ struct Run<'l> {
 struct Validated {
     findings: Vec<Finding>,
     left_out: usize,
-    /// Whether it was rejected before any rule validated it.
+    /// Whether the object was rejected before any rule ran.
     is_rejected: bool,
 }
 
@@ -217,7 +218,7 @@ impl Validated {
             .retain(|finding| finding.level != Level::Error || finding.field.as_deref().is_none_or(is_wrong));
     }
 
-    /// Adds a warning for each error that the object has only if its join isn't complete.
+    /// Adds a warning for each error that the object has only if the join isn't complete.
     fn or_while_joining(mut self, joining: Self) -> Self {
         let place = |finding: &Finding| (finding.rule.clone(), finding.field.clone());
         let known: HashSet<_> = self.findings.iter().map(place).collect();
@@ -227,7 +228,7 @@ impl Validated {
     }
 }
 
-impl<'l> Run<'l> {
+impl<'l> TextValidation<'l> {
     /// Validates all documents of a text.
     fn validate_text(
         lint: &'l Lint,
@@ -249,17 +250,19 @@ impl<'l> Run<'l> {
         };
 
         for document in &file.documents {
-            run.document(document, source);
+            run.validate_document(document, source);
         }
 
         run.findings.extend(allow::apply(Vec::new(), &file.loose, source, &lint.filter.settings.levels));
         run
     }
 
-    fn document(&mut self, document: &reader::Document, source: &Source) {
-        let (text, mut found) = (source.text(), Vec::new());
+    fn validate_document(&mut self, document: &reader::Document, source: &Source) {
+        let text = source.text();
+        let mut found = Vec::new();
         for subject in select::subjects(document.root(text)) {
-            self.keys.extend(stored::object(&subject, self.lint.namespace.as_deref()).map(|(key, _)| key));
+            self.keys
+                .extend(stored::keyed_etcd(&subject, self.lint.namespace.as_deref()).map(|(key, _)| key));
             match subject {
                 Subject::Etcd(Manifest { part, .. }) | Subject::Review(part)
                     if self.findings.len() + found.len() > FINDINGS_MAX =>
@@ -273,10 +276,10 @@ impl<'l> Run<'l> {
                     self.counts.not_validated += 1;
                     found.push(own::too_large(part, VALUES_MAX));
                 }
-                Subject::Etcd(etcd) => found.extend(self.all_of_etcd(etcd, document, source)),
+                Subject::Etcd(etcd) => found.extend(self.validate_etcd(etcd, document, source)),
                 Subject::Review(part) => {
-                    let validated = review::validated(&self.settings, part);
-                    found.extend(self.counted(validated, part));
+                    let validated = review::validate_review(&self.settings, part);
+                    found.extend(self.count_object(validated, part));
                     found.extend(own::replaced_bytes(document, part));
                 }
                 Subject::Foreign { why: select::Foreign::Join(_), .. } if is_helm_values(&source.name) => {
@@ -300,20 +303,21 @@ impl<'l> Run<'l> {
         self.findings.extend(allow::apply(found, &document.comments, source, levels));
     }
 
-    /// Returns the findings of the rules about an Etcd, and those about its text.
-    fn all_of_etcd(
+    /// Returns the findings of the rules about an Etcd, and the findings about the Etcd's text.
+    fn validate_etcd(
         &mut self,
         etcd: Manifest<'_>,
         document: &reader::Document,
         source: &Source,
     ) -> Vec<Finding> {
-        let (part, mut found) = (etcd.part, self.etcd(etcd));
+        let part = etcd.part;
+        let mut found = self.apply_rules(etcd);
         let of_rules = found.len();
         advice::merge_mistyped(&mut found, fields::find_unknown(part));
         found.extend(own::duplicate_keys(document, part, source));
         found.extend(own::replaced_bytes(document, part));
 
-        let object = select::described(part, self.lint.namespace.as_deref());
+        let object = select::describe_etcd(part, self.lint.namespace.as_deref());
         for own in found.iter_mut().skip(of_rules) {
             own.object = Some(object.clone());
         }
@@ -326,7 +330,7 @@ impl<'l> Run<'l> {
         found
     }
 
-    fn etcd(&mut self, etcd: Manifest<'_>) -> Vec<Finding> {
+    fn apply_rules(&mut self, etcd: Manifest<'_>) -> Vec<Finding> {
         let part = etcd.part;
         let old = match self.stored.find_replaced(etcd, self.lint.namespace.as_deref()) {
             Ok(old) => old,
@@ -338,38 +342,44 @@ impl<'l> Run<'l> {
 
         self.counts.updates += usize::from(old.is_some());
         self.counts.creations += usize::from(old.is_none());
-        let mut validate =
-            |old| self.lint.manifest(&self.settings, part, old, self.backups, &mut self.found_backups);
-        let joined = old.filter(|_| self.stored.lacks_status).and_then(stored::as_joined);
+        let mut validate = |old| {
+            self.lint.validate_manifest(&self.settings, part, old, self.backups, &mut self.found_backups)
+        };
+        let joined = if self.stored.lacks_status { old.and_then(stored::as_joined) } else { None };
         let mut validated = match &joined {
             Some(joined) => validate(Some(joined)).or_while_joining(validate(old)),
             None => validate(old),
         };
 
         if old.is_none() {
-            let key = stored::key(etcd, self.lint.namespace.as_deref());
-            let candidates = self.stored.candidates(&key);
-            for (_, candidate) in candidates.iter().take(CANDIDATES_MAX) {
-                let update = self.lint.manifest(
-                    &self.settings,
-                    part,
-                    Some(candidate),
-                    self.backups,
-                    &mut BackupPlaces::default(),
-                );
-                validated.keep_errors_of(&update);
-            }
-
-            if let Some((placeholder, _)) = candidates.first() {
-                validated.findings.push(own::may_be_update(part, placeholder));
-            }
+            self.excuse_possible_update(etcd, &mut validated);
         }
 
-        self.counted(validated, part)
+        self.count_object(validated, part)
     }
 
-    /// Counts an object. Returns its findings, and one more if violations were left out.
-    fn counted(&mut self, validated: Validated, part: reader::Part<'_>) -> Vec<Finding> {
+    /// Adapts the findings about a new Etcd that may be an update once the placeholders in the names are replaced.
+    fn excuse_possible_update(&self, etcd: Manifest<'_>, validated: &mut Validated) {
+        let key = stored::key(etcd, self.lint.namespace.as_deref());
+        let candidates = self.stored.candidates(&key);
+        for (_, candidate) in candidates.iter().take(CANDIDATES_MAX) {
+            let update = self.lint.validate_manifest(
+                &self.settings,
+                etcd.part,
+                Some(candidate),
+                self.backups,
+                &mut BackupPlaces::default(),
+            );
+            validated.keep_errors_of(&update);
+        }
+
+        if let Some((placeholder, _)) = candidates.first() {
+            validated.findings.push(own::may_be_update(etcd.part, placeholder));
+        }
+    }
+
+    /// Counts an object. Returns the object's findings, and one more if violations were left out.
+    fn count_object(&mut self, validated: Validated, part: reader::Part<'_>) -> Vec<Finding> {
         let Validated { mut findings, left_out, is_rejected } = validated;
         self.counts.validated += usize::from(!is_rejected);
         self.counts.not_validated += usize::from(is_rejected);

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::manifest::as_sent;
 use super::request::{NoEtcd, unreadable};
 use super::select::{self, Subject};
-use super::stored::{Key, own_key, shown};
+use super::stored::{Key, format_key, own_key};
 use super::{Lint, Stored, own};
 use crate::admission::{VALUES_MAX, rewrite};
 use crate::diagnostics::{Level, Report, Source};
@@ -25,7 +25,7 @@ use crate::text::{escaped, shortened};
 pub(crate) struct Objects {
     pub(crate) all: Vec<Value>,
     pub(crate) etcd: Key,
-    /// The findings about its manifest. An Etcd that is only stored was admitted already.
+    /// The findings about the Etcd's manifest. An Etcd that is only stored was admitted already.
     pub(crate) report: Option<Report>,
     /// The latest `recordedAt` of the lists.
     pub(crate) recorded_at: Option<Timestamp>,
@@ -41,14 +41,14 @@ pub(crate) enum ObjectsError {
     Unchosen(String),
 }
 
-struct Object<'s> {
+struct FileObject<'s> {
     value: Value,
     key: Key,
     source: &'s Source,
     span: Span,
 }
 
-impl Object<'_> {
+impl FileObject<'_> {
     fn is_etcd(&self) -> bool {
         *at(&self.value, "kind") == KIND && *at(&self.value, "apiVersion") == format!("{GROUP}/{VERSION}")
     }
@@ -99,16 +99,18 @@ fn fail_at(source: &Source, span: Span, message: &str) -> NoEtcd {
 
 impl Objects {
     pub(crate) fn read(sources: &[Source], name: Option<&str>, mut lint: Lint) -> Result<Self, ObjectsError> {
-        let mut files = Files::default();
+        let mut files = ObjectCollector::default();
         for source in sources {
             files.add(source)?;
         }
+
         let etcd = choose_etcd(&files.objects, lint.namespace.as_deref(), name)?;
         let (namespace, _) = &etcd;
         lint.namespace = Some(namespace.clone());
 
-        let mut objects = each_once(files.objects, namespace)?;
-        let manifest = objects.iter().position(|it| it.is_etcd() && it.key == etcd && !it.is_stored());
+        let mut objects = deduplicate(files.objects, namespace)?;
+        let manifest =
+            objects.iter().position(|object| object.is_etcd() && object.key == etcd && !object.is_stored());
         let manifest = manifest.map(|index| objects.remove(index));
         for object in &objects {
             object.check_types()?;
@@ -116,29 +118,30 @@ impl Objects {
 
         let mut report = None;
         if let Some(mut manifest) = manifest {
-            let stored = objects.iter().position(|it| it.is_etcd() && it.key == etcd);
+            let stored = objects.iter().position(|object| object.is_etcd() && object.key == etcd);
             let stored = stored.map(|index| objects.remove(index).value);
             report = Some(validate(&lint, &manifest, stored.as_ref()));
             manifest.value = admit(manifest.value, stored.as_ref());
             objects.push(manifest);
         }
+
         let all = objects.into_iter().map(|object| with_encoded_data(object.value)).collect();
         Ok(Self { all, etcd, report, recorded_at: files.recorded_at })
     }
 }
 
 #[derive(Default)]
-struct Files<'s> {
-    objects: Vec<Object<'s>>,
+struct ObjectCollector<'s> {
+    objects: Vec<FileObject<'s>>,
     recorded_at: Option<Timestamp>,
 }
 
-impl<'s> Files<'s> {
+impl<'s> ObjectCollector<'s> {
     fn add(&mut self, source: &'s Source) -> Result<(), NoEtcd> {
         let file = manifest::read(source.text());
         if let Some(error) = file.errors.first() {
             // The parser's message could quote a password.
-            if source.text().split(|it: char| !it.is_alphabetic()).any(|word| word == "Secret") {
+            if source.text().split(|c: char| !c.is_alphabetic()).any(|word| word == "Secret") {
                 return Err(fail_at(
                     source,
                     error.span,
@@ -147,6 +150,7 @@ impl<'s> Files<'s> {
             }
             return Err(unreadable(source, own::syntax(error)));
         }
+
         // The output of a failed kubectl must not look like a cluster without objects.
         if file.documents.is_empty() {
             return Err(fail_at(
@@ -191,6 +195,7 @@ impl<'s> Files<'s> {
             }
             return items.items().try_for_each(|item| self.add_part(source, item));
         }
+
         if part.size() > VALUES_MAX {
             return Err(unreadable(source, own::too_large(part, VALUES_MAX)));
         }
@@ -203,7 +208,7 @@ impl<'s> Files<'s> {
                 "this is no whole object: write apiVersion, kind and metadata.name",
             ));
         }
-        self.objects.push(Object {
+        self.objects.push(FileObject {
             value: part.value(),
             key: own_key(part, None),
             source,
@@ -214,11 +219,12 @@ impl<'s> Files<'s> {
 }
 
 fn choose_etcd(
-    objects: &[Object<'_>],
+    objects: &[FileObject<'_>],
     namespace: Option<&str>,
     name: Option<&str>,
 ) -> Result<Key, ObjectsError> {
-    let keys: BTreeSet<&Key> = objects.iter().filter(|it| it.is_etcd()).map(|etcd| &etcd.key).collect();
+    let keys: BTreeSet<&Key> =
+        objects.iter().filter(|object| object.is_etcd()).map(|etcd| &etcd.key).collect();
     let mut names = BTreeSet::new();
     let mut namespaces = BTreeSet::from_iter(namespace);
     for (own_namespace, own_name) in &keys {
@@ -237,15 +243,15 @@ fn choose_etcd(
         }
         _ if keys.is_empty() => Err(ObjectsError::NoEtcd),
         _ => {
-            let all: Vec<String> = keys.into_iter().map(shown).collect();
+            let all: Vec<String> = keys.into_iter().map(format_key).collect();
             Err(ObjectsError::Unchosen(escaped(&shortened(&all.join(", "), 300))))
         }
     }
 }
 
-/// Fills in the namespace, and drops repeated objects. Only an Etcd may be there as a manifest and as it is stored.
-fn each_once<'s>(objects: Vec<Object<'s>>, namespace: &str) -> Result<Vec<Object<'s>>, NoEtcd> {
-    let mut unique: BTreeMap<_, Object<'s>> = BTreeMap::new();
+/// Fills in the namespace, and drops repeated objects. Only an Etcd may occur twice: as a manifest and as a stored object.
+fn deduplicate<'s>(objects: Vec<FileObject<'s>>, namespace: &str) -> Result<Vec<FileObject<'s>>, NoEtcd> {
+    let mut unique: BTreeMap<_, FileObject<'s>> = BTreeMap::new();
     for mut object in objects {
         let kind = ["apiVersion", "kind"].map(|field| at(&object.value, field).to_string());
         let is_of_cluster =
@@ -271,11 +277,11 @@ fn each_once<'s>(objects: Vec<Object<'s>>, namespace: &str) -> Result<Vec<Object
 }
 
 /// Returns `lint`'s findings about one manifest.
-fn validate(lint: &Lint, manifest: &Object<'_>, stored: Option<&Value>) -> Report {
+fn validate(lint: &Lint, manifest: &FileObject<'_>, stored: Option<&Value>) -> Report {
     let mut before = Stored::default();
     before.objects.extend(stored.map(|stored| (manifest.key.clone(), stored.clone())));
     let source = Source::new(manifest.source.name.clone(), manifest.source.text());
-    let described = format!("{KIND} {}", shown(&manifest.key));
+    let described = format!("{KIND} {}", format_key(&manifest.key));
 
     let mut report = lint.text(source, &before).report;
     report.findings.retain(|finding| {
@@ -291,7 +297,7 @@ fn validate(lint: &Lint, manifest: &Object<'_>, stored: Option<&Value>) -> Repor
     Report { source: blank_outside(manifest.source, manifest.span), ..report }
 }
 
-/// Keeps all positions. An excerpt would otherwise show a Secret that shares a line with the Etcd.
+/// Replaces the text outside a span by spaces, and keeps all positions. An excerpt would otherwise show a Secret that shares a line with the Etcd.
 fn blank_outside(source: &Source, span: Span) -> Source {
     let mut text = String::with_capacity(source.text().len());
     for (at, character) in source.text().char_indices() {
@@ -305,7 +311,7 @@ fn blank_outside(source: &Source, span: Span) -> Source {
     Source::new(source.name.clone(), text)
 }
 
-/// Returns a manifest as the API server stores it, after the mutating webhook.
+/// Returns a manifest in the form that the API server stores, after the mutating webhook.
 fn admit(mut manifest: Value, stored: Option<&Value>) -> Value {
     json_patch::merge(&mut manifest, &json!({"metadata": {"uid": null}}));
     let mut new = as_sent(manifest, stored);

@@ -1,7 +1,7 @@
 //! Findings that only `lint` has, about problems that never reach a server.
 
 use super::placeholder;
-use super::select::{Foreign, described, narrow};
+use super::select::{Foreign, describe_etcd, to_half_width};
 use crate::diagnostics::{Finding, Level, Source};
 use crate::etcd::{BOOTSTRAPPED, GROUP, KIND, VERSION};
 use crate::manifest::{Document, Location, Part, REPLACE_VARIABLES, Span, SyntaxError};
@@ -16,11 +16,11 @@ use serde_json::Value;
 pub struct OwnRule {
     /// Stable id.
     pub id: &'static str,
-    /// The level of its findings.
+    /// The level of the rule's findings.
     pub level: Level,
-    /// When it is reported, in one sentence.
+    /// When the rule is reported, in one sentence.
     pub summary: &'static str,
-    /// Its explanation in Markdown: `docs/rules/<id>.md`.
+    /// The rule's explanation in Markdown: `docs/rules/<id>.md`.
     pub page: &'static str,
 }
 
@@ -34,7 +34,7 @@ impl From<&OwnRule> for Entry {
     }
 }
 
-/// Returns a row of the table. Doesn't compile if its page is missing.
+/// Returns a row of the table. Doesn't compile if the rule's page is missing.
 macro_rules! own {
     ($id:literal, $level:expr, $summary:literal $(,)?) => {
         OwnRule {
@@ -103,7 +103,7 @@ pub const OWN: &[OwnRule] = &[
     own!("allow", Level::Warning, "An `allow` comment isn't written as one, or names what can't be allowed."),
 ];
 
-/// Ids of findings that no filter removes: they report what isn't validated, isn't shown or can't be read.
+/// Ids of findings that no filter removes, because these findings report what isn't validated, isn't shown or can't be read.
 pub(super) const ALWAYS: [&str; 4] = [SYNTAX, UNREADABLE, LEFT_OUT, NOT_VALIDATED];
 
 /// Returns a finding at a place in the text that is about no field.
@@ -120,13 +120,13 @@ pub(super) fn unreadable(why: &str) -> Finding {
     Finding::new(Level::Error, UNREADABLE, why.to_owned(), None)
 }
 
-/// Returns an error about a whole object, at its kind.
+/// Returns an error about a whole object, at the object's `kind`.
 fn at_kind(part: Part<'_>, rule: &str, message: String, help: &str) -> Finding {
     let place = part.field("kind").unwrap_or(part).location();
     at(Level::Error, rule, place.span, message, Some(help.to_owned()))
 }
 
-/// Reports at its name that an Etcd isn't validated.
+/// Reports at `metadata.name` that an Etcd isn't validated.
 fn at_name(part: Part<'_>, message: String, help: &str) -> Finding {
     let place = part.field("metadata").and_then(|metadata| metadata.field("name")).unwrap_or(part).location();
     at(Level::Error, NOT_VALIDATED, place.span, message, Some(help.to_owned()))
@@ -156,23 +156,23 @@ pub(super) fn encrypted() -> Mistake {
 
 /// Returns the message about a value with a placeholder.
 pub(super) fn not_replaced(placeholder: &str) -> Mistake {
-    about(placeholder, "isn't replaced yet: this value isn't validated")
+    explain_placeholder(placeholder, "isn't replaced yet: this value isn't validated")
 }
 
-/// Returns the message about a value whose former one has a placeholder.
+/// Returns the message about a value whose former version has a placeholder.
 pub(super) fn was_not_replaced(placeholder: &str) -> Mistake {
-    about(placeholder, "isn't replaced in the former value: this change isn't validated")
+    explain_placeholder(placeholder, "isn't replaced in the former value: this change isn't validated")
 }
 
 /// Returns the message about an Etcd that can't be told from another one.
 pub(super) fn may_be_renamed(placeholder: &str) -> Mistake {
-    about(
+    explain_placeholder(
         placeholder,
         "isn't replaced yet: this Etcd may be renamed or removed, and its change isn't validated",
     )
 }
 
-fn about(placeholder: &str, what: &'static str) -> Mistake {
+fn explain_placeholder(placeholder: &str, what: &'static str) -> Mistake {
     if placeholder::is_encrypted(placeholder) {
         return encrypted();
     }
@@ -180,12 +180,12 @@ fn about(placeholder: &str, what: &'static str) -> Mistake {
     Mistake::new(phrase!("{} {}", plain(shown), what), REPLACE_VARIABLES)
 }
 
-/// Reports one of these messages at a place.
+/// Reports a message about a placeholder or an encrypted value, at a span.
 pub(super) fn variable(span: Span, why: &Mistake) -> Finding {
     at(Level::Warning, VARIABLE, span, why.problem.to_string(), Some(why.fix.to_string()))
 }
 
-/// Reports one of them at a field.
+/// Reports a message about a placeholder or an encrypted value, at a field.
 pub(super) fn variable_at(field: &str, why: Mistake) -> rules::Finding {
     rules::warning(field, "").explain(why).with_id(VARIABLE)
 }
@@ -196,7 +196,7 @@ pub(super) fn may_be_update(part: Part<'_>, placeholder: &str) -> Finding {
     let place = part.at_field(if is_in_namespace { "metadata.namespace" } else { "metadata.name" });
     variable(
         place.span,
-        &about(placeholder, "isn't replaced yet: this may be an update, which isn't validated"),
+        &explain_placeholder(placeholder, "isn't replaced yet: this may be an update, which isn't validated"),
     )
 }
 
@@ -214,26 +214,26 @@ pub(super) fn wrapped_etcd(part: Part<'_>, within: &str) -> Finding {
     at(Level::Warning, WRAPPED_ETCD, place.span, message, Some(help))
 }
 
-/// Reports an object that looks like an Etcd but isn't validated. Without this finding, it would seem to be valid.
+/// Reports an object that looks like an Etcd but isn't validated. Without this finding, the object would seem to be valid.
 pub(super) fn foreign_etcd(part: Part<'_>, why: &Foreign<'_>) -> Finding {
     let (message, help, places) = match why {
         Foreign::Version("") => {
             let help = format!("write \"apiVersion: {GROUP}/{VERSION}\", if that is meant");
-            (no_text(part, "apiVersion", "this Etcd"), help, ["apiVersion", "kind"])
+            (describe_non_string(part, "apiVersion", "this Etcd"), help, ["apiVersion", "kind"])
         }
         Foreign::Version(other) => {
             let help = format!("the Etcds that are validated are of {GROUP}/{VERSION}");
             (format!("an Etcd of {} isn't validated", quoted(other)), help, ["apiVersion", "kind"])
         }
         Foreign::Kind("") => {
-            let message = no_text(part, "kind", &format!("this object of {GROUP}"));
+            let message = describe_non_string(part, "kind", &format!("this object of {GROUP}"));
             (message, format!("write \"kind: {KIND}\", if that is meant"), ["kind", "apiVersion"])
         }
         Foreign::Kind(other) => {
             let message = format!("{GROUP} has no kind {}: this object isn't validated", quoted(other));
             (message, format!("write \"kind: {KIND}\""), ["kind", "apiVersion"])
         }
-        // It may be a patch, or the values of a chart.
+        // The object may be a patch, or the values of a chart.
         Foreign::Join(join) => {
             let message = "this join is in no Etcd, and isn't validated".to_owned();
             let help = format!(
@@ -250,7 +250,7 @@ pub(super) fn foreign_etcd(part: Part<'_>, why: &Foreign<'_>) -> Finding {
     };
 
     let place = places.iter().find_map(|name| part.field(name)).unwrap_or(part).location();
-    let level = if matches!(why, Foreign::Version(version) if is_of_others(version)) {
+    let level = if matches!(why, Foreign::Version(version) if is_other_operator(version)) {
         Level::Warning
     } else {
         Level::Error
@@ -259,11 +259,11 @@ pub(super) fn foreign_etcd(part: Part<'_>, why: &Foreign<'_>) -> Finding {
 }
 
 /// Whether an `apiVersion` has the group of another operator, and not a mistyped one of ours.
-fn is_of_others(version: &str) -> bool {
+fn is_other_operator(version: &str) -> bool {
     /// The similarity from which a group is a typo of etcd-druid's.
     const SIMILARITY_MIN: f64 = 0.8;
 
-    let version = narrow(version);
+    let version = to_half_width(version);
     let group = version.split_once('/').map_or("", |(group, _)| group);
     if !group.contains('.') {
         return false;
@@ -278,7 +278,7 @@ pub(super) fn too_large(part: Part<'_>, most: usize) -> Finding {
     at_kind(part, NOT_VALIDATED, message, "look for a list or an alias that is too long")
 }
 
-/// Reports the first object that isn't validated because its file has too many findings.
+/// Reports the first object that isn't validated because the file has too many findings.
 pub(super) fn too_many_findings(part: Part<'_>, most: usize) -> Finding {
     let message =
         format!("the file has more than {most} findings, so this object and later ones aren't validated");
@@ -286,7 +286,7 @@ pub(super) fn too_many_findings(part: Part<'_>, most: usize) -> Finding {
 }
 
 /// Explains what is wrong with a field that should be a string.
-fn no_text(part: Part<'_>, field: &str, object: &str) -> String {
+fn describe_non_string(part: Part<'_>, field: &str, object: &str) -> String {
     let found = part.field(field).map(|found| found.value());
     let what = match found {
         None => return format!("{object} has no {field} and isn't validated"),
@@ -299,12 +299,12 @@ fn no_text(part: Part<'_>, field: &str, object: &str) -> String {
     format!("{field} of {object} is {what}, where a text should be: it isn't validated")
 }
 
-/// Why it isn't clear which object a manifest replaces.
+/// Why the object that a manifest replaces is ambiguous.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Ambiguous<'s> {
-    /// It has no namespace, and its name fits several stored objects. Contains their namespaces, sorted.
+    /// The manifest has no namespace, and several stored objects have the same name. Contains the sorted namespaces.
     Namespaces(Vec<&'s str>),
-    /// It may have moved from one of these files.
+    /// The manifest may have moved from one of these files.
     Files(&'s [String]),
 }
 
@@ -314,7 +314,7 @@ pub(super) fn ambiguous(part: Part<'_>, ambiguous: &Ambiguous<'_>) -> Finding {
         Ambiguous::Namespaces(namespaces) => {
             let message = format!(
                 "this Etcd names no namespace, and what is stored has its name in the namespaces {}: it isn't validated",
-                listed(namespaces)
+                join_quoted(namespaces)
             );
             (message, "say with --namespace which it replaces, or write metadata.namespace")
         }
@@ -322,12 +322,12 @@ pub(super) fn ambiguous(part: Part<'_>, ambiguous: &Ambiguous<'_>) -> Finding {
             let message = format!(
                 "several Etcds with this name have moved or are new, and it isn't clear which of them was in {}: it isn't \
                  validated",
-                listed(files)
+                join_quoted(files)
             );
             (message, "move the files in a change of their own, or compare this one with --old")
         }
     };
-    at_name(part, message, help).about(&described(part, None))
+    at_name(part, message, help).about(&describe_etcd(part, None))
 }
 
 /// Turns the violation of a rule that holds only during a join into a warning.
@@ -341,46 +341,54 @@ pub(super) fn join_unknown(violation: Finding) -> Finding {
     Finding { level: Level::Warning, rule: JOIN_UNKNOWN.to_owned(), message, help: Some(help), ..violation }
 }
 
-/// Reports the first character of an object that replaces invalid bytes. In comments, they do no harm.
+/// Reports the first character of an object that replaces invalid bytes. Invalid bytes in comments do no harm.
 pub(super) fn replaced_bytes(document: &Document, part: Part<'_>) -> Option<Finding> {
-    let is_comment = |at: &usize| {
-        let next = document.comments.partition_point(|comment| comment.span.end <= *at);
-        document.comments.get(next).is_some_and(|comment| comment.span.start <= *at)
-    };
     let found = part.source().match_indices(char::REPLACEMENT_CHARACTER);
-    let start = found.map(|(offset, _)| part.span().start + offset).find(|at| !is_comment(at))?;
+    let start =
+        found.map(|(offset, _)| part.span().start + offset).find(|at| !is_in_comment(document, *at))?;
+
     let span = Span::new(start, start + char::REPLACEMENT_CHARACTER.len_utf8());
     let message = "this isn't UTF-8: kubectl sends U+FFFD in its place".to_owned();
     Some(at(Level::Warning, ENCODING, span, message, Some("save the file as UTF-8".to_owned())))
 }
 
-/// Reports an Etcd that another object in its document replaces, as when the `---` between them is missing.
+fn is_in_comment(document: &Document, offset: usize) -> bool {
+    let next = document.comments.partition_point(|comment| comment.span.end <= offset);
+    document.comments.get(next).is_some_and(|comment| comment.span.start <= offset)
+}
+
+/// Reports an Etcd that another object in the same document replaces, as when the `---` between the two is missing.
 pub(super) fn replaced_etcd(document: &Document, root: Part<'_>, source: &Source) -> Option<Finding> {
     let kind = root.field("kind")?;
+
+    // Only keys of the document's own mapping count, and these keys begin in one column.
     let column = |key: Span| source.position(key.start).column;
-    let was_etcd = |first: Span| {
-        let rest = source.text().get(first.end..).unwrap_or_default();
-        let rest = rest.trim_start_matches([' ', '\t', ':', '"', '\'']).strip_prefix(KIND);
-        rest.is_some_and(|rest| !rest.starts_with(char::is_alphanumeric))
-    };
+    let own_column = column(kind.location().key?);
+    let mut repeated = document.duplicates.iter().filter(|duplicate| column(duplicate.second) == own_column);
 
-    // Only keys of the document's own mapping count, and those begin in one column.
-    let own = column(kind.location().key?);
-    let repeated = |name: &'static str| {
-        let duplicates = document.duplicates.iter();
-        duplicates.filter(move |duplicate| duplicate.name == name && column(duplicate.second) == own)
-    };
+    let is_another =
+        kind.text() != Some(KIND) || repeated.clone().any(|duplicate| duplicate.name == "metadata");
+    if !is_another {
+        return None;
+    }
 
-    let is_another = kind.text() != Some(KIND) || repeated("metadata").next().is_some();
-    let duplicate = repeated("kind").find(|duplicate| is_another && was_etcd(duplicate.first))?;
+    let duplicate =
+        repeated.find(|duplicate| duplicate.name == "kind" && has_etcd_value(source, duplicate.first))?;
     let line = source.position(duplicate.first.start).line;
     let message = format!("this replaces \"kind: {KIND}\" on line {line}: kubectl doesn't apply that Etcd");
     let help = "write \"---\" on a line between the two objects".to_owned();
     Some(at(Level::Error, DUPLICATE_KEY, duplicate.second, message, Some(help)))
 }
 
-/// Quotes names, and joins them in a sentence: `"a", "b" and "c"`.
-fn listed(names: &[impl AsRef<str>]) -> String {
+/// Whether the text after a key is the word `Etcd`.
+fn has_etcd_value(source: &Source, key: Span) -> bool {
+    let rest = source.text().get(key.end..).unwrap_or_default();
+    let rest = rest.trim_start_matches([' ', '\t', ':', '"', '\'']).strip_prefix(KIND);
+    rest.is_some_and(|rest| !rest.starts_with(char::is_alphanumeric))
+}
+
+/// Lists names in quotes, for a sentence: `"a", "b" and "c"`.
+fn join_quoted(names: &[impl AsRef<str>]) -> String {
     let names: Vec<String> = names.iter().map(|name| quoted(name.as_ref())).collect();
     match names.as_slice() {
         [before @ .., last] if !before.is_empty() => format!("{} and {last}", before.join(", ")),

@@ -3,17 +3,17 @@
 use std::ops::Range;
 
 /// How the values that SOPS has encrypted begin.
-const ENCRYPTED: &str = "ENC[";
+const SOPS_PREFIX: &str = "ENC[";
 
 /// The beginning and the end of placeholders. Of two beginnings at one place, the first one counts.
-const DELIMITED: [(&str, &str); 7] = [
+const DELIMITERS: [(&str, &str); 7] = [
     ("${{", "}}"),   // OpenShift's templates
     ("${", "}"),     // envsubst, Flux
     ("$(", ")"),     // kustomize's vars, make, Azure Pipelines
     ("<path:", ">"), // argocd-vault-plugin
     ("<secret:", ">"),
     ("<vault:", ">"),
-    (ENCRYPTED, "]"),
+    (SOPS_PREFIX, "]"),
 ];
 
 /// Returns the first placeholder in a text.
@@ -21,31 +21,31 @@ pub(super) fn find(text: &str) -> Option<&str> {
     text.get(locate(text)?)
 }
 
-/// Returns the first `<key>` in a text. It is a placeholder only for argocd-vault-plugin, and only if an annotation names
+/// Returns the first `<key>` in a text. Such a key is a placeholder only for argocd-vault-plugin, and only if an annotation names
 /// the secret. Elsewhere, someone has forgotten to fill in an example.
 pub(super) fn find_key(text: &str) -> Option<&str> {
-    text.get(delimited(text, "<", ">")?)
+    text.get(find_delimited(text, "<", ">")?)
 }
 
 /// Whether a placeholder is a value that SOPS has encrypted.
 pub(super) fn is_encrypted(placeholder: &str) -> bool {
-    placeholder.starts_with(ENCRYPTED)
+    placeholder.starts_with(SOPS_PREFIX)
 }
 
-/// Whether two texts may be equal once their placeholders are replaced.
+/// Whether two texts may be equal once the placeholders are replaced.
 pub(super) fn may_equal(one: &str, other: &str) -> bool {
     match (known_ends(one), known_ends(other)) {
         (None, None) => one == other,
         (Some((start, end)), None) => other.starts_with(start) && other.ends_with(end),
         (None, Some((start, end))) => one.starts_with(start) && one.ends_with(end),
-        (Some(one), Some(other)) => {
-            (one.0.starts_with(other.0) || other.0.starts_with(one.0))
-                && (one.1.ends_with(other.1) || other.1.ends_with(one.1))
+        (Some((start, end)), Some((other_start, other_end))) => {
+            (start.starts_with(other_start) || other_start.starts_with(start))
+                && (end.ends_with(other_end) || other_end.ends_with(end))
         }
     }
 }
 
-/// Returns what is before the first placeholder of a text, and what is behind it unless that has another one.
+/// Returns the text before and after the first placeholder. The second part is empty if another placeholder follows.
 fn known_ends(text: &str) -> Option<(&str, &str)> {
     let first = locate(text)?;
     let rest = text.get(first.end..).filter(|rest| locate(rest).is_none());
@@ -53,21 +53,21 @@ fn known_ends(text: &str) -> Option<(&str, &str)> {
 }
 
 fn locate(text: &str) -> Option<Range<usize>> {
-    if is_reference(text) {
+    if is_secret_reference(text) {
         return Some(0..text.len());
     }
-    let all = DELIMITED.iter().filter_map(|(open, close)| delimited(text, open, close));
-    all.chain(shell_variable(text)).min_by_key(|found| found.start)
+    let all = DELIMITERS.iter().filter_map(|(open, close)| find_delimited(text, open, close));
+    all.chain(find_shell_variable(text)).min_by_key(|found| found.start)
 }
 
-fn delimited(text: &str, open: &str, close: &str) -> Option<Range<usize>> {
+fn find_delimited(text: &str, open: &str, close: &str) -> Option<Range<usize>> {
     let start = text.find(open)?;
     let length = text.get(start + open.len()..)?.find(close).filter(|length| *length > 0)?;
     Some(start..start + open.len() + length + close.len())
 }
 
 /// Finds `$NAME`.
-fn shell_variable(text: &str) -> Option<Range<usize>> {
+fn find_shell_variable(text: &str) -> Option<Range<usize>> {
     text.match_indices('$').find_map(|(start, _)| {
         let rest = text.get(start + 1..)?;
         let length = rest.bytes().take_while(|byte| byte.is_ascii_alphanumeric() || *byte == b'_').count();
@@ -77,7 +77,7 @@ fn shell_variable(text: &str) -> Option<Range<usize>> {
 }
 
 /// Whether a whole text refers to a secret, as for vals, 1Password and Bank-Vaults. `vault:1.20` is an image.
-fn is_reference(text: &str) -> bool {
+fn is_secret_reference(text: &str) -> bool {
     (text.starts_with("ref+") && text.contains("://"))
         || text.starts_with("op://")
         || (text.trim_start_matches('>').starts_with("vault:") && text.contains('#'))

@@ -4,16 +4,16 @@ use std::collections::HashSet;
 use std::path::Path;
 
 use super::locate::locate;
-use super::select::{self, Subject, described};
-use super::stored::{Key, Stored, hiding_placeholder, key, shown};
+use super::select::{self, Subject, describe_etcd};
+use super::stored::{Key, Stored, format_key, hiding_placeholder, key};
 use super::{Counts, Lint, Linted, own};
 use crate::diagnostics::Source;
 use crate::manifest as reader;
 use crate::rules::warning;
 use crate::text::phrase::{Mistake, phrase, plain, quote};
 
-const ID: &str = "etcd-removed";
-const NAME: &str = "metadata.name";
+const RULE_ID: &str = "etcd-removed";
+const NAME_FIELD: &str = "metadata.name";
 
 /// The Etcds that a file had, and that no file has now.
 #[derive(Default)]
@@ -21,7 +21,7 @@ pub(crate) struct Removed {
     pub(super) gone: HashSet<Key>,
     /// The Etcds that the file has instead, and that no file had.
     pub(super) added: Vec<Key>,
-    /// The file that has them after all, if that isn't among those to check.
+    /// The file to which the Etcds have moved, if that file isn't among the inputs.
     elsewhere: Option<String>,
 }
 
@@ -30,7 +30,7 @@ impl Removed {
         Self { gone: [key.clone()].into(), added: Vec::new(), elsewhere: Some(to.display().to_string()) }
     }
 
-    /// Compares all former Etcds with all present ones. A namespace that only one side names counts as another one.
+    /// Compares all former Etcds with all present ones. A namespace that only one side names counts as another namespace.
     pub(crate) fn between(former: &Stored, present: &HashSet<Key>) -> Self {
         let gone = former.keys().filter(|key| !present.contains(*key)).cloned().collect();
         let added = present.iter().filter(|key| !former.objects.contains_key(*key)).cloned();
@@ -40,26 +40,28 @@ impl Removed {
     }
 
     /// Says what has become of an Etcd, and what to do.
-    fn fate(&self, gone: &Key) -> Mistake {
-        const SKIP: &str = "if you mean that, lint with --skip etcd-removed";
+    fn explain(&self, gone: &Key) -> Mistake {
+        const SKIP_ADVICE: &str = "if you mean that, lint with --skip etcd-removed";
 
         if let Some(file) = &self.elsewhere {
             let problem = phrase!(
                 "moves to {}, which isn't checked: a tool that prunes these files deletes its cluster",
                 quote(file)
             );
-            return Mistake::new(problem, SKIP);
+            return Mistake::new(problem, SKIP_ADVICE);
         }
 
-        let namesakes: Vec<&Key> = self.added.iter().filter(|added| added.1 == gone.1).collect();
+        let (namespace, name) = gone;
+        let namesakes: Vec<&Key> = self.added.iter().filter(|(_, added)| added == name).collect();
         let successor = match (namesakes.as_slice(), self.added.as_slice()) {
             ([namesake], _) => *namesake,
             (_, [only]) if self.gone.len() == 1 => only,
-            _ => return Mistake::new("is removed: a tool that prunes deletes its cluster", SKIP),
+            _ => return Mistake::new("is removed: a tool that prunes deletes its cluster", SKIP_ADVICE),
         };
 
-        let new = quote(&shown(successor));
-        if successor.1 == gone.1 && (successor.0.is_empty() || gone.0.is_empty()) {
+        let new = quote(&format_key(successor));
+        let (new_namespace, new_name) = successor;
+        if new_name == name && (new_namespace.is_empty() || namespace.is_empty()) {
             let problem = phrase!(
                 "becomes {}: if that is another namespace, a tool that prunes deletes its cluster",
                 new
@@ -71,28 +73,29 @@ impl Removed {
             "is renamed to {}: that is a new cluster without this one's data, and a tool that prunes deletes this one",
             new
         );
-        Mistake::new(problem, SKIP)
+        Mistake::new(problem, SKIP_ADVICE)
     }
 }
 
 impl Lint {
-    /// Returns a finding for each of them, at its place in the former text of the file.
+    /// Returns a finding for each removed Etcd, located in the former text of the file.
     pub(crate) fn removed(&self, former: Source, removed: &Removed) -> Linted {
         let namespace = self.namespace.as_deref();
         let file = reader::read(if removed.gone.is_empty() { "" } else { former.text() });
         let subjects =
             file.documents.iter().flat_map(|document| select::subjects(document.root(former.text())));
+
         let findings = subjects.filter_map(|subject| {
             let Subject::Etcd(manifest) = subject else { return None };
             let gone = removed.gone.get(&key(manifest, namespace))?;
-            let object = described(manifest.part, namespace);
-            let finding = if let Some(placeholder) =
-                removed.added.iter().find_map(|added| hiding_placeholder(added, gone))
-            {
-                own::variable_at(NAME, own::may_be_renamed(placeholder))
+            let object = describe_etcd(manifest.part, namespace);
+
+            let placeholder = removed.added.iter().find_map(|added| hiding_placeholder(added, gone));
+            let finding = if let Some(placeholder) = placeholder {
+                own::variable_at(NAME_FIELD, own::may_be_renamed(placeholder))
             } else {
-                let Mistake { problem, fix } = removed.fate(gone);
-                warning(NAME, phrase!("{} {}", plain(&object), problem)).fix(fix).with_id(ID)
+                let Mistake { problem, fix } = removed.explain(gone);
+                warning(NAME_FIELD, phrase!("{} {}", plain(&object), problem)).fix(fix).with_id(RULE_ID)
             };
             Some(locate(&finding, manifest.part).about(&object))
         });

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::manifest::as_sent;
 use super::own;
 use super::select::{self, Subject};
-use super::stored::{Key, own_key, shown};
+use super::stored::{Key, format_key, own_key};
 use crate::admission::{EtcdRequest, VALUES_MAX};
 use crate::diagnostics::{Finding, Source};
 use crate::etcd::raw::at;
@@ -14,7 +14,7 @@ use crate::manifest;
 use crate::text::{escaped, shortened};
 
 /// Maximum length of a list of Etcds in a message, in characters.
-const LISTED_MAX: usize = 300;
+const LIST_LENGTH_MAX: usize = 300;
 
 /// What is done with a manifest. An update has the text with the stored objects.
 #[derive(Clone, Copy)]
@@ -58,7 +58,7 @@ pub(crate) struct Review {
     pub(crate) note: Option<&'static str>,
 }
 
-struct Etcd {
+struct KeyedEtcd {
     key: Key,
     object: Value,
 }
@@ -66,10 +66,10 @@ struct Etcd {
 impl Request<'_> {
     /// Returns the review for the manifest in a text.
     pub(crate) fn to_review(&self, source: &Source) -> Result<Review, NoEtcd> {
-        let Etcd { mut key, object: manifest } = find(source, &self.key)?;
+        let KeyedEtcd { mut key, object: manifest } = find_etcd(source, &self.key)?;
         let mut old = Value::Null;
         if let Action::Update(stored) | Action::UpdateStatus(stored) = self.action {
-            Etcd { key, object: old } = find(stored, &key)?;
+            KeyedEtcd { key, object: old } = find_etcd(stored, &key)?;
         }
         if let Action::Delete = self.action {
             old = manifest.clone();
@@ -131,36 +131,36 @@ fn set_namespace(object: &mut Value, namespace: &str) {
     }
 }
 
-/// Returns the only Etcd of a text that has a key.
-fn find(source: &Source, (namespace, name): &Key) -> Result<Etcd, NoEtcd> {
-    let is_wanted = |etcd: &Etcd| {
-        let (own_namespace, own_name) = &etcd.key;
-        (namespace.is_empty() || namespace == own_namespace) && (name.is_empty() || name == own_name)
-    };
-    let (wanted, others): (Vec<Etcd>, Vec<Etcd>) = read(source, namespace)?.into_iter().partition(is_wanted);
+/// Returns the only Etcd of a text that matches a key. An empty namespace or name matches any.
+fn find_etcd(source: &Source, (namespace, name): &Key) -> Result<KeyedEtcd, NoEtcd> {
+    let (wanted, others): (Vec<KeyedEtcd>, Vec<KeyedEtcd>) =
+        read_etcds(source, namespace)?.into_iter().partition(|etcd| {
+            let (own_namespace, own_name) = &etcd.key;
+            (namespace.is_empty() || namespace == own_namespace) && (name.is_empty() || name == own_name)
+        });
     let file = escaped(&source.name);
 
     if wanted.len() > 1 {
-        return Err(NoEtcd::Several { file, found: list(&wanted) });
+        return Err(NoEtcd::Several { file, found: format_keys(&wanted) });
     }
 
     wanted.into_iter().next().ok_or_else(|| {
         let wanted = if name.is_empty() {
             format!("in {namespace}")
         } else {
-            shown(&(namespace.clone(), name.clone()))
+            format_key(&(namespace.clone(), name.clone()))
         };
-        NoEtcd::Other { file, wanted: escaped(&wanted), found: list(&others) }
+        NoEtcd::Other { file, wanted: escaped(&wanted), found: format_keys(&others) }
     })
 }
 
-fn list(etcds: &[Etcd]) -> String {
-    let names: Vec<String> = etcds.iter().map(|etcd| shown(&etcd.key)).collect();
-    escaped(&shortened(&names.join(", "), LISTED_MAX))
+fn format_keys(etcds: &[KeyedEtcd]) -> String {
+    let names: Vec<String> = etcds.iter().map(|etcd| format_key(&etcd.key)).collect();
+    escaped(&shortened(&names.join(", "), LIST_LENGTH_MAX))
 }
 
-/// Returns the Etcds of a text, which must have one. `namespace` is that of those that name none.
-fn read(source: &Source, namespace: &str) -> Result<Vec<Etcd>, NoEtcd> {
+/// Returns the Etcds of a text, which must have at least one. `namespace` is the default namespace.
+fn read_etcds(source: &Source, namespace: &str) -> Result<Vec<KeyedEtcd>, NoEtcd> {
     let file = manifest::read(source.text());
     if let Some(error) = file.errors.first() {
         return Err(unreadable(source, own::syntax(error)));
@@ -173,7 +173,7 @@ fn read(source: &Source, namespace: &str) -> Result<Vec<Etcd>, NoEtcd> {
     });
     for (document, subject) in subjects {
         match subject {
-            // Mostly two manifests without `---` between them. JSON could only show the later one.
+            // Mostly two manifests without a `---` in between. JSON could only show the later one.
             Subject::Etcd(etcd)
                 if let Some(twice) = own::duplicate_keys(document, etcd.part, source).into_iter().next() =>
             {
@@ -183,7 +183,7 @@ fn read(source: &Source, namespace: &str) -> Result<Vec<Etcd>, NoEtcd> {
                 return Err(unreadable(source, own::too_large(etcd.part, VALUES_MAX)));
             }
             Subject::Etcd(etcd) => {
-                etcds.push(Etcd { key: own_key(etcd.part, Some(namespace)), object: etcd.part.value() });
+                etcds.push(KeyedEtcd { key: own_key(etcd.part, Some(namespace)), object: etcd.part.value() });
             }
             Subject::Foreign { part, why } => why_none = unreadable(source, own::foreign_etcd(part, &why)),
             Subject::Wrapped { part, within } => {

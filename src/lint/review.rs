@@ -4,7 +4,7 @@ use serde::de::IgnoredAny;
 
 use super::Validated;
 use super::locate::locate;
-use super::select::described;
+use super::select::describe_etcd;
 use crate::admission::{ReviewSettings, Unchecked, check_review};
 use crate::diagnostics::{Finding, Level};
 use crate::manifest::Part;
@@ -12,22 +12,23 @@ use crate::rules::{NOT_VALIDATED, REVIEW_INCOMPLETE, REVIEW_TYPO};
 use crate::text::phrase::Mistake;
 
 /// Returns what the server would find in a review.
-pub(super) fn validated(settings: &ReviewSettings, part: Part<'_>) -> Validated {
-    let found = match check_review(body(part).as_bytes(), settings, None) {
+pub(super) fn validate_review(settings: &ReviewSettings, part: Part<'_>) -> Validated {
+    let found = match check_review(request_body(part).as_bytes(), settings, None) {
         Ok(found) => found,
         Err(Unchecked::Rejected(rejection)) => return not_validated(part, &rejection.why),
         Err(Unchecked::NoReview(no_review)) => return not_validated(part, &no_review.explain()),
     };
-    let object = object(part).unwrap_or(part);
+
+    let object = reviewed_object(part).unwrap_or(part);
     let namespace = part.field("request").and_then(|request| request.text_of("namespace"));
-    let name = described(object, namespace);
+    let name = describe_etcd(object, namespace);
     let root = |id| if [REVIEW_INCOMPLETE, REVIEW_TYPO].contains(&id) { part } else { object };
     let findings = found.all.iter().map(|finding| locate(finding, root(finding.id)).about(&name)).collect();
     Validated { findings, left_out: found.left_out, is_rejected: false }
 }
 
-/// Returns the body of the request. Keeps the text of a JSON file, which may contain more than a value parsed from it.
-fn body(part: Part<'_>) -> String {
+/// Returns the body of the request. Keeps the text of a JSON file, which may contain more than the parsed value.
+fn request_body(part: Part<'_>) -> String {
     let text = part.source();
     match serde_json::from_str::<IgnoredAny>(text) {
         Ok(_) => text.to_owned(),
@@ -36,10 +37,10 @@ fn body(part: Part<'_>) -> String {
 }
 
 /// Returns the object that the review is about.
-fn object(part: Part<'_>) -> Option<Part<'_>> {
+fn reviewed_object(part: Part<'_>) -> Option<Part<'_>> {
     let request = part.field("request")?;
-    let is_object = |name| request.field(name).filter(|object| !object.is_null());
-    is_object("object").or_else(|| is_object("oldObject"))
+    let non_null = |name| request.field(name).filter(|object| !object.is_null());
+    non_null("object").or_else(|| non_null("oldObject"))
 }
 
 fn not_validated(part: Part<'_>, why: &Mistake) -> Validated {

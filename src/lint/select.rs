@@ -6,40 +6,40 @@ use crate::manifest::Part;
 use crate::text::typos::is_similar;
 
 /// Kind of the reviews that are validated as the server does.
-const REVIEW: &str = "AdmissionReview";
+const REVIEW_KIND: &str = "AdmissionReview";
 /// The name under which objects without a kind are counted.
 pub(super) const WITHOUT_KIND: &str = "document without a kind";
 
 /// What is done with an object.
 pub(super) enum Subject<'d> {
-    /// It is validated as a manifest.
+    /// An Etcd, which is validated as a manifest.
     Etcd(Manifest<'d>),
-    /// It is validated as a review.
+    /// An AdmissionReview, which is validated as in the server.
     Review(Part<'d>),
-    /// It looks like an Etcd, but no rule applies to it.
+    /// An object that looks like an Etcd, but to which no rule applies.
     Foreign {
         /// The object.
         part: Part<'d>,
-        /// Why no rule applies to it.
+        /// Why no rule applies.
         why: Foreign<'d>,
     },
-    /// It is within another object, and may not be complete there.
+    /// An Etcd within another object, where the Etcd may not be complete.
     Wrapped {
-        /// The Etcd, or the string that contains it.
+        /// The Etcd, or the string that contains the Etcd.
         part: Part<'d>,
         /// The kind of the other object.
         within: &'d str,
     },
-    /// It may be an Etcd, but its `kind` or its `apiVersion` isn't known yet.
+    /// An object that may be an Etcd, but whose `kind` or `apiVersion` isn't known yet.
     Unknown {
         /// The object.
         part: Part<'d>,
-        /// That field.
+        /// The field that isn't known.
         field: Part<'d>,
-        /// The placeholder in it.
+        /// The placeholder in the field.
         placeholder: &'d str,
     },
-    /// It is skipped. Contains its kind.
+    /// An object that is skipped. Contains the kind.
     Other(String),
 }
 
@@ -47,19 +47,19 @@ pub(super) enum Subject<'d> {
 #[derive(Clone, Copy)]
 pub(super) struct Manifest<'d> {
     pub(super) part: Part<'d>,
-    /// The object that contains it, and whose controller creates it.
+    /// The object that contains the Etcd, and whose controller creates the Etcd.
     pub(super) wrapper: Option<Part<'d>>,
 }
 
 /// Why an object that looks like an Etcd isn't validated.
 pub(super) enum Foreign<'d> {
-    /// It has another group or version. Contains its `apiVersion`, empty if there is none.
+    /// The object has another group or version. Contains the `apiVersion`, empty if there is none.
     Version(&'d str),
-    /// It has our group, and a kind similar to `Etcd`. Contains its kind, empty if there is none.
+    /// The object has etcd-druid's group, and a kind similar to `Etcd`. Contains the kind, empty if there is none.
     Kind(&'d str),
-    /// It is one of our Etcds, but in a list whose items aren't validated.
+    /// The object is an Etcd, but in a list whose items aren't validated.
     Listed,
-    /// It is no Etcd, but has the block of a join, which this contains.
+    /// The object is no Etcd, but has `bootstrapWithExistingCluster`. Contains that block.
     Join(Part<'d>),
 }
 
@@ -67,7 +67,7 @@ pub(super) enum Foreign<'d> {
 pub(super) fn subjects(root: Part<'_>) -> Vec<Subject<'_>> {
     let mut found = Vec::new();
     if !root.is_null() {
-        collect(root, None, &mut found);
+        collect_subjects(root, None, &mut found);
     }
     found
 }
@@ -75,7 +75,7 @@ pub(super) fn subjects(root: Part<'_>) -> Vec<Subject<'_>> {
 /// Kind and `apiVersion` of list items that have none themselves.
 type Inherited<'d> = Option<(&'d str, &'d str)>;
 
-fn collect<'d>(part: Part<'d>, inherited: Inherited<'d>, found: &mut Vec<Subject<'d>>) {
+fn collect_subjects<'d>(part: Part<'d>, inherited: Inherited<'d>, found: &mut Vec<Subject<'d>>) {
     let (kind, api_version) = match (part.text_of("kind"), inherited) {
         (None, Some((kind, api_version))) => (Some(kind), api_version),
         (kind, _) => (kind, part.text_of("apiVersion").unwrap_or_default()),
@@ -90,79 +90,89 @@ fn collect<'d>(part: Part<'d>, inherited: Inherited<'d>, found: &mut Vec<Subject
         (Some(kind), Some(items)) if kind.ends_with("List") => {
             let of_items = kind.strip_suffix("List").filter(|kind| !kind.is_empty());
             let inherited = of_items.map(|kind| (kind, api_version));
-            items.items().for_each(|item| collect(item, inherited, found));
+            items.items().for_each(|item| collect_subjects(item, inherited, found));
         }
-        (Some(KIND), _) => found.push(etcd(part, api_version)),
-        (Some(REVIEW), _) if is_answer(part) => found.push(Subject::Other(format!("answered {REVIEW}"))),
-        (Some(REVIEW), _) => found.push(Subject::Review(part)),
+        (Some(KIND), _) => found.push(classify_etcd(part, api_version)),
+        (Some(REVIEW_KIND), _) if is_response(part) => {
+            found.push(Subject::Other(format!("answered {REVIEW_KIND}")));
+        }
+        (Some(REVIEW_KIND), _) => found.push(Subject::Review(part)),
         (kind, _)
-            if is_ours(api_version) && (kind.is_none_or(is_nearly_etcd) || find_join(part).is_some()) =>
+            if is_druid_group(api_version)
+                && (kind.is_none_or(is_nearly_etcd) || find_join(part).is_some()) =>
         {
             found.push(Subject::Foreign { part, why: Foreign::Kind(kind.unwrap_or_default()) });
         }
-        (kind, _) => found.extend(other(part, kind)),
+        (kind, _) => found.extend(classify_other(part, kind)),
     }
 }
 
-/// Recognizes an object that may be an Etcd once a placeholder in its `kind` or its `apiVersion` is replaced.
+/// Recognizes an object that may be an Etcd once a placeholder in `kind` or `apiVersion` is replaced.
 fn unknown_type(part: Part<'_>) -> Option<Subject<'_>> {
-    let (kind, api_version) = (part.text_of("kind")?, part.text_of("apiVersion")?);
-    let unknown = |name| {
-        let field = part.field(name)?;
-        Some(Subject::Unknown { part, field, placeholder: placeholder::find(field.text()?)? })
-    };
+    let kind = part.text_of("kind")?;
+    let api_version = part.text_of("apiVersion")?;
 
-    // SOPS encrypts both by default, but no keys.
+    // By default, SOPS encrypts the values of `kind` and `apiVersion`, but no keys.
     let has = |name| part.field("spec").is_some_and(|spec| spec.field(name).is_some());
-    let is_alike = kind == KIND || is_ours(api_version) || (has("replicas") && !has("template"));
+    let is_alike = kind == KIND || is_druid_group(api_version) || (has("replicas") && !has("template"));
     let may_be = placeholder::may_equal(kind, KIND)
         && placeholder::may_equal(api_version, &format!("{GROUP}/{VERSION}"));
-    unknown("kind").or_else(|| unknown("apiVersion")).filter(|_| is_alike && may_be)
+    if !is_alike || !may_be {
+        return None;
+    }
+
+    ["kind", "apiVersion"].into_iter().find_map(|name| {
+        let field = part.field(name)?;
+        Some(Subject::Unknown { part, field, placeholder: placeholder::find(field.text()?)? })
+    })
 }
 
-/// Whether a review is a response: a webhook has already answered it, and the request is gone.
-fn is_answer(review: Part<'_>) -> bool {
+/// Whether a review is a response: a webhook has already answered, and the request is gone.
+fn is_response(review: Part<'_>) -> bool {
     review.field("request").is_none() && review.field("response").is_some()
 }
 
-fn etcd<'d>(part: Part<'d>, api_version: &'d str) -> Subject<'d> {
+fn classify_etcd<'d>(part: Part<'d>, api_version: &'d str) -> Subject<'d> {
     match api_version.split_once('/') {
         Some((GROUP, VERSION)) => Subject::Etcd(Manifest { part, wrapper: None }),
         _ => Subject::Foreign { part, why: Foreign::Version(api_version) },
     }
 }
 
-fn is_ours(api_version: &str) -> bool {
-    narrow(api_version).split_once('/').is_some_and(|(group, _)| group == GROUP)
+fn is_druid_group(api_version: &str) -> bool {
+    to_half_width(api_version).split_once('/').is_some_and(|(group, _)| group == GROUP)
 }
 
-/// Replaces the full-width forms of ASCII characters, as East Asian input methods type them, and removes white space.
-pub(super) fn narrow(text: &str) -> String {
+/// Replaces the full-width forms of ASCII characters, which East Asian input methods produce, and removes white space.
+pub(super) fn to_half_width(text: &str) -> String {
     const OFFSET: u32 = 'Ａ' as u32 - 'A' as u32;
-    let narrow = |character: char| match character {
-        '！'..='～' => char::from_u32(u32::from(character) - OFFSET),
-        _ => Some(character).filter(|character| !character.is_whitespace()),
-    };
-    text.chars().filter_map(narrow).collect()
+
+    let visible = text.chars().filter(|character| !character.is_whitespace());
+    visible
+        .filter_map(|character| match character {
+            '！'..='～' => char::from_u32(u32::from(character) - OFFSET),
+            _ => Some(character),
+        })
+        .collect()
 }
 
 fn is_nearly_etcd(kind: &str) -> bool {
-    is_similar(&narrow(kind).to_lowercase(), &KIND.to_lowercase())
+    is_similar(&to_half_width(kind).to_lowercase(), &KIND.to_lowercase())
 }
 
-/// Skips an object, unless it contains Etcds that would be overlooked.
-fn other<'d>(part: Part<'d>, kind: Option<&'d str>) -> Vec<Subject<'d>> {
-    let mut hidden: Vec<Subject<'d>> = listed(part, kind)
+/// Skips an object, unless the object contains Etcds that would be overlooked.
+fn classify_other<'d>(part: Part<'d>, kind: Option<&'d str>) -> Vec<Subject<'d>> {
+    let mut hidden: Vec<Subject<'d>> = find_list_items(part, kind)
         .into_iter()
         .flat_map(|list| list.items())
         .filter(|item| item.text_of("kind") == Some(KIND))
-        .filter(|item| item.text_of("apiVersion").is_some_and(is_ours))
+        .filter(|item| item.text_of("apiVersion").is_some_and(is_druid_group))
         .map(|part| Subject::Foreign { part, why: Foreign::Listed })
         .collect();
 
     let kind = kind.unwrap_or(WITHOUT_KIND);
     if hidden.is_empty() {
-        hidden = unwrapped(part);
+        hidden = find_wrapped_manifests(part);
     }
     if hidden.is_empty() {
         hidden.extend(wrapped::search(part).into_iter().map(|part| Subject::Wrapped { part, within: kind }));
@@ -173,7 +183,7 @@ fn other<'d>(part: Part<'d>, kind: Option<&'d str>) -> Vec<Subject<'d>> {
     if hidden.is_empty() { vec![Subject::Other(kind.to_owned())] } else { hidden }
 }
 
-/// Finds `bootstrapWithExistingCluster`, as deep as a template has it. A CRD's schema has it deeper.
+/// Finds `bootstrapWithExistingCluster`, at most as deep as in a template. In a CRD's schema, the name is deeper.
 fn find_join(object: Part<'_>) -> Option<Part<'_>> {
     search_join(object, 4)
 }
@@ -188,7 +198,7 @@ fn search_join(part: Part<'_>, depth: usize) -> Option<Part<'_>> {
 }
 
 /// Returns the Etcds among the whole manifests in an object.
-fn unwrapped(object: Part<'_>) -> Vec<Subject<'_>> {
+fn find_wrapped_manifests(object: Part<'_>) -> Vec<Subject<'_>> {
     let mut found: Vec<Subject<'_>> = wrapped::manifests(object).into_iter().flat_map(subjects).collect();
     found.retain(|subject| !matches!(subject, Subject::Other(_)));
     for subject in &mut found {
@@ -203,7 +213,7 @@ fn unwrapped(object: Part<'_>) -> Vec<Subject<'_>> {
 }
 
 /// Returns the items of an object that was probably meant as a list of objects.
-fn listed<'d>(part: Part<'d>, kind: Option<&str>) -> Option<Part<'d>> {
+fn find_list_items<'d>(part: Part<'d>, kind: Option<&str>) -> Option<Part<'d>> {
     if part.is_list() {
         return Some(part);
     }
@@ -211,8 +221,8 @@ fn listed<'d>(part: Part<'d>, kind: Option<&str>) -> Option<Part<'d>> {
     part.field("items").filter(|items| is_meant && items.is_list())
 }
 
-/// Describes an object, such as `Etcd prod/main`. `namespace` is its namespace if it names none.
-pub(super) fn described(part: Part<'_>, namespace: Option<&str>) -> String {
+/// Describes an object, such as `Etcd prod/main`. `namespace` is the default namespace.
+pub(super) fn describe_etcd(part: Part<'_>, namespace: Option<&str>) -> String {
     let metadata = part.field("metadata");
     let text = |field| metadata?.text_of(field);
     let name = text("name").map(str::to_owned);

@@ -11,14 +11,14 @@ use serde_json::{Value, json};
 use std::collections::HashMap;
 use std::sync::OnceLock;
 
-/// Namespace and name of an object. The name of a wrapped Etcd includes its wrapper, since each may be for another cluster.
+/// Namespace and name of an object. The name of a wrapped Etcd includes the wrapper, since each wrapper may be for another cluster.
 pub(crate) type Key = (String, String);
 
 /// The stored objects that manifests replace.
 #[derive(Debug, Default)]
 pub struct Stored {
     pub(super) objects: HashMap<Key, Value>,
-    /// Objects that may have moved here, with the files that they may be from.
+    /// Objects that may have moved here, each with the files that the object may be from.
     pub(super) unclear: HashMap<Key, Vec<String>>,
     /// Whether the objects are former manifests, whose status says nothing about the cluster.
     pub(super) lacks_status: bool,
@@ -63,26 +63,28 @@ impl Stored {
         Self { lacks_status: true, ..self }
     }
 
-    /// Returns the object that a manifest replaces, or `None` if there is none. One of the two may have no namespace.
+    /// Returns the object that a manifest replaces, or `None` if there is none. Either the manifest or the object may have no namespace.
     pub(super) fn find_replaced(
         &self,
         manifest: Manifest<'_>,
         namespace: Option<&str>,
     ) -> Result<Option<&Value>, Ambiguous<'_>> {
-        match self.with_key(key(manifest, namespace))? {
-            // A cluster stores an Etcd without its wrapper.
-            None if manifest.wrapper.is_some() => self.with_key(own_key(manifest.part, namespace)),
+        match self.find_by_key(&key(manifest, namespace))? {
+            // A cluster stores an Etcd without the wrapper.
+            None if manifest.wrapper.is_some() => self.find_by_key(&own_key(manifest.part, namespace)),
             found => Ok(found),
         }
     }
 
-    fn with_key(&self, key: Key) -> Result<Option<&Value>, Ambiguous<'_>> {
-        if let Some(files) = self.unclear.get(&key) {
+    fn find_by_key(&self, key: &Key) -> Result<Option<&Value>, Ambiguous<'_>> {
+        if let Some(files) = self.unclear.get(key) {
             return Err(Ambiguous::Files(files));
         }
-        match self.namespaces_that_fit(&key) {
+
+        let (_, name) = key;
+        match self.namespaces_that_fit(key) {
             [] => Ok(None),
-            [only] => Ok(self.objects.get(&(only.clone(), key.1))),
+            [only] => Ok(self.objects.get(&(only.clone(), name.clone()))),
             several => Err(Ambiguous::Namespaces(several.iter().map(String::as_str).collect())),
         }
     }
@@ -90,32 +92,24 @@ impl Stored {
     /// Returns the objects that a manifest may replace once the placeholders in names and namespaces are replaced, each
     /// with such a placeholder.
     pub(super) fn candidates<'s>(&'s self, key: &'s Key) -> Vec<(&'s str, &'s Value)> {
-        let is_unknown =
-            |key: &&Key| placeholder::find(&key.0).or_else(|| placeholder::find(&key.1)).is_some();
-        let mut keys: Vec<&Key> = if is_unknown(&key) {
+        let mut keys: Vec<&Key> = if has_placeholder(key) {
             self.keys().collect()
         } else {
-            self.unknown.get_or_init(|| self.keys().filter(is_unknown).cloned().collect()).iter().collect()
+            self.unknown
+                .get_or_init(|| self.keys().filter(|key| has_placeholder(key)).cloned().collect())
+                .iter()
+                .collect()
         };
 
         keys.sort_unstable();
         keys.into_iter()
-            .filter_map(|other| hiding_placeholder(key, other).zip(self.objects.get(other)))
+            .filter_map(|other| Some((hiding_placeholder(key, other)?, self.objects.get(other)?)))
             .collect()
     }
 
-    /// Returns the namespaces of the objects that a key may mean. Either side can leave out its namespace.
+    /// Returns the namespaces of the objects that a key may mean. Either side can omit the namespace.
     pub(super) fn namespaces_that_fit(&self, (own, name): &Key) -> &[String] {
-        let by_name = self.namespaces.get_or_init(|| {
-            let mut by_name: HashMap<String, Vec<String>> = HashMap::new();
-            for (namespace, name) in self.objects.keys() {
-                by_name.entry(name.clone()).or_default().push(namespace.clone());
-            }
-            for namespaces in by_name.values_mut() {
-                namespaces.sort_unstable();
-            }
-            by_name
-        });
+        let by_name = self.namespaces.get_or_init(|| self.index_namespaces());
 
         let all = by_name.get(name).map_or(&[][..], Vec::as_slice);
         match all.binary_search(own).or_else(|_| all.binary_search(&String::new())) {
@@ -124,19 +118,34 @@ impl Stored {
             Err(_) => &[],
         }
     }
+
+    fn index_namespaces(&self) -> HashMap<String, Vec<String>> {
+        let mut by_name: HashMap<String, Vec<String>> = HashMap::new();
+        for (namespace, name) in self.objects.keys() {
+            by_name.entry(name.clone()).or_default().push(namespace.clone());
+        }
+        for namespaces in by_name.values_mut() {
+            namespaces.sort_unstable();
+        }
+
+        by_name
+    }
 }
 
 impl Lint {
-    /// Reads the Etcds in a text as the objects that others replace. If two have the same name, the later one counts.
+    /// Reads the Etcds in a text as the objects that manifests replace. If two Etcds have the same name, the later one counts.
     /// Also returns findings about the text, because an update of an Etcd that can't be read would look like a
     /// creation.
     pub fn stored(&self, source: Source) -> (Stored, Linted) {
         let file = reader::read(if super::is_bulk(source.text()) { "" } else { source.text() });
-        let (mut objects, mut findings) = (HashMap::new(), Vec::new());
+        let mut objects = HashMap::new();
+        let mut findings = Vec::new();
+
         let roots = file.documents.iter().map(|document| document.root(source.text()));
         for subject in roots.flat_map(select::subjects) {
-            objects
-                .extend(object(&subject, self.namespace.as_deref()).map(|(key, part)| (key, part.value())));
+            objects.extend(
+                keyed_etcd(&subject, self.namespace.as_deref()).map(|(key, part)| (key, part.value())),
+            );
             match subject {
                 Subject::Foreign { why: select::Foreign::Join(_), .. }
                 | Subject::Etcd(_)
@@ -154,8 +163,12 @@ impl Lint {
     }
 }
 
-/// Returns an Etcd, or what may be one, with its key.
-pub(super) fn object<'d>(subject: &Subject<'d>, namespace: Option<&str>) -> Option<(Key, Part<'d>)> {
+fn has_placeholder((namespace, name): &Key) -> bool {
+    placeholder::find(namespace).is_some() || placeholder::find(name).is_some()
+}
+
+/// Returns the key and the object of a subject that is an Etcd, or may be one.
+pub(super) fn keyed_etcd<'d>(subject: &Subject<'d>, namespace: Option<&str>) -> Option<(Key, Part<'d>)> {
     match *subject {
         Subject::Etcd(manifest) => Some((key(manifest, namespace), manifest.part)),
         Subject::Unknown { part, .. } => Some((own_key(part, namespace), part)),
@@ -163,7 +176,7 @@ pub(super) fn object<'d>(subject: &Subject<'d>, namespace: Option<&str>) -> Opti
     }
 }
 
-/// Returns a manifest as it is stored once its join is complete. Returns `None` if it joins no cluster.
+/// Returns a manifest with the status of a complete join. Returns `None` if the Etcd joins no cluster.
 pub(super) fn as_joined(manifest: &Value) -> Option<Value> {
     manifest.pointer("/spec/etcd/bootstrapWithExistingCluster").filter(|block| block.is_object())?;
     let mut joined = manifest.clone();
@@ -176,23 +189,27 @@ pub(super) fn key(manifest: Manifest<'_>, namespace: Option<&str>) -> Key {
     let (namespace, name) = own_key(manifest.part, namespace);
     let Some(wrapper) = manifest.wrapper else { return (namespace, name) };
     let kind = wrapper.text_of("kind").unwrap_or_default();
-    (namespace, format!("{name} in {kind} {}", shown(&own_key(wrapper, None))))
+    (namespace, format!("{name} in {kind} {}", format_key(&own_key(wrapper, None))))
 }
 
-/// Returns the placeholder that hides whether two keys mean the same object. Returns `None` if they certainly don't.
-pub(super) fn hiding_placeholder<'k>(one: &'k Key, other: &'k Key) -> Option<&'k str> {
-    let may_share_namespace = one.0.is_empty() || other.0.is_empty() || may_equal(&one.0, &other.0);
-    if !may_share_namespace || !may_equal(&one.1, &other.1) {
+/// Returns the placeholder that hides whether two keys mean the same object. Returns `None` if the objects certainly differ.
+pub(super) fn hiding_placeholder<'k>(
+    (namespace, name): &'k Key,
+    (other_namespace, other_name): &'k Key,
+) -> Option<&'k str> {
+    let may_share_namespace =
+        namespace.is_empty() || other_namespace.is_empty() || may_equal(namespace, other_namespace);
+    if !may_share_namespace || !may_equal(name, other_name) {
         return None;
     }
 
     let mut differing =
-        [(&one.1, &other.1), (&one.0, &other.0)].into_iter().filter(|(one, other)| one != other);
+        [(name, other_name), (namespace, other_namespace)].into_iter().filter(|(one, other)| one != other);
     differing.find_map(|(one, other)| placeholder::find(one).or_else(|| placeholder::find(other)))
 }
 
-/// Returns a key as people write it.
-pub(super) fn shown((namespace, name): &Key) -> String {
+/// Formats a key as `namespace/name`, or as the name alone.
+pub(super) fn format_key((namespace, name): &Key) -> String {
     if namespace.is_empty() { name.clone() } else { format!("{namespace}/{name}") }
 }
 

@@ -355,9 +355,9 @@ fn etcds_of_one_text_cannot_share_their_backups() {
     let linted = linted(&(backed_up("a", "x") + &backed_up("b", "y") + &backed_up("c", "x")));
     let of_rule = linted.report.findings.iter().filter(|finding| finding.rule == "backup-store-shared");
     let others: Vec<_> = of_rule.map(|finding| (finding.object.as_deref(), &finding.message)).collect();
-    assert_eq!(others.len(), 2, "{others:?}");
-    assert_eq!(others[0].0, Some("Etcd a"), "{others:?}");
-    assert!(others[0].1.contains("backups of c are"), "{others:?}");
-    assert_eq!(others[1].0, Some("Etcd c"), "{others:?}");
-    assert!(others[1].1.contains("backups of a are"), "{others:?}");
+    let [(first, first_message), (second, second_message)] = others[..] else { panic!("{others:?}") };
+    assert_eq!(first, Some("Etcd a"), "{others:?}");
+    assert!(first_message.contains("backups of c are"), "{others:?}");
+    assert_eq!(second, Some("Etcd c"), "{others:?}");
+    assert!(second_message.contains("backups of a are"), "{others:?}");
 }

@@ -5,92 +5,99 @@ use crate::manifest::Part;
 
 /// A kind of object that contains whole manifests.
 struct Wrapper {
-    /// The end of its API group.
+    /// The suffix of the API group.
     group: &'static str,
     kind: &'static str,
-    /// The path of a manifest, or of a list of them.
+    /// The path of a manifest, or of a list of manifests.
     path: &'static [&'static str],
 }
 
-const TEMPLATE: &str = "Template";
-const WORK: &str = "work.open-cluster-management.io";
+const TEMPLATE_KIND: &str = "Template";
+const WORK_GROUP: &str = "work.open-cluster-management.io";
 
 const WRAPPERS: [Wrapper; 5] = [
     Wrapper { group: "crossplane.io", kind: "Object", path: &["spec", "forProvider", "manifest"] },
-    Wrapper { group: WORK, kind: "ManifestWork", path: &["spec", "workload", "manifests"] },
+    Wrapper { group: WORK_GROUP, kind: "ManifestWork", path: &["spec", "workload", "manifests"] },
     Wrapper {
-        group: WORK,
+        group: WORK_GROUP,
         kind: "ManifestWorkReplicaSet",
         path: &["spec", "manifestWorkTemplate", "workload", "manifests"],
     },
-    Wrapper { group: "template.openshift.io", kind: TEMPLATE, path: &["objects"] },
-    Wrapper { group: "v1", kind: TEMPLATE, path: &["objects"] },
+    Wrapper { group: "template.openshift.io", kind: TEMPLATE_KIND, path: &["objects"] },
+    Wrapper { group: "v1", kind: TEMPLATE_KIND, path: &["objects"] },
 ];
 
 /// The fields of any object in which an Etcd is a copy or a patch, and not a manifest.
-const NO_MANIFESTS: [&str; 4] = ["metadata", "status", "patches", "patchesStrategicMerge"];
+const IGNORED_FIELDS: [&str; 4] = ["metadata", "status", "patches", "patchesStrategicMerge"];
 
-/// Returns the whole manifests in an object of a known kind. Returns none if they may be completed from elsewhere.
+/// Returns the whole manifests in an object of a known kind. Returns none if the manifests may be completed from elsewhere.
 pub(super) fn manifests(object: Part<'_>) -> Vec<Part<'_>> {
-    let group =
-        object.text_of("apiVersion").and_then(|version| version.split('/').next()).unwrap_or_default();
-    let is_it =
-        |wrapper: &&Wrapper| object.text_of("kind") == Some(wrapper.kind) && group.ends_with(wrapper.group);
-    let wrapper = WRAPPERS.iter().find(is_it).filter(|_| !is_partial(object));
-    let Some(found) = wrapper.and_then(|wrapper| below(object, wrapper.path)) else { return Vec::new() };
+    let Some(wrapper) = find_wrapper(object) else { return Vec::new() };
+    if is_partial(object) {
+        return Vec::new();
+    }
+
+    let Some(found) = find_at_path(object, wrapper.path) else { return Vec::new() };
     if found.is_list() {
         return found.items().collect();
     }
 
-    // Crossplane gives a manifest without a name that of its Object.
-    below(found, &["metadata", "name"]).map(|_| found).into_iter().collect()
+    // Crossplane names a manifest without a name after the enclosing Object.
+    if find_at_path(found, &["metadata", "name"]).is_some() { vec![found] } else { Vec::new() }
+}
+
+fn find_wrapper(object: Part<'_>) -> Option<&'static Wrapper> {
+    let kind = object.text_of("kind")?;
+    let group =
+        object.text_of("apiVersion").and_then(|version| version.split('/').next()).unwrap_or_default();
+    WRAPPERS.iter().find(|wrapper| wrapper.kind == kind && group.ends_with(wrapper.group))
 }
 
 /// Whether the manifests in an object are applied by themselves, and not as a part of that object.
 pub(super) fn is_template(object: Part<'_>) -> bool {
-    object.text_of("kind") == Some(TEMPLATE)
+    object.text_of("kind") == Some(TEMPLATE_KIND)
 }
 
-/// Whether an object only reads what its manifests name, or patches them with values of other objects.
+/// Whether an object only reads what the manifests name, or patches the manifests with values of other objects.
 fn is_partial(object: Part<'_>) -> bool {
-    let list = |name| below(object, &["spec", name]).into_iter().flat_map(|list| list.items());
+    let list = |name| find_at_path(object, &["spec", name]).into_iter().flat_map(|list| list.items());
     let policies: Vec<&str> = list("managementPolicies").filter_map(|policy| policy.text()).collect();
-    let strategy = |config| below(config, &["updateStrategy", "type"])?.text();
+    let strategy = |config| find_at_path(config, &["updateStrategy", "type"])?.text();
     list("references").any(|reference| reference.field("patchesFrom").is_some())
         || !(policies.is_empty() || policies.contains(&"*") || policies.contains(&"Create"))
         || list("manifestConfigs").any(|config| strategy(config) == Some("ReadOnly"))
 }
 
-fn below<'d>(part: Part<'d>, path: &[&str]) -> Option<Part<'d>> {
+fn find_at_path<'d>(part: Part<'d>, path: &[&str]) -> Option<Part<'d>> {
     path.iter().try_fold(part, |part, name| part.field(name))
 }
 
 /// Returns the Etcds anywhere in an object, and the strings that contain one.
 pub(super) fn search(object: Part<'_>) -> Vec<Part<'_>> {
     let mut found = Vec::new();
-    collect(object, &mut found);
+    collect_etcds(object, &mut found);
     found
 }
 
-fn collect<'d>(part: Part<'d>, found: &mut Vec<Part<'d>>) {
-    let fields = part.fields().filter(|(name, _)| !NO_MANIFESTS.contains(name)).map(|(_, field)| field);
+fn collect_etcds<'d>(part: Part<'d>, found: &mut Vec<Part<'d>>) {
+    let fields = part.fields().filter(|(name, _)| !IGNORED_FIELDS.contains(name)).map(|(_, field)| field);
     for child in fields.chain(part.items()) {
         if is_etcd(child) || child.text().is_some_and(contains_etcd) {
             found.push(child);
         } else {
-            collect(child, found);
+            collect_etcds(child, found);
         }
     }
 }
 
-/// Whether a value is an Etcd. A reference to one has no spec.
+/// Whether a value is an Etcd. A reference to an Etcd has no spec.
 fn is_etcd(part: Part<'_>) -> bool {
     part.text_of("kind") == Some(KIND)
         && part.text_of("apiVersion").is_some_and(|version| version.starts_with(GROUP))
         && part.field("spec").is_some()
 }
 
-/// Whether a string contains an Etcd as YAML or JSON. It isn't parsed, since it is often a template.
+/// Whether a string contains an Etcd as YAML or JSON. The string isn't parsed, since such strings are often templates.
 fn contains_etcd(text: &str) -> bool {
     if !text.contains(GROUP) {
         return false;

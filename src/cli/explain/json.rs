@@ -11,7 +11,7 @@ use crate::util::renamed::WithFormerKeys;
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Listed<'a> {
+struct ListedEntry<'a> {
     id: &'a str,
     kind: &'static str,
     group: &'static str,
@@ -21,10 +21,10 @@ struct Listed<'a> {
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Explained<'a> {
+struct ExplainedEntry<'a> {
     #[serde(flatten)]
-    listed: Listed<'a>,
-    crd: Crd<'a>,
+    listed: ListedEntry<'a>,
+    crd: CrdEnforcement<'a>,
     why: String,
     without: String,
     since: String,
@@ -36,7 +36,7 @@ struct Explained<'a> {
 /// What the CRD enforces by itself.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Crd<'a> {
+struct CrdEnforcement<'a> {
     schema: bool,
     cel: bool,
     structural: bool,
@@ -53,7 +53,7 @@ struct Example<'a> {
     answer: Option<String>,
 }
 
-/// Kinds of code blocks in an example, and the operations that they stand for.
+/// Kinds of code blocks in an example, each with the operation that the kind stands for.
 const OPERATIONS: [(&str, &str); 5] = [
     ("create", "CREATE"),
     ("update", "UPDATE"),
@@ -69,32 +69,38 @@ pub(super) fn list(reasons: &[Explanation], entries: &[Entry]) -> Vec<Value> {
         json_patch::merge(&mut fields, &json!({"kind": "reason", "group": "Status", "runs": []}));
         fields
     });
-    reasons.chain(entries.iter().map(|entry| json!(Listed::from(entry)))).collect()
+    reasons.chain(entries.iter().map(|entry| json!(ListedEntry::from(entry)))).collect()
 }
 
-/// Returns one entry with its explanation, as a JSON object.
-pub(super) fn one(entry: &Entry) -> Value {
+/// Returns one explained entry as a JSON object.
+pub(super) fn explain_entry(entry: &Entry) -> Value {
     let page = entry.page();
-    let text = |title: &str| page.section(title).map(Section::markdown).unwrap_or_default();
-    let by = Enforcement::of(entry.id);
-    json!(WithFormerKeys::new(Explained {
+    let markdown = |title: &str| page.section(title).map(Section::markdown).unwrap_or_default();
+    let enforced = Enforcement::of(entry.id);
+
+    json!(WithFormerKeys::new(ExplainedEntry {
         listed: entry.into(),
-        crd: Crd { schema: by.schema, cel: by.cel, structural: by.structural, not_seen: entry.beyond_crd },
-        why: text("Why"),
-        without: text(match entry.kind {
+        crd: CrdEnforcement {
+            schema: enforced.schema,
+            cel: enforced.cel,
+            structural: enforced.structural,
+            not_seen: entry.beyond_crd
+        },
+        why: markdown("Why"),
+        without: markdown(match entry.kind {
             Kind::Rule => "What happens without it",
             Kind::Warning => "If you ignore it",
         }),
         since: page
             .section("Applies to")
             .map_or_else(|| "Every supported version.".to_owned(), Section::markdown),
-        example: example(&page, "Example"),
-        fixed: example(&page, "Fix"),
+        example: read_example(&page, "Example"),
+        fixed: read_example(&page, "Fix"),
         related: page.section("Related").map(Section::named).unwrap_or_default(),
     }))
 }
 
-impl<'a> From<&'a Entry> for Listed<'a> {
+impl<'a> From<&'a Entry> for ListedEntry<'a> {
     fn from(entry: &'a Entry) -> Self {
         let kind = match entry.kind {
             Kind::Rule => "rule",
@@ -105,16 +111,21 @@ impl<'a> From<&'a Entry> for Listed<'a> {
     }
 }
 
-fn example<'a>(page: &'a Page<'_>, title: &str) -> Option<Example<'a>> {
+fn read_example<'a>(page: &'a Page<'_>, title: &str) -> Option<Example<'a>> {
     let section = page.section(title)?;
     let code = |kind: &str| section.code(kind).map(|(_, text)| text);
-    let (&(kind, operation), object) = OPERATIONS.iter().find_map(|row| Some((row, code(row.0)?)))?;
+    let (kind, operation, object) =
+        OPERATIONS.into_iter().find_map(|(kind, operation)| Some((kind, operation, code(kind)?)))?;
 
     // The section `Fix` doesn't repeat the stored object of `Example`.
-    let stored = || page.section("Example")?.code("stored").map(|(_, text)| text);
+    let mut stored = code("stored");
+    if stored.is_none() && matches!(kind, "update" | "status") {
+        stored = page.section("Example").and_then(|example| example.code("stored")).map(|(_, text)| text);
+    }
+
     Some(Example {
         text: section.prose(),
-        stored: code("stored").or_else(|| stored().filter(|_| matches!(kind, "update" | "status"))),
+        stored,
         operation,
         object,
         answer: code("text").map(|text| unwrapped(text).trim_end().to_owned()),
@@ -151,7 +162,7 @@ mod tests {
             .collect();
 
         for entry in entries() {
-            let value: Value = one(&entry);
+            let value: Value = explain_entry(&entry);
             assert_eq!(keys(&value), named);
             for field in ["why", "since"] {
                 assert!(!value[field].as_str().unwrap().is_empty(), "{}: {field}", entry.id);
@@ -171,7 +182,7 @@ mod tests {
     #[test]
     fn update_example_has_the_stored_and_the_new_object() {
         let entry = entries().find(|entry| entry.id == "image-minor-jump").unwrap();
-        let value: Value = one(&entry);
+        let value: Value = explain_entry(&entry);
         for (part, image) in [("example", "3.7.3"), ("fixed", "3.6.16")] {
             assert_eq!(value[part]["operation"], "UPDATE");
             assert!(value[part]["stored"].as_str().unwrap().contains("etcd:3.5.30"), "{part}");

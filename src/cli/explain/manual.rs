@@ -10,7 +10,7 @@ macro_rules! pages {
     };
 }
 
-/// The pages by their path in `docs/`. Commands have `help` instead, and the pages that only evaluate the project are left out.
+/// The pages, by path in `docs/`. Commands have `help` instead, and the pages that only evaluate the project are left out.
 const PAGES: &[(&str, &str)] = pages!(
     "README" "alerts" "annotations" "audit" "audit-record" "audit-replay" "audit-summary" "back-up" "backup-format"
     "backup-stores" "bitnami" "ci" "clients" "compatibility" "control-plane" "damaged" "dashboard" "database-full"
@@ -25,24 +25,24 @@ const PAGES: &[(&str, &str)] = pages!(
     "uninstall" "upgrade" "users" "validate" "verify-backups" "webhook-down"
 );
 
-/// The site's configuration. Its redirects say where former pages and sections are now.
+/// The site's configuration. The redirects in this file map old pages and sections to the current ones.
 const BOOK: &str = include_str!("../../../book.toml");
 
-/// A page, or a section with its subsections. The field names are the format of `explain --output json`.
+/// A page, or a section with subsections. The field names are the format of `explain --output json`.
 #[derive(Debug, Serialize)]
 pub(super) struct Excerpt {
-    /// The reference that names it.
+    /// The reference that names the excerpt.
     pub(super) id: String,
-    /// Its Markdown, beginning with its heading.
+    /// The Markdown, beginning with the heading.
     pub(super) text: &'static str,
-    /// The page's path in `docs/`, to which its links are relative.
+    /// The page's path in `docs/`, to which the excerpt's links are relative.
     #[serde(skip)]
     pub(super) page: &'static str,
 }
 
 /// A reference that names nothing in the program.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum Unknown {
+pub(super) enum UnknownReference {
     #[error("the program contains no page {page:?}; try {nearest}, or docs/README.md for an overview")]
     Page { page: String, nearest: &'static str },
     #[error("docs/{page} has no section {anchor:?}; write one of {}", .anchors.join(", "))]
@@ -62,20 +62,22 @@ impl<'a> Reference<'a> {
         let word = word.trim().trim_matches(['`', '(', ')', '.', ',', ':']);
         let (path, anchor) = word.split_once('#').unwrap_or((word, ""));
         let page = path.strip_prefix("docs/").unwrap_or(path);
-        page.strip_suffix(".md").map(|_| Self { page, anchor })
+        page.strip_suffix(".md")?;
+        Some(Self { page, anchor })
     }
 
-    /// Returns the id of the rule, if this is a page in `docs/rules/`.
+    /// Returns the id of the rule, if the reference names a page in `docs/rules/`.
     pub(super) fn rule(self) -> Option<&'a str> {
         self.page.strip_prefix("rules/")?.strip_suffix(".md")
     }
 
-    /// Returns the text that the reference names, also if that has moved.
-    pub(super) fn excerpt(self) -> Result<Excerpt, Unknown> {
+    /// Returns the text that the reference names, following redirects.
+    pub(super) fn excerpt(self) -> Result<Excerpt, UnknownReference> {
         let section = format!("{}#{}", self.page, self.anchor);
         let moved = redirect(&section).or_else(|| redirect(self.page));
         let place = moved.unwrap_or(section);
         let (name, anchor) = place.split_once('#').unwrap_or((place.as_str(), ""));
+
         let found = PAGES.iter().find(|(page, _)| *page == name);
         let &(page, text) = found.ok_or_else(|| unknown_page(name))?;
 
@@ -87,7 +89,7 @@ impl<'a> Reference<'a> {
         let mut rest = headings.iter().skip_while(|heading| heading.anchor != anchor);
         let Some(first) = rest.next() else {
             let anchors = headings.into_iter().map(|heading| heading.anchor).collect();
-            return Err(Unknown::Section { page, anchor: anchor.to_owned(), anchors });
+            return Err(UnknownReference::Section { page, anchor: anchor.to_owned(), anchors });
         };
 
         let end = rest.find(|next| next.level <= first.level).map_or(text.len(), |next| next.offset);
@@ -112,7 +114,7 @@ pub(super) fn resolve(page: &str, target: &str) -> Option<String> {
     reference.rule().map(str::to_owned)
 }
 
-/// Returns where a former page or section is now.
+/// Returns the target of the redirect for a page or a section.
 fn redirect(former: &str) -> Option<String> {
     BOOK.lines().filter_map(parse_redirect).find(|(from, _)| from == former).map(|(_, to)| to)
 }
@@ -123,21 +125,23 @@ fn parse_redirect(line: &str) -> Option<(String, String)> {
     Some((from.replace(".html", ".md"), to.replace(".html", ".md")))
 }
 
-fn unknown_page(name: &str) -> Unknown {
+fn unknown_page(name: &str) -> UnknownReference {
     let nearest = nearest_with_score(name, PAGES.iter().map(|(page, _)| *page));
-    Unknown::Page { page: name.to_owned(), nearest: nearest.map_or("README.md", |(page, _)| page) }
+    UnknownReference::Page { page: name.to_owned(), nearest: nearest.map_or("README.md", |(page, _)| page) }
 }
 
 struct Heading {
     level: usize,
     anchor: String,
-    /// Where its line begins in the page, in bytes.
+    /// Where the heading's line begins in the page, in bytes.
     offset: usize,
 }
 
-/// Returns the headings of a page. A comment in a code block is none.
+/// Returns the headings of a page. A comment in a code block is no heading.
 fn headings(text: &str) -> Vec<Heading> {
-    let (mut headings, mut offset, mut in_code) = (Vec::new(), 0, false);
+    let mut headings = Vec::new();
+    let mut offset = 0;
+    let mut in_code = false;
     for line in text.split_inclusive('\n') {
         in_code ^= line.trim_start().starts_with("```");
         let title = line.trim_start_matches('#');
@@ -165,7 +169,7 @@ pub(super) fn pages() -> impl Iterator<Item = Excerpt> {
 mod tests {
     use super::*;
 
-    fn excerpt(word: &str) -> Result<Excerpt, Unknown> {
+    fn excerpt(word: &str) -> Result<Excerpt, UnknownReference> {
         Reference::parse(word).unwrap().excerpt()
     }
 

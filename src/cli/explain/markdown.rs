@@ -1,4 +1,4 @@
-//! Formats a part of the manual for a terminal. Code is never wrapped, so that it can be pasted.
+//! Formats a part of the manual for a terminal. Code is never wrapped, so that commands can be pasted.
 
 use std::fmt::Write;
 
@@ -6,17 +6,17 @@ use super::manual::{Excerpt, resolve};
 use super::text::{HEADING, INDENT, inline, push_wrapped};
 
 /// What begins each line of a warning.
-const BOX: &str = "| ";
+const WARNING_PREFIX: &str = "| ";
 
-/// Formats an excerpt, and lists after it how to follow its links.
-pub(super) fn excerpt(excerpt: &Excerpt, width: usize) -> String {
+/// Formats an excerpt, followed by the commands that print the linked pages.
+pub(super) fn format_excerpt(excerpt: &Excerpt, width: usize) -> String {
     let mut text = String::new();
     let mut lines = excerpt.text.trim_end().lines().filter(|line| !line.starts_with("<!--")).peekable();
     while let Some(line) = lines.next() {
         let content = line.trim_start();
         let margin = line.strip_suffix(content).unwrap_or_default();
         if content.starts_with("```") {
-            // Not indented, since the end of a here-document must begin its line.
+            // Not indented, since the end of a here-document must begin a line.
             for code in lines.by_ref().take_while(|line| line.trim_start() != "```") {
                 let _ = writeln!(text, "{}", code.strip_prefix(margin).unwrap_or(code));
             }
@@ -25,17 +25,23 @@ pub(super) fn excerpt(excerpt: &Excerpt, width: usize) -> String {
         } else if line.starts_with('#') {
             let _ = writeln!(text, "{HEADING}{}{HEADING:#}", line.trim_start_matches(['#', ' ']));
         } else if content == "> [!WARNING]" {
-            let _ = writeln!(text, "{BOX}{HEADING}Warning{HEADING:#}");
+            let _ = writeln!(text, "{WARNING_PREFIX}{HEADING}Warning{HEADING:#}");
         } else if content == ">" {
-            let _ = writeln!(text, "{}", BOX.trim_end());
+            let _ = writeln!(text, "{}", WARNING_PREFIX.trim_end());
         } else if let Some(quoted) = content.strip_prefix('>') {
-            push_wrapped(&mut text, &prose(quoted.trim_start()), width, BOX, BOX);
+            push_wrapped(
+                &mut text,
+                &format_prose(quoted.trim_start()),
+                width,
+                WARNING_PREFIX,
+                WARNING_PREFIX,
+            );
         } else if let Some(picture) = content.strip_prefix("![") {
             let description = picture.split("](").next().unwrap_or_default();
-            push_wrapped(&mut text, &prose(description), width, "Picture: ", "");
+            push_wrapped(&mut text, &format_prose(description), width, "Picture: ", "");
         } else if content.starts_with('|') {
             let rows = std::iter::from_fn(|| lines.next_if(|row| row.trim_start().starts_with('|')));
-            // The first row only separates the titles from the others.
+            // The first row only separates the titles from the other rows.
             for row in rows.skip(1) {
                 push_row(&mut text, content, row, width);
             }
@@ -45,11 +51,11 @@ pub(super) fn excerpt(excerpt: &Excerpt, width: usize) -> String {
                 let _ = write!(paragraph, " {}", next.trim());
             }
             let hanging = " ".repeat(margin.len() + marker_width(content));
-            push_wrapped(&mut text, &prose(&paragraph), width, margin, &hanging);
+            push_wrapped(&mut text, &format_prose(&paragraph), width, margin, &hanging);
         }
     }
 
-    text + &links(excerpt)
+    text + &format_links(excerpt)
 }
 
 fn continues_paragraph(line: &str) -> bool {
@@ -71,7 +77,7 @@ fn push_row(text: &mut String, titles: &str, row: &str, width: usize) {
     let filled = cells(titles).zip(cells(row)).filter(|(_, cell)| !cell.is_empty());
     for (index, (title, cell)) in filled.enumerate() {
         let line = if title.is_empty() { cell.to_owned() } else { format!("{title}: {cell}") };
-        push_wrapped(text, &prose(&line), width, if index == 0 { "- " } else { "  " }, INDENT);
+        push_wrapped(text, &format_prose(&line), width, if index == 0 { "- " } else { "  " }, INDENT);
     }
 }
 
@@ -79,13 +85,13 @@ fn cells(row: &str) -> impl Iterator<Item = &str> {
     row.trim().trim_start_matches('|').split(" |").map(str::trim)
 }
 
-/// Formats running text. Emphasis keeps its asterisks, which also show without colours.
-fn prose(markdown: &str) -> String {
+/// Formats running text. Emphasis keeps the asterisks, which also show without colours.
+fn format_prose(markdown: &str) -> String {
     inline(&markdown.replace("\\|", "|").replace("<br>", " "))
 }
 
 /// Lists the commands that print what the excerpt links to, each once.
-fn links(excerpt: &Excerpt) -> String {
+fn format_links(excerpt: &Excerpt) -> String {
     let mut targets = Vec::new();
     for link in excerpt.text.split("](").skip(1).filter_map(|rest| rest.split(')').next()) {
         let target = resolve(excerpt.page, link);
@@ -108,7 +114,7 @@ mod tests {
     use super::*;
 
     fn plain(part: &Excerpt, width: usize) -> String {
-        anstream::adapter::strip_str(&excerpt(part, width)).to_string()
+        anstream::adapter::strip_str(&format_excerpt(part, width)).to_string()
     }
 
     #[test]

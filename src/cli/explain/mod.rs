@@ -1,5 +1,5 @@
-//! `explain`: explains why a rule exists, what it prevents, and how to fix what it rejects; or what a reason in a status means.
-//! It also prints the sections of the manual that messages name.
+//! `explain`: explains why a rule exists and how to fix a violation, or what a reason in a status means.
+//! The command also prints the sections of the manual that messages name.
 
 mod json;
 mod manual;
@@ -46,7 +46,7 @@ pub(super) struct Args {
 }
 
 /// What to print.
-enum Found {
+enum Explained {
     One(Entry),
     Several(Vec<Explanation>, Vec<Entry>),
     Manual(Excerpt),
@@ -56,50 +56,60 @@ enum Found {
 pub(super) fn run(args: &Args) -> Result<(), Failure> {
     let width = output::reading_width();
     let found = if args.reasons {
-        Found::Several(explanations().collect(), Vec::new())
+        Explained::Several(explanations().collect(), Vec::new())
     } else {
         look_up(&args.words.join(" "))?
     };
 
     let text = match &found {
-        Found::One(entry) => {
-            args.output.document(&json::one(entry))?.unwrap_or_else(|| text::page(&entry.page(), width))
-        }
-        Found::Several(reasons, entries) => {
+        Explained::One(entry) => args
+            .output
+            .document(&json::explain_entry(entry))?
+            .unwrap_or_else(|| text::format_page(&entry.page(), width)),
+        Explained::Several(reasons, entries) => {
             args.output.document(&json::list(reasons, entries))?.unwrap_or_else(|| {
-                if reasons.is_empty() { text::list(entries, width) } else { text::reasons(reasons, width) }
+                if reasons.is_empty() {
+                    text::format_list(entries, width)
+                } else {
+                    text::format_reasons(reasons, width)
+                }
             })
         }
-        Found::Manual(excerpt) => {
-            args.output.document(excerpt)?.unwrap_or_else(|| markdown::excerpt(excerpt, width))
+        Explained::Manual(excerpt) => {
+            args.output.document(excerpt)?.unwrap_or_else(|| markdown::format_excerpt(excerpt, width))
         }
     };
     output::print(&text, args.color)
 }
 
-fn look_up(words: &str) -> Result<Found, Failure> {
+fn look_up(words: &str) -> Result<Explained, Failure> {
     if words.is_empty() {
-        return Ok(Found::Several(Vec::new(), entries().collect()));
+        return Ok(Explained::Several(Vec::new(), entries().collect()));
     }
     if let Some(reference) = Reference::parse(words) {
         if let Some(entry) = reference.rule().and_then(|id| find(id).ok()) {
-            return Ok(Found::One(entry));
+            return Ok(Explained::One(entry));
         }
-        return reference.excerpt().map(Found::Manual).map_err(|unknown| Failure::Usage(unknown.to_string()));
+        return reference
+            .excerpt()
+            .map(Explained::Manual)
+            .map_err(|unknown| Failure::Usage(unknown.to_string()));
     }
 
     let unknown = match find(words) {
-        Ok(entry) => return Ok(Found::One(entry)),
+        Ok(entry) => return Ok(Explained::One(entry)),
         Err(unknown) => unknown,
     };
-    let rules = search::rules(words);
+    let rules = search::search_rules(words);
     let word = words.trim().trim_matches(['[', ']', ':', ',']);
 
     // In lower case, a word such as "certificate" is a search for rules.
     let is_named = |name: &str| name == word || rules.is_empty() && name.eq_ignore_ascii_case(word);
     let reasons: Vec<_> = explanations()
-        .filter(|it| {
-            is_named(&it.id) || it.alarm == Some(word) || it.conditions.iter().any(|kind| is_named(kind))
+        .filter(|reason| {
+            is_named(&reason.id)
+                || reason.alarm == Some(word)
+                || reason.conditions.iter().any(|kind| is_named(kind))
         })
         .collect();
 
@@ -113,7 +123,7 @@ fn look_up(words: &str) -> Result<Found, Failure> {
         return Err(Failure::Usage(format!("{unknown}{hint}")));
     }
 
-    Ok(Found::Several(reasons, rules))
+    Ok(Explained::Several(reasons, rules))
 }
 
 #[cfg(test)]
@@ -121,7 +131,7 @@ mod tests {
     use super::*;
 
     fn reasons(words: &str) -> Vec<String> {
-        let Ok(Found::Several(reasons, _)) = look_up(words) else { panic!("{words}") };
+        let Ok(Explained::Several(reasons, _)) = look_up(words) else { panic!("{words}") };
         reasons.into_iter().map(|reason| reason.id).collect()
     }
 
@@ -161,7 +171,7 @@ mod tests {
         }
 
         for reference in named {
-            assert!(matches!(look_up(&reference), Ok(Found::Manual(_))), "{reference}");
+            assert!(matches!(look_up(&reference), Ok(Explained::Manual(_))), "{reference}");
         }
     }
 
@@ -171,12 +181,12 @@ mod tests {
             let links = page.text.split("](").skip(1).filter_map(|rest| rest.split(')').next());
             for target in links.filter_map(|link| manual::resolve(page.page, link)) {
                 assert!(
-                    matches!(look_up(&target), Ok(Found::One(_) | Found::Manual(_))),
+                    matches!(look_up(&target), Ok(Explained::One(_) | Explained::Manual(_))),
                     "{}: {target}",
                     page.id
                 );
             }
         }
-        assert!(matches!(look_up("docs/rules/ports.md"), Ok(Found::One(entry)) if entry.id == "ports"));
+        assert!(matches!(look_up("docs/rules/ports.md"), Ok(Explained::One(entry)) if entry.id == "ports"));
     }
 }

@@ -1,10 +1,10 @@
-//! Finds rules by the words that people use for them.
+//! Finds rules by keywords and synonyms.
 
 use crate::lint::{find, search};
 use crate::rules::{Entry, entries};
 use crate::text::typos::count_typos;
 
-/// Terms that ids and summaries spell differently or not at all, and their rules, the most relevant first. The terms have only
+/// Terms that ids and summaries spell differently or not at all, each group with the matching rules, the most relevant first. The terms have only
 /// lower-case letters and digits.
 const SYNONYMS: [(&[&str], &[&str]); 8] = [
     (
@@ -45,23 +45,23 @@ const SYNONYMS: [(&[&str], &[&str]); 8] = [
     (&["scaledown"], &["replicas-no-shrink", "scale-in"]),
 ];
 
-/// Returns the rules and warnings that the words are a synonym for, and then those whose id, summary or page contains them.
-pub(super) fn rules(words: &str) -> Vec<Entry> {
+/// Returns the rules and warnings that the words are a synonym for, and then the entries whose id, summary or page contains the words.
+pub(super) fn search_rules(words: &str) -> Vec<Entry> {
     let mut containing = search(words);
     if containing.is_empty() {
         containing = search(&words.replace(['-', '_'], " "));
     }
+
+    // Further words may narrow a search, as in "storage class immutable". If the search finds nothing, the term alone counts.
+    let is_fuzzy = containing.is_empty();
     let asked: String = words.to_lowercase().chars().filter(char::is_ascii_alphanumeric).collect();
-    // Further words may narrow a search, as in "storage class immutable". If they find nothing, the term alone counts.
-    let is_asked = |term: &&str| {
-        asked == *term || containing.is_empty() && (asked.contains(term) || is_one_slip_from(&asked, term))
-    };
-    let rows = SYNONYMS.iter().filter(|(terms, _)| terms.iter().any(is_asked));
+    let rows =
+        SYNONYMS.iter().filter(|(terms, _)| terms.iter().any(|term| matches_term(&asked, term, is_fuzzy)));
     let named: Vec<Entry> = rows.flat_map(|(_, ids)| *ids).filter_map(|id| find(id).ok()).collect();
 
     // If nothing else is found, the caller offers the nearest ids.
     let finds_others = !containing.is_empty() || !named.is_empty();
-    let mistyped = entries().filter(|entry| finds_others && is_one_slip_from(words, entry.id));
+    let mistyped = entries().filter(|entry| finds_others && is_one_typo_from(words, entry.id));
 
     let mut found: Vec<Entry> = Vec::new();
     for entry in mistyped.chain(named).chain(containing) {
@@ -72,18 +72,23 @@ pub(super) fn rules(words: &str) -> Vec<Entry> {
     found
 }
 
-/// Short words are one letter away from too many others.
-fn is_one_slip_from(typed: &str, word: &str) -> bool {
+/// Whether the asked text is a term. A fuzzy match also accepts further words, or one typo.
+fn matches_term(asked: &str, term: &str, is_fuzzy: bool) -> bool {
+    asked == term || is_fuzzy && (asked.contains(term) || is_one_typo_from(asked, term))
+}
+
+/// Whether a text is a long word with one typo. A short word is one letter away from too many other words.
+fn is_one_typo_from(typed: &str, word: &str) -> bool {
     word.len() >= 8 && count_typos(typed, word) == 1
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::text::list;
+    use super::super::text::format_list;
     use super::*;
 
     fn ids(words: &str) -> Vec<&'static str> {
-        rules(words).iter().map(|entry| entry.id).collect()
+        search_rules(words).iter().map(|entry| entry.id).collect()
     }
 
     #[test]
@@ -103,7 +108,7 @@ mod tests {
             ("bootstrapWithExistingCluster", "bootstrap-create-only"),
             ("peer_url_unique", "bootstrap-peer-url-unique"),
         ] {
-            let printed = anstream::adapter::strip_str(&list(&rules(words), 98)).to_string();
+            let printed = anstream::adapter::strip_str(&format_list(&search_rules(words), 98)).to_string();
             let line = printed.lines().nth(1).unwrap();
             assert_eq!(line.split_whitespace().next(), Some(first), "{words}: {printed}");
         }

@@ -1,4 +1,4 @@
-//! Formats the list of rules, and the page of one, for a terminal.
+//! Formats the list of rules, and a rule's page, for a terminal.
 
 use std::fmt::Write;
 
@@ -11,11 +11,11 @@ use crate::rules::{Block, Entry, Group, Kind, Page};
 pub(super) const HEADING: Style = Style::new().bold();
 const CODE: Style = AnsiColor::Cyan.on_default();
 pub(super) const INDENT: &str = "    ";
-/// Minimum width of the sentences in the list. If there is less, each sentence is printed below its id.
-const SENTENCE_MIN: usize = 42;
+/// Minimum width of the summaries in the list. In a narrower terminal, each summary is printed below the id.
+const SUMMARY_WIDTH_MIN: usize = 42;
 
 /// Lists id and summary of the entries, by group.
-pub(super) fn list(entries: &[Entry], width: usize) -> String {
+pub(super) fn format_list(entries: &[Entry], width: usize) -> String {
     let column = entries.iter().map(|entry| entry.id.len()).max().unwrap_or_default() + 4;
     let mut text = String::new();
     for group in Group::ALL {
@@ -36,38 +36,39 @@ pub(super) fn list(entries: &[Entry], width: usize) -> String {
     text + "etcd-warden explain RULE says why, with an example.\n"
 }
 
-/// Says of each reason where it appears, what it means, and where the steps are.
-pub(super) fn reasons(reasons: &[Explanation], width: usize) -> String {
-    let explain = |reason: &Explanation| {
-        let mut text = String::new();
-        let place = match reason.status {
-            Some(status) => format!("{}: {status}", reason.conditions.join(", ")),
-            None => "why a member waits".to_owned(),
-        };
-        push_wrapped(&mut text, &format!("{HEADING}{}{HEADING:#} ({place})", reason.id), width, "", INDENT);
-        push_wrapped(&mut text, &inline(reason.summary), width, "  ", "  ");
+/// Formats reasons, each with the conditions that show the reason, a summary, and the page with the steps.
+pub(super) fn format_reasons(reasons: &[Explanation], width: usize) -> String {
+    reasons.iter().map(|reason| format_reason(reason, width)).collect::<Vec<_>>().join("\n")
+}
 
-        if let Some(steps) = &reason.steps {
-            let _ = writeln!(text, "  Steps: etcd-warden explain {steps}");
-        }
-        text
+fn format_reason(reason: &Explanation, width: usize) -> String {
+    let mut text = String::new();
+    let place = match reason.status {
+        Some(status) => format!("{}: {status}", reason.conditions.join(", ")),
+        None => "why a member waits".to_owned(),
     };
-    reasons.iter().map(explain).collect::<Vec<_>>().join("\n")
+    push_wrapped(&mut text, &format!("{HEADING}{}{HEADING:#} ({place})", reason.id), width, "", INDENT);
+    push_wrapped(&mut text, &inline(reason.summary), width, "  ", "  ");
+
+    if let Some(steps) = &reason.steps {
+        let _ = writeln!(text, "  Steps: etcd-warden explain {steps}");
+    }
+    text
 }
 
 fn push_entry(text: &mut String, entry: &Entry, column: usize, width: usize) {
-    let (id, sentence) = (entry.id, entry.summary);
-    if width < column + SENTENCE_MIN {
+    let Entry { id, summary, .. } = entry;
+    if width < column + SUMMARY_WIDTH_MIN {
         push_wrapped(text, &format!("{CODE}{id}{CODE:#}"), width, "  ", "");
-        push_wrapped(text, sentence, width, INDENT, INDENT);
+        push_wrapped(text, summary, width, INDENT, INDENT);
     } else {
-        let line = format!("{CODE}{id:column$}{CODE:#}{sentence}");
+        let line = format!("{CODE}{id:column$}{CODE:#}{summary}");
         push_wrapped(text, &line, width, "  ", &" ".repeat(column + 2));
     }
 }
 
 /// Formats a whole page.
-pub(super) fn page(page: &Page<'_>, width: usize) -> String {
+pub(super) fn format_page(page: &Page<'_>, width: usize) -> String {
     let mut text = String::new();
     for section in &page.sections {
         if !text.is_empty() {
@@ -128,7 +129,7 @@ pub(super) fn push_wrapped(text: &mut String, line: &str, width: usize, first: &
     }
 }
 
-/// Colours code, and replaces links by their text.
+/// Colours code, and replaces each link by the link's text.
 pub(super) fn inline(paragraph: &str) -> String {
     let mut text = String::new();
     for (index, piece) in without_targets(paragraph).split('`').enumerate() {
@@ -170,7 +171,7 @@ mod tests {
     fn every_page_fits_its_width() {
         for entry in entries() {
             for width in [80, 98] {
-                let text = plain(&page(&entry.page(), width));
+                let text = plain(&format_page(&entry.page(), width));
                 assert!(text.starts_with(&format!("{}\n", entry.id)), "{text}");
                 for line in text.lines() {
                     assert!(line.chars().count() <= width, "{}: {line}", entry.id);
@@ -188,7 +189,7 @@ mod tests {
     fn a_list_has_every_entry_and_fits_its_width() {
         let all: Vec<Entry> = entries().collect();
         for width in [60, 80, 98] {
-            let text = plain(&list(&all, width));
+            let text = plain(&format_list(&all, width));
             let long = text.lines().find(|line| line.chars().count() > width);
             assert!(long.is_none(), "{width}: {long:?}");
 

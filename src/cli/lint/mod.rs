@@ -8,7 +8,7 @@ use super::output::ColorArgs;
 use super::rules::{LevelArgs, NamesNothing, given, names_nothing};
 use super::{Failure, usage};
 use crate::etcd::is_rfc1123_label;
-use crate::lint::batch::{Before, Found, validate};
+use crate::lint::batch::{BatchResult, Before, validate};
 use crate::lint::discovery::{files, git};
 use crate::lint::{Filter, Lint};
 use crate::rules::{Entry, Settings};
@@ -36,54 +36,54 @@ pub(super) struct Args {
     #[arg(value_name = "PATH", required_unless_present = "filename")]
     paths: Vec<PathBuf>,
     /// The same as PATH, as for kubectl
-    #[arg(long, short, value_name = "PATH", help_heading = INPUT)]
+    #[arg(long, short, value_name = "PATH", help_heading = INPUT_HEADING)]
     filename: Vec<PathBuf>,
 
     /// File with the stored objects, or -. Checks the manifests as updates of these objects
-    #[arg(long, value_name = "FILE", help_heading = UPDATES, conflicts_with = "against")]
+    #[arg(long, value_name = "FILE", help_heading = UPDATES_HEADING, conflicts_with = "against")]
     old: Option<PathBuf>,
     /// The manifests replace all of --old: reports the Etcds that are gone or renamed
-    #[arg(long, help_heading = UPDATES, requires = "old", conflicts_with = "against")]
+    #[arg(long, help_heading = UPDATES_HEADING, requires = "old", conflicts_with = "against")]
     complete: bool,
     /// Git revision. Checks each file as an update of what it contained then
-    #[arg(long, value_name = "REVISION", help_heading = UPDATES)]
+    #[arg(long, value_name = "REVISION", help_heading = UPDATES_HEADING)]
     against: Option<String>,
 
     #[command(flatten)]
     levels: LevelArgs,
     /// Checks only these rules and warnings, comma-separated [default: all]
-    #[arg(long, value_name = "IDS", help_heading = RULES, value_delimiter = ',', value_parser = IdParser, hide_possible_values = true)]
+    #[arg(long, value_name = "IDS", help_heading = RULES_HEADING, value_delimiter = ',', value_parser = IdParser, hide_possible_values = true)]
     rule: Vec<Entry>,
     /// Skips these rules and warnings, comma-separated
-    #[arg(long, value_name = "IDS", help_heading = RULES, value_delimiter = ',', value_parser = IdParser, hide_possible_values = true)]
+    #[arg(long, value_name = "IDS", help_heading = RULES_HEADING, value_delimiter = ',', value_parser = IdParser, hide_possible_values = true)]
     skip: Vec<Entry>,
     /// Treats warnings as errors
-    #[arg(long, value_name = "WHAT", help_heading = RULES)]
+    #[arg(long, value_name = "WHAT", help_heading = RULES_HEADING)]
     deny: Option<Denied>,
     /// Namespace of manifests without one [default: unknown]
-    #[arg(long, short, value_name = "NAME", help_heading = RULES, value_parser = namespace)]
+    #[arg(long, short, value_name = "NAME", help_heading = RULES_HEADING, value_parser = namespace)]
     namespace: Option<String>,
     /// Allowed beginnings of etcd images, comma-separated, as for the server [default: any image]
-    #[arg(long, value_name = "PREFIXES", help_heading = RULES, value_delimiter = ',')]
+    #[arg(long, value_name = "PREFIXES", help_heading = RULES_HEADING, value_delimiter = ',')]
     allowed_images: Vec<String>,
 
     /// Checks for etcd-warden's controller, and announces what changes do [default: checks for etcd-druid]
-    #[arg(long, help_heading = RULES)]
+    #[arg(long, help_heading = RULES_HEADING)]
     with_controller: bool,
     #[command(flatten)]
     allowed: AllowanceArgs,
 
     /// Output format
-    #[arg(long, short = 'o', visible_alias = "output", value_name = "FORMAT", help_heading = OUTPUT, default_value = "text")]
+    #[arg(long, short = 'o', visible_alias = "output", value_name = "FORMAT", help_heading = OUTPUT_HEADING, default_value = "text")]
     format: Format,
-    #[command(flatten, next_help_heading = OUTPUT)]
+    #[command(flatten, next_help_heading = OUTPUT_HEADING)]
     color: ColorArgs,
 }
 
-const INPUT: &str = "Input";
-const UPDATES: &str = "Updates";
-const RULES: &str = "Rules";
-const OUTPUT: &str = "Output";
+const INPUT_HEADING: &str = "Input";
+const UPDATES_HEADING: &str = "Updates";
+const RULES_HEADING: &str = "Rules";
+const OUTPUT_HEADING: &str = "Output";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Denied {
@@ -108,7 +108,7 @@ enum Format {
 /// Validates the inputs that the flags name, and prints the findings. The error contains the exit status.
 pub(super) fn run(args: &Args) -> Result<(), Failure> {
     let paths = [args.filename.as_slice(), &args.paths].concat();
-    let mut inputs = files::find(&paths);
+    let mut inputs = files::find_inputs(&paths);
     if matches!(args.format, Format::Sarif | Format::Github) {
         git::name_by_repository(&mut inputs);
     }
@@ -118,20 +118,23 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
         return Err(usage("standard input can be read once: --old or PATH is a file"));
     }
 
-    let lint = lint(args)?;
-    let before = read_before(args, &lint, &inputs).or_else(|failure| {
-        // A job uploads the document also after a failure, and must not find an empty file.
-        if args.format == Format::Sarif {
-            let name = inputs.first().map_or(".", |input| input.name.as_str());
-            let files = vec![lint.unreadable(name, &failure.to_string())];
-            output::print(args, &Found { files, ..Found::default() })?;
+    let lint = build_linter(args)?;
+    let before = match read_before(args, &lint, &inputs) {
+        Ok(before) => before,
+        Err(failure) => {
+            // A CI job uploads the SARIF document also after a failure, and must not find an empty file.
+            if args.format == Format::Sarif {
+                let name = inputs.first().map_or(".", |input| input.name.as_str());
+                let files = vec![lint.unreadable(name, &failure.to_string())];
+                output::print(args, &BatchResult { files, ..BatchResult::default() })?;
+            }
+            return Err(failure);
         }
-        Err(failure)
-    })?;
+    };
 
     let found = validate(&lint, &paths, &inputs, before);
     output::print(args, &found)?;
-    match status(&found) {
+    match exit_status(&found) {
         0 => Ok(()),
         status => Err(Failure::Reported(status)),
     }
@@ -167,7 +170,7 @@ pub(super) fn namespace(text: &str) -> Result<String, NamespaceError> {
     }
 }
 
-fn lint(args: &Args) -> Result<Lint, Failure> {
+fn build_linter(args: &Args) -> Result<Lint, Failure> {
     let filter = Filter::new(&args.rule, &args.skip);
     if names_nothing(&args.allowed_images) {
         return Err(usage(NamesNothing("--allowed-images")));
@@ -175,7 +178,7 @@ fn lint(args: &Args) -> Result<Lint, Failure> {
 
     let settings = Settings {
         allowed_images: given(args.allowed_images.clone()),
-        // Which user that is makes no difference for manifests.
+        // The controller's user name makes no difference for manifests.
         controller_user: args.with_controller.then(String::new),
         ..Settings::default()
     };
@@ -188,10 +191,10 @@ fn lint(args: &Args) -> Result<Lint, Failure> {
 }
 
 /// Returns the exit status: 2 if something can't be read, else 1 if there are errors, else 0.
-fn status(found: &Found) -> u8 {
+fn exit_status(found: &BatchResult) -> u8 {
     if found.all().any(|linted| linted.unreadable) {
         2
     } else {
-        u8::from(output::count(found, crate::diagnostics::Level::Error) > 0)
+        u8::from(output::count_findings(found, crate::diagnostics::Level::Error) > 0)
     }
 }

@@ -6,7 +6,7 @@ use crate::cli::format::{pretty_json, printable_yaml};
 use crate::cli::output::print_as_is;
 use crate::diagnostics::text::{self, Style};
 use crate::diagnostics::{Finding, Level, Report, Source, github, json, sarif};
-use crate::lint::batch::Found;
+use crate::lint::batch::BatchResult;
 use crate::lint::{Counts, Linted, entries};
 use crate::rules::{Entry, Kind};
 use crate::text::{counted, escaped};
@@ -15,7 +15,7 @@ use serde::Serialize;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-/// Version of the JSON format. It changes when a field is removed or gets another meaning.
+/// Version of the JSON format, which changes when a field is removed or gets another meaning.
 const JSON_VERSION: u32 = 1;
 
 /// The numbers of files, objects and findings.
@@ -27,7 +27,7 @@ struct Summary {
     validated: usize,
     not_validated: usize,
     #[serde(flatten)]
-    compared: Option<Compared>,
+    compared: Option<ComparisonCounts>,
     errors: usize,
     warnings: usize,
     left_out: usize,
@@ -37,10 +37,10 @@ struct Summary {
     passed_over: BTreeMap<String, usize>,
 }
 
-/// Further numbers if files are compared with what they replace.
+/// Further numbers for `--old` and `--against`.
 #[derive(Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Compared {
+struct ComparisonCounts {
     updates: usize,
     old_unreadable: usize,
     changed_kustomizations: usize,
@@ -48,62 +48,62 @@ struct Compared {
 
 /// The JSON document.
 #[derive(Serialize)]
-struct Document<'l> {
+struct JsonDocument<'l> {
     version: u32,
     summary: WithFormerKeys<Summary>,
     findings: Vec<json::Entry<'l>>,
 }
 
 /// Counts the findings of a level.
-pub(super) fn count(found: &Found, level: Level) -> usize {
+pub(super) fn count_findings(found: &BatchResult, level: Level) -> usize {
     let findings = found.all().flat_map(|linted| &linted.report.findings);
     findings.filter(|finding| finding.level == level).count()
 }
 
 /// Prints the findings and the summary on standard output.
-pub(super) fn print(args: &Args, found: &Found) -> Result<(), Failure> {
+pub(super) fn print(args: &Args, found: &BatchResult) -> Result<(), Failure> {
     let text = match args.format {
         Format::Text => {
             let style = Style::from(args.color);
-            as_text(found, |source, finding| text::render(source, finding, style) + "\n")
+            format_as_text(found, |source, finding| text::render(source, finding, style) + "\n")
         }
-        Format::Github => as_text(found, github::line),
-        Format::Json => pretty_json(&document(found))?,
-        Format::Yaml => printable_yaml(&document(found))?,
-        Format::Sarif => pretty_json(&log(found))?,
+        Format::Github => format_as_text(found, github::line),
+        Format::Json => pretty_json(&json_document(found))?,
+        Format::Yaml => printable_yaml(&json_document(found))?,
+        Format::Sarif => pretty_json(&sarif_log(found))?,
     };
     print_as_is(text.as_bytes())
 }
 
 /// Returns the text of each finding, and then the summary.
-fn as_text(found: &Found, render: impl Fn(&Source, &Finding) -> String) -> String {
+fn format_as_text(found: &BatchResult, render: impl Fn(&Source, &Finding) -> String) -> String {
     let mut out = String::new();
     for Linted { report, .. } in found.all() {
         for finding in &report.findings {
             let _ = writeln!(out, "{}", render(&report.source, finding));
         }
     }
-    out + &sentence(&summary(found))
+    out + &format_summary(&summarize(found))
 }
 
-fn document(found: &Found) -> Document<'_> {
+fn json_document(found: &BatchResult) -> JsonDocument<'_> {
     let entries = found.all().flat_map(|Linted { report, .. }| {
         report.findings.iter().map(|finding| json::Entry::new(&report.source, finding))
     });
-    Document {
+    JsonDocument {
         version: JSON_VERSION,
-        summary: WithFormerKeys::new(summary(found)),
+        summary: WithFormerKeys::new(summarize(found)),
         findings: entries.collect(),
     }
 }
 
-fn log(found: &Found) -> serde_json::Value {
-    let rules: Vec<sarif::Rule<'_>> = entries().map(|entry| described(&entry)).collect();
+fn sarif_log(found: &BatchResult) -> serde_json::Value {
+    let rules: Vec<sarif::Rule<'_>> = entries().map(|entry| sarif_rule(&entry)).collect();
     let reports: Vec<&Report> = found.all().map(|linted| &linted.report).collect();
     sarif::log(&reports, &rules, found.all().all(|linted| !linted.unreadable))
 }
 
-fn described(entry: &Entry) -> sarif::Rule<'static> {
+fn sarif_rule(entry: &Entry) -> sarif::Rule<'static> {
     let level = match entry.kind {
         Kind::Rule => Level::Error,
         Kind::Warning => Level::Warning,
@@ -111,7 +111,7 @@ fn described(entry: &Entry) -> sarif::Rule<'static> {
     sarif::Rule { id: entry.id, summary: entry.summary, help: entry.text(), level }
 }
 
-fn summary(found: &Found) -> Summary {
+fn summarize(found: &BatchResult) -> Summary {
     let files = &found.files;
     let mut passed_over = BTreeMap::new();
     for (kind, count) in files.iter().flat_map(|linted| &linted.counts.passed_over) {
@@ -119,7 +119,7 @@ fn summary(found: &Found) -> Summary {
     }
 
     let sum = |count: fn(&Counts) -> usize| files.iter().map(|linted| count(&linted.counts)).sum();
-    let compared = found.before.as_ref().map(|before| Compared {
+    let compared = found.before.as_ref().map(|before| ComparisonCounts {
         updates: sum(|counts| counts.updates),
         old_unreadable: before.iter().filter(|linted| linted.unreadable).count(),
         changed_kustomizations: found.changed_kustomizations,
@@ -131,8 +131,8 @@ fn summary(found: &Found) -> Summary {
         validated: sum(|counts| counts.validated),
         not_validated: sum(|counts| counts.not_validated),
         compared,
-        errors: count(found, Level::Error),
-        warnings: count(found, Level::Warning),
+        errors: count_findings(found, Level::Error),
+        warnings: count_findings(found, Level::Warning),
         left_out: sum(|counts| counts.left_out),
         kustomize_patches: sum(|counts| counts.patches),
         kustomize_bases: found.bases,
@@ -141,8 +141,8 @@ fn summary(found: &Found) -> Summary {
     }
 }
 
-/// Returns the last line: how many findings are in how many files, and what was not validated.
-fn sentence(summary: &Summary) -> String {
+/// Returns the last lines: how many findings are in how many files, and what was not validated.
+fn format_summary(summary: &Summary) -> String {
     let found = match (summary.errors, summary.warnings) {
         // Nothing can be wrong where nothing was validated.
         (0, 0) if summary.validated == 0 => String::new(),
@@ -152,7 +152,7 @@ fn sentence(summary: &Summary) -> String {
         (errors, warnings) => format!("{}, {}: ", counted(errors, "error"), counted(warnings, "warning")),
     };
 
-    let mut line = format!("{found}{} in {}", validated(summary), counted(summary.files, "file"));
+    let mut line = format!("{found}{} in {}", format_validated(summary), counted(summary.files, "file"));
     if summary.unreadable > 0 {
         let _ = write!(line, ", {} of them not readable", summary.unreadable);
     }
@@ -172,6 +172,12 @@ fn sentence(summary: &Summary) -> String {
     }
 
     line.push('\n');
+    line + &advise_on_unvalidated(summary)
+}
+
+/// Returns a line for each kind of file that `lint` can only validate after kustomize or Helm has built the manifests.
+fn advise_on_unvalidated(summary: &Summary) -> String {
+    let mut advice = String::new();
     for (count, one, several, command) in [
         (summary.kustomize_patches, "kustomize patch not", "kustomize patches not", "kustomize build ."),
         (
@@ -185,7 +191,7 @@ fn sentence(summary: &Summary) -> String {
         let what = if count == 1 { one } else { several };
         if count > 0 {
             let _ = writeln!(
-                line,
+                advice,
                 "{count} {what} validated: lint the result with `{command} | etcd-warden lint -`"
             );
         }
@@ -193,19 +199,20 @@ fn sentence(summary: &Summary) -> String {
 
     if let Some(compared) = summary.compared.as_ref().filter(|compared| compared.changed_kustomizations > 0) {
         let changed = counted(compared.changed_kustomizations, "changed kustomization");
-        let _ = writeln!(line, "{changed} not compared: lint the build with `--old FORMER_BUILD --complete`");
+        let _ =
+            writeln!(advice, "{changed} not compared: lint the build with `--old FORMER_BUILD --complete`");
     }
-    line
+    advice
 }
 
-fn validated(summary: &Summary) -> String {
+fn format_validated(summary: &Summary) -> String {
     let validated = match summary.validated {
         0 => "no Etcd".to_owned(),
         validated => counted(validated, "Etcd"),
     };
     match &summary.compared {
         None => validated,
-        Some(Compared { updates: 0, .. }) => validated + " (no update)",
-        Some(Compared { updates, .. }) => format!("{validated} ({})", counted(*updates, "update")),
+        Some(ComparisonCounts { updates: 0, .. }) => validated + " (no update)",
+        Some(ComparisonCounts { updates, .. }) => format!("{validated} ({})", counted(*updates, "update")),
     }
 }

@@ -11,12 +11,21 @@ use std::path::{Path, PathBuf};
 pub(crate) enum Before {
     /// Nothing: all manifests are new.
     Nothing,
-    /// The same stored objects for every file, and the findings in their text.
+    /// The same stored objects for every file, and the findings in the file of `--old`.
     Same(Box<Stored>, Linted),
-    /// The same, and the manifests replace all of these objects.
+    /// Like `Same`, but the manifests replace all stored objects.
     Complete(Box<Stored>, Linted),
     /// What each file contained at a revision.
     At(Revision),
+}
+
+/// The result for a file that was validated as an update.
+pub(super) struct LintedUpdate {
+    pub(super) linted: Linted,
+    /// The keys of the file's Etcds.
+    pub(super) keys: Vec<Key>,
+    /// The syntax errors in the file's former text, if the file has changed.
+    pub(super) former: Option<Linted>,
 }
 
 /// Why the file of `--old` gives no stored objects. The message follows the file's name.
@@ -32,7 +41,7 @@ pub(crate) enum OldFileError {
 }
 
 impl Before {
-    /// Reads the stored objects from a file. `is_complete` says that the manifests replace all of them.
+    /// Reads the stored objects from a file. `is_complete` says that the manifests replace all stored objects.
     pub(crate) fn read_old(path: &Path, is_complete: bool, lint: &Lint) -> Result<Self, OldFileError> {
         let input = Input::from_path(path);
         let text = input.read_text()?;
@@ -68,43 +77,20 @@ impl Before {
         !matches!(self, Self::Nothing)
     }
 
-    /// Validates a file's text as an update. Also returns the keys of its Etcds, and the findings in the file's former text, if they
-    /// matter.
-    pub(super) fn validate(
-        &self,
-        lint: &Lint,
-        input: &Input,
-        text: String,
-    ) -> ((Linted, Vec<Key>), Option<Linted>) {
-        let source = |text| Source::new(&input.name, text);
-        match self {
-            Self::Nothing => (lint.text_with_keys(source(text), &Stored::default()), None),
+    /// Validates a file's text as an update.
+    pub(super) fn validate(&self, lint: &Lint, input: &Input, text: String) -> LintedUpdate {
+        let (linted, keys) = match self {
+            Self::Nothing => lint.text_with_keys(Source::new(&input.name, text), &Stored::default()),
             Self::Same(stored, _) | Self::Complete(stored, _) => {
-                (lint.text_with_keys(source(text), stored), None)
+                lint.text_with_keys(Source::new(&input.name, text), stored)
             }
-            Self::At(revision) => match revision.text(input, &text) {
-                Ok(old) => {
-                    let is_unchanged = old == text;
-                    let (stored, before) = lint.stored(Source::new(revision.place(input), old));
-                    let stored = stored.without_status();
-                    let (mut linted, keys) = lint.text_with_keys(source(text.clone()), &stored);
-                    if linted.counts.creations > 0
-                        && let Some(moved) = revision.moved_to(input, lint)
-                    {
-                        linted = lint.text(source(text), &stored.or(moved));
-                    }
-
-                    let matters = before.unreadable && !is_unchanged;
-                    let before = matters.then(|| syntax_errors(before, linted.counts.creations, lint));
-                    ((linted, keys), before)
-                }
-                Err(why) => ((lint.unreadable(&input.name, &why.to_string()), Vec::new()), None),
-            },
-        }
+            Self::At(revision) => return validate_against(revision, lint, input, text),
+        };
+        LintedUpdate { linted, keys, former: None }
     }
 
-    /// Returns the findings in the stored objects that every file is compared with, and those about the Etcds that are gone
-    /// from these paths. `present` has the Etcds of the inputs, unless one of those can't be read: its Etcds would look removed.
+    /// Returns the findings in the stored objects that every file is compared with, and the findings about the Etcds that are gone
+    /// from these paths. `present` has the Etcds of the inputs, unless an input can't be read: the Etcds of that input would look removed.
     pub(super) fn into_findings(
         self,
         paths: &[PathBuf],
@@ -124,10 +110,35 @@ impl Before {
     }
 }
 
-/// Keeps only the syntax errors in a file's former text, and explains them. They may hide the objects that the file's
+/// Validates a file's text as an update of the file's text at a revision.
+fn validate_against(revision: &Revision, lint: &Lint, input: &Input, text: String) -> LintedUpdate {
+    let former_text = match revision.former_text(input, &text) {
+        Ok(former_text) => former_text,
+        Err(why) => {
+            let linted = lint.unreadable(&input.name, &why.to_string());
+            return LintedUpdate { linted, keys: Vec::new(), former: None };
+        }
+    };
+    let is_changed = former_text != text;
+    let (stored, former) = lint.stored(Source::new(revision.object_name(input), former_text));
+    let stored = stored.without_status();
+
+    let (mut linted, keys) = lint.text_with_keys(Source::new(&input.name, text.clone()), &stored);
+    if linted.counts.creations > 0
+        && let Some(moved) = revision.moved_to(input, lint)
+    {
+        linted = lint.text(Source::new(&input.name, text), &stored.or(moved));
+    }
+
+    let matters = former.unreadable && is_changed;
+    let former = matters.then(|| keep_syntax_errors(former, linted.counts.creations, lint));
+    LintedUpdate { linted, keys, former }
+}
+
+/// Keeps and explains only the syntax errors in a file's former text. The errors may hide the objects that the file's
 /// new Etcds replace. If the file has no new Etcds, nothing is hidden, and the errors are only warnings: a user must be
 /// able to fix the file.
-fn syntax_errors(mut before: Linted, creations: usize, lint: &Lint) -> Linted {
+fn keep_syntax_errors(mut before: Linted, creations: usize, lint: &Lint) -> Linted {
     before.unreadable = creations > 0;
     before.report.findings.retain(|finding| finding.rule == "syntax");
     for finding in &mut before.report.findings {

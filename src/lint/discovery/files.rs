@@ -14,14 +14,14 @@ use walkdir::{DirEntry, WalkDir};
 pub(crate) const STDIN: &str = "-";
 const EXTENSIONS: [&str; 3] = ["yaml", "yml", "json"];
 /// How the names of files begin that programs leave next to a manifest: the lock of Emacs, and the attributes of macOS.
-const LEFTOVERS: [&str; 2] = [".#", "._"];
+const LEFTOVER_PREFIXES: [&str; 2] = [".#", "._"];
 
-/// Maximum size of a file. It is many times more than an API server accepts.
+/// Maximum size of a file in bytes: many times more than an API server accepts.
 const SIZE_MAX: u64 = 64 * 1024 * 1024;
-/// Maximum number of lines in a file. The start of each is kept.
+/// Maximum number of lines in a file. The offset of each line is kept in memory.
 const LINES_MAX: usize = 4_000_000;
-/// Size from which no other file of that size is read at the same time.
-const LARGE: u64 = 512 * 1024;
+/// Files above this size are validated one at a time.
+const LARGE_FILE_BYTES: u64 = 512 * 1024;
 
 /// Why an input gives no text to validate. The message follows the input's name.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -70,7 +70,7 @@ impl ReadError {
 
 /// One text to validate.
 pub(crate) struct Input {
-    /// Its name in the output.
+    /// The input's name in the output.
     pub(crate) name: String,
     origin: Origin,
 }
@@ -88,14 +88,14 @@ impl Input {
         if path == Path::new(STDIN) {
             return Self { name: "<stdin>".to_owned(), origin: Origin::Stdin };
         }
-        Self { name: shown(path), origin: Origin::File(path.to_owned()) }
+        Self { name: display_name(path), origin: Origin::File(path.to_owned()) }
     }
 
     fn failed(path: &Path, why: ReadError) -> Self {
-        Self { name: shown(path), origin: Origin::Unreadable(why) }
+        Self { name: display_name(path), origin: Origin::Unreadable(why) }
     }
 
-    /// Whether it is standard input.
+    /// Whether the input is standard input.
     pub(crate) fn is_stdin(&self) -> bool {
         matches!(self.origin, Origin::Stdin)
     }
@@ -108,9 +108,9 @@ impl Input {
         }
     }
 
-    /// Whether it may take much memory.
+    /// Whether the input may take much memory.
     pub(crate) fn is_large(&self) -> bool {
-        self.path().is_none_or(|path| fs::metadata(path).is_ok_and(|found| found.len() > LARGE))
+        self.path().is_none_or(|path| fs::metadata(path).is_ok_and(|found| found.len() > LARGE_FILE_BYTES))
     }
 
     /// Returns a path that is the same for all names of one file.
@@ -127,27 +127,27 @@ impl Input {
     /// Reads and decodes the text, within the limits for a file.
     pub(crate) fn read_text(&self) -> Result<String, ReadError> {
         let bytes = match &self.origin {
-            Origin::Stdin => bounded(io::stdin().lock()),
-            Origin::File(path) => fs::File::open(path).and_then(bounded),
+            Origin::Stdin => read_bounded(io::stdin().lock()),
+            Origin::File(path) => fs::File::open(path).and_then(read_bounded),
             Origin::Unreadable(why) => return Err(why.clone()),
         };
         decode_within_limits(bytes.map_err(|error| ReadError::from_io(self.path(), error))?)
     }
 
-    /// Whether it is a pipe that had no text. The command before it may have failed.
+    /// Whether the input is a pipe that had no text. The command before the pipe may have failed.
     pub(crate) fn is_empty_pipe(&self, text: &str) -> bool {
         let is_pipe = |path| fs::metadata(path).is_ok_and(|found| found.file_type().is_fifo());
         text.trim().is_empty() && self.path().is_none_or(is_pipe)
     }
 }
 
-/// Returns a path as people write it, without `./`.
-fn shown(path: &Path) -> String {
+/// Returns a path without a leading `./`.
+fn display_name(path: &Path) -> String {
     let short = path.strip_prefix(".").ok().filter(|rest| !rest.as_os_str().is_empty());
     short.unwrap_or(path).display().to_string()
 }
 
-fn bounded(from: impl Read) -> io::Result<Vec<u8>> {
+fn read_bounded(from: impl Read) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     from.take(SIZE_MAX + 1).read_to_end(&mut bytes)?;
     Ok(bytes)
@@ -167,25 +167,25 @@ fn decode_within_limits(bytes: Vec<u8>) -> Result<String, ReadError> {
     if text.len() as u64 > SIZE_MAX { Err(ReadError::TooLarge) } else { Ok(text) }
 }
 
-/// Returns the inputs for paths, in their order, and those of a folder by name. Includes each file once, under its
-/// first name.
-pub(crate) fn find(paths: &[PathBuf]) -> Vec<Input> {
+/// Returns the inputs in the order of the paths, with a folder's files sorted by name. Includes each file once, under the
+/// first name that is found.
+pub(crate) fn find_inputs(paths: &[PathBuf]) -> Vec<Input> {
     let mut seen = HashSet::new();
-    // pre-commit and `git ls-files` name leftovers, too. Someone who names nothing else means them.
+    // pre-commit and `git ls-files` name leftovers, too. Someone who names nothing else means the leftovers.
     let has_others = paths.iter().any(|path| !is_leftover(path));
     paths
         .iter()
         .filter(|path| !(has_others && is_leftover(path)))
-        .flat_map(|path| if path.is_dir() { in_folder(path) } else { vec![Input::from_path(path)] })
+        .flat_map(|path| if path.is_dir() { find_in_folder(path) } else { vec![Input::from_path(path)] })
         .filter(|input| seen.insert(input.identity()))
         .collect()
 }
 
-/// Finds the manifests in a folder. A folder without any is as wrong as a missing file: its name is mistyped, or it was
+/// Finds the manifests in a folder. A folder without manifests is as wrong as a missing file: the folder was mistyped or
 /// moved.
-fn in_folder(folder: &Path) -> Vec<Input> {
+fn find_in_folder(folder: &Path) -> Vec<Input> {
     let entries =
-        WalkDir::new(folder).follow_links(true).sort_by_file_name().into_iter().filter_entry(is_shown);
+        WalkDir::new(folder).follow_links(true).sort_by_file_name().into_iter().filter_entry(is_visible);
 
     let mut found = Vec::new();
     for entry in entries {
@@ -207,13 +207,13 @@ fn in_folder(folder: &Path) -> Vec<Input> {
     found
 }
 
-/// Whether to read an entry. Hidden folders, such as `.git` and those of other tools, contain no manifests.
-pub(super) fn is_shown(entry: &DirEntry) -> bool {
+/// Whether to read an entry. Hidden folders, of Git or of other tools, contain no manifests.
+pub(super) fn is_visible(entry: &DirEntry) -> bool {
     let is_hidden = entry.file_name().as_encoded_bytes().starts_with(b".");
     entry.depth() == 0 || !(is_hidden && entry.file_type().is_dir())
 }
 
-/// Whether a file's name is that of a manifest.
+/// Whether a file's name is a manifest's name.
 pub(crate) fn is_manifest(path: &Path) -> bool {
     let extension = path.extension().and_then(OsStr::to_str).map(str::to_lowercase);
     extension.is_some_and(|extension| EXTENSIONS.contains(&extension.as_str())) && !is_leftover(path)
@@ -221,5 +221,5 @@ pub(crate) fn is_manifest(path: &Path) -> bool {
 
 fn is_leftover(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().as_encoded_bytes();
-    LEFTOVERS.iter().any(|start| name.starts_with(start.as_bytes()))
+    LEFTOVER_PREFIXES.iter().any(|start| name.starts_with(start.as_bytes()))
 }

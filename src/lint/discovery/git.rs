@@ -1,4 +1,4 @@
-//! Reads files as they were at a Git revision.
+//! Reads files at a Git revision.
 
 use super::checkout::{find_top, git_in};
 use super::files::{Input, is_manifest};
@@ -6,7 +6,7 @@ use super::git_errors::{AgainstError, FormerTextError, GitError};
 use super::kustomize;
 use crate::diagnostics::Source;
 use crate::etcd::KIND;
-use crate::lint::{Lint, Linted, Moved, Moves, Removed, Stored};
+use crate::lint::{Lint, Linted, Move, Moved, Moves, Removed, Stored};
 use crate::manifest;
 use std::cell::LazyCell;
 use std::collections::hash_map::Entry;
@@ -19,36 +19,39 @@ use std::process::Stdio;
 use std::sync::OnceLock;
 use std::thread;
 
-/// Names the inputs by their paths in the repository, as code scanning and pull requests need them. Outside of a
-/// repository, the names stay as they are.
+/// Names the inputs by the paths in the repository, which code scanning and pull requests need. Outside of a
+/// repository, the names are kept.
 pub(crate) fn name_by_repository(inputs: &mut [Input]) {
     let Some(root) = find_top(Path::new(".")) else { return };
     for input in inputs {
-        let in_repository = input.path().and_then(|path| {
-            let folder = folder_of(path).canonicalize().ok()?;
-            Some(folder.strip_prefix(&root).ok()?.join(path.file_name()?).display().to_string())
-        });
-        input.name = in_repository.unwrap_or_else(|| input.name.clone());
+        if let Some(name) = input.path().and_then(|path| path_in_repository(path, &root)) {
+            input.name = name.display().to_string();
+        }
     }
 }
 
-/// A revision, and the repositories of the inputs as they were then.
+fn path_in_repository(file: &Path, root: &Path) -> Option<PathBuf> {
+    let folder = folder_of(file).canonicalize().ok()?;
+    Some(folder.strip_prefix(root).ok()?.join(file.file_name()?))
+}
+
+/// A revision, and the repositories of the inputs at that revision.
 pub(crate) struct Revision {
     name: String,
     repositories: Vec<Repository>,
-    /// For the folder of each input, the index of its repository and its path there.
+    /// For the folder of each input, the index of the repository and the folder's path in the repository.
     folders: HashMap<PathBuf, (usize, PathBuf)>,
 }
 
-/// What Git knows about the files of a repository. Git is asked once for all of them, because a process for each file or
+/// What Git knows about the files of a repository. Git is asked once for all files, because a process for each file or
 /// folder would take longer than all the validation.
 struct Repository {
     root: PathBuf,
-    /// What the revision means in this repository.
+    /// The commit of the revision in this repository.
     commit: String,
     /// Files that existed at the revision, and whether each was a symbolic link.
     known: HashMap<PathBuf, bool>,
-    /// The manifests that have changed since, and the inputs that are new, each with its former content.
+    /// The manifests that have changed since, and the inputs that are new, each with the content at the revision.
     changed: HashMap<PathBuf, Vec<u8>>,
     moved: OnceLock<Moved>,
 }
@@ -63,12 +66,14 @@ impl Revision {
             return Err(AgainstError::Stdin);
         }
 
-        let (mut folders, mut roots) = (HashMap::new(), HashMap::new());
+        let mut folders = HashMap::new();
+        let mut roots = HashMap::new();
         let mut found: Vec<(PathBuf, Vec<PathBuf>)> = Vec::new();
         for path in inputs.iter().filter_map(Input::path) {
             let folder = folder_of(path);
-            // A missing folder is reported when its files are read.
-            let (Ok(real), Some(name)) = (folder.canonicalize(), path.file_name()) else { continue };
+            // A missing folder is reported when the inputs are read.
+            let Ok(real) = folder.canonicalize() else { continue };
+            let Some(name) = path.file_name() else { continue };
 
             let top = find_top(&real).unwrap_or_else(|| real.clone());
             let root = match roots.entry(top) {
@@ -94,14 +99,14 @@ impl Revision {
         Ok(Self { name: revision.to_owned(), repositories: repositories.collect::<Result<_, _>>()?, folders })
     }
 
-    /// Returns the repository of an input, and its path there.
+    /// Returns the repository of an input, and the input's path in the repository.
     fn find(&self, input: &Input) -> Option<(&Repository, PathBuf)> {
         let path = input.path()?;
         let (index, folder) = self.folders.get(folder_of(path))?;
         Some((self.repositories.get(*index)?, folder.join(path.file_name()?)))
     }
 
-    /// Returns what the Etcds that are new in a file were in other files.
+    /// Returns the former versions of the Etcds that have moved into a file.
     pub(crate) fn moved_to(&self, input: &Input, lint: &Lint) -> Option<&Stored> {
         let (repository, file) = self.find(input)?;
         repository.moved(lint).origins.get(&file)
@@ -119,10 +124,11 @@ impl Revision {
 
         let mut found = Vec::new();
         for repository in &self.repositories {
-            let (moved, mut left) = (repository.moved(lint), Vec::new());
-            for (key, from, to) in &moved.ways {
+            let moved = repository.moved(lint);
+            let mut left = Vec::new();
+            for Move { key, from, to } in &moved.moves {
                 if checked.contains(&repository.root.join(to)) {
-                    // A folder that is gone may be one of the given ones, by its former name.
+                    // A folder that is gone may be the former name of a given folder.
                     let from = repository.root.join(from);
                     gone.extend(from.ancestors().take_while(|path| !path.exists()).map(Path::to_owned));
                 } else {
@@ -130,16 +136,15 @@ impl Revision {
                 }
             }
 
-            let is_within = |file: &Path, paths: &HashSet<PathBuf>| {
-                repository.root.join(file).ancestors().any(|path| paths.contains(path))
-            };
             let left = left
                 .iter()
                 .map(|(file, removed)| (*file, removed))
-                .filter(|(file, _)| is_within(file, &given));
+                .filter(|(file, _)| repository.is_within(file, &given));
 
-            let removed =
-                moved.removed.iter().filter(|(file, _)| is_within(file, &given) || is_within(file, &gone));
+            let removed = moved
+                .removed
+                .iter()
+                .filter(|(file, _)| repository.is_within(file, &given) || repository.is_within(file, &gone));
             let patches = LazyCell::new(|| repository.former_patches());
             for (file, removed) in removed.chain(left) {
                 if !patches.contains(file) {
@@ -164,32 +169,31 @@ impl Revision {
             .count()
     }
 
-    /// Returns the text of a file at the revision: the present text if it hasn't changed, an empty one if it didn't
-    /// exist.
-    pub(crate) fn text(&self, input: &Input, present: &str) -> Result<String, FormerTextError> {
+    /// Returns the text of a file at the revision: the present text for an unchanged file, and an empty text for a new file.
+    pub(crate) fn former_text(&self, input: &Input, present: &str) -> Result<String, FormerTextError> {
         let Some((repository, file)) = self.find(input) else { return Ok(String::new()) };
         let bytes = match (repository.known.get(&file), repository.changed.get(&file)) {
             (None, _) => return Ok(String::new()),
             (Some(false), None) => return Ok(present.to_owned()),
             (Some(false), Some(former)) => former.clone(),
             // An unchanged link may lead to a changed file.
-            (Some(true), _) => self.follow(repository, &file)?,
+            (Some(true), _) => self.follow_link(repository, &file)?,
         };
         manifest::decode(bytes)
             .map_err(|cause| FormerTextError::Encoding { revision: self.name.clone(), cause })
     }
 
     /// Returns Git's name for an input at the revision.
-    pub(crate) fn place(&self, input: &Input) -> String {
+    pub(crate) fn object_name(&self, input: &Input) -> String {
         format!("{}:{}", self.name, input.name)
     }
 
     /// Returns what the target of a link contained at the revision. Git follows the link, also through other links and
     /// folders.
-    fn follow(&self, repository: &Repository, file: &Path) -> Result<Vec<u8>, FormerTextError> {
+    fn follow_link(&self, repository: &Repository, file: &Path) -> Result<Vec<u8>, FormerTextError> {
         let object = format!("{}:./{}\n", repository.commit, file.to_string_lossy());
         let answer =
-            git_with_input(&repository.root, &["cat-file", "--batch", "--follow-symlinks"], &object)?;
+            run_git_with_input(&repository.root, &["cat-file", "--batch", "--follow-symlinks"], &object)?;
         let end = answer.iter().position(|byte| *byte == b'\n').unwrap_or(answer.len());
         let (line, rest) = answer.split_at(end);
         let line = String::from_utf8_lossy(line).into_owned();
@@ -206,23 +210,23 @@ impl Revision {
     }
 }
 
-/// Runs Git, and returns the line that it prints.
-fn git_line(folder: &Path, arguments: &[&str]) -> Result<OsString, GitError> {
-    let line = git(folder, arguments)?;
+/// Runs Git, and returns the one line of output.
+fn read_git_line(folder: &Path, arguments: &[&str]) -> Result<OsString, GitError> {
+    let line = run_git(folder, arguments)?;
     Ok(OsStr::from_bytes(line.strip_suffix(b"\n").unwrap_or(&line)).to_owned())
 }
 
 /// Returns the top folder of the repository that contains a folder.
 fn find_root(revision: &str, folder: &Path) -> Result<PathBuf, AgainstError> {
-    let root = git_line(folder, &["rev-parse", "--show-toplevel"])
+    let root = read_git_line(folder, &["rev-parse", "--show-toplevel"])
         .map_err(|error| AgainstError::from_git(revision, folder, error))?;
     Path::new(&root).canonicalize().map_err(|cause| AgainstError::unresolved_root(revision, folder, cause))
 }
 
-/// Returns what a revision means in a repository. In a submodule, that is the commit which the repository around it had,
+/// Resolves a revision to a commit. For a submodule, returns the commit that the superproject recorded at the revision,
 /// unless the command runs in the submodule.
 fn find_commit(revision: &str, root: &Path) -> Result<String, AgainstError> {
-    let outer = PathBuf::from(git_line(root, &["rev-parse", "--show-superproject-working-tree"])?);
+    let outer = PathBuf::from(read_git_line(root, &["rev-parse", "--show-superproject-working-tree"])?);
     let is_inside = Path::new(".").canonicalize().is_ok_and(|here| here.starts_with(root));
 
     let found = match root.strip_prefix(&outer) {
@@ -230,7 +234,7 @@ fn find_commit(revision: &str, root: &Path) -> Result<String, AgainstError> {
             let outer_commit = find_commit(revision, &outer)?;
             let recorded = resolve_object(&outer, &format!("{outer_commit}:{}", within.display()));
             // A submodule that is new had the empty tree.
-            recorded.or_else(|_| git_line(root, &["hash-object", "-t", "tree", "--stdin"]))
+            recorded.or_else(|_| read_git_line(root, &["hash-object", "-t", "tree", "--stdin"]))
         }
         _ if revision.starts_with('^') => return Err(AgainstError::unknown_revision(revision, root)),
         _ => resolve_object(root, &format!("{revision}^{{commit}}")),
@@ -242,26 +246,28 @@ fn find_commit(revision: &str, root: &Path) -> Result<String, AgainstError> {
 
 /// Returns the hash of the Git object with this name.
 fn resolve_object(folder: &Path, name: &str) -> Result<OsString, GitError> {
-    git_line(folder, &["rev-parse", "--quiet", "--verify", "--end-of-options", name])
+    read_git_line(folder, &["rev-parse", "--quiet", "--verify", "--end-of-options", name])
 }
 
 impl Repository {
     /// Reads what has changed since a revision. `inputs` are paths in the repository.
     fn read(revision: &str, root: PathBuf, inputs: Vec<PathBuf>) -> Result<Self, AgainstError> {
         let commit = find_commit(revision, &root)?;
-        let tree = git(&root, &["ls-tree", "-r", "-z", &commit]);
-
         // Only a submodule can lack the commit.
-        let tree = tree.map_err(|_| AgainstError::unknown_revision(&commit, &root))?;
-        let blobs: HashMap<&Path, (bool, &str)> = names(&tree).filter_map(listed).collect();
-        let differing = git(&root, &["diff", "--name-only", "--no-renames", "-z", &commit, "--"])?;
-        let inputs: HashSet<PathBuf> = inputs.into_iter().collect();
-        let differing = names(&differing).filter(|file| is_manifest(file) || inputs.contains(*file));
-        let new = inputs.iter().map(PathBuf::as_path).filter(|file| !blobs.contains_key(file));
-        let (mut changed, mut wanted, mut hashes) = (HashMap::new(), Vec::new(), String::new());
+        let tree = run_git(&root, &["ls-tree", "-r", "-z", &commit])
+            .map_err(|_| AgainstError::unknown_revision(&commit, &root))?;
+        let blobs: HashMap<&Path, Blob<'_>> = split_names(&tree).filter_map(parse_tree_entry).collect();
 
+        let differing = run_git(&root, &["diff", "--name-only", "--no-renames", "-z", &commit, "--"])?;
+        let inputs: HashSet<PathBuf> = inputs.into_iter().collect();
+        let differing = split_names(&differing).filter(|file| is_manifest(file) || inputs.contains(*file));
+        let new = inputs.iter().map(PathBuf::as_path).filter(|file| !blobs.contains_key(file));
+
+        let mut changed = HashMap::new();
+        let mut wanted = Vec::new();
+        let mut hashes = String::new();
         for file in differing.chain(new) {
-            if let Some((false, hash)) = blobs.get(file) {
+            if let Some(Blob { is_link: false, hash }) = blobs.get(file) {
                 wanted.push(file);
                 hashes.extend([*hash, "\n"]);
             } else {
@@ -269,18 +275,18 @@ impl Repository {
             }
         }
 
-        let answer = git_with_input(&root, &["cat-file", "--batch"], &hashes)?;
-        let mut contents = contents(&answer);
+        let answer = run_git_with_input(&root, &["cat-file", "--batch"], &hashes)?;
+        let mut contents = parse_batch_output(&answer);
         for file in wanted {
             let Some(content) = contents.next() else {
                 return Err(AgainstError::NoContent { revision: revision.to_owned(), file: file.to_owned() });
             };
             let decrypted =
-                manifest::is_git_crypt(content).then(|| checked_out(&root, &commit, file)).flatten();
+                if manifest::is_git_crypt(content) { read_checked_out(&root, &commit, file) } else { None };
             changed.insert(file.to_owned(), decrypted.unwrap_or_else(|| content.to_vec()));
         }
 
-        let known = blobs.into_iter().map(|(file, (is_link, _))| (file.to_owned(), is_link)).collect();
+        let known = blobs.into_iter().map(|(file, blob)| (file.to_owned(), blob.is_link)).collect();
         Ok(Self { root, commit, known, changed, moved: OnceLock::new() })
     }
 
@@ -301,6 +307,11 @@ impl Repository {
         kustomizations
             .flat_map(|file| kustomize::patches_in(file, &self.former_text(file).unwrap_or_default()))
             .collect()
+    }
+
+    /// Whether a file of the repository is one of these absolute paths, or is below one.
+    fn is_within(&self, file: &Path, paths: &HashSet<PathBuf>) -> bool {
+        self.root.join(file).ancestors().any(|path| paths.contains(path))
     }
 
     fn moved(&self, lint: &Lint) -> &Moved {
@@ -326,16 +337,16 @@ fn read_etcds(lint: &Lint, text: Option<String>) -> Stored {
     stored
 }
 
-/// Returns a file of a commit as a checkout would write it. In a repository that is unlocked, git-crypt decrypts it.
-fn checked_out(root: &Path, commit: &str, file: &Path) -> Option<Vec<u8>> {
+/// Returns a file of a commit after Git's checkout filters. In an unlocked repository, git-crypt decrypts the file.
+fn read_checked_out(root: &Path, commit: &str, file: &Path) -> Option<Vec<u8>> {
     let mut object = OsString::from(format!("{commit}:"));
     object.push(file);
-    git(root, &[OsStr::new("cat-file"), OsStr::new("--filters"), &object]).ok()
+    run_git(root, &[OsStr::new("cat-file"), OsStr::new("--filters"), &object]).ok()
 }
 
-/// Returns the contents in the output of `git cat-file --batch`: for each object a line with its type and size, the
+/// Returns the contents in the output of `git cat-file --batch`: for each object a line with type and size, the
 /// content, and a line break. Ends at a missing object.
-fn contents(mut output: &[u8]) -> impl Iterator<Item = &[u8]> {
+fn parse_batch_output(mut output: &[u8]) -> impl Iterator<Item = &[u8]> {
     std::iter::from_fn(move || {
         let end = output.iter().position(|byte| *byte == b'\n')?;
         let (line, rest) = output.split_at_checked(end + 1)?;
@@ -351,28 +362,38 @@ fn folder_of(path: &Path) -> &Path {
     path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or_else(|| Path::new("."))
 }
 
-fn names(output: &[u8]) -> impl Iterator<Item = &Path> {
+fn split_names(output: &[u8]) -> impl Iterator<Item = &Path> {
     let names = output.split(|byte| *byte == 0).filter(|name| !name.is_empty());
     names.map(|name| Path::new(OsStr::from_bytes(name)))
 }
 
-/// Parses a line of `ls-tree`: mode, type and hash, a tab, the name. Returns the name of a file, whether it is a link, and
-/// its hash.
-fn listed(line: &Path) -> Option<(&Path, (bool, &str))> {
-    const LINK: &str = "120000";
+/// A file in a commit.
+struct Blob<'t> {
+    is_link: bool,
+    hash: &'t str,
+}
+
+/// Parses a line of `ls-tree`: mode, type and hash, a tab, the name. Returns `None` unless the line is about a file.
+fn parse_tree_entry(line: &Path) -> Option<(&Path, Blob<'_>)> {
+    const LINK_MODE: &str = "120000";
+
     let line = line.as_os_str().as_bytes();
     let (object, name) = line.split_at(line.iter().position(|byte| *byte == b'\t')?);
     let (mode, hash) = str::from_utf8(object).ok()?.split_once(" blob ")?;
-    Some((Path::new(OsStr::from_bytes(name.get(1..)?)), (mode == LINK, hash)))
+    Some((Path::new(OsStr::from_bytes(name.get(1..)?)), Blob { is_link: mode == LINK_MODE, hash }))
 }
 
-/// Runs Git and returns its standard output.
-fn git(folder: &Path, arguments: &[impl AsRef<OsStr>]) -> Result<Vec<u8>, GitError> {
-    git_with_input(folder, arguments, "")
+/// Runs Git and returns the standard output.
+fn run_git(folder: &Path, arguments: &[impl AsRef<OsStr>]) -> Result<Vec<u8>, GitError> {
+    run_git_with_input(folder, arguments, "")
 }
 
-/// Runs Git with a text on its standard input, and returns its standard output.
-fn git_with_input(folder: &Path, arguments: &[impl AsRef<OsStr>], input: &str) -> Result<Vec<u8>, GitError> {
+/// Runs Git with a text on standard input, and returns the standard output.
+fn run_git_with_input(
+    folder: &Path,
+    arguments: &[impl AsRef<OsStr>],
+    input: &str,
+) -> Result<Vec<u8>, GitError> {
     let mut command = git_in(folder);
     // `GitError` recognizes one of Git's messages, so the messages must be in English.
     command.args(arguments).env("LC_ALL", "C");
@@ -381,9 +402,9 @@ fn git_with_input(folder: &Path, arguments: &[impl AsRef<OsStr>], input: &str) -
     let mut child = command.spawn().map_err(GitError::NotRun)?;
     let stdin = child.stdin.take();
 
-    // Git answers while it reads, and stops reading when nothing takes its answers.
+    // Git writes while reading, and stops reading when the output pipe is full.
     let output = thread::scope(|scope| {
-        // If Git ends without reading its input, it explains that on standard error.
+        // If Git exits without reading the input, standard error has the reason.
         scope.spawn(|| stdin.map(|mut stdin| stdin.write_all(input.as_bytes())));
         child.wait_with_output()
     });

@@ -1,18 +1,20 @@
-//! Recognizes the templates of Helm charts. They aren't YAML until Helm has filled them in.
+//! Recognizes the templates of Helm charts. A template isn't YAML until Helm has rendered the chart.
 
 use std::path::Path;
 
 /// Whether a file is a template of a chart, and contains something that Helm replaces.
 pub(crate) fn is_template(path: &Path, text: &str) -> bool {
-    let in_chart = |folder: &Path| {
-        folder.ends_with("templates")
-            && folder.parent().is_some_and(|chart| chart.join("Chart.yaml").is_file())
-    };
-    let is_below_chart = |path: &Path| path.ancestors().skip(1).any(in_chart);
-
     // A relative path may begin within the chart.
     text.contains("{{")
         && (is_below_chart(path) || path.canonicalize().is_ok_and(|real| is_below_chart(&real)))
+}
+
+/// Whether a file is somewhere below the `templates` folder of a chart.
+fn is_below_chart(file: &Path) -> bool {
+    file.ancestors().skip(1).any(|folder| {
+        folder.ends_with("templates")
+            && folder.parent().is_some_and(|chart| chart.join("Chart.yaml").is_file())
+    })
 }
 
 #[cfg(test)]

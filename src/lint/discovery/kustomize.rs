@@ -1,4 +1,4 @@
-//! Finds the files that kustomize combines with others: patches, and the bases that they complete.
+//! Finds the files that kustomize combines with others: patches, and the bases that the patches complete.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::fs;
@@ -6,12 +6,12 @@ use std::path::{Component, Path, PathBuf};
 
 use walkdir::WalkDir;
 
-use super::files::{Input, is_shown};
+use super::files::{Input, is_visible};
 use crate::etcd::KIND;
 use crate::manifest::{self, Part};
 
-const NAMES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
-/// How many folders above a patch its kustomization can be, such as for `patches/prod/replicas.yaml`.
+const KUSTOMIZATION_NAMES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
+/// How many folders above a patch the kustomization can be, such as for `patches/prod/replicas.yaml`.
 const FOLDERS_ABOVE: usize = 3;
 /// How deep kustomizations are searched next to a file's folder, such as `overlays/prod` next to `base`.
 const FOLDERS_BESIDE: usize = 2;
@@ -19,22 +19,22 @@ const FOLDERS_BESIDE: usize = 2;
 /// What a kustomization names.
 #[derive(Default)]
 struct Kustomization {
-    /// The files and the folders that it includes.
+    /// The files and the folders that the kustomization includes.
     resources: Vec<PathBuf>,
-    /// The folders whose patches also apply to its resources.
+    /// The folders whose patches also apply to the resources.
     components: Vec<PathBuf>,
     patches: Vec<Patch>,
 }
 
 /// An entry in a list of patches or replacements.
 struct Patch {
-    /// The entry itself, with its target, and with the patch if that is written in place.
+    /// The entry itself, as JSON, with the target and any inline patch.
     entry: String,
     file: Option<PathBuf>,
 }
 
 impl Kustomization {
-    /// Parses a kustomization. `resolve` turns the paths in it into those of files.
+    /// Parses a kustomization. `resolve` turns each relative path into the path of a file.
     fn parse(text: &str, resolve: impl Fn(&str) -> Option<PathBuf>) -> Self {
         let text = text.trim_start_matches('\u{feff}');
         let file = manifest::read(text);
@@ -42,16 +42,13 @@ impl Kustomization {
             return Self::default();
         };
 
-        let entries = |lists: &[&str]| -> Vec<Part<'_>> {
-            lists.iter().filter_map(|name| root.field(name)).flat_map(|list| list.items()).collect()
-        };
-
         // An entry is a path, or an object with one.
         let path = |entry: &Part<'_>| resolve(entry.text().or_else(|| entry.text_of("path"))?);
-        let patches = entries(&["patches", "patchesStrategicMerge", "patchesJson6902", "replacements"]);
+        let patches =
+            list_entries(root, &["patches", "patchesStrategicMerge", "patchesJson6902", "replacements"]);
         Self {
-            resources: entries(&["resources", "bases"]).iter().filter_map(path).collect(),
-            components: entries(&["components"]).iter().filter_map(path).collect(),
+            resources: list_entries(root, &["resources", "bases"]).iter().filter_map(path).collect(),
+            components: list_entries(root, &["components"]).iter().filter_map(path).collect(),
             patches: patches
                 .iter()
                 .map(|entry| Patch { entry: entry.value().to_string(), file: path(entry) })
@@ -60,7 +57,7 @@ impl Kustomization {
     }
 
     fn read(folder: &Path) -> Option<Self> {
-        let file = NAMES.iter().map(|name| folder.join(name)).find(|file| file.is_file())?;
+        let file = KUSTOMIZATION_NAMES.iter().map(|name| folder.join(name)).find(|file| file.is_file())?;
         let text = Input::from_path(&file).read_text().ok()?;
         Some(Self::parse(&text, |path| fs::canonicalize(folder.join(path)).ok()))
     }
@@ -70,23 +67,29 @@ impl Kustomization {
     }
 }
 
+/// Returns the entries of all these lists of a kustomization.
+fn list_entries<'d>(root: Part<'d>, lists: &[&str]) -> Vec<Part<'d>> {
+    lists.iter().filter_map(|name| root.field(name)).flat_map(|list| list.items()).collect()
+}
+
 /// The kustomizations among and near the inputs.
 pub(crate) struct Kustomizations {
     by_folder: HashMap<PathBuf, Kustomization>,
     patches: HashSet<PathBuf>,
-    /// For each file and folder, the folders of the kustomizations that include it.
+    /// For each file and folder, the folders of the kustomizations that include the file or folder.
     includers: HashMap<PathBuf, Vec<PathBuf>>,
 }
 
 impl Kustomizations {
-    /// Reads those in the folders of the inputs, above them and next to them.
+    /// Reads the kustomizations in, above and next to the folders of the inputs.
     pub(crate) fn near(inputs: &[Input]) -> Self {
         let files = inputs.iter().filter_map(|input| fs::canonicalize(input.path()?).ok());
         let own: HashSet<PathBuf> = files.filter_map(|file| Some(file.parent()?.to_owned())).collect();
         let above =
             own.iter().flat_map(|folder| folder.ancestors().take(FOLDERS_ABOVE + 1)).map(Path::to_owned);
-        let parents: HashSet<&Path> = own.iter().flat_map(|folder| parents(folder)).collect();
+        let parents: HashSet<&Path> = own.iter().flat_map(|folder| search_roots(folder)).collect();
         let folders: HashSet<PathBuf> = above.chain(parents.into_iter().flat_map(subfolders)).collect();
+
         let read =
             folders.into_iter().filter_map(|folder| Kustomization::read(&folder).map(|read| (folder, read)));
         let by_folder: HashMap<PathBuf, Kustomization> = read.collect();
@@ -110,7 +113,7 @@ impl Kustomizations {
         !self.patches.is_empty() && fs::canonicalize(path).is_ok_and(|file| self.patches.contains(&file))
     }
 
-    /// Returns the texts of the patches for Etcds that apply to a file. Returns `None` if no kustomization includes it.
+    /// Returns the texts of the patches for Etcds that apply to a file. Returns `None` if no kustomization includes the file.
     pub(crate) fn patches_of(&self, path: &Path) -> Option<Vec<String>> {
         let mut open: Vec<&PathBuf> = self.includers.get(&fs::canonicalize(path).ok()?)?.iter().collect();
         let mut folders = BTreeSet::new();
@@ -133,38 +136,41 @@ impl Kustomizations {
     }
 }
 
-/// Returns the folders in which those next to a folder are searched: up to two above it in a Git repository, otherwise one.
-fn parents(folder: &Path) -> impl Iterator<Item = &Path> {
+/// Returns the folders below which kustomizations are searched: the folder itself, and up to two parents in a Git
+/// repository, otherwise one parent.
+fn search_roots(folder: &Path) -> impl Iterator<Item = &Path> {
     let to_root = folder.ancestors().position(|above| above.join(".git").exists());
     folder.ancestors().take(1 + to_root.map_or(1, |steps| steps.min(FOLDERS_BESIDE)))
 }
 
 fn subfolders(folder: &Path) -> impl Iterator<Item = PathBuf> {
     let entries = WalkDir::new(folder).max_depth(FOLDERS_BESIDE).into_iter();
-    let folders = entries.filter_entry(|entry| entry.file_type().is_dir() && is_shown(entry));
+    let folders = entries.filter_entry(|entry| entry.file_type().is_dir() && is_visible(entry));
     folders.flatten().map(walkdir::DirEntry::into_path)
 }
 
-/// Whether a file's name is that of a kustomization.
+/// Whether a file's name is one that kustomize reads.
 pub(super) fn is_kustomization(file: &Path) -> bool {
-    NAMES.iter().any(|name| file.ends_with(name))
+    KUSTOMIZATION_NAMES.iter().any(|name| file.ends_with(name))
 }
 
 /// Returns the patches that the text of a kustomization names. The files needn't exist any more.
 pub(super) fn patches_in(file: &Path, text: &str) -> Vec<PathBuf> {
-    let resolve = |path: &str| {
-        let mut resolved = file.parent()?.to_owned();
-        for component in Path::new(path).components() {
-            match component {
-                Component::CurDir => {}
-                Component::ParentDir => resolved = resolved.parent()?.to_owned(),
-                name => resolved.push(name),
-            }
-        }
+    Kustomization::parse(text, |path| resolve_lexically(file, path)).patch_files().collect()
+}
 
-        Some(resolved)
-    };
-    Kustomization::parse(text, resolve).patch_files().collect()
+/// Resolves a path relative to the folder of a file, without reading the file system.
+fn resolve_lexically(file: &Path, path: &str) -> Option<PathBuf> {
+    let mut resolved = file.parent()?.to_owned();
+    for component in Path::new(path).components() {
+        match component {
+            Component::CurDir => {}
+            Component::ParentDir => resolved = resolved.parent()?.to_owned(),
+            name => resolved.push(name),
+        }
+    }
+
+    Some(resolved)
 }
 
 #[cfg(test)]

@@ -9,14 +9,14 @@ use crate::text::escaped;
 /// The annotation with which argocd-vault-plugin replaces each `<key>`.
 const VAULT_PATH: &str = "avp.kubernetes.io/path";
 
-/// A field with a placeholder in its value or in its key.
-pub(super) struct Unknown<'v> {
-    /// The keys and indices that lead to it, as messages write them.
+/// A field with a placeholder in the value or in the key.
+pub(super) struct UnknownValue<'v> {
+    /// The keys and indices that lead to the field, escaped as in messages.
     steps: Vec<String>,
-    /// Its Kubernetes field path.
+    /// The Kubernetes field path.
     pub(super) field: String,
     pub(super) placeholder: &'v str,
-    /// The value with the placeholder. `None` if that is in the key.
+    /// The value with the placeholder. `None` if the placeholder is in the key.
     pub(super) value: Option<&'v str>,
     pub(super) counterpart: Counterpart,
 }
@@ -24,7 +24,7 @@ pub(super) struct Unknown<'v> {
 /// What the other object of an update has in the same place.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Counterpart {
-    /// It lacks the field. An item of a list never counts as absent, since it may have moved.
+    /// The other object lacks the field. An item of a list never counts as absent, since the item may have moved.
     Absent,
     Same,
     Different,
@@ -33,14 +33,14 @@ pub(super) enum Counterpart {
 /// Where an unknown field is, seen from a field path.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Relation {
-    /// It is that field, or contains it.
+    /// The unknown field is the field at the path, or a parent of that field.
     Covers,
     Within,
     Apart,
 }
 
-impl Unknown<'_> {
-    /// Compares its place with a field path, in which `*` is any key or index.
+impl UnknownValue<'_> {
+    /// Compares the field's path with a field path, in which `*` is any key or index.
     pub(super) fn relation(&self, mut path: &str) -> Relation {
         for step in &self.steps {
             if path.is_empty() {
@@ -54,18 +54,18 @@ impl Unknown<'_> {
         Relation::Covers
     }
 
-    /// Returns its own key.
+    /// Returns the last key or index of the field's path.
     pub(super) fn key(&self) -> &str {
         self.steps.last().map_or("", String::as_str)
     }
 
-    /// Returns the name of the setting of etcd that it is, if it is one.
+    /// Returns the field's name, if the field is in `spec.etcd.settings`.
     pub(super) fn etcd_setting(&self) -> Option<&str> {
         let (name, parents) = self.steps.split_last()?;
         (parents == ["spec", "etcd", "settings"]).then_some(name)
     }
 
-    /// Whether it is in the spec, and not in a part of it that holds free text.
+    /// Whether the field is in the spec, and not in a part that holds free text.
     pub(super) fn is_setting(&self) -> bool {
         let is_text = |step: &String| matches!(step.as_str(), "labels" | "annotations" | "env");
         self.steps.first().is_some_and(|step| step == "spec") && !self.steps.iter().any(is_text)
@@ -81,31 +81,31 @@ fn strip_step<'p>(path: &'p str, step: &str) -> Option<&'p str> {
 }
 
 /// Returns the unknown fields of an object. `other` is the other object of an update.
-pub(super) fn find<'v>(object: &'v Value, other: Option<&Value>) -> Vec<Unknown<'v>> {
+pub(super) fn find<'v>(object: &'v Value, other: Option<&Value>) -> Vec<UnknownValue<'v>> {
     let replaces_keys = at(object, "metadata.annotations").get(VAULT_PATH).is_some();
-    let mut search = Search { replaces_keys, steps: Vec::new(), found: Vec::new() };
+    let mut search = PlaceholderSearch { replaces_keys, steps: Vec::new(), found: Vec::new() };
     search.visit(object, other);
     search.found
 }
 
-enum Step<'v> {
+enum PathStep<'v> {
     Key(&'v str),
     Index(usize),
 }
 
-struct Search<'v> {
+struct PlaceholderSearch<'v> {
     /// Whether `<key>` is a placeholder.
     replaces_keys: bool,
-    steps: Vec<Step<'v>>,
-    found: Vec<Unknown<'v>>,
+    steps: Vec<PathStep<'v>>,
+    found: Vec<UnknownValue<'v>>,
 }
 
-impl<'v> Search<'v> {
+impl<'v> PlaceholderSearch<'v> {
     fn visit(&mut self, value: &'v Value, other: Option<&Value>) {
         match value {
             Value::String(text) => {
                 if let Some(placeholder) = self.placeholder_in(text) {
-                    self.add(placeholder, Some(text), counterpart(value, other));
+                    self.add(placeholder, Some(text), compare_counterpart(value, other));
                 }
             }
             Value::Array(items) => {
@@ -116,20 +116,20 @@ impl<'v> Search<'v> {
                     if is_resized && items.iter().all(Value::is_string) { Some(&Value::Null) } else { other };
 
                 for (index, item) in items.iter().enumerate() {
-                    self.steps.push(Step::Index(index));
+                    self.steps.push(PathStep::Index(index));
                     self.visit(item, other.map(|other| other.get(index).unwrap_or(&Value::Null)));
                     self.steps.pop();
                 }
             }
             Value::Object(fields) => {
                 for (key, field) in fields {
-                    self.steps.push(Step::Key(key));
+                    self.steps.push(PathStep::Key(key));
                     let other = other.and_then(|other| {
                         other.get(key).or_else(|| self.is_in_list().then_some(&Value::Null))
                     });
 
                     match placeholder::find(key) {
-                        Some(placeholder) => self.add(placeholder, None, counterpart(field, other)),
+                        Some(placeholder) => self.add(placeholder, None, compare_counterpart(field, other)),
                         None => self.visit(field, other),
                     }
                     self.steps.pop();
@@ -140,37 +140,39 @@ impl<'v> Search<'v> {
     }
 
     fn is_in_list(&self) -> bool {
-        self.steps.iter().any(|step| matches!(step, Step::Index(_)))
+        self.steps.iter().any(|step| matches!(step, PathStep::Index(_)))
     }
 
     fn placeholder_in(&self, text: &'v str) -> Option<&'v str> {
-        // Here the kubelet replaces `$(NAME)`, and the rules know that.
+        // Here the kubelet replaces `$(NAME)`, and the rules accept that syntax.
         let is_expanded = matches!(
             self.steps.as_slice(),
-            [.., Step::Key("env"), Step::Index(_), Step::Key("value")] | [.., Step::Key("subPathExpr")]
+            [.., PathStep::Key("env"), PathStep::Index(_), PathStep::Key("value")]
+                | [.., PathStep::Key("subPathExpr")]
         );
         let found =
             if is_expanded { text.split("$(").find_map(placeholder::find) } else { placeholder::find(text) };
-        found.or_else(|| placeholder::find_key(text).filter(|_| self.replaces_keys))
+        if found.is_none() && self.replaces_keys { placeholder::find_key(text) } else { found }
     }
 
     fn add(&mut self, placeholder: &'v str, value: Option<&'v str>, counterpart: Counterpart) {
-        let (mut steps, mut field) = (Vec::new(), String::new());
+        let mut steps = Vec::new();
+        let mut field = String::new();
         for step in &self.steps {
             let (name, is_plain) = match step {
-                Step::Key(key) => (escaped(key), !key.contains(['.', '['])),
-                Step::Index(index) => (index.to_string(), false),
+                PathStep::Key(key) => (escaped(key), !key.contains(['.', '['])),
+                PathStep::Index(index) => (index.to_string(), false),
             };
             field.extend(if is_plain { [".", &name, ""] } else { ["[", &name, "]"] });
             steps.push(name);
         }
 
         let field = field.trim_start_matches('.').to_owned();
-        self.found.push(Unknown { steps, field, placeholder, value, counterpart });
+        self.found.push(UnknownValue { steps, field, placeholder, value, counterpart });
     }
 }
 
-fn counterpart(value: &Value, other: Option<&Value>) -> Counterpart {
+fn compare_counterpart(value: &Value, other: Option<&Value>) -> Counterpart {
     match other {
         None => Counterpart::Absent,
         Some(other) if other == value => Counterpart::Same,

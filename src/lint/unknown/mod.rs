@@ -1,23 +1,23 @@
 //! Keeps values that aren't known yet from causing findings.
 //!
-//! The rules take a placeholder for a value. Each finding that depends on one is replaced by the warning `variable`.
+//! The rules take a placeholder for a value. Each finding that depends on a placeholder is replaced by the warning `variable`.
 
 mod fields;
 mod reads;
 
 use serde_json::Value;
 
-use self::fields::{Counterpart, Relation, Unknown};
+use self::fields::{Counterpart, Relation, UnknownValue};
 use super::{own, placeholder};
 use crate::etcd::json::path::is_within;
 use crate::etcd::{is_rfc1123_label, raw, settings};
 use crate::rules::{Check, Finding, Findings, RULES, WARNINGS, WarningCheck};
 
-/// The unknown fields of a manifest, and of the object that it replaces.
+/// The unknown fields of a manifest, and of the stored object.
 pub(super) struct Unknowns<'v> {
     manifest: &'v Value,
-    new: Vec<Unknown<'v>>,
-    old: Vec<Unknown<'v>>,
+    new: Vec<UnknownValue<'v>>,
+    old: Vec<UnknownValue<'v>>,
 }
 
 impl<'v> Unknowns<'v> {
@@ -35,68 +35,55 @@ impl<'v> Unknowns<'v> {
         self.add_hidden(found, as_new);
         let mut variables = Vec::new();
         found.all.retain(|finding| {
-            let cause = self.cause(finding);
+            let cause = self.find_cause(finding);
             let stands = cause.is_none();
             variables.extend(cause);
             stands
         });
         found.all.extend(variables);
 
-        // Most rules about changes say nothing if they can't read the former value.
+        // Most rules about changes report nothing if the former value can't be parsed.
         let changed =
             self.old.iter().filter(|old| old.counterpart == Counterpart::Different && old.is_setting());
-        found.all.extend(changed.map(former));
+        found.all.extend(changed.map(warn_of_former));
     }
 
-    /// Adds the violations of a value that a rejected change of it hides, if that rejection won't stand.
+    /// Adds the violations of a value that the rejection of a change hides, if that rejection won't stand.
     fn add_hidden(&self, found: &mut Findings, as_new: impl FnOnce() -> Findings) {
-        let is_excused = |finding: &&Finding| is_about_change(finding.id) && self.cause(finding).is_some();
+        let is_excused =
+            |finding: &&Finding| is_about_change(finding.id) && self.find_cause(finding).is_some();
         let edits: Vec<&Finding> = found.violations().filter(is_excused).collect();
         if edits.is_empty() {
             return;
         }
 
-        let is_known = |new: &Finding| {
-            let is_tolerated = found.warnings().any(|kept| kept.id == new.id && kept.field == new.field);
-            is_tolerated || found.all.contains(new)
-        };
         let mut hidden = as_new().all;
         hidden.retain(|new| {
             new.is_violation()
                 && edits.iter().any(|edit| is_within(&new.field, &edit.field))
-                && !is_known(new)
+                && !is_reported(found, new)
         });
         found.all.append(&mut hidden);
     }
 
     /// Returns the warning about the unknown value that a finding depends on, if there is one.
-    fn cause(&self, finding: &Finding) -> Option<Finding> {
+    fn find_cause(&self, finding: &Finding) -> Option<Finding> {
         let is_change = is_about_change(finding.id);
         let reads = reads::list_read_paths(finding);
-        let is_read = |unknown: &Unknown<'_>| {
-            reads.iter().any(|path| match path.strip_suffix(".**") {
-                Some(block) => unknown.relation(block) != Relation::Apart,
-                None => unknown.relation(path) == Relation::Covers,
-            })
-        };
 
-        let is_at_field = |unknown: &Unknown<'_>| match unknown.relation(&finding.field) {
-            Relation::Covers => !is_change || unknown.counterpart != Counterpart::Same,
-            Relation::Within => is_change && unknown.counterpart == Counterpart::Different,
-            Relation::Apart => false,
-        };
-        let is_cause = |unknown: &&Unknown<'_>| {
-            (is_at_field(unknown) || is_read(unknown)) && !self.holds_anyway(finding, unknown)
+        let is_cause = |unknown: &&UnknownValue<'_>| {
+            (is_at_field(unknown, &finding.field, is_change) || is_read(unknown, &reads))
+                && !self.holds_anyway(finding, unknown)
         };
         if let Some(new) = self.new.iter().find(is_cause) {
             return Some(own::variable_at(&new.field, own::not_replaced(new.placeholder)));
         }
 
-        if is_change { self.old.iter().find(is_cause).map(former) } else { None }
+        if is_change { self.old.iter().find(is_cause).map(warn_of_former) } else { None }
     }
 
-    /// Whether a finding is about what is known of a field, such as its key.
-    fn holds_anyway(&self, finding: &Finding, unknown: &Unknown<'_>) -> bool {
+    /// Whether a finding is about what is known of a field, such as the key.
+    fn holds_anyway(&self, finding: &Finding, unknown: &UnknownValue<'_>) -> bool {
         let Some(value) = unknown.value else { return false };
         let is_known = |text: &str| placeholder::find(text).is_none();
         match finding.id {
@@ -117,12 +104,35 @@ impl<'v> Unknowns<'v> {
     }
 }
 
+/// Whether a violation is among the findings already, as such or as a warning.
+fn is_reported(found: &Findings, violation: &Finding) -> bool {
+    let is_tolerated = found.warnings().any(|kept| kept.id == violation.id && kept.field == violation.field);
+    is_tolerated || found.all.contains(violation)
+}
+
+/// Whether an unknown value is at one of the paths that a finding reads. `.**` at the end of a path includes all fields below.
+fn is_read(unknown: &UnknownValue<'_>, paths: &[String]) -> bool {
+    paths.iter().any(|path| match path.strip_suffix(".**") {
+        Some(block) => unknown.relation(block) != Relation::Apart,
+        None => unknown.relation(path) == Relation::Covers,
+    })
+}
+
+/// Whether an unknown value affects a finding's own field. A finding about a change ignores an unchanged value.
+fn is_at_field(unknown: &UnknownValue<'_>, field: &str, is_change: bool) -> bool {
+    match unknown.relation(field) {
+        Relation::Covers => !is_change || unknown.counterpart != Counterpart::Same,
+        Relation::Within => is_change && unknown.counterpart == Counterpart::Different,
+        Relation::Apart => false,
+    }
+}
+
 /// Returns the warning about an unknown value of the object that a manifest replaces.
-fn former(old: &Unknown<'_>) -> Finding {
+fn warn_of_former(old: &UnknownValue<'_>) -> Finding {
     own::variable_at(&old.field, own::was_not_replaced(old.placeholder))
 }
 
-/// Whether a rule or a warning compares an object with the one that it replaces.
+/// Whether a rule or a warning compares an object with the stored object.
 fn is_about_change(id: &str) -> bool {
     let compares = |check: &Check| matches!(check, Check::Changed(_) | Check::Frozen(_));
     RULES.iter().any(|rule| rule.id == id && rule.checks.iter().any(compares))

@@ -1,21 +1,21 @@
-//! Resolves the paths of the fields that a finding reads, which may be relative to its own.
+//! Resolves the paths of the fields that a finding reads, which may be relative to the finding's own field.
 
 use crate::rules::Finding;
 
 /// Returns the paths of the other fields that a finding depends on.
 pub(super) fn list_read_paths(finding: &Finding) -> Vec<String> {
-    finding.reads.iter().map(|path| resolve(&finding.field, path)).collect()
+    finding.reads.iter().map(|path| resolve_path(&finding.field, path)).collect()
 }
 
-fn resolve(field: &str, path: &str) -> String {
+fn resolve_path(field: &str, path: &str) -> String {
     if let Some(rest) = path.strip_prefix("../") {
         let last = if field.ends_with(']') { '[' } else { '.' };
         let parent = field.rsplit_once(last).map_or("", |(parent, _)| parent);
-        return if rest.starts_with("../") { resolve(parent, rest) } else { join(parent, rest) };
+        return if rest.starts_with("../") { resolve_path(parent, rest) } else { join_path(parent, rest) };
     }
-    path.strip_prefix("./").map_or_else(|| path.to_owned(), |rest| join(field, rest))
+    path.strip_prefix("./").map_or_else(|| path.to_owned(), |rest| join_path(field, rest))
 }
 
-fn join(field: &str, rest: &str) -> String {
+fn join_path(field: &str, rest: &str) -> String {
     if rest.starts_with('[') { format!("{field}{rest}") } else { format!("{field}.{rest}") }
 }
