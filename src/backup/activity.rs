@@ -1,5 +1,4 @@
-//! Counts the writes and the deletions in the WAL over time, so that a mistake stands out. They are requests: one that etcd denied
-//! counts too.
+//! Counts the writes and the deletions in the WAL over time, so that a mistake stands out. The WAL has requests, not results, so a request that etcd denied counts too.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -17,15 +16,15 @@ use crate::pb::backuppb::record::Content;
 use crate::pb::walpb::operation::Request as Operation;
 use crate::pb::walpb::{Entry, Request};
 
-/// How much of the WAL one call reads, in bytes as it is stored.
-const READ_MAX: u64 = 16 * 1024 * 1024;
-/// Number of counts that are remembered. A busy cluster has one for each second.
-const KEPT_MAX: usize = 1_000_000;
+/// How much of the WAL one call reads, in stored bytes.
+const READ_BYTES_MAX: u64 = 16 * 1024 * 1024;
+/// Number of counts that are remembered. A busy cluster has one count for each second.
+const KEPT_COUNTS_MAX: usize = 1_000_000;
 
 /// The start of the key that agents delete, to check that writes work.
-const WRITE_CHECK: &[u8] = b"\0etcd-warden/";
+const WRITE_CHECK_PREFIX: &[u8] = b"\0etcd-warden/";
 
-/// The requests of a time.
+/// The numbers of requests in a period.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Count {
     pub(crate) writes: u64,
@@ -33,7 +32,7 @@ pub(crate) struct Count {
     pub(crate) deletions: u64,
     /// Deletions of a range, with any number of keys.
     pub(crate) ranges: u64,
-    /// Index of the first of them.
+    /// Index of the first request.
     pub(crate) first: Option<u64>,
 }
 
@@ -47,13 +46,17 @@ impl Count {
 
     fn add_entry(&mut self, entry: &Entry) {
         let Ok(request) = Request::decode(entry.data.as_slice()) else { return };
+        if entry.r#type != 0 || request.header.is_none() {
+            return;
+        }
+
         let all = [
             request.put.map(Operation::Put),
             request.delete_range.map(Operation::DeleteRange),
             request.txn.map(Operation::Txn),
         ];
 
-        for operation in all.iter().flatten().filter(|_| entry.r#type == 0 && request.header.is_some()) {
+        for operation in all.iter().flatten() {
             self.add_operation(operation, entry.index);
         }
     }
@@ -61,7 +64,7 @@ impl Count {
     fn add_operation(&mut self, operation: &Operation, index: u64) {
         match operation {
             Operation::Put(_) => self.writes += 1,
-            Operation::DeleteRange(range) if range.key.starts_with(WRITE_CHECK) => return,
+            Operation::DeleteRange(range) if range.key.starts_with(WRITE_CHECK_PREFIX) => return,
             Operation::DeleteRange(range) if range.range_end.is_empty() => self.deletions += 1,
             Operation::DeleteRange(_) => self.ranges += 1,
             Operation::Txn(txn) => {
@@ -74,12 +77,13 @@ impl Count {
     }
 }
 
-/// Counts by the time of the mark that follows them, in milliseconds.
+/// Counts, each with the time of the mark that follows the requests, in milliseconds.
 type Counts = Vec<(i64, Count)>;
 
 /// Counts the entries after `skipped`.
 fn count(part: &Part, content: &PartContent, skipped: u64) -> Counts {
-    let (mut counts, mut open) = (Vec::new(), Count::default());
+    let mut counts = Vec::new();
+    let mut open = Count::default();
     for record in &content.records {
         match &record.content {
             Some(Content::Entry(entry)) if entry.index > skipped => open.add_entry(entry),
@@ -104,7 +108,7 @@ pub(crate) struct Steps {
 /// The requests in each step.
 #[derive(Debug, Default)]
 pub(crate) struct Activity {
-    /// By the number of the step. Of two timelines in one step, the first request is of the earlier one.
+    /// The counts by the number of the step. If two timelines share a step, the first request is of the earlier timeline.
     pub(crate) steps: BTreeMap<i64, (Count, TimelineId)>,
     /// Number of parts that a later call will count.
     pub(crate) uncounted: usize,
@@ -120,18 +124,21 @@ pub(crate) struct Counter {
 }
 
 impl Counter {
-    /// Counts requests. It reads a limited number of new parts, the newest first.
+    /// Counts requests. One call reads a limited number of new parts, the newest first.
     pub(crate) async fn count(
         &mut self,
         store: &Store,
         histories: &[&History],
         steps: Steps,
     ) -> Result<Activity, ReplayError> {
-        let (mut activity, mut budget) = (Activity::default(), READ_MAX);
+        let mut activity = Activity::default();
+        let mut budget = READ_BYTES_MAX;
         let until = steps.from + steps.length * steps.count;
         for history in histories {
             // Two members may have uploaded the same entries.
-            let (mut last, mut began, mut parts) = (0, i64::MIN, Vec::new());
+            let mut last = 0;
+            let mut began = i64::MIN;
+            let mut parts = Vec::new();
             for part in &history.timeline.parts {
                 if part.last > last
                     && part.first <= part.last
@@ -143,15 +150,17 @@ impl Counter {
                         (format!("{}/{}", store.location(), part.name(history.directory())), last),
                     ));
                 }
-                (last, began) = (last.max(part.last), began.max(part.until.as_millisecond()));
+                last = last.max(part.last);
+                began = began.max(part.until.as_millisecond());
             }
 
             let mut missing: Vec<_> =
                 parts.iter().rev().filter(|(_, name)| !self.parts.contains_key(name)).collect();
             missing.retain(|(part, _)| {
                 let is_read = budget > 0;
-                budget = budget
-                    .saturating_sub(history.sizes.get(part).copied().unwrap_or(READ_MAX).max(READ_MAX / 500));
+                budget = budget.saturating_sub(
+                    history.sizes.get(part).copied().unwrap_or(READ_BYTES_MAX).max(READ_BYTES_MAX / 500),
+                );
                 is_read
             });
 
@@ -173,7 +182,7 @@ impl Counter {
             }
         }
 
-        if self.kept > KEPT_MAX && activity.uncounted == 0 {
+        if self.kept > KEPT_COUNTS_MAX && activity.uncounted == 0 {
             *self = Self::default();
         }
         Ok(activity)
@@ -185,8 +194,10 @@ impl Activity {
         for (time, count) in counts {
             let step = (time - steps.from).div_euclid(steps.length);
             if (0..steps.count).contains(&step) {
-                let (sum, of) = self.steps.entry(step).or_insert_with(|| (Count::default(), timeline));
-                sum.add(Count { first: count.first.filter(|_| *of == timeline), ..*count });
+                let (sum, first_timeline) =
+                    self.steps.entry(step).or_insert_with(|| (Count::default(), timeline));
+                let first = if *first_timeline == timeline { count.first } else { None };
+                sum.add(Count { first, ..*count });
             }
         }
     }
@@ -218,7 +229,7 @@ pub(crate) async fn visit_writes(
             {
                 last = entry.index;
                 let keys = Description::of(entry).into_iter().flat_map(Description::into_keys);
-                keys.filter(|key| !key.starts_with(WRITE_CHECK)).for_each(|key| visit(&key));
+                keys.filter(|key| !key.starts_with(WRITE_CHECK_PREFIX)).for_each(|key| visit(&key));
             }
         }
     }

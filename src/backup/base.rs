@@ -1,4 +1,4 @@
-//! Downloads the full snapshot that a recovery starts from, and checks it.
+//! Downloads and checks the full snapshot that a recovery starts from.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
@@ -18,9 +18,9 @@ use crate::data_dir::database::{self, Position};
 use crate::member::ClusterId;
 
 /// How much is decompressed at once, in bytes. Free pages of a database grow a thousandfold.
-const PIECE: usize = 16 * 1024;
+const PIECE_BYTES: usize = 16 * 1024;
 /// Number of pieces that wait between two threads.
-const QUEUE: usize = 2;
+const QUEUE_LENGTH: usize = 2;
 
 /// Reads the description of a snapshot of the timeline in a directory.
 pub(super) async fn read_description(
@@ -43,7 +43,7 @@ impl Recovery<'_> {
         self.can_read(&description.etcd)?;
 
         let (mut base, sha256) = self.save(&name, stream?, description.size).await?;
-        // Members that take a snapshot of one revision in the same second write the same file, with other bytes.
+        // Members that take a snapshot of one revision in the same second use the same object name, for different bytes.
         let entries = full.at_least..=full.at_most.saturating_add(1);
         let is_of_peer = entries.contains(&base.index)
             && base.revision.abs_diff(full.revision) <= entries.end() - entries.start();
@@ -51,7 +51,7 @@ impl Recovery<'_> {
             return Err(ReplayError::Snapshot(name));
         }
 
-        // A database's own index omits the last entries if they changed no key.
+        // A database's own index omits the last entries if these entries changed no key.
         base.index = base.index.max(full.at_least);
         Ok((base, description))
     }
@@ -61,7 +61,7 @@ impl Recovery<'_> {
         Ok(self.save(name, self.store.stream(name).await?, 0).await?.0)
     }
 
-    /// Saves the database of a snapshot, which needs `space` bytes. Returns its checksum, too.
+    /// Saves the database of a snapshot, which needs `space` bytes. Also returns the database's checksum.
     async fn save(
         &self,
         name: &str,
@@ -71,11 +71,14 @@ impl Recovery<'_> {
         let path = self.scratch.join("base.db");
         let write = |cause| ReplayError::Write { path: path.clone(), cause };
 
-        // It is left from another snapshot, if it exists.
+        // An earlier attempt with another snapshot may have left the file.
         let _ = fs::remove_file(&path);
         check_space(self.scratch, space)?;
-        let (decoder, file) = (Decoder::of(name), create_private(&path).map_err(write)?);
-        let ((to_decode, compressed), (to_write, plain)) = (channel(QUEUE), channel(QUEUE));
+
+        let decoder = Decoder::of(name);
+        let file = create_private(&path).map_err(write)?;
+        let (to_decode, compressed) = channel(QUEUE_LENGTH);
+        let (to_write, plain) = channel(QUEUE_LENGTH);
         let unpacked = spawn_blocking(move || decode(decoder, compressed, &to_write));
         let written = spawn_blocking(move || write_database(file, plain));
 
@@ -89,15 +92,18 @@ impl Recovery<'_> {
         }
 
         drop(to_decode);
-        let (unpacked, written) = (unpacked.await?, written.await?.map_err(write)?);
-        let sha256 =
-            written.filter(|_| unpacked.is_ok()).ok_or_else(|| ReplayError::Snapshot(name.to_owned()))?;
+        let unpacked = unpacked.await?;
+        let written = written.await?.map_err(write)?;
+        let (Ok(()), Some(sha256)) = (unpacked, written) else {
+            return Err(ReplayError::Snapshot(name.to_owned()));
+        };
+
         let Position { index, revision } = database::position(&path)?;
         Ok((Recovered { database: path, index, revision }, sha256))
     }
 }
 
-/// Checks that there is space for a database of this size. There are two copies of it at a time.
+/// Checks that there is space for two copies of a database of this size, which a recovery needs at the same time.
 pub(super) fn check_space(scratch: &Path, database: u64) -> Result<(), ReplayError> {
     let needed = database.saturating_mul(2);
     // If the system doesn't know its free space, the recovery may still succeed.
@@ -108,14 +114,14 @@ pub(super) fn check_space(scratch: &Path, database: u64) -> Result<(), ReplayErr
 
 fn decode(mut decoder: Decoder, mut compressed: Receiver<Bytes>, plain: &Sender<Vec<u8>>) -> io::Result<()> {
     while let Some(bytes) = compressed.blocking_recv() {
-        for piece in bytes.chunks(PIECE) {
+        for piece in bytes.chunks(PIECE_BYTES) {
             plain.blocking_send(decoder.decode(piece)?).map_err(io::Error::other)?;
         }
     }
     plain.blocking_send(decoder.finish()?).map_err(io::Error::other)
 }
 
-/// Writes a snapshot without the checksum at its end. Returns that checksum, or `None` if it is wrong.
+/// Writes a snapshot without its trailing checksum. Returns the checksum, or `None` if the checksum is wrong.
 fn write_database(mut file: File, mut plain: Receiver<Vec<u8>>) -> io::Result<Option<String>> {
     let mut checked = Checked::new();
     while let Some(bytes) = plain.blocking_recv() {

@@ -1,4 +1,4 @@
-//! What a store contains, by the names of its objects.
+//! The backups in a store, as the names of the store's objects describe them.
 
 use std::collections::BTreeMap;
 
@@ -14,13 +14,13 @@ use crate::member::ClusterId;
 pub(crate) struct Catalog {
     /// The store, for messages.
     pub(super) store: String,
-    /// The timelines, the one with the newest backup last.
+    /// The timelines, ordered by the time of their newest backup.
     pub(crate) histories: Vec<History>,
-    /// Names and sizes of the full snapshots, and of what etcd-backup-restore has written next to them.
+    /// Names and sizes of the full snapshots, and of etcd-backup-restore's objects in the same directory.
     pub(super) snapshots: BTreeMap<String, u64>,
 }
 
-/// Collects names one by one: a list of them all can be large.
+/// Collects object names one by one, since a list of all names can be large.
 #[derive(Debug, Default)]
 pub(crate) struct Listing {
     objects: Vec<Object>,
@@ -57,16 +57,16 @@ impl Listing {
         let only_labelled: Vec<ClusterId> = labels.keys().filter(is_new).copied().collect();
         found.extend(only_labelled.into_iter().map(Timeline::empty));
 
-        let history = |timeline: Timeline| {
+        let mut histories = Vec::new();
+        for timeline in found {
             let id = timeline.cluster;
             let labels = labels.remove(&id).unwrap_or_default();
             let mut history =
                 History::new(timeline, labels, |full| snapshots.contains_key(&full.snapshot_name()));
             history.sizes = sizes.remove(&id).unwrap_or_default();
-            history
-        };
+            histories.push(history);
+        }
 
-        let mut histories: Vec<History> = found.into_iter().map(history).collect();
         histories.sort_by_cached_key(|history| (history.end(), history.id.number));
         Catalog { store, histories, snapshots }
     }
@@ -75,7 +75,8 @@ impl Listing {
 impl Catalog {
     /// Lists a store.
     pub(crate) async fn read(store: &Store) -> Result<Self, StoreError> {
-        let (mut listing, mut snapshots) = (Listing::default(), BTreeMap::new());
+        let mut listing = Listing::default();
+        let mut snapshots = BTreeMap::new();
         let mut add_snapshot = |name: &str, size| _ = snapshots.insert(name.to_owned(), size);
         tokio::try_join!(
             store.visit(OWN, None, |name, size| listing.add(name, size)),
@@ -90,7 +91,7 @@ impl Catalog {
         Ok(listing.finish(store.location().to_string()))
     }
 
-    /// Returns the timelines with backups that an id stands for: one of them, or all of a cluster. Without an id, all.
+    /// Returns the timelines with backups that an id selects: one timeline, or all timelines of a cluster. Without an id, returns all.
     pub(crate) fn select(&self, id: Option<ClusterId>) -> Vec<&History> {
         let all = || self.histories.iter().filter(|history| history.end().is_some());
         let Some(id) = id else { return all().collect() };
@@ -102,7 +103,7 @@ impl Catalog {
         }
     }
 
-    /// Returns the newest timeline that one of a new, empty cluster would hide.
+    /// Returns the newest timeline that `history` hides, if `history` is of a new, empty cluster.
     pub(crate) fn overshadowed_by(&self, history: &History) -> Option<&History> {
         self.histories.iter().rfind(|other| history.overshadows(other))
     }
@@ -121,7 +122,7 @@ impl Catalog {
         ids.max_by_key(|id| id.number).unwrap_or(TimelineId { cluster, number: 1 })
     }
 
-    /// Returns the names of the objects among the snapshots that no timeline describes: those of etcd-backup-restore.
+    /// Returns the names in the snapshot directory that no timeline describes. These objects are etcd-backup-restore's.
     pub(crate) fn foreign(&self) -> Vec<String> {
         let mut foreign = self.snapshots.clone();
         for full in self.histories.iter().flat_map(History::described) {
@@ -130,7 +131,7 @@ impl Catalog {
         foreign.into_keys().collect()
     }
 
-    /// Returns the names of the snapshots and deltas that etcd-backup-restore may have built on: also ours, but no imported one.
+    /// Returns the names of the snapshots and deltas that etcd-backup-restore may have built on. Includes our snapshots, except imported ones.
     pub(super) fn not_imported(&self) -> Vec<String> {
         let imports = self.histories.iter().filter(|history| history.is_imported());
         let imported: Vec<String> = imports.flat_map(History::described).map(Full::snapshot_name).collect();

@@ -1,8 +1,6 @@
-//! Encrypts objects before they leave this machine. Access to the store alone doesn't show what a backup contains.
+//! Encrypts objects before upload, so that access to the store alone doesn't show what a backup contains.
 //!
-//! An encrypted object begins with [`MAGIC`] and a random salt, from which its own key is derived. Its content follows in
-//! segments of 64 KiB, each with AES-256-GCM. A segment is bound to its place, to the end of the object and to the object's
-//! name: it can't be cut off, and no object can take the place of another.
+//! An encrypted object begins with [`MAGIC`] and a random salt, from which the object's own key is derived. The content follows in segments of 64 KiB, each encrypted with AES-256-GCM. A segment is bound to its position, to the end of the object and to the object's name. So an object can't be truncated, and can't take the place of another object.
 
 use std::str::FromStr;
 
@@ -12,14 +10,14 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use zeroize::Zeroizing;
 
-/// The first bytes of an encrypted object. The last one is the version of the format.
+/// The first bytes of an encrypted object. The last byte is the version of the format.
 pub const MAGIC: &[u8; 8] = b"warden\0\x01";
 /// Length of the salt, in bytes.
-const SALT: usize = 32;
+const SALT_BYTES: usize = 32;
 /// Length of a segment, without its tag.
-const SEGMENT: usize = 64 * 1024;
+const SEGMENT_BYTES: usize = 64 * 1024;
 /// Length of a segment's tag.
-const TAG: usize = 16;
+const TAG_BYTES: usize = 16;
 /// What the derived keys are for.
 const PURPOSE: &[u8] = b"etcd-warden backup";
 
@@ -27,7 +25,7 @@ const PURPOSE: &[u8] = b"etcd-warden backup";
 #[derive(Clone)]
 struct Key(Zeroizing<[u8; 32]>);
 
-/// The keys for backups. The first one encrypts, and all of them decrypt, so that a key can be replaced.
+/// The keys for backups. The first key encrypts, and every key decrypts, so that a key can be rotated.
 #[derive(Clone, Debug)]
 pub struct Keys(Vec<Key>);
 
@@ -46,26 +44,27 @@ impl FromStr for Keys {
     type Err = NoKey;
 
     fn from_str(text: &str) -> Result<Self, NoKey> {
-        let key = |text| {
-            let bytes = Zeroizing::new(STANDARD.decode(text).map_err(|_| NoKey)?);
-            let key = bytes.as_slice().try_into().map_err(|_| NoKey)?;
-            Ok(Key(Zeroizing::new(key)))
-        };
-        let keys: Vec<Key> =
-            text.trim_start_matches('\u{feff}').split_whitespace().map(key).collect::<Result<_, _>>()?;
+        let lines = text.trim_start_matches('\u{feff}').split_whitespace();
+        let keys: Vec<Key> = lines.map(parse_key).collect::<Result<_, _>>()?;
         if keys.is_empty() { Err(NoKey) } else { Ok(Self(keys)) }
     }
+}
+
+fn parse_key(text: &str) -> Result<Key, NoKey> {
+    let bytes = Zeroizing::new(STANDARD.decode(text).map_err(|_| NoKey)?);
+    let key = bytes.as_slice().try_into().map_err(|_| NoKey)?;
+    Ok(Key(Zeroizing::new(key)))
 }
 
 /// Why an object can't be decrypted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CipherError {
-    /// There is no key for it.
+    /// The object is encrypted, and no key is given.
     #[error(
         "it is encrypted: give the key that it was written with, as encryptionKey in the credentials or with --encryption-key"
     )]
     NoKey,
-    /// The key is another one, or the object was changed.
+    /// The key is wrong, or the object was changed.
     #[error(
         "it can't be decrypted: the key is another one, or the object was changed. Give former keys in further lines"
     )]
@@ -90,7 +89,7 @@ impl Segments {
         Ok(Self { key: LessSafeKey::new(UnboundKey::from(derived)), name: name.to_owned(), number: 0 })
     }
 
-    /// Returns the nonce of the next segment. It is used once, since each object has its own key.
+    /// Returns the nonce of the next segment. No nonce is used twice with a key, since each object has its own key.
     fn next(&mut self, is_last: bool) -> Result<Nonce, CipherError> {
         let mut nonce = [0; NONCE_LEN];
         let [first, second, third, fourth] = self.number.to_be_bytes();
@@ -115,8 +114,8 @@ impl Segments {
     }
 }
 
-/// Takes all segments but the last one, which may not be complete.
-fn complete(rest: &mut Vec<u8>, segment: usize) -> Vec<u8> {
+/// Takes all segments from `rest` but the last segment, which may be incomplete.
+fn take_complete_segments(rest: &mut Vec<u8>, segment: usize) -> Vec<u8> {
     let later = rest.split_off(rest.len().saturating_sub(1) / segment * segment);
     std::mem::replace(rest, later)
 }
@@ -125,8 +124,9 @@ fn complete(rest: &mut Vec<u8>, segment: usize) -> Vec<u8> {
 #[derive(Debug)]
 pub struct Sealer {
     segments: Segments,
-    /// What isn't encrypted yet, after the beginning of the object if nothing was returned.
+    /// The bytes that aren't encrypted yet.
     rest: Vec<u8>,
+    /// The magic number and the salt, until they are returned.
     header: Vec<u8>,
 }
 
@@ -134,7 +134,7 @@ impl Sealer {
     /// Begins an object with this name.
     pub fn new(keys: &Keys, name: &str) -> Result<Self, CipherError> {
         let key = keys.0.first().ok_or(CipherError::Sealing)?;
-        let mut salt = [0; SALT];
+        let mut salt = [0; SALT_BYTES];
         aws_lc_rs::rand::fill(&mut salt).map_err(|_| CipherError::Sealing)?;
         let segments = Segments::new(key, &salt, name)?;
         Ok(Self { segments, rest: Vec::new(), header: [MAGIC.as_slice(), &salt].concat() })
@@ -145,8 +145,8 @@ impl Sealer {
         self.rest.extend_from_slice(bytes);
         let mut encrypted = std::mem::take(&mut self.header);
 
-        // The last segment is marked, so that one always stays.
-        for segment in complete(&mut self.rest, SEGMENT).chunks(SEGMENT) {
+        // The last segment is marked as such, so one segment is always held back.
+        for segment in take_complete_segments(&mut self.rest, SEGMENT_BYTES).chunks(SEGMENT_BYTES) {
             encrypted.extend(self.segments.seal(segment.to_vec(), false)?);
         }
         Ok(encrypted)
@@ -160,21 +160,21 @@ impl Sealer {
     }
 }
 
-/// Decrypts an object piece by piece. One that isn't encrypted stays as it is.
+/// Decrypts an object piece by piece. An unencrypted object passes through unchanged.
 #[derive(Debug)]
 pub struct Opener {
     keys: Option<Keys>,
     name: String,
-    state: State,
+    state: OpenerState,
     rest: Vec<u8>,
 }
 
 #[derive(Debug)]
-enum State {
-    /// The beginning isn't complete yet.
+enum OpenerState {
+    /// The header isn't complete yet.
     Begins,
     Plain,
-    /// By one of these keys. The first segment shows which one it is.
+    /// Encrypted with one of these keys. The first segment shows with which key.
     Encrypted(Vec<Segments>),
 }
 
@@ -194,31 +194,33 @@ fn open(candidates: &mut Vec<Segments>, segment: &[u8], is_last: bool) -> Result
 impl Opener {
     /// Begins to read an object with this name.
     pub fn new(keys: Option<&Keys>, name: &str) -> Self {
-        Self { keys: keys.cloned(), name: name.to_owned(), state: State::Begins, rest: Vec::new() }
+        Self { keys: keys.cloned(), name: name.to_owned(), state: OpenerState::Begins, rest: Vec::new() }
     }
 
-    /// Adds bytes. Returns what is plain by now.
+    /// Adds bytes. Returns the plaintext that has become available.
     pub fn update(&mut self, bytes: &[u8]) -> Result<Vec<u8>, CipherError> {
         self.rest.extend_from_slice(bytes);
-        if matches!(self.state, State::Begins) {
+        if matches!(self.state, OpenerState::Begins) {
             if !self.rest.starts_with(MAGIC) && !MAGIC.starts_with(&self.rest) {
-                self.state = State::Plain;
-            } else if self.rest.len() >= MAGIC.len() + SALT {
+                self.state = OpenerState::Plain;
+            } else if self.rest.len() >= MAGIC.len() + SALT_BYTES {
                 let keys = self.keys.as_ref().ok_or(CipherError::NoKey)?;
-                let later = self.rest.split_off(MAGIC.len() + SALT);
+                let later = self.rest.split_off(MAGIC.len() + SALT_BYTES);
                 let header = std::mem::replace(&mut self.rest, later);
                 let salt = header.get(MAGIC.len()..).unwrap_or_default();
                 let candidates = keys.0.iter().map(|key| Segments::new(key, salt, &self.name));
-                self.state = State::Encrypted(candidates.collect::<Result<_, _>>()?);
+                self.state = OpenerState::Encrypted(candidates.collect::<Result<_, _>>()?);
             }
         }
 
         match &mut self.state {
-            State::Begins => Ok(Vec::new()),
-            State::Plain => Ok(std::mem::take(&mut self.rest)),
-            State::Encrypted(candidates) => {
+            OpenerState::Begins => Ok(Vec::new()),
+            OpenerState::Plain => Ok(std::mem::take(&mut self.rest)),
+            OpenerState::Encrypted(candidates) => {
                 let mut plain = Vec::new();
-                for segment in complete(&mut self.rest, SEGMENT + TAG).chunks(SEGMENT + TAG) {
+                for segment in take_complete_segments(&mut self.rest, SEGMENT_BYTES + TAG_BYTES)
+                    .chunks(SEGMENT_BYTES + TAG_BYTES)
+                {
                     plain.extend(open(candidates, segment, false)?);
                 }
                 Ok(plain)
@@ -229,10 +231,10 @@ impl Opener {
     /// Returns the end of the content, if the object is complete.
     pub fn finish(self) -> Result<Vec<u8>, CipherError> {
         match self.state {
-            State::Encrypted(mut candidates) => open(&mut candidates, &self.rest, true),
-            // It is shorter than the beginning of an encrypted one.
-            State::Begins if self.rest.starts_with(MAGIC) => Err(CipherError::Rejected),
-            State::Begins | State::Plain => Ok(self.rest),
+            OpenerState::Encrypted(mut candidates) => open(&mut candidates, &self.rest, true),
+            // The object is shorter than the header of an encrypted object.
+            OpenerState::Begins if self.rest.starts_with(MAGIC) => Err(CipherError::Rejected),
+            OpenerState::Begins | OpenerState::Plain => Ok(self.rest),
         }
     }
 }
@@ -271,9 +273,9 @@ mod tests {
 
     #[test]
     fn what_was_encrypted_is_decrypted_whatever_the_pieces_are() {
-        for length in [0, 1, SEGMENT - 1, SEGMENT, SEGMENT + 1, 3 * SEGMENT] {
+        for length in [0, 1, SEGMENT_BYTES - 1, SEGMENT_BYTES, SEGMENT_BYTES + 1, 3 * SEGMENT_BYTES] {
             let content: Vec<u8> = (0..length).map(|at| u8::try_from(at % 251).unwrap()).collect();
-            for piece in [1000, SEGMENT + TAG, usize::MAX] {
+            for piece in [1000, SEGMENT_BYTES + TAG_BYTES, usize::MAX] {
                 let encrypted = seal(&content, piece);
                 assert_eq!(
                     opened(&encrypted, piece, Some(&key(7)), "v2/x").unwrap(),
@@ -287,18 +289,19 @@ mod tests {
 
     #[test]
     fn whatever_was_changed_is_rejected() {
-        let content = vec![5; 2 * SEGMENT + 9];
+        let content = vec![5; 2 * SEGMENT_BYTES + 9];
         let encrypted = seal(&content, 4096);
         let rejected = Err(CipherError::Rejected);
         assert_eq!(opened(&encrypted, 4096, Some(&key(8)), "v2/x"), rejected, "another key");
         assert_eq!(opened(&encrypted, 4096, Some(&key(7)), "v2/y"), rejected, "another object's name");
         assert_eq!(opened(&encrypted, 4096, None, "v2/x"), Err(CipherError::NoKey));
 
-        for length in [20, 40, 60, MAGIC.len() + SALT + SEGMENT + TAG, encrypted.len() - 1] {
+        for length in [20, 40, 60, MAGIC.len() + SALT_BYTES + SEGMENT_BYTES + TAG_BYTES, encrypted.len() - 1]
+        {
             assert_eq!(opened(&encrypted[..length], 4096, Some(&key(7)), "v2/x"), rejected, "{length}");
         }
 
-        for at in [10, 50, SEGMENT + 100, encrypted.len() - 1] {
+        for at in [10, 50, SEGMENT_BYTES + 100, encrypted.len() - 1] {
             let mut changed = encrypted.clone();
             changed[at] ^= 1;
             assert_eq!(opened(&changed, 4096, Some(&key(7)), "v2/x"), rejected, "{at}");
@@ -309,7 +312,7 @@ mod tests {
     fn replaced_key_still_decrypts() {
         let both: Keys =
             format!("{}\n{}\n", STANDARD.encode([8; 32]), STANDARD.encode([7; 32])).parse().unwrap();
-        let content = vec![5; 2 * SEGMENT + 9];
+        let content = vec![5; 2 * SEGMENT_BYTES + 9];
         assert_eq!(opened(&seal(&content, 4096), 4096, Some(&both), "v2/x").unwrap(), content);
         assert_eq!(opened(&seal(b"", 1), 9, Some(&both), "v2/x").unwrap(), b"");
     }

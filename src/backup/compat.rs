@@ -49,7 +49,8 @@ impl Recovery<'_> {
         chain: &Chain,
         target: Target,
     ) -> Result<Recovered, ReplayError> {
-        let (fulls, parts) = (vec![chain.full], chain.parts.clone());
+        let fulls = vec![chain.full];
+        let parts = chain.parts.clone();
         let history =
             History::new(Timeline { fulls, parts, ..Timeline::empty(self.cluster) }, Vec::new(), |_| true);
         let advance = async {
@@ -62,7 +63,7 @@ impl Recovery<'_> {
         advance.await.map_err(RecoveryError::into_replay_error)
     }
 
-    /// Goes on by requests that don't come from the log.
+    /// Applies requests that don't come from the WAL.
     pub async fn advance_by(
         &self,
         recovered: Recovered,
@@ -78,7 +79,7 @@ impl Recovery<'_> {
 }
 
 impl RecoveryError {
-    /// Converts it for a public function. What has no variant there keeps its message.
+    /// Converts the error for a public function. An error that has no matching variant keeps its message.
     pub(super) fn into_replay_error(self) -> ReplayError {
         match self {
             Self::Replay(error) => error,

@@ -1,4 +1,4 @@
-//! The compressions of snapshots: those of etcd-backup-restore, by the end of a name.
+//! Compresses snapshots, and decompresses the formats of etcd-backup-restore, which the suffix of a name selects.
 
 use std::io::{self, Write as _};
 
@@ -8,8 +8,8 @@ use flate2::{Compress, Compression, Crc, FlushCompress};
 /// How strongly backups are compressed. Higher levels take several times the CPU, on a member's node.
 pub(super) const LEVEL: Compression = Compression::fast();
 
-/// How a flush ends: at a whole byte, and without ending the stream.
-const FLUSHED: [u8; 4] = [0, 0, 0xff, 0xff];
+/// The last bytes of a sync flush, which ends at a byte boundary without ending the stream.
+const SYNC_FLUSH_END: [u8; 4] = [0, 0, 0xff, 0xff];
 
 /// A piece of a gzip file that was compressed on its own, so that several cores can work on one file.
 #[derive(Debug)]
@@ -20,16 +20,17 @@ pub(super) struct Block {
 
 impl Block {
     pub(super) fn compress(plain: &[u8]) -> io::Result<Self> {
-        // With room for more than deflate ever needs, one call does it all. A flush that runs out of room stays incomplete.
+        // With room for more than deflate ever needs, one call is enough. A flush that runs out of room stays incomplete.
         let mut bytes = Vec::with_capacity(plain.len() + plain.len() / 8 + 1024);
-        let (mut deflate, mut checksum) = (Compress::new(LEVEL, false), Crc::new());
+        let mut deflate = Compress::new(LEVEL, false);
         deflate.compress_vec(plain, &mut bytes, FlushCompress::Sync)?;
 
         let is_whole = deflate.total_in() == plain.len() as u64 && bytes.len() < bytes.capacity();
-        if !is_whole || !bytes.ends_with(&FLUSHED) {
+        if !is_whole || !bytes.ends_with(&SYNC_FLUSH_END) {
             return Err(io::Error::other("a block isn't compressed completely"));
         }
 
+        let mut checksum = Crc::new();
         checksum.update(plain);
         Ok(Self { bytes, checksum })
     }
@@ -55,7 +56,7 @@ impl Gzip {
     }
 }
 
-/// Decompresses pieces one after the other.
+/// Decompresses an object piece by piece.
 #[derive(Debug)]
 pub enum Decoder {
     /// `.gz`
@@ -69,7 +70,7 @@ pub enum Decoder {
 impl Decoder {
     /// Creates the decoder for an object.
     pub fn of(name: &str) -> Self {
-        // A snapshot that was taken for a move ends in this, too.
+        // A snapshot that was taken for a move has the further suffix `.final`.
         match name.trim_end_matches(".final").rsplit_once('.') {
             Some((_, "gz")) => Self::Gzip(GzDecoder::new(Vec::new())),
             Some((_, "zlib")) => Self::Zlib(ZlibDecoder::new(Vec::new())),

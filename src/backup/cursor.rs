@@ -23,7 +23,7 @@ use crate::pb::backuppb::Mark;
 use crate::pb::backuppb::record::Content;
 use crate::pb::walpb::Entry;
 
-/// A database in the scratch directory. etcd runs on it from the first request on.
+/// A database in the scratch directory. etcd is started on the database with the first request.
 pub(super) struct Database<'r> {
     tools: &'r Tools,
     scratch: &'r Path,
@@ -65,7 +65,7 @@ impl<'r> Database<'r> {
         Ok(self.replica().await?.apply(request).await?)
     }
 
-    /// Returns its revision, and the one that it is compacted at, once it contains every request.
+    /// Waits until the database contains every request. Returns the current and the compacted revision.
     async fn revisions(&mut self) -> Result<(i64, i64), ReplayError> {
         let path = self.path();
         if let Some(replica) = &mut self.replica {
@@ -85,14 +85,15 @@ impl<'r> Database<'r> {
         before
     }
 
-    /// Clears the alarms, which are those of members that no longer exist, and ends etcd. Returns file and revision.
+    /// Clears the alarms, which belong to members that no longer exist, and stops etcd. Returns the file and its revision.
     pub(super) async fn finish(mut self) -> Result<(PathBuf, i64), ReplayError> {
         if self.replica.is_some() || !database::alarms(&self.file)?.is_empty() {
             self.replica().await?.clear_alarms().await?;
         }
 
         if let Some(replica) = self.replica.take() {
-            let (replayed, data) = (replica.database(), self.data());
+            let replayed = replica.database();
+            let data = self.data();
             replica.stop().await?;
             let moved = fs::rename(replayed, &self.file).and_then(|()| fs::remove_dir_all(&data));
             moved.map_err(|cause| ReplayError::Write { path: data, cause })?;
@@ -123,17 +124,17 @@ pub(crate) fn parts_until(history: &History, full: &Full, last: Option<u64>) -> 
     parts
 }
 
-/// The WAL after a snapshot, while it is being fetched.
+/// The WAL after a snapshot, with the downloads of its parts.
 pub(super) struct Wal {
-    /// The last entry that it leads to.
+    /// The last entry that the replay reaches.
     last: u64,
-    /// The parts that aren't read yet, and their content.
+    /// The parts that aren't read yet. `fetched` has their content.
     parts: VecDeque<Part>,
     fetched: Prefetch,
 }
 
 impl Wal {
-    /// Starts to fetch. `last` is the last entry that will be needed, if that is known.
+    /// Starts to fetch. `last` is the last entry that will be needed, if known.
     pub(super) fn fetch(store: &Store, history: &History, full: &Full, last: Option<u64>) -> Self {
         let parts = parts_until(history, full, last);
         let last = last.unwrap_or_else(|| history.reach(full).0);
@@ -144,7 +145,7 @@ impl Wal {
 /// Reads a database whose history is about to be compacted.
 pub(crate) type Harvest<'h> = &'h (dyn Fn(&Path) -> io::Result<()> + Sync);
 
-/// A database, and the WAL that follows it.
+/// A database, and the WAL that follows the database's last entry.
 pub(super) struct Cursor<'r> {
     recovery: &'r Recovery<'r>,
     database: Database<'r>,
@@ -153,11 +154,11 @@ pub(super) struct Cursor<'r> {
     wal: Wal,
     /// The rest of the part that was read last.
     entries: VecDeque<Entry>,
-    /// The entries of that part which the next one has too.
+    /// The entries of the last read part that the next part repeats.
     overlap: Vec<Fingerprint>,
     /// The parts that were read, each with its marks.
     pub(super) read: Vec<(Part, Vec<Mark>)>,
-    /// Whether it has passed over a client's write to the v2 API.
+    /// Whether the replay has skipped a client's write to the v2 API.
     pub(super) has_dropped_v2: bool,
     pub(super) harvest: Option<Harvest<'r>>,
 }
@@ -179,7 +180,7 @@ impl<'r> Cursor<'r> {
         }
     }
 
-    /// Goes on to a revision, or else to the end of the WAL.
+    /// Advances to the target's revision, or for another target to the end of the WAL.
     pub(super) async fn advance_to_target(&mut self, target: Target) -> Result<(), RecoveryError> {
         let Target::Revision(wanted) = target else { return Ok(self.advance_to(self.wal.last).await?) };
         let (revision, _) = self.advance_to_revision(wanted).await?;
@@ -189,7 +190,7 @@ impl<'r> Cursor<'r> {
         Ok(())
     }
 
-    /// Goes on to a revision, as far as the WAL leads. Returns the revision, and the one that it is compacted at.
+    /// Advances to a revision, as far as the WAL leads. Returns the current and the compacted revision.
     async fn advance_to_revision(&mut self, wanted: i64) -> Result<(i64, i64), ReplayError> {
         loop {
             let (revision, compacted) = self.database.revisions().await?;
@@ -203,7 +204,7 @@ impl<'r> Cursor<'r> {
         }
     }
 
-    /// Goes on to the state after an entry.
+    /// Advances to the state after an entry.
     pub(super) async fn advance_to(&mut self, until: u64) -> Result<(), ReplayError> {
         while self.index < until {
             let Some(entry) = self.entries.pop_front() else {
@@ -215,7 +216,9 @@ impl<'r> Cursor<'r> {
             }
 
             if entry.index > self.index {
-                if let Some(harvest) = self.harvest.filter(|_| is_compaction(&entry)) {
+                if let Some(harvest) = self.harvest
+                    && is_compaction(&entry)
+                {
                     self.database.revisions().await?;
                     let path = self.database.path();
                     harvest(&path).map_err(|cause| ReplayError::Write { path, cause })?;
@@ -237,13 +240,14 @@ impl<'r> Cursor<'r> {
         let part = self.wal.parts.pop_front().ok_or(ReplayError::Missing(self.index + 1))?;
         let content = parse_part(recovery.cluster, &part, &self.wal.fetched.next().await?)?;
         recovery.can_read(&content.header.etcd)?;
+
         self.read.push((part, content.marks().collect()));
         self.entries.extend(content.records.into_iter().filter_map(|record| match record.content {
             Some(Content::Entry(entry)) => Some(entry),
             _ => None,
         }));
 
-        // Two members can upload the same indices at once, and one of them may have gone on alone.
+        // Two members can upload the same indices at once, and one of these members may have continued another history.
         let mut repeated = self.overlap.iter().zip(&self.entries);
         if let Some((_, entry)) =
             repeated.find(|(earlier, entry)| **earlier != Fingerprint::from_entry(entry))
@@ -262,7 +266,7 @@ impl<'r> Cursor<'r> {
         Ok(())
     }
 
-    /// Compares the keys with a hash of the cluster's. Returns `false` if the two cover different revisions.
+    /// Compares the keys with a hash from the cluster. Returns `false` if the two hashes would cover different revisions.
     pub(super) async fn compare(&mut self, expected: KeyHash) -> Result<bool, RecoveryError> {
         let (revision, compacted) = self.advance_to_revision(expected.revision).await?;
         if revision < expected.revision
@@ -280,14 +284,14 @@ impl<'r> Cursor<'r> {
         Ok(true)
     }
 
-    /// Waits until the database contains every request, and checks it. Returns file and revision. etcd may still compact the file.
+    /// Waits until the database contains every request, and checks the revision. Returns the file and its revision. etcd may still compact the file.
     pub(super) async fn pause(&mut self) -> Result<(PathBuf, i64), RecoveryError> {
         let (revision, _) = self.database.revisions().await?;
         check_revision(&self.read, self.index, revision)?;
         Ok((self.database.path(), revision))
     }
 
-    /// Ends the replay, and checks it.
+    /// Ends the replay, and checks the revision.
     pub(super) async fn finish(self) -> Result<Recovered, RecoveryError> {
         let Self { database, index, read, .. } = self;
         let (database, revision) = database.finish().await?;

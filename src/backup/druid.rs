@@ -1,8 +1,6 @@
 //! The backups that etcd-backup-restore writes for etcd-druid: full snapshots, and the changes of keys since then.
 //!
-//! etcd-backup-restore sends the changes to a running etcd again, where leases end meanwhile. Here they become requests in
-//! the log, as [`super::replay`] replays it: one for each revision, so that every key keeps its revisions and its lease.
-//! What it doesn't record is lost: users, roles and the times of leases that are newer than the full snapshot.
+//! etcd-backup-restore sends the changes to a running etcd again, where leases expire meanwhile. Here the changes become WAL requests, which [`super::replay`] replays: one request for each revision, so that every key keeps its revisions and its lease. etcd-backup-restore doesn't record users, roles and the TTLs of leases that are newer than the full snapshot, so these are lost.
 
 use std::collections::BTreeMap;
 
@@ -19,20 +17,19 @@ use crate::pb::walpb::{
     Authentication, DeleteRange, LeaseGrant, Operation, Put, Request, Txn, UserHeader, operation,
 };
 
-/// Time that a lease gets if the full snapshot doesn't contain it. It is that of Kubernetes' events, for which most leases
-/// are.
-const TTL: i64 = 3600;
+/// TTL in seconds of a lease that the full snapshot doesn't contain. This is the TTL of Kubernetes' events, which use most leases.
+const DEFAULT_TTL_SECONDS: i64 = 3600;
 /// How far the clocks of two members may differ, in seconds.
-const CLOCK_SKEW: i64 = 60;
+const CLOCK_SKEW_SECONDS: i64 = 60;
 
 /// A snapshot of etcd-backup-restore.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Snapshot {
-    /// Whether it contains everything. Otherwise, only the changes since the one before it.
+    /// Whether the snapshot contains everything. A delta has only the changes since the previous snapshot.
     pub is_full: bool,
-    /// Revision of its last change.
+    /// Revision of the last change in the snapshot.
     pub revision: i64,
-    /// When it was taken.
+    /// When the snapshot was taken.
     pub taken: Timestamp,
     /// Name of the object.
     pub name: String,
@@ -43,12 +40,12 @@ pub struct Snapshot {
 pub struct Chain {
     /// The full snapshot.
     pub full: Snapshot,
-    /// The changes, in their order.
+    /// The deltas, the oldest first.
     pub changes: Vec<Snapshot>,
 }
 
 impl Chain {
-    /// Returns its last delta, or the full snapshot if it has none.
+    /// Returns the last delta, or the full snapshot if the chain has no delta.
     pub(crate) fn newest(&self) -> &Snapshot {
         self.changes.last().unwrap_or(&self.full)
     }
@@ -57,13 +54,13 @@ impl Chain {
 /// Why changes can't be read.
 #[derive(Debug, thiserror::Error)]
 pub enum ChangesError {
-    /// They aren't compressed as the name says, or are cut off.
+    /// The delta isn't compressed as its name says, or is truncated.
     #[error("it is damaged: {0}")]
     Damaged(#[from] std::io::Error),
-    /// Their checksum is wrong.
+    /// The delta's checksum is wrong.
     #[error("it is damaged: its SHA-256 is wrong")]
     Checksum,
-    /// They aren't what etcd-backup-restore writes.
+    /// The delta doesn't have the format of etcd-backup-restore.
     #[error("it isn't what etcd-backup-restore writes: {0}")]
     Json(#[from] serde_json::Error),
     /// A revision is missing.
@@ -100,31 +97,35 @@ impl Snapshot {
 pub fn chain(names: &[String], target: Target) -> Option<Chain> {
     let mut found: Vec<Snapshot> = names.iter().filter_map(|name| Snapshot::parse(name)).collect();
     found.sort_by_key(|snapshot| (snapshot.revision, snapshot.taken));
-    let is_early = |snapshot: &&Snapshot| match target {
-        Target::Time(until) => snapshot.taken <= until,
-        Target::Revision(until) => snapshot.revision <= until,
-        Target::Latest | Target::Before(_) => true,
-    };
 
     // By time, since a rewound cluster has lower revisions than before.
-    let fulls = found.iter().filter(|snapshot| snapshot.is_full && is_early(snapshot));
+    let fulls = found.iter().filter(|snapshot| snapshot.is_full && precedes_target(snapshot, target));
     let full = fulls.max_by_key(|snapshot| snapshot.taken)?.clone();
 
-    // The changes until then are also in the first object that was written after it.
+    // The last changes before the target are in the first delta that was written after the target, so the loop includes that delta.
     let mut changes = Vec::new();
 
     // Another member, with another clock, may have written the next delta.
-    let earliest = full.taken.as_second() - CLOCK_SKEW;
+    let earliest = full.taken.as_second() - CLOCK_SKEW_SECONDS;
     let follows =
         |snapshot: &&Snapshot| snapshot.revision > full.revision && snapshot.taken.as_second() >= earliest;
     for snapshot in found.iter().filter(|snapshot| !snapshot.is_full).filter(follows) {
         changes.push(snapshot.clone());
-        if !is_early(&snapshot) {
+        if !precedes_target(snapshot, target) {
             break;
         }
     }
 
     Some(Chain { full, changes })
+}
+
+/// Whether all changes in a snapshot belong to the target's state.
+fn precedes_target(snapshot: &Snapshot, target: Target) -> bool {
+    match target {
+        Target::Time(until) => snapshot.taken <= until,
+        Target::Revision(until) => snapshot.revision <= until,
+        Target::Latest | Target::Before(_) => true,
+    }
 }
 
 /// Returns a chain to the same state from an earlier full snapshot, if deltas without a gap lead there.
@@ -151,23 +152,16 @@ pub(super) enum Shortfall {
 
 /// Checks by the names in a store that a chain leads to its target.
 pub(super) fn find_shortfall(names: &[String], chain: &Chain, target: Target) -> Option<Shortfall> {
-    // Names have whole seconds.
-    let is_late = |snapshot: &Snapshot| match target {
-        Target::Time(time) => snapshot.taken.as_second() >= time.as_second(),
-        Target::Revision(wanted) => snapshot.revision >= wanted,
-        Target::Latest | Target::Before(_) => false,
-    };
-
     let mut reached = &chain.full;
     for change in &chain.changes {
         let (_, first) = Snapshot::parse_with_first_revision(&change.name)?;
-        if first > reached.revision.saturating_add(1) && !is_late(reached) {
+        if first > reached.revision.saturating_add(1) && !reaches_target(reached, target) {
             return Some(Shortfall::Gap { after: reached.revision });
         }
         reached = change;
     }
 
-    if target == Target::Latest || is_late(reached) {
+    if target == Target::Latest || reaches_target(reached, target) {
         return None;
     }
     if !matches!(target, Target::Time(_)) {
@@ -176,10 +170,19 @@ pub(super) fn find_shortfall(names: &[String], chain: &Chain, target: Target) ->
 
     let all = || names.iter().filter_map(|name| Snapshot::parse(name));
     // A later full snapshot of the same revision shows that nothing was written meanwhile.
-    match all().filter(is_late).min_by_key(|snapshot| snapshot.taken) {
+    match all().filter(|snapshot| reaches_target(snapshot, target)).min_by_key(|snapshot| snapshot.taken) {
         Some(next) if next.revision == reached.revision => None,
         Some(_) => Some(Shortfall::Gap { after: reached.revision }),
         None => all().map(|snapshot| snapshot.taken).max().map(|newest| Shortfall::End { newest }),
+    }
+}
+
+fn reaches_target(snapshot: &Snapshot, target: Target) -> bool {
+    match target {
+        // Names have whole seconds.
+        Target::Time(time) => snapshot.taken.as_second() >= time.as_second(),
+        Target::Revision(wanted) => snapshot.revision >= wanted,
+        Target::Latest | Target::Before(_) => false,
     }
 }
 
@@ -216,7 +219,7 @@ fn base64<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<u8>, D::Erro
     STANDARD.decode(text).map_err(serde::de::Error::custom)
 }
 
-/// Reads changes, and returns the requests that repeat those after `revision`, up to a time or another revision.
+/// Reads a delta, and returns the requests that repeat the changes after `revision`, up to a time or another revision.
 pub fn requests(
     name: &str,
     content: &[u8],
@@ -228,9 +231,9 @@ pub fn requests(
 
 /// The wanted part of a delta snapshot.
 pub(super) struct Delta {
-    /// The requests that repeat its changes.
+    /// The requests that repeat the wanted changes.
     pub(super) requests: Vec<Vec<u8>>,
-    /// The revision that they lead to.
+    /// The revision after the last request.
     pub(super) revision: i64,
 }
 
@@ -273,13 +276,15 @@ pub(super) fn read_delta(
 
         // Granting a lease that exists changes nothing.
         let leases = events.iter().map(|event| event.kv.lease).filter(|lease| *lease != 0);
-        let leases =
-            leases.map(|id| Request { lease_grant: Some(LeaseGrant { ttl: TTL, id }), ..Request::default() });
-        requests.extend(leases.map(|request| encoded(&request)));
+        let leases = leases.map(|id| Request {
+            lease_grant: Some(LeaseGrant { ttl: DEFAULT_TTL_SECONDS, id }),
+            ..Request::default()
+        });
+        requests.extend(leases.map(|request| encode_as_root(&request)));
 
         let success = events.into_iter().map(|event| Operation { request: Some(operation(event)) }).collect();
         let txn = Some(Txn { success, failure: Vec::new() });
-        requests.push(encoded(&Request { txn, ..Request::default() }));
+        requests.push(encode_as_root(&Request { txn, ..Request::default() }));
     }
 
     Ok(Delta { requests, revision: last })
@@ -294,10 +299,10 @@ fn operation(Event { r#type, kv }: Event) -> operation::Request {
 }
 
 /// Encodes a request of the user `root`, who exists wherever authentication is enabled.
-fn encoded(request: &Request) -> Vec<u8> {
+fn encode_as_root(request: &Request) -> Vec<u8> {
     // etcd rejects a request from before the last change of users and roles.
     let header = Some(UserHeader { id: 1, username: "root".to_owned(), auth_revision: u64::MAX });
-    // Protobuf reads messages that follow each other as one.
+    // Protobuf reads concatenated messages as one message.
     [Authentication { header, login: None }.encode_to_vec(), request.encode_to_vec()].concat()
 }
 
@@ -400,7 +405,7 @@ mod tests {
         };
         let requests_ = read(Target::Latest);
         assert_eq!(requests_.len(), 3);
-        assert_eq!(requests_[0].lease_grant, Some(LeaseGrant { ttl: TTL, id: 9 }));
+        assert_eq!(requests_[0].lease_grant, Some(LeaseGrant { ttl: DEFAULT_TTL_SECONDS, id: 9 }));
         assert_eq!(requests_[1].txn.as_ref().unwrap().success.len(), 2);
         assert_eq!(read(Target::Time(Timestamp::from_second(5).unwrap())).len(), 2);
         assert_eq!(read(Target::Revision(6)).len(), 2);

@@ -6,7 +6,7 @@ use super::replay::ReplayError;
 use super::store::StoreError;
 use super::tools::ToolsError;
 
-/// Why a moment isn't recovered. The public error types can't get new variants, since other crates match on them.
+/// Why a moment isn't recovered. The public error types can't get new variants, since other crates match on the variants.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RecoveryError {
     /// The store doesn't have the moment.
@@ -21,7 +21,7 @@ pub(crate) enum RecoveryError {
     /// A delta of etcd-backup-restore is damaged.
     #[error("{name}: {fault}. To accept the loss of all later writes, recover with --revision {after}")]
     Changes { name: String, fault: ChangesError, after: i64 },
-    /// Its full snapshot is damaged, and no deltas lead past that.
+    /// A full snapshot of etcd-backup-restore is damaged, and no deltas lead past that snapshot.
     #[error("{cause}. To accept the loss of later writes, recover with --revision {}, or an earlier one", .revision - 1)]
     Full { cause: Box<ReplayError>, revision: i64 },
     /// The replay has led to another revision than the cluster had.
@@ -30,7 +30,7 @@ pub(crate) enum RecoveryError {
          damaged. Choose an earlier moment"
     )]
     Revision { found: i64, expected: i64 },
-    /// Of two moments, the first is the later one.
+    /// The first of two moments is later than the second.
     #[error("--from is later than --to: swap them")]
     Reversed,
     /// The keys of a recovered database can't be read.
@@ -57,7 +57,7 @@ impl From<ToolsError> for RecoveryError {
 }
 
 impl RecoveryError {
-    /// Adds how far a replay has come, if a damaged part has stopped it.
+    /// Adds how far a replay has come, if a damaged part has stopped the replay.
     pub(super) fn after(self, index: u64) -> Self {
         match self {
             Self::Replay(cause @ ReplayError::Part { .. }) => {
@@ -74,7 +74,7 @@ impl RecoveryError {
 }
 
 impl ReplayError {
-    /// Whether one object is gone or damaged, so that another one may do.
+    /// Whether a single object is gone or damaged, so that another object may do.
     pub(super) const fn is_about_object(&self) -> bool {
         match self {
             Self::Store(error) => error.is_about_object(),

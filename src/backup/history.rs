@@ -1,7 +1,6 @@
-//! A timeline as a store has it: which of its moments can be recovered, by the names of its objects.
+//! A timeline in a store, and the moments that can be recovered according to the names of the timeline's objects.
 //!
-//! A cluster's first timeline is in a directory with the cluster's id. A cluster that is rewound and keeps its id begins
-//! another one, whose directory is that id plus the timeline's number.
+//! A cluster's first timeline is in a directory with the cluster's id. A cluster that is rewound and keeps its id begins another timeline, whose directory is the cluster's id plus the timeline's number.
 
 use std::collections::BTreeMap;
 
@@ -19,14 +18,14 @@ pub(crate) use crate::util::moment::TimelineId;
 #[derive(Clone, Debug)]
 pub(crate) struct History {
     pub(crate) id: TimelineId,
-    /// Its WAL, its notes, and the snapshots that a recovery can start from.
+    /// The WAL, the notes, and the snapshots that a recovery can start from.
     pub(crate) timeline: Timeline,
-    /// Snapshots of which only the description is left, or that are behind an earlier one.
+    /// Snapshots of which only the description is left, or that are behind an earlier snapshot.
     pub(crate) unusable: Vec<Full>,
     pub(super) labels: Vec<Label>,
     /// The size of each part, in bytes.
     pub(crate) sizes: BTreeMap<Part, u64>,
-    /// The highest revision that it can have, if that was read from its last part.
+    /// The highest revision that the timeline can have. `None` unless the last part was read.
     pub(super) last_revision: Option<i64>,
     runs: Runs,
 }
@@ -41,19 +40,23 @@ impl History {
         let id = of_label.unwrap_or(TimelineId { cluster: timeline.cluster, number: 1 });
         timeline.fulls.sort_by_key(|full| (full.taken, full.at_most));
 
-        let (mut unusable, mut reached) = (Vec::new(), 0);
+        let mut unusable = Vec::new();
+        let mut reached = 0;
         timeline.fulls.retain(|full| {
             // Release 0.1.0 also took snapshots of a member without a quorum, and of a rewound cluster.
             let is_usable = full.at_most >= reached && exists(full);
             reached = reached.max(full.at_least);
-            unusable.extend((!is_usable).then_some(*full));
+            if !is_usable {
+                unusable.push(*full);
+            }
             is_usable
         });
+
         let runs = Runs::from_parts(&timeline.parts);
         Self { id, timeline, unusable, labels, sizes: BTreeMap::new(), last_revision: None, runs }
     }
 
-    /// Returns the id in the names of its objects.
+    /// Returns the id in the names of the timeline's objects.
     pub(crate) const fn directory(&self) -> ClusterId {
         self.timeline.cluster
     }
@@ -67,7 +70,7 @@ impl History {
         self.timeline.fulls.iter().chain(&self.unusable)
     }
 
-    /// Whether a snapshot has fewer entries than an earlier one.
+    /// Whether a snapshot has fewer entries than an earlier snapshot.
     pub(crate) fn is_behind(&self, full: &Full) -> bool {
         self.described().any(|earlier| earlier.taken <= full.taken && earlier.at_least > full.at_most)
     }
@@ -84,22 +87,22 @@ impl History {
         fulls.chain(parts).reduce(|one, other| (one.0.min(other.0), one.1.max(other.1)))
     }
 
-    /// Returns the time of its newest snapshot or part, whether or not that can be recovered.
+    /// Returns the time of the newest snapshot or part, even if that time can't be recovered.
     pub(crate) fn end(&self) -> Option<Timestamp> {
         let parts = self.timeline.parts.iter().map(|part| part.until);
         self.described().map(|full| full.taken).chain(parts).max()
     }
 
-    /// Whether it is of a cluster that began empty, after the end of another cluster's timeline that nothing has replaced.
+    /// Whether this timeline's cluster began empty, after the end of `other`: another cluster's timeline that nothing has replaced.
     pub(crate) fn overshadows(&self, other: &Self) -> bool {
-        // A request adds one revision at most. A restored cluster begins with a new log, and with its revisions.
+        // A request adds one revision at most. A restored cluster has a new WAL but keeps its revisions, so its revision exceeds its index.
         let began_empty = !self.is_imported()
             && self.described().all(|full| full.revision.unsigned_abs() <= full.at_most.saturating_add(1));
         let is_earlier = other.end().is_some() && other.end() <= self.end();
         began_empty && is_earlier && other.id.cluster != self.id.cluster && other.replaced().is_none()
     }
 
-    /// Returns when another timeline took its place, unless it went on afterwards.
+    /// Returns when another timeline replaced this timeline, unless this timeline has later backups.
     pub(crate) fn replaced(&self) -> Option<Timestamp> {
         let end = self.end();
         let times = self.labels.iter().filter_map(|label| match label {
@@ -129,8 +132,10 @@ impl History {
     pub(crate) fn periods(&self) -> Vec<Period> {
         let mut unmarked: Vec<Unmarked> = self.unmarked().collect();
         unmarked.sort_unstable();
+
         let taken = self.timeline.fulls.iter().map(|full| full.taken.as_second());
         let mut seconds: Vec<(i64, i64)> = taken.map(|second| (second, second)).collect();
+
         for Period { mut from, until } in self.runs.periods(&self.timeline.fulls) {
             for gap in unmarked.iter().filter(|gap| gap.from < until) {
                 seconds.push((round_up(from), gap.last_known().as_second().min(until.as_second())));
@@ -146,19 +151,20 @@ impl History {
             before.1 = if follows { before.1.max(next.1) } else { before.1 };
             follows
         });
+
         let time = |second| Timestamp::from_second(second).unwrap_or(Timestamp::MAX);
         seconds.into_iter().map(|(from, until)| Period { from: time(from), until: time(until) }).collect()
     }
 
     /// Returns the parts that have the marks around a time.
     pub(crate) fn parts_around(&self, time: Timestamp) -> Vec<Part> {
-        // A part without marks has the time of the one before it, so the first part with a time has its mark.
+        // A part without marks has the time of the previous part, so the first part with a time has the mark of that time.
         let parts = || self.timeline.parts.iter().copied();
         let before = parts().filter(|part| part.until < time).rev().max_by_key(|part| part.until);
         let later = || parts().filter(|part| part.until >= time);
         let after = later().min_by_key(|part| part.until);
 
-        // Parts of two members can overlap. The one that ends first may begin after the time.
+        // Parts of two members can overlap. The part that ends first may begin after the time.
         let overlapping = later().min_by_key(|part| (part.first, part.until));
         before.into_iter().chain(overlapping.filter(|part| Some(*part) != after)).chain(after).collect()
     }

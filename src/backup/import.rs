@@ -1,4 +1,4 @@
-//! Puts a snapshot file into a store, as a timeline of its own.
+//! Puts a snapshot file into a store, as a separate timeline.
 
 use std::fs::File;
 use std::io::{self, Read as _};
@@ -33,7 +33,7 @@ pub(crate) enum ImportError {
     Taken,
 }
 
-/// Returns the id that selects the snapshot. A snapshot doesn't name its cluster, so the id follows from its checksum.
+/// Imports a snapshot, and returns the id that selects the snapshot. A snapshot doesn't name its cluster, so the id is derived from the checksum.
 pub(crate) async fn import(
     file: &SnapshotFile,
     store: &Store,
@@ -42,13 +42,16 @@ pub(crate) async fn import(
     let checksum = file.checksum()?;
     file.visit(0, |change| change.decode().map(drop)).map_err(FileError::from)?;
     let id = ClusterId(checksum.as_ref().first_chunk().copied().map_or(0, u64::from_be_bytes));
+
     let catalog = Catalog::read(store).await?;
     if catalog.find(id).is_some_and(|history| !history.timeline.fulls.is_empty()) {
         return Ok(id);
     }
+
     let modified = Timestamp::try_from(file.original.metadata()?.modified()?).unwrap_or(Timestamp::MAX);
     let limit = latest_date(&catalog);
-    let full = name(file.position, modified.min(limit.unwrap_or_else(Timestamp::now)), &catalog);
+    let full = name_snapshot(file.position, modified.min(limit.unwrap_or_else(Timestamp::now)), &catalog);
+
     store.create(&Label::Imported.name(id), Bytes::new()).await?;
     if limit.is_some() {
         store.create(&Label::Replaced(now_in_seconds()).name(id), Bytes::new()).await?;
@@ -61,6 +64,7 @@ pub(crate) async fn import(
         let read = content.by_ref().take(BLOCK as u64).read_to_end(&mut piece);
         read.map(|length| (length > 0).then_some(piece)).map_err(Into::into).transpose()
     });
+
     let mut upload = store.upload(&full.snapshot_name())?;
     let (size, sha256) = match copy(stream::iter(pieces), &mut upload, &file.original.to_string_lossy()).await
     {
@@ -70,9 +74,11 @@ pub(crate) async fn import(
             return Err(error.into());
         }
     };
+
     if !upload.finish_if_new().await? {
         return Err(ImportError::Taken);
     }
+
     let etcd = database::cluster_version(&file.database).ok().flatten().unwrap_or_default();
     let description = Metadata {
         version: VERSION,
@@ -88,15 +94,14 @@ pub(crate) async fn import(
     Ok(id)
 }
 
-/// Returns the latest date of an import, if the store has backups. Copying makes a file look new, so that is before their newest one.
-/// It is also before all of etcd-backup-restore, whose deltas would otherwise be applied to the import.
+/// Returns the latest time that an import may get, if the store has backups. Copying makes a file look new, so the limit is before the store's newest backup. The limit is also before all backups of etcd-backup-restore, whose deltas would otherwise be applied to the import.
 fn latest_date(catalog: &Catalog) -> Option<Timestamp> {
     let foreign = catalog.foreign().into_iter().filter_map(|name| Some(druid::Snapshot::parse(&name)?.taken));
     let own = catalog.histories.iter().filter(|history| !history.is_imported()).filter_map(History::end);
     foreign.chain(own.max()).min().map(|limit| limit - SignedDuration::from_secs(1))
 }
 
-fn name(Position { index, revision }: Position, taken: Timestamp, catalog: &Catalog) -> Full {
+fn name_snapshot(Position { index, revision }: Position, taken: Timestamp, catalog: &Catalog) -> Full {
     let taken = Timestamp::from_second(taken.as_second().max(0)).unwrap_or_default();
     let mut full = Full { at_least: index, at_most: index, revision, taken };
     while catalog.snapshots.contains_key(&full.snapshot_name()) {

@@ -1,4 +1,4 @@
-//! Reads the databases of two moments, by one replay if the later one follows from the same snapshot.
+//! Reads the databases of two moments, with a single replay if both moments follow from the same snapshot.
 //!
 //! The WAL has requests, not results, so a difference needs two databases. The replay pauses at the first moment, and the
 //! file is read directly.
@@ -8,6 +8,7 @@ use std::path::Path;
 
 use super::cursor::{Cursor, Harvest, Wal};
 use super::error::RecoveryError;
+use super::history::History;
 use super::object::Full;
 use super::plan::Refusal;
 use super::prepared::{Prepared, Source, Start};
@@ -51,8 +52,7 @@ impl Visitor<'_> {
         })
     }
 
-    /// Reads one or two moments. `harvest` gets the database before each compaction in between. Without a later moment, that goes on
-    /// as far as the WAL can be read, and it gets the last database, too.
+    /// Reads one or two moments. `harvest` gets the database before each compaction in between. Without a later moment, the replay continues as far as the WAL can be read, and `harvest` also gets the last database.
     pub(crate) async fn visit<T>(
         &self,
         (from, to): (&Prepared, Option<&Prepared>),
@@ -60,75 +60,52 @@ impl Visitor<'_> {
         harvest: Option<Harvest<'_>>,
     ) -> Result<(Visited<T>, Option<Visited<T>>), RecoveryError> {
         let Source::Wal { history, fulls, last: first } = &from.source else {
-            return self.apart(from, to, read).await;
+            return self.visit_separately(from, to, read).await;
         };
 
         let last = match to.map(|to| &to.source) {
             None if harvest.is_some() => None,
             Some(Source::Wal { history: other, fulls: later, last }) if history.id == other.id => {
-                let leads_on = |(own, its): (&Full, &Full)| {
-                    own == its
-                        || (harvest.is_some()
-                            && own.taken < its.taken
-                            && history.reach(own).0 >= history.reach(its).0)
+                let leads_on = match (fulls.first(), later.first()) {
+                    (Some(own), Some(next)) => {
+                        own == next
+                            || (harvest.is_some()
+                                && own.taken < next.taken
+                                && history.reach(own).0 >= history.reach(next).0)
+                    }
+                    _ => false,
                 };
 
-                if !fulls.first().zip(later.first()).is_some_and(leads_on) {
-                    return self.apart(from, to, read).await;
+                if !leads_on {
+                    return self.visit_separately(from, to, read).await;
                 }
                 *last
             }
-            _ => return self.apart(from, to, read).await,
+            _ => return self.visit_separately(from, to, read).await,
         };
 
-        if first.zip(last).is_some_and(|(first, last)| first > last) {
+        if let (Some(first), Some(last)) = (*first, last)
+            && first > last
+        {
             return Err(RecoveryError::Reversed);
         }
 
         let Self { store, tools, scratch, progress } = *self;
         let recovery = Recovery { store, cluster: history.directory(), tools, scratch, progress };
-        let Start { full, base, mut skipped, .. } = from.download_first(&recovery, fulls).await?;
+        let Start { full, base, skipped, .. } = from.download_first(&recovery, fulls).await?;
         let mut cursor = Cursor::new(&recovery, base, Wal::fetch(store, history, &full, last));
         let ends_early = last.is_some() && to.is_some_and(|to| to.target != Target::Latest);
-        let mut visit = async |cursor: &mut Cursor<'_>, moment: &Prepared, index: Option<u64>| {
-            let advanced = match index {
-                Some(index) if index < cursor.index && moment.target != from.target => {
-                    Err(RecoveryError::Reversed)
-                }
-                Some(index) => cursor.advance_to(index).await.map_err(Into::into),
-                None => cursor.advance_to_target(moment.target).await,
-            };
 
-            advanced.map_err(|error| match error {
-                RecoveryError::Refused(Refusal::LateRevision { .. }) if ends_early => RecoveryError::Reversed,
-                other => other.after(cursor.index),
-            })?;
+        let mut replay = SharedReplay { history, full, first_target: from.target, ends_early, skipped };
 
-            let (database, revision) = cursor.pause().await?;
-            match moment.target {
-                Target::Revision(expected) if revision > expected && moment.target != from.target => {
-                    Err(RecoveryError::Reversed)
-                }
-                Target::Revision(expected) if revision != expected => {
-                    Err(RecoveryError::Revision { found: revision, expected })
-                }
-                _ => {
-                    let marks: Vec<Mark> = cursor.read.iter().flat_map(|(_, marks)| marks.clone()).collect();
-                    let time = Prepared::time_of_state(moment.target, history, &full, &marks, cursor.index);
-                    let content = read(&database).map_err(RecoveryError::Keys)?;
-                    Ok(Visited { content, revision, time, skipped: std::mem::take(&mut skipped) })
-                }
-            }
-        };
-
-        let earlier = visit(&mut cursor, from, *first).await?;
+        let earlier = replay.read_moment(&mut cursor, from, *first, read).await?;
         cursor.harvest = harvest;
         if let Some(to) = to {
-            return Ok((earlier, Some(visit(&mut cursor, to, last).await?)));
+            return Ok((earlier, Some(replay.read_moment(&mut cursor, to, last, read).await?)));
         }
 
         match cursor.advance_to_target(Target::Latest).await {
-            // The earlier moment doesn't need that part.
+            // The earlier moment doesn't need the unreadable part.
             Err(RecoveryError::Replay(error))
                 if error.is_about_object() || matches!(error, ReplayError::TooOld { .. }) => {}
             advanced => advanced?,
@@ -140,7 +117,7 @@ impl Visitor<'_> {
     }
 
     /// Recovers each moment by itself.
-    async fn apart<T>(
+    async fn visit_separately<T>(
         &self,
         from: &Prepared,
         to: Option<&Prepared>,
@@ -149,12 +126,68 @@ impl Visitor<'_> {
         let earlier = self.one(from, read).await?;
         let Some(to) = to else { return Ok((earlier, None)) };
         let later = self.one(to, read).await?;
-        let is_one_history = from.history().map(|it| it.id) == to.history().map(|it| it.id);
+        let is_one_history =
+            from.history().map(|history| history.id) == to.history().map(|history| history.id);
         let is_reversed = if is_one_history {
             earlier.revision > later.revision
         } else {
             earlier.time.from > later.time.until
         };
         if is_reversed { Err(RecoveryError::Reversed) } else { Ok((earlier, Some(later))) }
+    }
+}
+
+/// A replay from one snapshot that passes both moments.
+struct SharedReplay<'a> {
+    history: &'a History,
+    full: Full,
+    /// The target of the earlier moment.
+    first_target: Target,
+    /// Whether the replay stops at the later moment, before the end of the WAL.
+    ends_early: bool,
+    /// Why newer snapshots weren't used. The first moment that is read takes these errors.
+    skipped: Vec<ReplayError>,
+}
+
+impl SharedReplay<'_> {
+    /// Advances the cursor to a moment, and reads the database. `index` is the moment's last entry, if known.
+    async fn read_moment<T>(
+        &mut self,
+        cursor: &mut Cursor<'_>,
+        moment: &Prepared,
+        index: Option<u64>,
+        read: &mut impl FnMut(&Path) -> io::Result<T>,
+    ) -> Result<Visited<T>, RecoveryError> {
+        let advanced = match index {
+            Some(index) if index < cursor.index && moment.target != self.first_target => {
+                Err(RecoveryError::Reversed)
+            }
+            Some(index) => cursor.advance_to(index).await.map_err(Into::into),
+            None => cursor.advance_to_target(moment.target).await,
+        };
+
+        advanced.map_err(|error| match error {
+            RecoveryError::Refused(Refusal::LateRevision { .. }) if self.ends_early => {
+                RecoveryError::Reversed
+            }
+            other => other.after(cursor.index),
+        })?;
+
+        let (database, revision) = cursor.pause().await?;
+        match moment.target {
+            Target::Revision(expected) if revision > expected && moment.target != self.first_target => {
+                Err(RecoveryError::Reversed)
+            }
+            Target::Revision(expected) if revision != expected => {
+                Err(RecoveryError::Revision { found: revision, expected })
+            }
+            _ => {
+                let marks: Vec<Mark> = cursor.read.iter().flat_map(|(_, marks)| marks.clone()).collect();
+                let time =
+                    Prepared::time_of_state(moment.target, self.history, &self.full, &marks, cursor.index);
+                let content = read(&database).map_err(RecoveryError::Keys)?;
+                Ok(Visited { content, revision, time, skipped: std::mem::take(&mut self.skipped) })
+            }
+        }
     }
 }

@@ -1,4 +1,4 @@
-//! Empty objects whose names say something about a timeline. Releases that don't know one ignore it.
+//! Empty objects whose names state a fact about a timeline. A release ignores the labels that it doesn't know.
 
 use jiff::Timestamp;
 
@@ -11,27 +11,28 @@ use crate::member::ClusterId;
 /// A fact about a timeline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Label {
-    /// It is a later timeline of this cluster.
+    /// The timeline is a later timeline of this cluster.
     TimelineOf(ClusterId),
-    /// Another timeline took its place at this time, in seconds.
+    /// Another timeline replaced the timeline at this time, in seconds.
     Replaced(Timestamp),
-    /// It consists of a snapshot file, and its id is no cluster's.
+    /// The timeline consists of a snapshot file, and its id is no cluster's id.
     Imported,
-    /// Its entries of this time have no marks.
+    /// The timeline's entries of this time have no marks.
     Unmarked(Unmarked),
     /// The cluster had this hash.
     Hash(Check),
 }
 
 impl Label {
-    /// Returns its name, in the directory of a timeline.
+    /// Returns the label's object name, in the directory of a timeline.
     pub(super) fn name(&self, id: ClusterId) -> String {
         match self {
             Self::TimelineOf(cluster) => format!("{}/timeline-of-{cluster}", Note::directory(id)),
             Self::Replaced(at) => format!("{}/replaced-{}", Note::directory(id), at.as_second()),
             Self::Imported => format!("{}/imported", Note::directory(id)),
             Self::Unmarked(Unmarked { from, until, before, after }) => {
-                let (from, until) = (from.as_millisecond(), until.as_millisecond());
+                let from = from.as_millisecond();
+                let until = until.as_millisecond();
                 format!("{OWN}/{id}/unmarked/{before}-{after}-{from}-{until}")
             }
             Self::Hash(Check { index, hash: KeyHash { revision, hash, compacted } }) => {
@@ -57,7 +58,8 @@ impl Label {
             Self::Unmarked(Unmarked { from: time(from)?, until: time(until)?, before, after })
         } else {
             let [index, revision, compacted, hash] = numbers(path.strip_prefix("hash/")?)?;
-            let (revision, compacted) = (signed(revision)?, signed(compacted)?);
+            let revision = signed(revision)?;
+            let compacted = signed(compacted)?;
             Self::Hash(Check { index, hash: KeyHash { revision, hash: hash.try_into().ok()?, compacted } })
         };
         Some((id.parse().ok()?, label))

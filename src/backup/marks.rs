@@ -1,7 +1,6 @@
 //! Finds the entry of a time. The WAL has no times, so the backup notes once a second which entry its member has applied.
 //!
-//! A mark is made after a linearizable read, and has the time at which etcd's answer arrived. So it contains no later
-//! write, and every write from [`LATENCY`] before it.
+//! A mark is made after a linearizable read, and has the time at which etcd's answer arrived. So a mark covers no later write, and every write that is at least [`LATENCY`] older.
 
 use std::time::Duration;
 
@@ -17,25 +16,29 @@ pub(super) const SLACK: i64 = 2000;
 /// A time in which entries were written and no marks were made.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Unmarked {
-    /// Time of the mark before it.
+    /// Time of the mark before the gap.
     pub(crate) from: Timestamp,
-    /// Time of the mark after it.
+    /// Time of the mark after the gap.
     pub(crate) until: Timestamp,
-    /// Index of the mark before it.
+    /// Index of the mark before the gap.
     pub(crate) before: u64,
-    /// Index of the mark after it.
+    /// Index of the mark after the gap.
     pub(crate) after: u64,
 }
 
 impl Unmarked {
-    /// Returns the time between two marks that follow each other, if its state isn't known throughout.
+    /// Returns the gap between two consecutive marks, if the state isn't known throughout.
     fn between(earlier: &Mark, later: &Mark) -> Option<Self> {
         let is_unknown = later.time.saturating_sub(earlier.time) > SLACK && later.index > earlier.index;
-        let (from, until) = (time_of(earlier), time_of(later));
-        is_unknown.then_some(Self { from, until, before: earlier.index, after: later.index })
+        is_unknown.then_some(Self {
+            from: time_of(earlier),
+            until: time_of(later),
+            before: earlier.index,
+            after: later.index,
+        })
     }
 
-    /// Returns the last time that the mark before it stands for.
+    /// Returns the last time that the mark before the gap stands for.
     pub(super) fn last_known(&self) -> Timestamp {
         Timestamp::from_millisecond(self.from.as_millisecond() + SLACK).unwrap_or(self.from)
     }
@@ -51,12 +54,12 @@ pub(crate) fn time_of(mark: &Mark) -> Timestamp {
     Timestamp::from_millisecond(mark.time).unwrap_or(Timestamp::UNIX_EPOCH)
 }
 
-/// Returns the unmarked times among marks that are in the order of their times.
+/// Returns the unmarked times among marks that are sorted by time.
 pub(super) fn find_unmarked(marks: &[Mark]) -> impl Iterator<Item = Unmarked> {
     marks.iter().zip(marks.iter().skip(1)).filter_map(|(earlier, later)| Unmarked::between(earlier, later))
 }
 
-/// Returns the index of the last entry that was applied at a time. The error is `None` if the marks don't surround it.
+/// Returns the index of the last entry that was applied at a time. The error is `None` if the marks don't surround the time.
 pub(super) fn index_at(marks: &[Mark], time: Timestamp) -> Result<u64, Option<Unmarked>> {
     let (earlier, later): (Vec<Mark>, Vec<Mark>) = marks.iter().partition(|mark| time_of(mark) <= time);
     let index = earlier.iter().map(|mark| mark.index).max().ok_or(None)?;
@@ -69,8 +72,7 @@ pub(super) fn index_at(marks: &[Mark], time: Timestamp) -> Result<u64, Option<Un
     Unmarked::between(&last, next).map_or(Ok(index), |unmarked| Err(Some(unmarked)))
 }
 
-/// Returns the lowest and the highest revision that the state after an entry can have, by two marks of one member that
-/// follow each other.
+/// Returns the lowest and the highest revision that the state after an entry can have, by two consecutive marks of one member.
 ///
 /// etcd reads a status' revision before its index. The revision can include the entry that is being applied, and an
 /// entry adds one revision at most.
@@ -88,14 +90,14 @@ mod tests {
         Mark { time: second * 1000, index, revision: 100 + i64::try_from(index).unwrap() }
     }
 
-    fn at(second: i64) -> Timestamp {
+    fn at_second(second: i64) -> Timestamp {
         Timestamp::from_second(second).unwrap()
     }
 
     #[test]
     fn time_needs_a_recent_mark_or_an_idle_cluster() {
         let marks = [mark(10, 5), mark(11, 7), mark(300, 7), mark(301, 8), mark(400, 90)];
-        let outage = Unmarked { from: at(301), until: at(400), before: 8, after: 90 };
+        let outage = Unmarked { from: at_second(301), until: at_second(400), before: 8, after: 90 };
         assert_eq!(find_unmarked(&marks).collect::<Vec<_>>(), [outage]);
 
         for (second, expected) in [
@@ -108,8 +110,8 @@ mod tests {
             (400, Ok(90)),
             (403, Err(None)),
         ] {
-            assert_eq!(index_at(&marks, at(second)), expected, "{second}");
-            assert_eq!(outage.contains(at(second)), expected == Err(Some(outage)), "{second}");
+            assert_eq!(index_at(&marks, at_second(second)), expected, "{second}");
+            assert_eq!(outage.contains(at_second(second)), expected == Err(Some(outage)), "{second}");
         }
     }
 

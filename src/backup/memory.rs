@@ -2,19 +2,19 @@
 
 use std::fs;
 
-/// Higher limits mean that there is none: cgroup v1 has no word for that.
-const UNLIMITED: u64 = 1 << 50;
+/// A higher limit means no limit, since cgroup v1 has no word for unlimited.
+const UNLIMITED_BYTES: u64 = 1 << 50;
 
-/// Returns the limit of this process' cgroup in bytes, if it has one.
+/// Returns the limit of this process' cgroup in bytes, or `None` without a limit.
 pub(crate) fn limit() -> Option<u64> {
     let groups = fs::read_to_string("/proc/self/cgroup").ok()?;
     let limits = limit_files(&groups)
         .into_iter()
         .filter_map(|file| fs::read_to_string(file).ok()?.trim().parse().ok());
-    limits.filter(|limit| *limit < UNLIMITED).min()
+    limits.filter(|limit| *limit < UNLIMITED_BYTES).min()
 }
 
-/// Returns how much memory the machine has left, in bytes, if the system says so.
+/// Returns the machine's available memory in bytes, if the system reports that figure.
 pub(crate) fn available() -> Option<u64> {
     let text = fs::read_to_string("/proc/meminfo").ok()?;
     let kilobytes = text.lines().find_map(|line| line.strip_prefix("MemAvailable:")?.strip_suffix("kB"))?;

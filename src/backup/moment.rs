@@ -4,7 +4,7 @@ use super::timeline::{Target, Timeline};
 pub use crate::util::moment::{Moment, NoMoment};
 
 impl Moment {
-    /// Returns the backups of its cluster, given those of all clusters in the order of their newest backup.
+    /// Returns the timeline that has the moment. `timelines` has all clusters, ordered by their newest backup.
     #[deprecated = "use `etcd-warden backup` instead"]
     pub fn timeline(&self, mut timelines: Vec<Timeline>) -> Option<Timeline> {
         let at = match (self.cluster, self.target) {

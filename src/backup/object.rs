@@ -1,5 +1,4 @@
-//! The names of objects in a store. They contain everything that is needed to know which moments can be recovered, so
-//! that a list of names is enough for that.
+//! The names of objects in a store. A list of the names is enough to know which moments can be recovered.
 
 use jiff::Timestamp;
 
@@ -7,27 +6,27 @@ use crate::member::ClusterId;
 
 /// A full snapshot.
 ///
-/// A snapshot contains a little more than its member had applied when it was requested. So two numbers limit it.
+/// A snapshot contains a little more than its member had applied at the request. So the last entry is known only within two bounds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Full {
-    /// Index of the last entry that it contains at least.
+    /// The lower bound for the index of the snapshot's last entry.
     pub at_least: u64,
-    /// Index of the last entry that it can contain.
+    /// The upper bound for the index of the snapshot's last entry.
     pub at_most: u64,
-    /// Revision when it was requested.
+    /// The revision when the snapshot was requested.
     pub revision: i64,
-    /// When it was taken, in seconds.
+    /// When the snapshot was taken, in seconds.
     pub taken: Timestamp,
 }
 
-/// A part of a cluster's log.
+/// A part of a cluster's WAL.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Part {
-    /// Index of its first entry.
+    /// Index of the part's first entry.
     pub first: u64,
-    /// Index of its last entry. It is `first - 1` if nothing was written for a while.
+    /// Index of the part's last entry, or `first - 1` if nothing was written for a while.
     pub last: u64,
-    /// Until when it contains everything, in milliseconds.
+    /// The time until which the part contains every entry, in milliseconds.
     pub until: Timestamp,
 }
 
@@ -36,26 +35,26 @@ pub struct Part {
 pub enum Object {
     /// The description of a full snapshot.
     Full(ClusterId, Full),
-    /// A part of the log.
+    /// A part of the WAL.
     Part(ClusterId, Part),
     /// A note to the program that backs the cluster up.
     Note(ClusterId, Note),
 }
 
-/// A note about the backups of a cluster. Its name says everything, and the object is empty.
+/// A note about the backups of a cluster. The object is empty, and its name has all the information.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Note {
     /// A full snapshot was asked for at this time, in seconds.
     FullWanted(Timestamp),
-    /// A program that backed the cluster up has ended at this time, in seconds, after it had uploaded everything.
+    /// A backup process has exited at this time, in seconds, after uploading everything.
     Ended(Timestamp),
-    /// The member whose log is uploaded has led the cluster since this time, in seconds. A follower takes over.
+    /// The member whose WAL is uploaded has led the cluster since this time, in seconds. A follower takes over.
     Leads(Timestamp),
-    /// The backup was recovered, and was what the cluster had contained.
+    /// The backup was recovered, and matched the cluster's content.
     Verified {
         /// The newest moment that was recovered, in seconds.
         until: Timestamp,
-        /// When, in seconds.
+        /// When the backup was verified, in seconds.
         at: Timestamp,
     },
 }
@@ -66,7 +65,7 @@ pub const SNAPSHOTS: &str = "v2";
 pub const OWN: &str = "warden";
 
 impl Full {
-    /// Returns the name of the snapshot itself, as etcd-backup-restore writes it.
+    /// Returns the name of the snapshot itself, in the form that etcd-backup-restore uses.
     pub fn snapshot_name(&self) -> String {
         format!("{SNAPSHOTS}/Full-00000000-{:08}-{}.gz", self.revision, self.taken.as_second())
     }
@@ -79,15 +78,15 @@ impl Full {
 }
 
 impl Part {
-    /// Returns the directory of a cluster's log.
+    /// Returns the directory of a cluster's WAL.
     pub fn directory(cluster: ClusterId) -> String {
         format!("{OWN}/{cluster}/log")
     }
 
-    /// Returns its name.
+    /// Returns the part's object name.
     pub fn name(&self, cluster: ClusterId) -> String {
         let Self { first, last, until } = self;
-        // With leading zeros, a list of names is in the order of the log.
+        // With leading zeros, a list of names is in the order of the WAL.
         format!("{}/{first:016}-{last:016}-{}.gz", Self::directory(cluster), until.as_millisecond())
     }
 }
@@ -98,7 +97,7 @@ impl Note {
         format!("{OWN}/{cluster}/note")
     }
 
-    /// Returns its name.
+    /// Returns the note's object name.
     pub fn name(&self, cluster: ClusterId) -> String {
         let directory = Self::directory(cluster);
         match self {
@@ -111,7 +110,7 @@ impl Note {
         }
     }
 
-    /// Returns when a program has ended, if that is what it says.
+    /// Returns the time of a [`Note::Ended`], and `None` for other notes.
     pub const fn ended(&self) -> Option<Timestamp> {
         match self {
             Self::Ended(at) => Some(*at),
@@ -143,7 +142,9 @@ impl Object {
     /// Parses a name. Returns `None` for objects of other programs, and of later releases.
     pub fn parse(name: &str) -> Option<Self> {
         let mut path = name.strip_prefix(OWN)?.strip_prefix('/')?.split('/');
-        let (cluster, kind, file) = (path.next()?.parse().ok()?, path.next()?, path.next()?);
+        let cluster = path.next()?.parse().ok()?;
+        let kind = path.next()?;
+        let file = path.next()?;
         if path.next().is_some() {
             return None;
         }
@@ -166,7 +167,7 @@ impl Object {
     }
 }
 
-/// Parses so many numbers, with hyphens between them.
+/// Parses exactly `N` numbers that are separated by hyphens.
 pub(super) fn numbers<const N: usize>(text: &str) -> Option<[u64; N]> {
     let numbers: Option<Vec<u64>> = text.split('-').map(|number| number.parse().ok()).collect();
     numbers?.try_into().ok()

@@ -1,4 +1,4 @@
-//! Requests a full snapshot by a note in the store, and waits for it.
+//! Requests a full snapshot by a note in the store, and waits for the snapshot.
 
 use std::time::Duration;
 
@@ -12,14 +12,14 @@ use super::store::{Store, StoreError};
 use crate::util::time::next_second;
 
 /// Time between two listings of the store.
-const POLL: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// After this time without an answer, no program backs the cluster up.
 pub(crate) const NO_ANSWER: Duration = Duration::from_mins(10);
 
 /// A stored request for a full snapshot.
 pub(crate) struct SnapshotRequest<'a> {
     store: &'a Store,
-    /// The timeline as it was before the request.
+    /// The timeline before the request.
     history: &'a History,
     at: Timestamp,
 }
@@ -27,7 +27,7 @@ pub(crate) struct SnapshotRequest<'a> {
 impl<'a> SnapshotRequest<'a> {
     /// Writes the note.
     pub(crate) async fn send(store: &'a Store, history: &'a History) -> Result<Self, StoreError> {
-        // Names have whole seconds. A snapshot with a later one than the note has begun after it.
+        // Names have whole seconds. A snapshot with a later second than the note has begun after the note.
         let now = Timestamp::now();
         let fraction = Duration::from_nanos(now.subsec_nanosecond().unsigned_abs().into());
         sleep(Duration::from_secs(1).saturating_sub(fraction)).await;
@@ -41,7 +41,7 @@ impl<'a> SnapshotRequest<'a> {
     pub(crate) async fn wait(&self) -> Result<Option<Full>, StoreError> {
         let since = Instant::now();
         loop {
-            sleep(POLL).await;
+            sleep(POLL_INTERVAL).await;
             let snapshot = self.find_snapshot().await?;
             if snapshot.is_some() || since.elapsed() > NO_ANSWER {
                 return Ok(snapshot);
@@ -53,7 +53,7 @@ impl<'a> SnapshotRequest<'a> {
         let directory = self.history.directory();
         let before = &self.history.timeline.fulls;
 
-        // The note is deleted when it is done, if the credentials may delete.
+        // The note is deleted once the snapshot is taken, if the credentials may delete.
         let note = Object::Note(directory, Note::FullWanted(self.at));
         let notes = self.store.list_after(&Note::directory(directory), "").await?;
         let is_done = notes.iter().all(|listed| listed.object != note);

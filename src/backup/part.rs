@@ -1,4 +1,4 @@
-//! The format of a part of the log: compressed with gzip, a header, then entries and marks, each after its length.
+//! The format of a part of the WAL: a header, then entries and marks, each prefixed with its length, all compressed with gzip.
 //!
 //! `proto/backup.proto` defines the messages. Entries have no time, so marks say which entry the member had applied at
 //! which time.
@@ -19,37 +19,35 @@ use crate::pb::backuppb::{Header, Mark, Record};
 /// The version of the format.
 const VERSION: u32 = 1;
 
-/// Maximum size of a part when it is uncompressed, in bytes. A part is a few megabytes, and a single entry more than
-/// that.
+/// Maximum uncompressed size of a part, in bytes. A usual part has a few megabytes, but a single entry can be larger.
 const SIZE_MAX: u64 = 2 << 30;
 /// How much is compressed at once, in bytes.
-const BUFFER: usize = 256 * 1024;
+const BUFFER_BYTES: usize = 256 * 1024;
 
 /// The content of a part.
 #[derive(Clone, Debug, PartialEq)]
 pub struct PartContent {
-    /// Whose log it is.
+    /// The cluster and the member that the WAL belongs to.
     pub header: Header,
-    /// Its entries and marks, in the order in which they were written.
+    /// The entries and marks, in the order of writing.
     pub records: Vec<Record>,
 }
 
 /// Why a part can't be read.
 #[derive(Debug, thiserror::Error)]
 pub enum PartError {
-    /// It isn't compressed with gzip, it is cut off, or it was changed.
+    /// The part isn't compressed with gzip, is truncated, or was changed.
     #[error("it is damaged: {0}")]
     Damaged(#[from] io::Error),
     /// A message can't be read.
     #[error("it is damaged: {0}")]
     Message(#[from] prost::DecodeError),
-    /// A later release has written it in another format.
+    /// A later release has written the part in another format.
     #[error("it has format {0}: use the release of etcd-warden that has written it, or a later one")]
     Newer(u32),
 }
 
-/// Writes a part that begins with entry `first`. The log before it is complete until `since`. Returns the part with its
-/// description.
+/// Writes a part that begins with entry `first`. The WAL before that entry is complete until `since`. Returns the part's description and bytes.
 pub fn write<'r>(
     header: &Header,
     first: u64,
@@ -57,7 +55,7 @@ pub fn write<'r>(
     records: impl Iterator<Item = &'r Record>,
 ) -> io::Result<(object::Part, Bytes)> {
     // Each write is a call of the compressor, and entries are small.
-    let mut encoder = BufWriter::with_capacity(BUFFER, GzEncoder::new(Vec::new(), LEVEL));
+    let mut encoder = BufWriter::with_capacity(BUFFER_BYTES, GzEncoder::new(Vec::new(), LEVEL));
     encoder.write_all(&Header { version: VERSION, ..header.clone() }.encode_length_delimited_to_vec())?;
     let mut part = object::Part { first, last: first.saturating_sub(1), until: since };
     for record in records {
@@ -97,7 +95,7 @@ impl PartContent {
         self.marks().filter(|mark| mark.time <= time.as_millisecond()).map(|mark| mark.index).max()
     }
 
-    /// Returns its marks.
+    /// Returns the part's marks.
     pub(crate) fn marks(&self) -> impl DoubleEndedIterator<Item = Mark> {
         marks_of(self.records.iter())
     }
@@ -123,7 +121,7 @@ mod tests {
     use super::*;
     use crate::pb::walpb::Entry;
 
-    fn at(millisecond: i64) -> Timestamp {
+    fn at_millisecond(millisecond: i64) -> Timestamp {
         Timestamp::from_millisecond(millisecond).unwrap()
     }
 
@@ -141,19 +139,20 @@ mod tests {
     }
 
     fn part() -> (object::Part, Bytes) {
-        write(&header(), 5, at(0), [entry(5), mark(1000, 5), entry(6), mark(2000, 6)].iter()).unwrap()
+        write(&header(), 5, at_millisecond(0), [entry(5), mark(1000, 5), entry(6), mark(2000, 6)].iter())
+            .unwrap()
     }
 
     #[test]
     fn part_is_read_as_it_was_written() {
         let (part, bytes) = part();
-        assert_eq!(part, object::Part { first: 5, last: 6, until: at(2000) });
+        assert_eq!(part, object::Part { first: 5, last: 6, until: at_millisecond(2000) });
         let content = PartContent::read(&bytes).unwrap();
         assert_eq!((content.header.version, content.header.etcd.as_str()), (1, "3.6.16"));
         assert_eq!(content.records.len(), 4);
 
         for (time, index) in [(999, None), (1000, Some(5)), (1999, Some(5)), (9999, Some(6))] {
-            assert_eq!(content.index_at(at(time)), index, "{time}");
+            assert_eq!(content.index_at(at_millisecond(time)), index, "{time}");
         }
     }
 

@@ -1,7 +1,6 @@
-//! What a member has applied, and the store doesn't contain yet.
+//! The entries that a member has applied, and that the store doesn't contain yet.
 //!
-//! Several members can be backed up at the same time. Each uploads only what no other has uploaded, and the one that did so
-//! last is the first to do it again. So one of them works, and another takes its place when it fails.
+//! Several members can be backed up at the same time. Each member uploads only what no other member has uploaded, and the member that uploaded last is the first to upload again. So one member works, and another member takes over after a failure.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -13,8 +12,8 @@ use crate::pb::backuppb::record::Content;
 use crate::pb::backuppb::{Mark, Record};
 use crate::pb::walpb::Entry;
 
-/// After this time without a change, a part without entries says that there was none.
-const IDLE: Duration = Duration::from_mins(5);
+/// After this time without a change, a part without entries records that nothing has changed.
+const IDLE_PERIOD: Duration = Duration::from_mins(5);
 /// Size of a part that is uploaded at once, without compression, in bytes.
 pub const PART: usize = 8 * 1024 * 1024;
 
@@ -22,29 +21,29 @@ pub const PART: usize = 8 * 1024 * 1024;
 #[derive(Debug)]
 pub struct Pending {
     records: VecDeque<Record>,
-    /// Index of the entry after the last one that the store contains.
+    /// Index of the first entry that the store doesn't contain.
     first: u64,
-    /// When entries up to which index were added.
+    /// For each batch of entries, when the batch was added, and its last index.
     added: VecDeque<(Instant, u64)>,
     size: usize,
     /// When the store last got something.
     changed: Instant,
-    turn: Turn,
+    turn: UploadTurn,
 }
 
 /// When this member uploads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Turn {
-    /// In time: it was the last to upload.
+enum UploadTurn {
+    /// On time, because this member was the last to upload.
     Working,
-    /// Later, and only if no other member has done it.
+    /// Later, and only if no other member has uploaded.
     StandIn,
-    /// Before the one that works, in order to take its place.
+    /// Before the working member, in order to take over.
     TakesOver,
 }
 
-impl Turn {
-    /// Returns how long this member waits, in percent of the time of the one that works: with entries, and without.
+impl UploadTurn {
+    /// Returns how long this member waits, in percent of the working member's time: with entries, and without.
     const fn percent(self) -> (u32, u32) {
         match self {
             Self::Working => (100, 100),
@@ -60,33 +59,33 @@ impl Pending {
     ///
     /// `is_working` says that this member has just taken a full snapshot.
     pub fn new(first: u64, is_working: bool, now: Instant) -> Self {
-        let turn = if is_working { Turn::Working } else { Turn::StandIn };
+        let turn = if is_working { UploadTurn::Working } else { UploadTurn::StandIn };
         Self { records: VecDeque::new(), first, added: VecDeque::new(), size: 0, changed: now, turn }
     }
 
-    /// Returns the index of its first entry.
+    /// Returns the index of the first pending entry.
     pub fn first(&self) -> u64 {
         self.first
     }
 
-    /// Returns the index of the entry after its last one.
+    /// Returns the index after the last pending entry.
     pub fn next(&self) -> u64 {
         self.added.back().map_or(self.first, |(_, last)| last + 1)
     }
 
     /// Whether this member was the last to upload.
     pub fn is_working(&self) -> bool {
-        self.turn == Turn::Working
+        self.turn == UploadTurn::Working
     }
 
-    /// Has this member take the place of the one that works.
+    /// Makes this member take over from the working member.
     pub fn take_over(&mut self) {
-        self.turn = Turn::TakesOver;
+        self.turn = UploadTurn::TakesOver;
     }
 
-    /// Adds entries that follow, and what the member had applied when they were complete.
+    /// Adds the next entries, and the mark of what the member had applied when these entries were complete.
     pub fn add(&mut self, mut entries: Vec<Entry>, mark: Option<Mark>, now: Instant) {
-        // A member that lags reads entries that another one has uploaded.
+        // A member that lags reads entries that another member has uploaded.
         entries.retain(|entry| entry.index >= self.first);
         let mark = mark.filter(|mark| mark.index + 1 >= self.first);
         if let Some(last) = entries.last() {
@@ -96,7 +95,7 @@ impl Pending {
         self.size += entries.iter().map(|entry| entry.data.len()).sum::<usize>();
         self.records.extend(entries.into_iter().map(|entry| Record { content: Some(Content::Entry(entry)) }));
         if let Some(mark) = mark {
-            // The first mark of an index says when its entry was applied, and the last one until when nothing followed.
+            // The first mark of an index says when the entry was applied, and the last mark says until when nothing followed.
             let has_same_index = |record: &&Record| matches!(record.content, Some(Content::Mark(Mark { index, .. })) if index == mark.index);
             if self.records.iter().rev().take(2).filter(has_same_index).count() == 2 {
                 self.records.pop_back();
@@ -105,58 +104,51 @@ impl Pending {
         }
     }
 
-    /// Drops what the store contains by now, since another member has uploaded it.
+    /// Drops the records of a part that another member has uploaded.
     pub fn found(&mut self, part: &Part, now: Instant) {
         if part.first > self.first || part.last + 1 < self.first {
             return;
         }
 
-        if self.turn == Turn::Working {
-            self.turn = Turn::StandIn;
+        if self.turn == UploadTurn::Working {
+            self.turn = UploadTurn::StandIn;
         }
         self.drop_until(part, now);
     }
 
-    /// Returns all its records.
+    /// Returns all pending records.
     pub(super) fn records(&self) -> impl DoubleEndedIterator<Item = &Record> {
         self.records.iter()
     }
 
-    /// Returns its records up to an entry, without that.
+    /// Returns the pending records before the entry with an index.
     pub(super) fn records_before(&self, index: u64) -> impl DoubleEndedIterator<Item = &Record> {
         let is_later =
             |record: &Record| matches!(&record.content, Some(Content::Entry(entry)) if entry.index >= index);
         self.records.range(..self.records.iter().position(is_later).unwrap_or(self.records.len()))
     }
 
-    /// Returns the records to upload, or `None` if it is too early. At the end, everything is uploaded at once.
+    /// Returns the records to upload, or `None` if no upload is due. With `is_end`, all entries are due at once.
     pub fn due(&self, period: Duration, is_end: bool, now: Instant) -> Option<impl Iterator<Item = &Record>> {
         let (busy, idle) = self.turn.percent();
         let is_due = if let Some((added, _)) = self.added.front() {
             let is_large = self.size >= PART / 100 * busy as usize;
             is_end || is_large || now.duration_since(*added) >= period * busy / 100
         } else {
-            !self.records.is_empty() && now.duration_since(self.changed) >= IDLE * idle / 100
+            !self.records.is_empty() && now.duration_since(self.changed) >= IDLE_PERIOD * idle / 100
         };
         is_due.then(|| self.records.iter())
     }
 
     /// Drops what this member has uploaded.
     pub fn uploaded(&mut self, part: &Part, now: Instant) {
-        self.turn = Turn::Working;
+        self.turn = UploadTurn::Working;
         self.drop_until(part, now);
     }
 
     fn drop_until(&mut self, part: &Part, now: Instant) {
-        let (last, until) = (part.last, part.until.as_millisecond());
-        let is_stored = |record: &Record| match &record.content {
-            Some(Content::Entry(entry)) => entry.index <= last,
-            // A later mark of the last entry says until when nothing followed.
-            Some(Content::Mark(mark)) => mark.index < last || (mark.index == last && mark.time <= until),
-            None => true,
-        };
-
-        while self.records.front().is_some_and(is_stored) {
+        let last = part.last;
+        while self.records.front().is_some_and(|record| is_stored_in(part, record)) {
             if let Some(Record { content: Some(Content::Entry(entry)) }) = self.records.pop_front() {
                 self.size = self.size.saturating_sub(entry.data.len());
             }
@@ -168,6 +160,17 @@ impl Pending {
 
         self.first = self.first.max(last + 1);
         self.changed = now;
+    }
+}
+
+fn is_stored_in(part: &Part, record: &Record) -> bool {
+    match &record.content {
+        Some(Content::Entry(entry)) => entry.index <= part.last,
+        // A later mark of the last entry says until when nothing followed.
+        Some(Content::Mark(mark)) => {
+            mark.index < part.last || (mark.index == part.last && mark.time <= part.until.as_millisecond())
+        }
+        None => true,
     }
 }
 
@@ -261,8 +264,8 @@ mod tests {
             pending.add(Vec::new(), mark(4), start);
         }
 
-        assert_eq!(due(&pending, start + IDLE / 2), None);
-        assert_eq!(due(&pending, start + IDLE), Some(2), "the first mark and the last");
+        assert_eq!(due(&pending, start + IDLE_PERIOD / 2), None);
+        assert_eq!(due(&pending, start + IDLE_PERIOD), Some(2), "the first mark and the last");
         assert!(pending.due(PERIOD, true, start).is_none(), "nothing is lost without it");
     }
 

@@ -1,4 +1,4 @@
-//! Recovers a moment from whatever a store contains: the backups of this program, or those of etcd-druid.
+//! Recovers a moment from whatever a store contains: the backups of etcd-warden, or the backups of etcd-druid.
 
 use std::path::Path;
 
@@ -22,14 +22,14 @@ use crate::etcd::Minor;
 use crate::member::ClusterId;
 use crate::pb::backuppb::Mark;
 
-/// A plan, with what only the content of a few parts says.
+/// A plan, completed by the facts that only the content of a few parts shows.
 #[derive(Debug)]
 pub(crate) struct Prepared {
     pub(crate) target: Target,
     pub(crate) source: Source,
     /// No backup in the store leads to a higher revision.
     highest_revision: i64,
-    /// Whether another timeline has newer backups than its own.
+    /// Whether another timeline has newer backups than the plan's timeline.
     pub(crate) is_former: bool,
 }
 
@@ -42,11 +42,11 @@ pub(crate) enum Source {
     Druid { chain: druid::Chain, sizes: Vec<u64>, bypass: Option<druid::Chain> },
 }
 
-/// A recovered state, and which one it is.
+/// A recovered state, and its time.
 #[derive(Debug)]
 pub(crate) struct Outcome {
     pub(crate) recovered: Recovered,
-    /// The cluster had this state at some time in this period. It has no end if no mark follows the last entry.
+    /// The cluster had this state at some time in this period. The period has no end if no mark follows the last entry.
     pub(crate) time: Period,
     /// Why newer snapshots weren't used.
     pub(crate) skipped: Vec<ReplayError>,
@@ -74,7 +74,7 @@ impl Prepared {
             for history in &mut catalog.histories {
                 let last = history.indices().map(|(_, last)| last);
                 let newest = history.timeline.fulls.last().filter(|full| Some(history.reach(full).0) == last);
-                // If its end is cut off or can't be read, the timeline may have any revision.
+                // If the end of the WAL is cut off or can't be read, the timeline may have any revision.
                 if let Some(newest) = newest {
                     history.last_revision = read_last_revision(store, history, newest).await.ok();
                 }
@@ -100,7 +100,7 @@ impl Prepared {
         Ok(Self { target, source, highest_revision: highest_revision(&catalog), is_former })
     }
 
-    /// Returns the timeline that it is from, unless the backups are etcd-druid's.
+    /// Returns the timeline that the plan uses, or `None` if the backups are etcd-druid's.
     pub(crate) fn history(&self) -> Option<&History> {
         match &self.source {
             Source::Wal { history, .. } => Some(history),
@@ -108,7 +108,7 @@ impl Prepared {
         }
     }
 
-    /// Fails if the replay may show that a wanted revision isn't there. For those who can't afford to try.
+    /// Fails if a replay might not reach the wanted revision. For callers that can't afford to try the replay.
     pub(crate) async fn check_revision(&self, store: &Store) -> Result<(), RecoveryError> {
         let (Source::Wal { history, fulls, .. }, Target::Revision(wanted)) = (&self.source, self.target)
         else {
@@ -126,12 +126,13 @@ impl Prepared {
         if wanted > last { Err(Refusal::LateRevision { wanted, last }.into()) } else { Ok(()) }
     }
 
-    /// Returns the earliest minor of etcd that can recover the moment, by its snapshot and its last part.
+    /// Returns the earliest minor of etcd that can recover the moment, according to the snapshot and the last part.
     pub(crate) async fn least_minor(&self, store: &Store) -> Option<Minor> {
         let Source::Wal { history, fulls, last } = &self.source else { return None };
-        let (directory, full) = (history.directory(), fulls.first()?);
+        let directory = history.directory();
+        let full = fulls.first()?;
 
-        // The recovery has its own way with an object that can't be read.
+        // An unreadable object is no error here, since the recovery handles that case itself.
         let first = Minor::of_version(&read_description(store, directory, full).await.ok()?.etcd);
         let Some(part) = last.and_then(|_| parts_until(history, full, *last).pop()) else { return first };
         let Ok(content) = read_part(store, directory, &part).await else { return first };
@@ -150,11 +151,18 @@ impl Prepared {
         let recovery = Recovery { store, cluster, tools, scratch, progress };
         let (recovered, time, skipped, lacks_v2) = match &self.source {
             Source::Wal { history, fulls, last } => {
-                // While the snapshot is read. Mostly, the first one is used.
+                // The WAL is fetched while the snapshot is read. Mostly, the first snapshot is used.
                 let early = fulls.first().map(|best| Wal::fetch(store, history, best, *last));
                 let Start { full, base, skipped, lacks_v2 } = self.download_first(&recovery, fulls).await?;
-                let wal = early.filter(|_| fulls.first() == Some(&full));
-                let wal = wal.unwrap_or_else(|| Wal::fetch(store, history, &full, *last));
+                let wal = match early {
+                    Some(wal) if fulls.first() == Some(&full) => wal,
+                    early => {
+                        // The other snapshot needs other parts, so the first download stops.
+                        drop(early);
+                        Wal::fetch(store, history, &full, *last)
+                    }
+                };
+
                 let mut cursor = Cursor::new(&recovery, base, wal);
                 cursor.advance_to_target(self.target).await.map_err(|error| error.after(cursor.index))?;
 
@@ -202,7 +210,8 @@ impl Prepared {
         recovery: &Recovery<'_>,
         fulls: &[Full],
     ) -> Result<Start, RecoveryError> {
-        let (mut skipped, mut too_new) = (Vec::new(), None);
+        let mut skipped = Vec::new();
+        let mut too_new = None;
         for full in fulls {
             let (base, lacks_v2) = match recovery.download_full(full).await {
                 Ok((base, description)) => (base, description.lacks_v2),
@@ -212,7 +221,7 @@ impl Prepared {
                 }
                 Err(error) => return Err(error.into()),
             };
-            // A snapshot also contains what was written while it was requested, which its name doesn't show.
+            // A snapshot also contains the writes during its request, which its name doesn't show.
             too_new = match self.target {
                 Target::Revision(wanted) if base.revision > wanted => {
                     Some(Refusal::EarlyRevision { wanted, first: base.revision })
@@ -225,8 +234,10 @@ impl Prepared {
             };
         }
 
-        let empty = || Refusal::from(Unrecoverable::Empty(recovery.cluster));
-        Err(skipped.into_iter().next().map_or_else(|| too_new.unwrap_or_else(empty).into(), Into::into))
+        if let Some(damage) = skipped.into_iter().next() {
+            return Err(damage.into());
+        }
+        Err(too_new.unwrap_or_else(|| Unrecoverable::Empty(recovery.cluster).into()).into())
     }
 
     /// Returns when the cluster had the state after an entry.
@@ -240,18 +251,9 @@ impl Prepared {
         let (last, end) = history.reach(full);
         let from = marks.iter().rfind(|mark| mark.index <= index).map_or(full.taken, time_of).max(full.taken);
 
-        // A part that begins after the entry has only marks of it or of later ones. Without any, it has the time of the
-        // part before. One that overlaps, from another member, can have earlier marks.
-        let later = || {
-            let (before, after): (Vec<Part>, Vec<Part>) =
-                history.timeline.parts.iter().partition(|part| part.first <= index);
-            let known = before.iter().map(|part| part.until).fold(from, Timestamp::max);
-            after.iter().map(|part| part.until).find(|until| *until > known)
-        };
-
         let marked = marks.iter().find(|mark| mark.index >= index).map(time_of);
         let marked = marked.or_else(|| (index <= full.at_least).then_some(full.taken));
-        let (from, until) = match (target, marked.or_else(later)) {
+        let (from, until) = match (target, marked.or_else(|| find_time_after(history, index, from))) {
             (Target::Time(time), _) => (time, time),
             (_, None) => (from, Timestamp::MAX),
             // Entries after the last mark of a chain are younger than its end.
@@ -260,6 +262,16 @@ impl Prepared {
         };
         Period { from, until }
     }
+}
+
+/// Returns the time of the first part that has a mark of an entry or of a later entry, and is later than `from`.
+fn find_time_after(history: &History, index: u64, from: Timestamp) -> Option<Timestamp> {
+    // A part that begins after the entry has only marks of this entry or of later entries. A part without marks has the
+    // time of the previous part. An overlapping part, from another member, can have earlier marks.
+    let (before, after): (Vec<Part>, Vec<Part>) =
+        history.timeline.parts.iter().partition(|part| part.first <= index);
+    let known = before.iter().map(|part| part.until).fold(from, Timestamp::max);
+    after.iter().map(|part| part.until).find(|until| *until > known)
 }
 
 /// Returns the last entry that a moment contains. `None` for a revision.
@@ -290,7 +302,7 @@ pub(super) async fn find_index(
     }
 }
 
-/// Returns what a snapshot says about the time at which it was taken.
+/// Returns the mark that a snapshot implies for the time of the snapshot.
 pub(super) fn mark_of(full: &Full) -> Mark {
     Mark { time: full.taken.as_millisecond(), index: full.at_least, revision: full.revision }
 }
@@ -326,7 +338,8 @@ async fn recover_of_druid(
     let names = chain.changes.iter().map(|delta| delta.name.clone());
     let mut fetched = Prefetch::start(recovery.store, names.zip(sizes.iter().copied()));
     let base = recovery.download(&chain.full.name).await?;
-    let (mut expected, mut database) = (base.revision, Database::new(recovery, base.database));
+    let mut expected = base.revision;
+    let mut database = Database::new(recovery, base.database);
     let at = |time: Timestamp| Period { from: time, until: time };
 
     let mut time = at(chain.full.taken);

@@ -29,7 +29,7 @@ pub enum RecoverError {
     /// The moment isn't in the store.
     #[error(transparent)]
     Unrecoverable(#[from] Unrecoverable),
-    /// It can't be recovered.
+    /// The moment can't be replayed.
     #[error(transparent)]
     Replay(#[from] ReplayError),
     /// The store can't be read.
@@ -38,7 +38,7 @@ pub enum RecoverError {
     /// A file with changes of etcd-backup-restore is damaged.
     #[error("{name}: {fault}")]
     Changes {
-        /// Its name.
+        /// The delta's object name.
         name: String,
         /// What is wrong.
         fault: ChangesError,
@@ -71,13 +71,13 @@ pub async fn timeline(store: &Store, moment: Moment) -> Result<Timeline, Recover
     found.ok_or_else(|| RecoverError::None { store: store.location().to_string(), which })
 }
 
-/// Checks that a moment can be recovered. Returns the backups that contain it, or `None` if they are etcd-druid's.
+/// Checks that a moment can be recovered. Returns the timeline that contains the moment, or `None` if the backups are etcd-druid's.
 pub async fn check(store: &Store, moment: Moment) -> Result<Option<Timeline>, RecoverError> {
     let prepared = Prepared::read(store, moment, false).await?;
     Ok(prepared.history().map(|history| history.timeline.clone()))
 }
 
-/// Recovers a moment in `scratch`, an empty directory. With `of_druid`, it uses only the backups of etcd-druid.
+/// Recovers a moment in `scratch`, an empty directory. With `of_druid`, uses only the backups of etcd-druid.
 pub async fn recover(
     store: &Store,
     moment: Moment,

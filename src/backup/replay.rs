@@ -1,4 +1,4 @@
-//! What the steps of a recovery share: their inputs, their result and their errors.
+//! The inputs, the result and the errors that the steps of a recovery share.
 
 use std::fmt;
 use std::fs::File;
@@ -20,12 +20,12 @@ use crate::etcd::{Minor, Release};
 use crate::member::ClusterId;
 use crate::text::size;
 
-/// What happens during a recovery, for the person who waits for it.
+/// The progress of a recovery, for the person who waits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Progress {
-    /// A full snapshot is being read: so many bytes of so many.
+    /// A full snapshot is being read. Has the bytes read, and the total.
     Snapshot(u64, u64),
-    /// The log is being replayed: up to this entry of that one.
+    /// The WAL is being replayed. Has the current index, and the last index.
     Log(u64, u64),
 }
 
@@ -45,9 +45,9 @@ impl fmt::Display for Progress {
 pub struct Recovered {
     /// The file.
     pub database: PathBuf,
-    /// Index of the last entry of the original log that it contains.
+    /// Index of the last entry of the original WAL that the database contains.
     pub index: u64,
-    /// Its revision.
+    /// The database's revision.
     pub revision: i64,
 }
 
@@ -60,7 +60,7 @@ pub enum ReplayError {
     /// An object is damaged.
     #[error("{name}: {fault}")]
     Part {
-        /// Its name.
+        /// The object's name.
         name: String,
         /// What is wrong.
         fault: PartError,
@@ -92,16 +92,16 @@ pub enum ReplayError {
     /// etcd or etcdutl can't be run, or fails.
     #[error(transparent)]
     Tools(#[from] ToolsError),
-    /// The recovered log can't be written.
+    /// The recovered WAL can't be written.
     #[error(transparent)]
     Log(#[from] WalError),
     /// The recovered database can't be read.
     #[error(transparent)]
     Database(#[from] DatabaseError),
-    /// etcd is older than the one that wrote the log.
+    /// etcd is older than the release that wrote the WAL.
     #[error("the backup is of etcd {written}, and {found} can't replay it: use etcd {written} or later")]
     TooOld {
-        /// The minor that wrote the log.
+        /// The minor that wrote the WAL.
         written: Minor,
         /// The release of the program.
         found: Release,
@@ -114,7 +114,7 @@ pub enum ReplayError {
     Revision {
         /// The revision.
         wanted: i64,
-        /// The last one.
+        /// The backup's last revision.
         last: i64,
     },
     /// An entry is missing.
@@ -128,11 +128,11 @@ pub enum ReplayError {
 pub struct Recovery<'a> {
     /// The store.
     pub store: &'a Store,
-    /// The cluster whose backups they are.
+    /// The cluster that the backups belong to.
     pub cluster: ClusterId,
     /// The programs.
     pub tools: &'a Tools,
-    /// A directory for the files, empty at the beginning. It needs twice the space of the database.
+    /// A directory for the files, empty at the beginning, with twice the space of the database.
     pub scratch: &'a Path,
     /// Receives the progress.
     pub progress: &'a (dyn Fn(Progress) + Sync),
@@ -150,7 +150,7 @@ impl Recovery<'_> {
 }
 
 impl Recovered {
-    /// Writes the database as a snapshot: followed by its checksum, as etcd's own tools write and read it.
+    /// Writes the database as a snapshot in etcd's own format: the database, followed by its checksum.
     pub fn export(&self, path: &Path) -> io::Result<()> {
         io::copy(&mut File::open(&self.database)?, &mut create_private(path)?)?;
         append_checksum(path)
@@ -164,7 +164,7 @@ pub(crate) fn append_checksum(path: &Path) -> io::Result<()> {
     file.sync_all()
 }
 
-/// Reads a part of a cluster's log from a store.
+/// Reads a part of a cluster's WAL from a store.
 pub async fn read_part(store: &Store, cluster: ClusterId, part: &Part) -> Result<PartContent, ReplayError> {
     parse_part(cluster, part, &store.read(&part.name(cluster)).await?)
 }

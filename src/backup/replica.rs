@@ -1,7 +1,6 @@
 //! An etcd that applies requests to a database, and does nothing else.
 //!
-//! It belongs to a cluster of three whose other members don't exist, so it never leads: no lease expires, and no client is
-//! served. This program acts as its leader, and sends it committed entries over etcd's peer protocol.
+//! This etcd belongs to a cluster of three whose other members don't exist, so it never leads: no lease expires, and no client is served. etcd-warden acts as the leader, and sends committed entries over etcd's peer protocol.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::fs;
@@ -32,32 +31,36 @@ use crate::text::causes;
 use crate::text::tail;
 
 /// raft's number for a message with entries.
-const APPEND: i32 = 3;
-/// The term of the entries that etcdutl writes, and that of ours.
-const TERMS: (u64, u64) = (1, 2);
-/// The id under which the entries are sent. It is no member's, so etcd drops its answers.
-const LEADER: u64 = 1;
-/// How much is sent at once: bytes, or entries.
-const MESSAGE: (usize, usize) = (1024 * 1024, 2000);
+const APPEND_MESSAGE: i32 = 3;
+/// The term of the entries that etcdutl writes.
+const RESTORED_TERM: u64 = 1;
+/// The term of the replayed entries.
+const REPLAY_TERM: u64 = 2;
+/// The id under which the entries are sent. No member has this id, so etcd drops its own answers.
+const LEADER_ID: u64 = 1;
+/// A message is sent once its requests have this size.
+const MESSAGE_BYTES: usize = 1024 * 1024;
+/// A message is sent once it has this number of entries.
+const MESSAGE_ENTRIES: usize = 2000;
 /// Number of messages that may be sent and not yet in the database. etcd commits ten times a second.
-const WINDOW: usize = 16;
-/// etcd keeps up to 10,000 entries in memory. Empty ones are added so that the average has at most this many bytes.
-const ENTRY_AVERAGE: usize = 2048;
-/// How long etcd may take to start or to hash, for which it reads the whole database.
-const SLOW: Duration = Duration::from_mins(10);
+const WINDOW_MESSAGES: usize = 16;
+/// etcd keeps up to 10,000 entries in memory. Empty entries are added so that the average entry has at most this many bytes.
+const ENTRY_AVERAGE_BYTES: usize = 2048;
+/// How long etcd may take to start or to hash. Both read the whole database.
+const CALL_TIMEOUT: Duration = Duration::from_mins(10);
 /// How long etcd may replay without any progress.
-const STUCK: Duration = Duration::from_mins(2);
-/// Time between two looks at etcd.
-const LOOK: Duration = Duration::from_millis(10);
+const PROGRESS_TIMEOUT: Duration = Duration::from_mins(2);
+/// Time between two checks of etcd.
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// A running etcd. It is killed when this is dropped.
+/// A running etcd, which is killed on drop.
 pub(super) struct Replica {
     etcd: Etcd,
     data: PathBuf,
     peer: Peer,
     /// The next message.
     next: Append,
-    /// Size of its requests, in bytes.
+    /// Size of the next message's requests, in bytes.
     size: usize,
     /// The last entry of each message that may not be in the database yet.
     sent: VecDeque<u64>,
@@ -65,7 +68,7 @@ pub(super) struct Replica {
     alarms: BTreeSet<(u64, i32)>,
 }
 
-/// The peer endpoint of that etcd.
+/// The peer endpoint of the running etcd.
 struct Peer {
     client: Client<HttpConnector, Full<Bytes>>,
     url: String,
@@ -80,43 +83,52 @@ impl Replica {
         tools.restore(database, data, &Member::alone(2)).await?;
         let failed = |cause| ToolsError::NotRun { path: data.to_owned(), cause };
         let ((member, cluster), index) = read_wal(data).map_err(failed)?;
+
         let alarms = database::alarms(database).map_err(io::Error::other).map_err(failed)?;
         let alarms = alarms.iter().filter_map(|alarm| AlarmMember::decode(alarm.as_slice()).ok());
         let alarms = alarms.map(|alarm| (alarm.member_id, alarm.alarm)).collect();
+
         let (reserved, address) = reserve_port().map_err(failed)?;
         let url = format!("http://{address}");
         let etcd = tools.start_follower(data, &url, &data.with_extension("log"))?;
+
         let mut connector = HttpConnector::new();
         connector.set_nodelay(true);
-
         let client = Client::builder(TokioExecutor::new()).build(connector);
         let peer = Peer { client, url, cluster, release: tools.release, _reserved: reserved };
-        let (log_term, term) = TERMS;
-        let next =
-            Append { r#type: APPEND, to: member.0, from: LEADER, term, log_term, index, ..Append::default() };
+
+        let next = Append {
+            r#type: APPEND_MESSAGE,
+            to: member.0,
+            from: LEADER_ID,
+            term: REPLAY_TERM,
+            log_term: RESTORED_TERM,
+            index,
+            ..Append::default()
+        };
         Ok(Self { etcd, data: data.to_owned(), peer, next, size: 0, sent: VecDeque::new(), alarms })
     }
 
-    /// Returns the path of its database.
+    /// Returns the path of etcd's database.
     pub(super) fn database(&self) -> PathBuf {
         self.data.join("member/snap/db")
     }
 
-    /// Has it apply a request, soon.
+    /// Queues a request for etcd to apply.
     pub(super) async fn apply(&mut self, request: Vec<u8>) -> Result<(), ToolsError> {
         track_alarms(&mut self.alarms, &request);
         self.size += request.len();
         self.push(request);
-        if self.size >= MESSAGE.0 || self.next.entries.len() >= MESSAGE.1 {
+        if self.size >= MESSAGE_BYTES || self.next.entries.len() >= MESSAGE_ENTRIES {
             self.send().await?;
-            self.wait_until_at_most(WINDOW).await?;
+            self.wait_until_at_most(WINDOW_MESSAGES).await?;
             self.delete_old_wal();
         }
 
         Ok(())
     }
 
-    /// Has it clear every alarm.
+    /// Queues requests that clear every alarm.
     pub(super) async fn clear_alarms(&mut self) -> Result<(), ToolsError> {
         for (member, alarm) in self.alarms.clone() {
             self.apply(disarm(member, alarm)).await?;
@@ -124,7 +136,7 @@ impl Replica {
         Ok(())
     }
 
-    /// Waits until its database contains every request.
+    /// Waits until the database contains every request.
     pub(super) async fn flush(&mut self) -> Result<(), ToolsError> {
         if !self.next.entries.is_empty() {
             self.send().await?;
@@ -150,7 +162,7 @@ impl Replica {
         Ok(KeyHash { revision, hash: answer.hash, compacted: answer.compact_revision })
     }
 
-    /// Ends it, when its database contains every request.
+    /// Stops etcd, once the database contains every request.
     pub(super) async fn stop(mut self) -> Result<(), ToolsError> {
         self.flush().await?;
         self.etcd.kill().await
@@ -162,7 +174,7 @@ impl Replica {
     }
 
     async fn send(&mut self) -> Result<(), ToolsError> {
-        for _ in self.next.entries.len()..self.size / ENTRY_AVERAGE {
+        for _ in self.next.entries.len()..self.size / ENTRY_AVERAGE_BYTES {
             self.push(Vec::new());
         }
         for request in end_marks_with(self.alarms.first().map_or(NO_SPACE, |(_, alarm)| *alarm)) {
@@ -172,8 +184,11 @@ impl Replica {
         let last = self.next.index + self.next.entries.len() as u64;
         self.next.commit = last;
         let message = self.next.encode_to_vec();
+
         self.next.entries.clear();
-        (self.next.index, self.next.log_term, self.size) = (last, self.next.term, 0);
+        self.next.index = last;
+        self.next.log_term = self.next.term;
+        self.size = 0;
         self.sent.push_back(last);
         self.call(Method::POST, "/raft", message.into()).await.map(drop)
     }
@@ -191,10 +206,10 @@ impl Replica {
             }
 
             self.etcd.check()?;
-            if progress.elapsed() > STUCK {
+            if progress.elapsed() > PROGRESS_TIMEOUT {
                 return Err(self.etcd.failed(&format!("it stopped at entry {index} of {}", self.next.index)));
             }
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
 
         Ok(())
@@ -204,16 +219,17 @@ impl Replica {
     fn delete_old_wal(&self) {
         let files = wal::files(&self.data).ok().flatten().unwrap_or_default();
         for file in files.iter().rev().skip(2) {
-            // If it stays, it is deleted with the whole directory.
+            // A file that stays is deleted with the whole directory.
             let _ = fs::remove_file(file);
         }
     }
 
-    /// Sends a request until etcd answers it. Each of them can be repeated.
+    /// Sends a request until etcd answers. Every request is safe to repeat.
     async fn call(&mut self, method: Method, path: &str, body: Bytes) -> Result<Bytes, ToolsError> {
-        let deadline = Instant::now() + SLOW;
+        let deadline = Instant::now() + CALL_TIMEOUT;
         loop {
-            let error = match timeout(SLOW, self.peer.call(method.clone(), path, body.clone())).await {
+            let error = match timeout(CALL_TIMEOUT, self.peer.call(method.clone(), path, body.clone())).await
+            {
                 Ok(Ok((true, answer))) => return Ok(answer),
                 Ok(Ok((false, answer))) => {
                     return Err(self.etcd.failed(&tail(&String::from_utf8_lossy(&answer))));
@@ -226,7 +242,7 @@ impl Replica {
             if Instant::now() >= deadline {
                 return Err(self.etcd.failed(&error));
             }
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 }
@@ -249,15 +265,18 @@ impl Peer {
     }
 }
 
-/// Returns whose WAL etcdutl has written, and its last index.
+/// Returns the member and the cluster of the WAL that etcdutl has written, and the WAL's last index.
 fn read_wal(data: &Path) -> io::Result<((MemberId, ClusterId), u64)> {
     let ids = wal::read(data).map_err(io::Error::other)?;
     let last = wal::end(data).map_err(io::Error::other)?.map(|end| end.last);
-    ids.zip(last).ok_or_else(|| io::Error::other("etcdutl has written no WAL"))
+    let (Some(ids), Some(last)) = (ids, last) else {
+        return Err(io::Error::other("etcdutl has written no WAL"));
+    };
+    Ok((ids, last))
 }
 
 impl Tools {
-    /// Returns the hash of all keys in a database. An etcd with a copy of it computes the hash.
+    /// Returns the hash of all keys in a database. An etcd with a copy of the database computes the hash.
     pub async fn hash(&self, database: &Path, scratch: &Path, revision: i64) -> Result<KeyHash, ToolsError> {
         let data = scratch.join("hash");
         let mut replica = Replica::start(self, database, &data).await?;

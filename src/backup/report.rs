@@ -1,4 +1,4 @@
-//! Reports how far a backup is, in an annotation on the pod that it runs in.
+//! Reports how far a backup is, in an annotation on the backup's own pod.
 
 use std::time::Duration;
 
@@ -15,40 +15,58 @@ use crate::member::{BACKUP_REPORT, BackupReport, format};
 use crate::text::{escaped, shortened};
 
 /// How much newer a backup must be for another report. A report makes the controller write the Etcd's status.
-const NEWER: SignedDuration = SignedDuration::from_mins(5);
+const REPORT_INTERVAL: SignedDuration = SignedDuration::from_mins(5);
 /// Time between two attempts to write a report.
-const AGAIN: Duration = Duration::from_secs(10);
+const RETRY_DELAY: Duration = Duration::from_secs(10);
 /// How long a fault must last to be reported. The backup starts before its member does.
-const LASTING: Duration = Duration::from_secs(15);
+const FAULT_DELAY: Duration = Duration::from_secs(15);
 
 /// The pod that a backup runs in.
 #[derive(Clone, Debug)]
 pub struct OwnPod {
-    /// Its namespace.
+    /// The pod's namespace.
     pub namespace: String,
-    /// Its name.
+    /// The pod's name.
     pub name: String,
-    /// Its UID. A later pod can have the same name.
+    /// The pod's UID. A later pod can have the same name.
     pub uid: String,
 }
 
-/// Reports every change that matters, for ever. Faults are only logged: a backup goes on without its report.
-pub async fn run(pod: OwnPod, mut states: watch::Receiver<State>) {
-    // A fault that is there from the start is that of the process before this one.
+/// Reports every change that matters, for ever. Faults are only logged: a backup continues without its report.
+pub async fn run(pod: OwnPod, states: watch::Receiver<State>) {
+    // A caller of the released API has only a `State`, in which the fault is text.
+    report_changes(pod, states, |state| state.fault.as_deref().is_some_and(BackupReport::is_notice)).await;
+}
+
+/// Reports every change that matters, for ever. `has_notice` says whether a state's fault is the notice about a hidden
+/// backup, which is reported at once. `has_notice` runs while the state is locked.
+pub(crate) async fn report_changes(
+    pod: OwnPod,
+    mut states: watch::Receiver<State>,
+    has_notice: impl Fn(&State) -> bool,
+) {
+    // A fault that is there from the start comes from the previous process.
     let mut lasts_at = states.borrow().fault.as_ref().map(|_| Instant::now());
     let mut reported = State::default();
+
     loop {
-        let mut state = states.borrow_and_update().clone();
-        lasts_at = state.fault.as_ref().map(|_| lasts_at.unwrap_or_else(|| Instant::now() + LASTING));
+        let (mut state, is_notice) = {
+            let locked = states.borrow_and_update();
+            (locked.clone(), has_notice(&locked))
+        };
+
+        lasts_at = state.fault.as_ref().map(|_| lasts_at.unwrap_or_else(|| Instant::now() + FAULT_DELAY));
         let early = lasts_at.filter(|at| Instant::now() < *at);
-        state.fault = state.fault.filter(|fault| early.is_none() || BackupReport::is_notice(fault));
+        if early.is_some() && !is_notice {
+            state.fault = None;
+        }
 
         if matters(&reported, &state) {
             match write(&pod, &state).await {
                 Ok(()) => reported = state,
                 Err(fault) => {
                     tracing::warn!(%fault, "the state of the backup can't be reported");
-                    sleep(AGAIN).await;
+                    sleep(RETRY_DELAY).await;
                     continue;
                 }
             }
@@ -63,10 +81,10 @@ pub async fn run(pod: OwnPod, mut states: watch::Receiver<State>) {
     }
 }
 
-/// Whether a state is worth a report after another one.
+/// Whether a state differs enough from the reported state for another report.
 fn matters(reported: &State, state: &State) -> bool {
     let is_newer = match (reported.until, state.until) {
-        (Some(before), Some(now)) => now.duration_since(before) >= NEWER,
+        (Some(before), Some(now)) => now.duration_since(before) >= REPORT_INTERVAL,
         (before, now) => before != now,
     };
     is_newer
@@ -76,7 +94,7 @@ fn matters(reported: &State, state: &State) -> bool {
         || reported.requested != state.requested
 }
 
-/// The message of a fault has times and names that differ at each attempt.
+/// Removes the digits from a fault, whose times and object names differ at each attempt.
 fn without_digits(text: &str) -> String {
     text.replace(|character: char| character.is_ascii_digit(), "")
 }
@@ -85,17 +103,23 @@ fn without_digits(text: &str) -> String {
 pub(crate) async fn write(pod: &OwnPod, state: &State) -> Result<(), String> {
     let cluster = Cluster::connect(None).await.map_err(|error| error.to_string())?;
     let client = cluster.ok_or("the pod has no service account token")?.client;
+
     let text = |time: Option<Timestamp>| time.map(|time| format!("{time:.0}"));
-    let fault = state.fault.as_ref().map(|fault| escaped(&shortened(fault, FAULT_MAX)));
-    let (from, until, verified) = (text(state.from), text(state.until), text(state.verified));
-    let requested = state.requested.clone();
-    let report = BackupReport { from, until, verified, fault, requested };
+    let report = BackupReport {
+        from: text(state.from),
+        until: text(state.until),
+        verified: text(state.verified),
+        fault: state.fault.as_ref().map(|fault| escaped(&shortened(fault, FAULT_MAX))),
+        requested: state.requested.clone(),
+    };
     let annotations = json!({ BACKUP_REPORT: format::encode(&report) });
     let patch = Patch::Merge(json!({"metadata": {"uid": pod.uid, "annotations": annotations}}));
-    let (pods, params) = (Api::<Pod>::namespaced(client, &pod.namespace), PatchParams::default());
+
+    let pods = Api::<Pod>::namespaced(client, &pod.namespace);
+    let params = PatchParams::default();
     let request = pods.patch_metadata(&pod.name, &params, &patch);
     let target = Target::in_namespace("patch", "pods", &pod.namespace, &pod.name);
-    let written = timeout(AGAIN, target.call(request)).await.map_err(|_| "no answer in time")?;
+    let written = timeout(RETRY_DELAY, target.call(request)).await.map_err(|_| "no answer in time")?;
     written.map(drop).map_err(|error| error.to_string())
 }
 

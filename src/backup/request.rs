@@ -1,4 +1,4 @@
-//! The requests in a log: which can be replayed, and how they are shown to a person who looks for the moment to recover.
+//! The requests in a WAL: decides which are replayed, and describes requests to a person who looks for the moment to recover.
 
 use std::collections::BTreeSet;
 
@@ -8,23 +8,22 @@ use crate::pb::walpb::operation;
 use crate::pb::walpb::{Alarm, Authentication, DeleteRange, Entry, Operation, Request, RequestHeader};
 use crate::text::{printable, quoted};
 
-/// A member with this id never exists. Its alarm marks the end of a replay.
+/// A member with this id never exists. An alarm of this member marks the end of a replay.
 const ABSENT_MEMBER: u64 = u64::MAX;
 /// Actions of a request about an alarm.
 const RAISE: i32 = 1;
 const DISARM: i32 = 2;
 /// Type of the alarm NOSPACE.
 pub(super) const NO_SPACE: i32 = 1;
-/// A longer request is no alarm and no compaction, whatever the name of its user. In bytes.
-const ALARM_MAX: usize = 512;
+/// Maximum size of an alarm or a compaction request in bytes, whatever the name of the user.
+const ALARM_BYTES_MAX: usize = 512;
 
-/// Returns whether an entry must be replayed. The others are about the members of the old cluster, or are requests of the
-/// v2 API, which etcd 3.7 can't read.
+/// Returns whether an entry must be replayed. Other entries are about the members of the old cluster, or are requests of the v2 API, which etcd 3.7 can't read.
 pub fn is_replayed(entry: &Entry) -> bool {
-    replayed(entry).is_some()
+    decode_replayed(entry).is_some()
 }
 
-fn replayed(entry: &Entry) -> Option<Request> {
+fn decode_replayed(entry: &Entry) -> Option<Request> {
     let request = Request::decode(entry.data.as_slice()).ok()?;
     let is_about_members = request.cluster_version_set.is_some()
         || request.cluster_member_attr_set.is_some()
@@ -33,14 +32,15 @@ fn replayed(entry: &Entry) -> Option<Request> {
 }
 
 pub(super) fn is_compaction(entry: &Entry) -> bool {
-    entry.data.len() < ALARM_MAX && replayed(entry).is_some_and(|request| request.compaction.is_some())
+    entry.data.len() < ALARM_BYTES_MAX
+        && decode_replayed(entry).is_some_and(|request| request.compaction.is_some())
 }
 
 /// The warning about keys that are in no snapshot.
 pub(crate) const V2_WARNING: &str = "clients keep keys in etcd's v2 API, which no backup contains and no restore brings back: \
     move them to the v3 API (Patroni: the section etcd3)";
 
-/// Whether a client has written a key of the v2 API. etcd keeps those below `/1`, and its own members below `/0`.
+/// Whether a client has written a key of the v2 API. etcd keeps clients' keys below `/1`, and its own members below `/0`.
 pub(super) fn is_v2_write(entry: &Entry) -> bool {
     #[derive(prost::Message)]
     struct RequestV2 {
@@ -54,21 +54,20 @@ pub(super) fn is_v2_write(entry: &Entry) -> bool {
     })
 }
 
-/// Returns requests that change the database and leave no trace: an alarm, and its end. etcd saves the position of the
-/// last change only, so that after these it must save the position of the last of them.
+/// Returns two requests that change the database and leave no trace: one raises an alarm, and one disarms the alarm. etcd saves only the position of the last change, so these requests make etcd save the position of the second request.
 #[deprecated = "use `etcd-warden backup` instead"]
 pub fn end_marks() -> [Vec<u8>; 2] {
     end_marks_with(NO_SPACE)
 }
 
-/// Returns such requests with an alarm of this type. While another type is raised, etcd 3.5 would forget that one.
+/// Returns requests that raise and disarm an alarm of this type. Pass the type of a raised alarm, if any: etcd 3.5 would forget a raised alarm of another type.
 pub(super) fn end_marks_with(alarm: i32) -> [Vec<u8>; 2] {
     [RAISE, DISARM].map(|action| encode_alarm(Alarm { action, member_id: ABSENT_MEMBER, alarm }))
 }
 
 /// Applies a request to a set of alarms, each with its member and its type.
 pub(super) fn track_alarms(alarms: &mut BTreeSet<(u64, i32)>, request: &[u8]) {
-    let alarm = Some(request).filter(|request| request.len() < ALARM_MAX);
+    let alarm = Some(request).filter(|request| request.len() < ALARM_BYTES_MAX);
     match alarm.and_then(|request| Request::decode(request).ok()?.alarm) {
         Some(Alarm { action: RAISE, member_id, alarm: alarm @ 1.. }) => alarms.insert((member_id, alarm)),
         Some(Alarm { action: DISARM, member_id, alarm }) => alarms.remove(&(member_id, alarm)),
@@ -86,9 +85,9 @@ fn encode_alarm(alarm: Alarm) -> Vec<u8> {
     Request { header: Some(header), alarm: Some(alarm), ..Request::default() }.encode_to_vec()
 }
 
-/// Whether an entry revokes a lease. The WAL doesn't say which keys that deletes.
+/// Whether an entry revokes a lease. The WAL doesn't say which keys the revocation deletes.
 pub(crate) fn revokes_lease(entry: &Entry) -> bool {
-    replayed(entry).is_some_and(|request| request.lease_revoke.is_some())
+    decode_replayed(entry).is_some_and(|request| request.lease_revoke.is_some())
 }
 
 fn is_login(entry: &Entry) -> bool {
@@ -98,24 +97,23 @@ fn is_login(entry: &Entry) -> bool {
 /// What a request does, for a person.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Description {
-    /// What it does to which keys.
+    /// The action and the keys of the request.
     pub text: String,
-    /// The keys that it writes or deletes. A range has its two ends.
+    /// The keys that the request writes or deletes. A range has both ends.
     keys: Vec<(Vec<u8>, Vec<u8>)>,
 }
 
 impl Description {
-    /// Describes an entry of the log. Returns `None` if it changes nothing that people store: it extends a lease, or is
-    /// about members.
+    /// Describes an entry of the WAL. Returns `None` if the entry changes nothing that people store, such as an entry that extends a lease or is about members.
     pub fn of(entry: &Entry) -> Option<Self> {
-        let request = replayed(entry)?;
+        let request = decode_replayed(entry)?;
         let mut keys = Vec::new();
         let text = if let Some(put) = request.put {
-            operation(&operation::Request::Put(put), &mut keys)
+            describe_operation(&operation::Request::Put(put), &mut keys)
         } else if let Some(range) = request.delete_range {
-            operation(&operation::Request::DeleteRange(range), &mut keys)
+            describe_operation(&operation::Request::DeleteRange(range), &mut keys)
         } else if let Some(txn) = request.txn {
-            let text = operation(&operation::Request::Txn(txn), &mut keys);
+            let text = describe_operation(&operation::Request::Txn(txn), &mut keys);
             if keys.is_empty() {
                 return None;
             }
@@ -137,12 +135,12 @@ impl Description {
         Some(Self { text, keys })
     }
 
-    /// Returns the keys that it writes or deletes, and of a range the first one.
+    /// Returns the keys that the request writes or deletes. Of a range, returns the first key.
     pub(super) fn into_keys(self) -> impl Iterator<Item = Vec<u8>> {
         self.keys.into_iter().map(|(key, _)| key)
     }
 
-    /// Whether it writes or deletes a key that begins with `prefix`. Every request does if that is empty.
+    /// Whether the request writes or deletes a key that begins with `prefix`. Every request matches an empty prefix.
     pub fn concerns(&self, prefix: &[u8]) -> bool {
         prefix.is_empty()
             || self.keys.iter().any(|(from, to)| {
@@ -153,24 +151,21 @@ impl Description {
     }
 }
 
-fn operation(request: &operation::Request, keys: &mut Vec<(Vec<u8>, Vec<u8>)>) -> String {
+fn describe_operation(request: &operation::Request, keys: &mut Vec<(Vec<u8>, Vec<u8>)>) -> String {
     match request {
         operation::Request::Put(put) => {
             keys.push((put.key.clone(), Vec::new()));
-            format!("put {}", key(&put.key))
+            format!("put {}", format_key(&put.key))
         }
         operation::Request::DeleteRange(range) => {
             keys.push((range.key.clone(), range.range_end.clone()));
-            format!("delete {}", range_text(range))
+            format!("delete {}", describe_range(range))
         }
         operation::Request::Txn(txn) => {
-            let mut all = |operations: &[Operation]| {
-                let texts = operations.iter().filter_map(|operation_| operation_.request.as_ref());
-                texts.map(|request| operation(request, keys)).collect::<Vec<_>>().join(", ")
-            };
-            let (success, failure) = (all(&txn.success), all(&txn.failure));
+            let success = describe_operations(&txn.success, keys);
+            let failure = describe_operations(&txn.failure, keys);
 
-            // Kubernetes writes everything with a condition, and does nothing without it.
+            // Kubernetes makes every write conditional, and writes nothing if the condition fails.
             match (success.is_empty(), failure.is_empty()) {
                 (_, true) => format!("{success}, on a condition"),
                 (true, false) => format!("{failure}, unless a condition is met"),
@@ -180,28 +175,33 @@ fn operation(request: &operation::Request, keys: &mut Vec<(Vec<u8>, Vec<u8>)>) -
     }
 }
 
-fn range_text(range: &DeleteRange) -> String {
+fn describe_operations(operations: &[Operation], keys: &mut Vec<(Vec<u8>, Vec<u8>)>) -> String {
+    let requests = operations.iter().filter_map(|item| item.request.as_ref());
+    requests.map(|request| describe_operation(request, keys)).collect::<Vec<_>>().join(", ")
+}
+
+fn describe_range(range: &DeleteRange) -> String {
     let DeleteRange { key: from, range_end: to } = range;
     if to.is_empty() {
-        return key(from);
+        return format_key(from);
     }
     if from.as_slice() == [0] && to.as_slice() == [0] {
         return "all keys".to_owned();
     }
     if to.as_slice() == [0] {
-        return format!("all keys from {}", key(from));
+        return format!("all keys from {}", format_key(from));
     }
 
     // The end of a prefix is the prefix with its last byte increased.
     let prefix_end =
         from.split_last().and_then(|(last, rest)| Some([rest, &[last.checked_add(1)?]].concat()));
     if prefix_end.as_ref() == Some(to) {
-        return format!("all keys that begin with {}", key(from));
+        return format!("all keys that begin with {}", format_key(from));
     }
-    format!("all keys from {} to {}", key(from), key(to))
+    format!("all keys from {} to {}", format_key(from), format_key(to))
 }
 
-fn key(bytes: &[u8]) -> String {
+fn format_key(bytes: &[u8]) -> String {
     let text = printable(bytes);
     let is_plain = bytes.iter().all(|byte| matches!(byte, b'!'..=b'~')) && text.len() <= 250;
     if is_plain && !text.is_empty() { text } else { quoted(&text) }

@@ -1,7 +1,6 @@
 //! Builds the best database that a damaged data directory still yields.
 //!
-//! A *base* is a state that the WAL can be replayed on: the database, the tree of one of its meta pages, another database next to it, or
-//! the empty state of a new member. The base that leads furthest wins, and of several such an exact one.
+//! A *base* is a state that the WAL can be replayed on: the database, the tree of one of the database's meta pages, another database in the same directory, or the empty state of a new member. The base that leads furthest wins. In a tie, an exact base wins.
 
 use std::cmp::Reverse;
 use std::fs::{self, File};
@@ -20,7 +19,7 @@ use crate::data_dir::snapshot::{Changes as _, SnapshotFile};
 use crate::data_dir::witness::{Agreement, Reach, Testimony, Witnesses};
 use crate::etcd::Minor;
 
-/// A state to begin with.
+/// A state that the WAL can be replayed on.
 #[derive(Debug)]
 pub(crate) struct Base {
     /// `None` for the empty state.
@@ -36,13 +35,13 @@ struct Attempt<'a> {
 }
 
 impl Attempt<'_> {
-    /// Returns the index that it leads to.
+    /// Returns the index that the attempt leads to.
     fn end(self) -> u64 {
         self.base.testimony.end(self.replay.is_some())
     }
 }
 
-/// A new database, and what is known about it.
+/// A new database, with its origin and its losses.
 pub(crate) struct Rescued<'a> {
     pub(crate) base: &'a Base,
     pub(crate) database: PathBuf,
@@ -50,7 +49,7 @@ pub(crate) struct Rescued<'a> {
     pub(crate) repairs: Repairs,
     /// Number of requests that were replayed.
     pub(crate) replayed: usize,
-    /// Number of those that the member didn't know to be committed.
+    /// Number of replayed requests that the member didn't know to be committed.
     pub(crate) uncommitted: usize,
     /// What the result lacks, also because of the doubts.
     pub(crate) loss: Loss,
@@ -70,7 +69,7 @@ impl Base {
         self.file.as_ref().map_or(1, |file| file.position.revision)
     }
 
-    /// Returns what its file has lost, and what the witnesses say against its content.
+    /// Returns what the base's file has lost, and what the witnesses say against the file's content.
     pub(crate) fn faults(&self) -> (Loss, Vec<Doubt>) {
         let Some(file) = &self.file else { return Default::default() };
         let mut doubts = self.testimony.doubts(true);
@@ -84,7 +83,7 @@ impl Base {
         self.file.as_ref().is_some_and(|file| !file.is_lost())
     }
 
-    /// Returns the index that a replay on it leads to.
+    /// Returns the index that a replay on this base leads to.
     pub(crate) fn end(&self) -> u64 {
         self.testimony.end(true)
     }
@@ -94,14 +93,14 @@ impl Base {
         loss.is_empty() && doubts.is_empty()
     }
 
-    /// Returns the WAL, if it has requests for this base, and it is known where they begin.
+    /// Returns the WAL, if the WAL has requests for this base and the first of these requests is known.
     pub(crate) fn wal(&self) -> Option<&Reach> {
         let has_index = self.index() > 0 || (self.revision() == 1 && self.is_exact());
         if has_index && self.testimony.later > 0 { self.testimony.reach.as_ref() } else { None }
     }
 }
 
-/// Returns the bases that are worth a try. `given` is the first one, if it could be opened.
+/// Returns the bases that are worth a try. `given` comes first, if that file could be opened.
 pub(crate) fn find_bases(
     given: Option<Arc<SnapshotFile>>,
     witnesses: &Witnesses,
@@ -110,25 +109,32 @@ pub(crate) fn find_bases(
 ) -> Result<Vec<Base>, DatabaseError> {
     let given = given.map(|file| Base::examine(Some(file), witnesses)).transpose()?;
     let mut others = Vec::new();
-    let is_enough = given.as_ref().is_some_and(|it| it.is_exact() && it.testimony.doubts(true).is_empty());
+    let is_enough =
+        given.as_ref().is_some_and(|base| base.is_exact() && base.testimony.doubts(true).is_empty());
+
     if !is_enough && witnesses.wal.is_some() {
-        for tree in given.iter().filter_map(|it| it.file.as_ref()).flat_map(|file| file.each_root()) {
+        for tree in given.iter().filter_map(|base| base.file.as_ref()).flat_map(|file| file.each_root()) {
             let base = Base::examine(Some(tree.into()), witnesses)?;
-            others.extend((base.testimony.agreement == Agreement::Confirmed).then_some(base));
+            if base.testimony.agreement == Agreement::Confirmed {
+                others.push(base);
+            }
         }
+
         for file in witnesses.databases.iter().flat_map(|path| SnapshotFile::salvage(path, scratch, suspects))
         {
             let base = Base::examine(Some(file.into()), witnesses)?;
             // A defragmentation copies the index last.
             let is_usable = base.index() > 0 && base.testimony.agreement != Agreement::Foreign;
             let is_worth_it = base.is_exact() || !given.as_ref().is_some_and(Base::has_keys);
-            others.extend((is_usable && is_worth_it).then_some(base));
+            if is_usable && is_worth_it {
+                others.push(base);
+            }
         }
     }
 
-    let is_foreign = given
-        .as_ref()
-        .is_some_and(|it| it.testimony.agreement == Agreement::Foreign || it.testimony.has_two_histories);
+    let is_foreign = given.as_ref().is_some_and(|base| {
+        base.testimony.agreement == Agreement::Foreign || base.testimony.has_two_histories
+    });
     if witnesses.wal.is_some() && !is_foreign && (!is_enough || witnesses.has_only_first_wal_file()) {
         others.push(Base::examine(None, witnesses)?);
     }
@@ -153,12 +159,12 @@ pub(crate) struct Rescue<'a> {
     pub(crate) tools: Option<&'a Tools>,
     pub(crate) scratch: &'a Path,
     pub(crate) progress: &'a (dyn Fn(Progress) + Sync),
-    /// Is told why a replay has failed. The next attempt follows.
+    /// Receives the error of a failed replay. The next attempt follows.
     pub(crate) failed: &'a (dyn Fn(&Base, &ReplayError) + Sync),
 }
 
 impl<'a> Rescue<'a> {
-    /// Returns `None` if no key is left.
+    /// Builds the best database. Returns `None` if no key is left.
     pub(crate) async fn run(&self) -> Result<Option<Rescued<'a>>, ReplayError> {
         let found =
             self.bases.iter().filter(|base| base.has_keys()).map(Base::revision).max().unwrap_or_default();
@@ -180,14 +186,14 @@ impl<'a> Rescue<'a> {
                 Err(error) => return Err(error),
             }
 
-            // If it stays, it is deleted with the scratch directory.
+            // A directory that stays is deleted with the scratch directory.
             let _ = fs::remove_dir_all(directory);
         }
 
         Ok(None)
     }
 
-    /// Returns the highest revision at which a replay on the empty state fits the exact databases. A request adds at most one.
+    /// Returns the highest revision at which a replay on the empty state fits the exact databases. A request adds at most one revision.
     fn highest_revision(&self, attempt: Attempt<'_>) -> i64 {
         if attempt.base.file.is_some() {
             return i64::MAX;
@@ -208,7 +214,7 @@ impl<'a> Rescue<'a> {
         })
     }
 
-    /// Returns them with the best one first.
+    /// Returns all attempts, the best attempt first.
     fn attempts(&self) -> Vec<Attempt<'a>> {
         let mut attempts = Vec::new();
         for base in self.bases {
@@ -220,7 +226,7 @@ impl<'a> Rescue<'a> {
 
         attempts.sort_by_cached_key(|attempt| {
             let base = attempt.base;
-            // Only the WAL has checksums, so it is the better source while a replay of all of it is quick.
+            // Only the WAL has checksums, so the WAL is the better source as long as a complete replay is quick.
             let is_quick_rebuild = base.file.is_none() && base.wal().is_some_and(Reach::is_one_file);
             Reverse((attempt.end(), base.is_exact(), is_quick_rebuild, base.index()))
         });
@@ -239,12 +245,13 @@ impl<'a> Rescue<'a> {
         let alarms = if attempt.replay.is_some() { Alarms::Kept } else { Alarms::Cleared };
         let source = base.file.clone();
 
-        // In a thread of its own, so that a signal ends the command and removes the scratch directory.
-        let writing =
-            tokio::task::spawn_blocking(move || match source.as_ref().and_then(|it| it.salvage.as_ref()) {
+        // The write runs in its own thread, so that a signal can end the command and remove the scratch directory.
+        let writing = tokio::task::spawn_blocking(move || {
+            match source.as_ref().and_then(|file| file.salvage.as_ref()) {
                 Some(salvage) => salvage.write(&target, alarms),
                 None => write_empty(&target).map(|()| Repairs::default()),
-            });
+            }
+        });
 
         let mut rescued = Rescued {
             base,
@@ -278,7 +285,7 @@ impl<'a> Rescue<'a> {
 }
 
 impl Rescued<'_> {
-    /// Whether requests were replayed on a base with damage. Their conditions can then have had other results.
+    /// Whether requests were replayed on a damaged base, where their conditions can have had other results.
     pub(crate) fn may_diverge(&self) -> bool {
         self.replayed > 0 && !self.base.is_exact()
     }

@@ -1,7 +1,6 @@
 //! Which objects in a store are no longer needed.
 //!
-//! The rule is about chains: a part of the log stays as long as a snapshot that stays needs it, so that every period
-//! that is kept stays without a gap. The newest snapshot and its log always stay, however old they are.
+//! The rule is about chains: a part of the WAL stays as long as a kept snapshot needs the part, so that no kept period has a gap. The newest snapshot and its WAL always stay, whatever their age.
 
 use jiff::civil::{Date, ISOWeekDate, Weekday};
 use jiff::tz::TimeZone;
@@ -14,17 +13,15 @@ use super::object::{Full, Note, Object};
 use super::timeline::Timeline;
 use crate::member::ClusterId;
 
-/// For how long the last state of a timeline stays after another one has taken its place. A cluster that was replaced by
-/// mistake, such as by an empty one, may have no other copy.
-const REPLACED: SignedDuration = SignedDuration::from_hours(30 * 24);
+/// For how long the last state of a replaced timeline stays. A cluster that was replaced by mistake, such as by an empty cluster, may have no other copy.
+const REPLACED_RETENTION: SignedDuration = SignedDuration::from_hours(30 * 24);
 
-/// Which full snapshots to keep, as etcd-backup-restore does it.
+/// Which full snapshots to keep. The policies are those of etcd-backup-restore.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fulls {
-    /// The newest ones.
+    /// This number of the newest snapshots.
     Newest(usize),
-    /// All of this hour, the last one of every other hour of today, of every day for eight days, and of every week for
-    /// five weeks.
+    /// All snapshots of this hour, and the last snapshot of each earlier hour of today, of every day for eight days, and of every week for five weeks.
     Exponential,
 }
 
@@ -38,66 +35,68 @@ pub struct Retention {
 }
 
 impl Fulls {
-    /// Whether to keep a snapshot. `all` has all of them, the oldest first.
+    /// Whether to keep the snapshot at position `place` in `all`, which is sorted with the oldest snapshot first.
     fn keep(self, place: usize, full: &Full, all: &[Full], now: Timestamp) -> bool {
         match self {
             Self::Newest(number) => place.saturating_add(number) >= all.len(),
             Self::Exponential => {
                 let period = period(full.taken, now);
                 let next = all.get(place + 1).map(|next| self::period(next.taken, now));
-                period.is_some_and(|period| period == Period::ThisHour || next != Some(Some(period)))
+                period.is_some_and(|period| period == RetentionPeriod::ThisHour || next != Some(Some(period)))
             }
         }
     }
 }
 
-/// A time of which the last snapshot stays.
+/// A period of which the last snapshot stays.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Period {
+enum RetentionPeriod {
     ThisHour,
     Hour(i8),
     Day(Date),
     Week(ISOWeekDate),
 }
 
-/// Returns the period that a snapshot belongs to, or `None` if it is too old.
-fn period(taken: Timestamp, now: Timestamp) -> Option<Period> {
-    let (taken, now) = (taken.to_zoned(TimeZone::UTC), now.to_zoned(TimeZone::UTC));
-    let monday = |date: Date| {
-        ISOWeekDate::new(date.iso_week_date().year(), date.iso_week_date().week(), Weekday::Monday)
-    };
+/// Returns the period that a snapshot belongs to, or `None` if the snapshot is too old.
+fn period(taken: Timestamp, now: Timestamp) -> Option<RetentionPeriod> {
+    let taken = taken.to_zoned(TimeZone::UTC);
+    let now = now.to_zoned(TimeZone::UTC);
 
     let days = (now.date() - taken.date()).get_days();
     match days {
-        ..=0 if taken.hour() == now.hour() => Some(Period::ThisHour),
-        ..=0 => Some(Period::Hour(taken.hour())),
-        1..=7 => Some(Period::Day(taken.date())),
-        8..=35 => monday(taken.date()).ok().map(Period::Week),
+        ..=0 if taken.hour() == now.hour() => Some(RetentionPeriod::ThisHour),
+        ..=0 => Some(RetentionPeriod::Hour(taken.hour())),
+        1..=7 => Some(RetentionPeriod::Day(taken.date())),
+        8..=35 => {
+            let week = taken.date().iso_week_date();
+            ISOWeekDate::new(week.year(), week.week(), Weekday::Monday).ok().map(RetentionPeriod::Week)
+        }
         _ => None,
     }
 }
 
 impl Retention {
-    /// Returns the objects that can be deleted, in an order in which it may stop at any time.
+    /// Returns the objects that can be deleted, in an order in which the deletion may stop at any time.
     pub fn expired(&self, timeline: &Timeline, now: Timestamp) -> Vec<Object> {
         let begin = now.saturating_sub(self.log).unwrap_or(Timestamp::MIN);
-        // This snapshot is needed to recover the beginning of that time.
+        // This snapshot is needed to recover the beginning of the retention period.
         let needed = timeline.fulls.iter().rposition(|full| full.taken <= begin).unwrap_or_default();
         let Some(with_log) = timeline.fulls.get(needed) else { return Vec::new() };
 
-        // The snapshots before it may stay without their log, so that only they can be recovered.
+        // Older snapshots may stay without their WAL, so that only the snapshots themselves can be recovered.
         let older = timeline.fulls.iter().enumerate().take(needed);
         let expired = older.filter(|(place, full)| !self.fulls.keep(*place, full, &timeline.fulls, now));
         let expired = expired.map(|(_, full)| full);
         let parts = timeline.parts.iter().filter(|part| part.last < with_log.at_least);
         let parts = parts.map(|part| Object::Part(timeline.cluster, *part));
 
-        // Only the newest proof, and the newest end, say something.
-        let (proved, ended) = (timeline.verified(), timeline.notes.iter().filter_map(Note::ended).max());
+        // Only the newest verification, and the newest exit, say something.
+        let proved = timeline.verified();
+        let ended = timeline.notes.iter().filter_map(Note::ended).max();
         let notes = timeline.notes.iter().filter(|note| match note {
             Note::Verified { at, .. } => Some(*at) < proved,
             Note::Ended(at) => Some(*at) < ended,
-            // It is read within minutes.
+            // Followers read this note within minutes.
             Note::Leads(at) => now.duration_since(*at) > SignedDuration::from_hours(1),
             Note::FullWanted(_) => false,
         });
@@ -105,17 +104,19 @@ impl Retention {
         parts.chain(expired.map(|full| Object::Full(timeline.cluster, *full))).chain(notes).collect()
     }
 
-    /// Returns the names of all objects in a store that the backup of the timeline `current` deletes, in their order.
+    /// Returns the names of all objects in a store that the backup of the timeline `current` deletes, in the order of deletion.
     pub(super) fn expired_names(&self, catalog: &Catalog, current: ClusterId, now: Timestamp) -> Vec<String> {
         if catalog.find(current).is_none_or(|history| history.timeline.fulls.is_empty()) {
             return Vec::new();
         }
 
-        let (mut objects, mut labels) = (Vec::new(), Vec::new());
+        let mut objects = Vec::new();
+        let mut labels = Vec::new();
         for history in &catalog.histories {
             let id = history.directory();
-            let (its_objects, its_labels) = match history.replaced().filter(|_| id != current) {
-                Some(at) if now.duration_since(at) > REPLACED.max(self.log) => everything(history),
+            let replaced = if id == current { None } else { history.replaced() };
+            let (its_objects, its_labels) = match replaced {
+                Some(at) if now.duration_since(at) > REPLACED_RETENTION.max(self.log) => all_objects(history),
                 None if id != current => continue,
                 _ => self.expired_of(history, now),
             };
@@ -123,19 +124,12 @@ impl Retention {
             labels.extend(its_labels.iter().map(|label| label.name(id)));
         }
 
-        // Two members that take a snapshot of the same revision in the same second describe one file.
-        let is_needed = |name: &String| {
-            let describes = |history: &History, full: &Full| {
-                full.snapshot_name() == *name && !objects.contains(&Object::Full(history.directory(), *full))
-            };
-            catalog.histories.iter().any(|history| history.described().any(|full| describes(history, full)))
-        };
-
-        // A description goes before its snapshot, so that none describes a missing one.
+        // A description is deleted before its snapshot, so that no description refers to a missing snapshot.
         let names = objects.iter().flat_map(|object| match object {
-            Object::Full(id, full) => {
-                [Some(full.name(*id)), Some(full.snapshot_name()).filter(|name| !is_needed(name))]
-            }
+            Object::Full(id, full) => [
+                Some(full.name(*id)),
+                Some(full.snapshot_name()).filter(|name| !is_still_described(catalog, &objects, name)),
+            ],
             Object::Part(id, part) => [Some(part.name(*id)), None],
             Object::Note(id, note) => [Some(note.name(*id)), None],
         });
@@ -151,11 +145,10 @@ impl Retention {
         });
 
         let last_deleted = last_deleted.max().unwrap_or_default();
-        let is_old = |full: &&Full| {
+        let superseded = history.unusable.iter().filter(|full| {
             timeline.fulls.iter().any(|later| later.taken > full.taken && later.at_least >= full.at_most)
-        };
-        objects
-            .extend(history.unusable.iter().filter(is_old).map(|full| Object::Full(timeline.cluster, *full)));
+        });
+        objects.extend(superseded.map(|full| Object::Full(timeline.cluster, *full)));
 
         let labels = history.labels.iter().filter(|label| match label {
             Label::Unmarked(unmarked) => unmarked.after < last_deleted,
@@ -167,8 +160,18 @@ impl Retention {
     }
 }
 
-/// Returns all objects of a timeline. The label that has let them expire comes last.
-fn everything(history: &History) -> (Vec<Object>, Vec<Label>) {
+/// Whether a description that isn't among the `expired` objects refers to a snapshot. Two members that take a snapshot
+/// of the same revision in the same second describe one file.
+fn is_still_described(catalog: &Catalog, expired: &[Object], snapshot: &str) -> bool {
+    catalog.histories.iter().any(|history| {
+        history.described().any(|full| {
+            full.snapshot_name() == snapshot && !expired.contains(&Object::Full(history.directory(), *full))
+        })
+    })
+}
+
+/// Returns all objects of a timeline. The label `Replaced`, which lets the objects expire, comes last.
+fn all_objects(history: &History) -> (Vec<Object>, Vec<Label>) {
     let Timeline { cluster: id, parts, notes, .. } = &history.timeline;
     let parts = parts.iter().map(|part| Object::Part(*id, *part));
     let fulls = history.described().map(|full| Object::Full(*id, *full));
@@ -190,7 +193,7 @@ mod tests {
     const CLUSTER: ClusterId = ClusterId(7);
     const HOUR: i64 = 3600;
 
-    fn at(second: i64) -> Timestamp {
+    fn at_second(second: i64) -> Timestamp {
         Timestamp::from_second(second).unwrap()
     }
 
@@ -200,7 +203,7 @@ mod tests {
             let index = u64::try_from(hour * 100).unwrap();
             Object::Full(
                 CLUSTER,
-                Full { at_least: index, at_most: index + 3, revision: 1, taken: at(hour * HOUR) },
+                Full { at_least: index, at_most: index + 3, revision: 1, taken: at_second(hour * HOUR) },
             )
         });
 
@@ -208,7 +211,7 @@ mod tests {
             let index = u64::try_from(half * 50).unwrap();
             Object::Part(
                 CLUSTER,
-                Part { first: index + 1, last: index + 50, until: at((half + 1) * HOUR / 2) },
+                Part { first: index + 1, last: index + 50, until: at_second((half + 1) * HOUR / 2) },
             )
         });
         fulls.chain(parts).collect()
@@ -224,7 +227,7 @@ mod tests {
     #[test]
     fn old_snapshots_stay_without_their_log() {
         let retention = Retention { fulls: Fulls::Newest(5), log: SignedDuration::from_hours(2) };
-        let left = left(&retention, at(24 * HOUR));
+        let left = left(&retention, at_second(24 * HOUR));
         let hours: Vec<i64> = left.fulls.iter().map(|full| full.taken.as_second() / HOUR).collect();
         assert_eq!(hours, [19, 20, 21, 22, 23]);
         assert_eq!(
@@ -236,10 +239,10 @@ mod tests {
     #[test]
     fn newest_chain_stays_however_old_it_is() {
         let retention = Retention { fulls: Fulls::Newest(0), log: SignedDuration::ZERO };
-        let left = left(&retention, at(9999 * HOUR));
+        let left = left(&retention, at_second(9999 * HOUR));
         assert_eq!(left.fulls.len(), 1);
-        assert_eq!(left.newest(), Some(at(24 * HOUR)));
-        assert_eq!(retention.expired(&Timeline::empty(CLUSTER), at(0)), []);
+        assert_eq!(left.newest(), Some(at_second(24 * HOUR)));
+        assert_eq!(retention.expired(&Timeline::empty(CLUSTER), at_second(0)), []);
     }
 
     #[test]
@@ -297,19 +300,22 @@ mod tests {
     #[test]
     fn replaced_timeline_keeps_its_last_state_for_30_days() {
         let (new, replaced) = (ClusterId(1 << 40), 25 * HOUR);
-        let successor = Full { at_least: 1, at_most: 1, revision: 9, taken: at(replaced) };
-        let label = Label::Replaced(at(replaced)).name(CLUSTER);
+        let successor = Full { at_least: 1, at_most: 1, revision: 9, taken: at_second(replaced) };
+        let label = Label::Replaced(at_second(replaced)).name(CLUSTER);
         let left = |days: i64, more: Vec<String>| {
             let mut all = [names(&day()), more].concat();
-            let expired =
-                LEAST.expired_names(&Catalog::of_names(all.clone()), new, at(replaced + days * 24 * HOUR));
+            let expired = LEAST.expired_names(
+                &Catalog::of_names(all.clone()),
+                new,
+                at_second(replaced + days * 24 * HOUR),
+            );
             all.retain(|name| !expired.contains(name));
             Catalog::of_names(all).find(CLUSTER).map(|old| (old.timeline.fulls.len(), old.timeline.newest()))
         };
 
         let successor = names(&[Object::Full(new, successor)]);
         let both = [successor.clone(), vec![label.clone()]].concat();
-        let end = Some(at(24 * HOUR));
+        let end = Some(at_second(24 * HOUR));
         assert_eq!(left(30, both.clone()), Some((1, end)));
         assert_eq!(left(31, both), None);
         assert_eq!(left(31, successor), Some((24, end)), "nothing says that it was replaced");
@@ -320,22 +326,22 @@ mod tests {
     fn lost_snapshot_lets_no_other_one_expire() {
         let mut all = names(&day());
         all.retain(|name| *name != format!("v2/Full-00000000-00000001-{}.gz", 23 * HOUR));
-        let expired = LEAST.expired_names(&Catalog::of_names(all.clone()), CLUSTER, at(99 * HOUR));
+        let expired = LEAST.expired_names(&Catalog::of_names(all.clone()), CLUSTER, at_second(99 * HOUR));
         all.retain(|name| !expired.contains(name));
         let periods = Catalog::of_names(all).find(CLUSTER).unwrap().periods();
-        assert_eq!((periods[0].from, periods[0].until), (at(22 * HOUR), at(24 * HOUR)));
+        assert_eq!((periods[0].from, periods[0].until), (at_second(22 * HOUR), at_second(24 * HOUR)));
     }
 
     proptest! {
         #[test]
         fn kept_time_stays_recoverable(fulls in 0_usize..30, hours in 0_i64..30, now in 23_i64..40, ago in 0.0..1.0_f64) {
             let retention = Retention { fulls: Fulls::Newest(fulls), log: SignedDuration::from_hours(hours) };
-            let left = left(&retention, at(now * HOUR));
+            let left = left(&retention, at_second(now * HOUR));
             prop_assert!(left.fulls.len() >= fulls.clamp(1, 24));
             #[allow(clippy::cast_precision_loss, clippy::cast_possible_truncation, reason = "small numbers")]
             let time = now * HOUR - ((hours * HOUR) as f64 * ago) as i64;
             if (0..=24 * HOUR).contains(&time) {
-                prop_assert!(left.chain_to(Target::Time(at(time))).is_ok());
+                prop_assert!(left.chain_to(Target::Time(at_second(time))).is_ok());
             }
         }
     }

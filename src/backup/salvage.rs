@@ -1,7 +1,6 @@
-//! Recovers everything that the data directory of a stopped member has, and leaves that directory as it is.
+//! Recovers everything that the data directory of a stopped member has, without changing the directory.
 //!
-//! Entries count even if the member doesn't know that they are committed: the leader may have acknowledged them. etcd's own
-//! `--force-new-cluster` drops those.
+//! Entries count even if the member doesn't know them to be committed, since the leader may have acknowledged these entries. etcd's own `--force-new-cluster` drops such entries.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -34,12 +33,12 @@ pub(crate) enum SalvageError {
 
 /// Recovers the data directory `data` in `scratch`, an empty directory.
 pub(crate) async fn salvage(data: &Path, tools: &Tools, scratch: &Path) -> Result<Outcome, SalvageError> {
-    let file = copy(data.join("member/snap/db"), scratch).await?;
+    let file = copy_to_scratch(data.join("member/snap/db"), scratch).await?;
     let own = wal::read(data).map_err(ReplayError::from)?.map(|(member, _)| member.0);
     let alarms = database::alarms(&file).map_err(ReplayError::from)?;
     let mut alarms = alarms.iter().filter_map(|alarm| AlarmMember::decode(alarm.as_slice()).ok());
 
-    // etcd names no member if it can't tell which one differs.
+    // An alarm names no member if etcd can't tell which member differs.
     if alarms
         .any(|alarm| alarm.alarm() == AlarmType::Corrupt && [own, Some(0)].contains(&Some(alarm.member_id)))
     {
@@ -50,14 +49,15 @@ pub(crate) async fn salvage(data: &Path, tools: &Tools, scratch: &Path) -> Resul
     let reach = Reach::read(&wal::directory(data), applied).map_err(ReplayError::from)?;
     let read = reach.end();
 
-    // A torn last record is no such case: it was never acknowledged.
+    // A torn last record doesn't count as damage, since that record was never acknowledged.
     if read < reach.highest {
         return Err(SalvageError::Damaged { read, last: reach.highest });
     }
 
     let (database, revision) =
         replay(Database::in_scratch(tools, scratch, file), &reach, &mut |_| ()).await?;
-    let (recovered, now) = (Recovered { database, index: read, revision }, Timestamp::now());
+    let recovered = Recovered { database, index: read, revision };
+    let now = Timestamp::now();
     Ok(Outcome {
         recovered,
         time: Period { from: now, until: now },
@@ -67,7 +67,7 @@ pub(crate) async fn salvage(data: &Path, tools: &Tools, scratch: &Path) -> Resul
     })
 }
 
-/// Has etcd apply the entries that a database lacks, and tells `applied` the index of each. Returns the file and its revision.
+/// Has etcd apply the entries that a database lacks, and calls `applied` with each index. Returns the file and its revision.
 pub(super) async fn replay(
     mut database: Database<'_>,
     reach: &Reach,
@@ -83,7 +83,7 @@ pub(super) async fn replay(
     database.finish().await
 }
 
-async fn copy(database: PathBuf, scratch: &Path) -> Result<PathBuf, ReplayError> {
+async fn copy_to_scratch(database: PathBuf, scratch: &Path) -> Result<PathBuf, ReplayError> {
     check_space(scratch, fs::metadata(&database).map_or(0, |file| file.len()))?;
     let path = scratch.join("db");
     tokio::task::spawn_blocking(move || match fs::copy(database, &path) {

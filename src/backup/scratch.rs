@@ -1,4 +1,4 @@
-//! The directory for the files of a recovery, and how they are removed whatever ends it.
+//! The scratch directory for the files of a recovery, which is removed however the recovery ends.
 
 use std::fs::{self, File};
 use std::io;
@@ -8,17 +8,17 @@ use std::time::Duration;
 
 use crate::telemetry::warn;
 
-/// The start of the name of such a directory.
+/// The prefix of a scratch directory's name.
 const PREFIX: &str = ".etcd-warden-scratch-";
 
-/// A private directory. It is deleted at the end, and locked until then.
+/// A private directory, which is locked while in use and deleted on drop.
 pub(crate) struct Scratch {
     pub(crate) path: PathBuf,
     _lock: File,
 }
 
 impl Scratch {
-    /// Creates one in a given directory. By default that is the working directory or, if it can't be written, the temporary one.
+    /// Creates a scratch directory in `given`. The default is the working directory or, if that can't be written, the temporary directory.
     pub(crate) fn create_in(given: Option<&Path>) -> io::Result<Self> {
         match given {
             Some(directory) => Self::create(directory),
@@ -27,22 +27,15 @@ impl Scratch {
         }
     }
 
-    /// Creates one in a directory, and deletes those that killed processes have left there.
+    /// Creates a scratch directory in `parent`, and deletes the scratch directories that killed processes have left there.
     pub(crate) fn create(parent: &Path) -> io::Result<Self> {
         let path = parent.join(format!("{PREFIX}{:08x}", fastrand::u32(..)));
-        let create = || {
-            fs::DirBuilder::new().mode(0o700).create(&path)?;
-            let lock = File::open(&path)?;
-            // Some network file systems have no locks. Nothing is deleted there.
-            let _ = lock.try_lock();
-            Ok(lock)
-        };
+        let lock = create_locked(&path)
+            .map_err(|error| io::Error::other(format!("can't write to {}: {error}", parent.display())))?;
+        let scratch = Self { _lock: lock, path };
 
-        let failed =
-            |error: io::Error| io::Error::other(format!("can't write to {}: {error}", parent.display()));
-        let scratch = Self { _lock: create().map_err(failed)?, path };
         for entry in fs::read_dir(parent).into_iter().flatten().flatten().filter(is_scratch) {
-            // An empty one may be about to be locked.
+            // An empty directory may be about to be locked.
             let has_files = fs::read_dir(entry.path()).is_ok_and(|mut files| files.next().is_some());
             if has_files && File::open(entry.path()).is_ok_and(|directory| directory.try_lock().is_ok()) {
                 remove(&entry.path());
@@ -53,7 +46,16 @@ impl Scratch {
     }
 }
 
-/// Whether a directory's entry is such a directory.
+/// Creates a private directory, and returns the handle that holds the directory's lock.
+fn create_locked(path: &Path) -> io::Result<File> {
+    fs::DirBuilder::new().mode(0o700).create(path)?;
+    let lock = File::open(path)?;
+    // Some network file systems have no locks. Nothing is deleted there.
+    let _ = lock.try_lock();
+    Ok(lock)
+}
+
+/// Whether a directory entry is a scratch directory.
 pub(crate) fn is_scratch(entry: &fs::DirEntry) -> bool {
     entry.file_name().as_encoded_bytes().starts_with(PREFIX.as_bytes())
         && entry.file_type().is_ok_and(|kind| kind.is_dir())

@@ -14,7 +14,7 @@ use super::store::Store;
 use super::timeline::Period;
 use crate::pb::backuppb::record::Content;
 
-/// A request, and the period in which it was applied.
+/// A request, and the period in which etcd applied the request.
 pub(crate) struct Applied {
     pub(crate) period: Period,
     pub(crate) request: Description,
@@ -23,7 +23,7 @@ pub(crate) struct Applied {
 /// Returns the parts that can have entries of a time.
 pub(crate) fn parts_of(history: &History, window: Period) -> Vec<Part> {
     let parts = &history.timeline.parts;
-    // An entry's time is between the marks around it, which may be in the parts before and after its own.
+    // An entry's time is between the surrounding marks, which may be in the previous and the next part.
     let first = history.parts_around(window.from).first().map_or(0, |part| part.first);
     let last = parts.iter().filter(|part| part.until > window.until).map(|part| part.last).min();
     let is_near = |part: &&Part| part.first >= first && last.is_none_or(|last| part.last <= last);
@@ -74,13 +74,13 @@ pub(crate) async fn find_requests(
 struct Search {
     window: Period,
     last_mark: Option<Timestamp>,
-    /// The requests since that mark, with their indices.
+    /// The requests since `last_mark`, with their indices.
     undated: Vec<(u64, Description)>,
     found: BTreeMap<u64, Applied>,
 }
 
 impl Search {
-    /// Dates the requests before a mark, and keeps them if they may be in the window.
+    /// Dates the requests before a mark, and keeps the requests if their period overlaps the window.
     fn date_requests(&mut self, mark: Timestamp) {
         let period = Period { from: self.last_mark.unwrap_or(mark).min(mark), until: mark };
         self.last_mark = Some(mark);

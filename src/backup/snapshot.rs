@@ -1,4 +1,4 @@
-//! Takes full snapshots: streams a member's database into the store, compressed, and checks it on the way.
+//! Takes full snapshots: streams a member's database into the store, compresses the stream, and checks the checksum on the way.
 
 use std::collections::VecDeque;
 use std::io;
@@ -27,27 +27,27 @@ use crate::util::time::next_second;
 pub(super) const VERSION: u32 = 1;
 /// How much is compressed in one piece, in bytes.
 pub(super) const BLOCK: usize = 1024 * 1024;
-/// Most cores that compress at the same time. The member on the same node needs some, too.
+/// Maximum number of cores that compress at the same time. The member on the same node needs cores, too.
 const CORES_MAX: usize = 4;
 
 /// The description of a full snapshot, in JSON.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Metadata {
-    /// The version of this format. Later ones only add fields.
+    /// The version of this format. Later versions only add fields.
     pub(super) version: u32,
-    /// The release of the member that it was taken from.
+    /// The release of the member that the snapshot was taken from.
     pub(super) etcd: String,
-    /// That member.
+    /// The member that the snapshot was taken from.
     pub(super) member: MemberId,
     /// Size of the database, in bytes.
     pub(super) size: u64,
     /// The SHA-256 of the database, in hexadecimal.
     pub(super) sha256: String,
-    /// What the cluster contained then, or soon afterwards. A recovered copy is compared with it.
+    /// The cluster's hash at the time of the snapshot, or soon afterwards. A recovered copy is compared with this hash.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) check: Option<Check>,
-    /// The last request before the snapshot. A member whose WAL has it continues the snapshot's history.
+    /// The last request before the snapshot. A member whose WAL has this request continues the snapshot's history.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) entry: Option<Fingerprint>,
     /// Whether the cluster had keys of the v2 API, which the snapshot lacks.
@@ -60,22 +60,22 @@ pub(super) struct Metadata {
 #[serde(rename_all = "camelCase")]
 #[deprecated = "use `etcd-warden backup` instead"]
 pub struct Description {
-    /// The version of this format. Later ones only add fields.
+    /// The version of this format. Later versions only add fields.
     pub version: u32,
-    /// The release of the member that it was taken from.
+    /// The release of the member that the snapshot was taken from.
     pub etcd: String,
-    /// That member.
+    /// The member that the snapshot was taken from.
     pub member: MemberId,
     /// Size of the database, in bytes.
     pub size: u64,
     /// The SHA-256 of the database, in hexadecimal.
     pub sha256: String,
-    /// What the cluster contained then, or soon afterwards. A recovered copy is compared with it.
+    /// The cluster's hash at the time of the snapshot, or soon afterwards. A recovered copy is compared with this hash.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub check: Option<Check>,
 }
 
-/// What a cluster contained.
+/// A hash of a cluster's keys, with its position in the WAL.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Check {
     /// Index of the last entry that the member had applied after the hash was made.
@@ -97,12 +97,12 @@ pub enum SnapshotError {
     /// The content has another checksum than etcd sent.
     #[error("the snapshot of {0} was damaged on the way: its SHA-256 is wrong")]
     Damaged(String),
-    /// It can't be compressed, or was interrupted.
+    /// The snapshot can't be compressed, or was interrupted.
     #[error("can't complete the snapshot: {0}")]
     Compression(#[from] io::Error),
 }
 
-/// Tells an entry from every other one: a request has an id with the time at which it was made.
+/// Identifies an entry across histories. This works because a request's id contains the time of the request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Fingerprint {
     pub(super) index: u64,
@@ -124,7 +124,7 @@ pub(super) struct Taken {
 }
 
 impl Taken {
-    /// Adds it to the timeline in a directory.
+    /// Adds the snapshot to the timeline in a directory.
     pub(super) async fn describe(
         self,
         store: &Store,
@@ -137,7 +137,7 @@ impl Taken {
     }
 }
 
-/// Takes a full snapshot of the member behind an endpoint, and puts it into the store.
+/// Takes a full snapshot of the member behind an endpoint, and puts the snapshot into the store.
 #[deprecated = "use `etcd-warden backup` instead"]
 pub async fn take(endpoint: &Endpoint, store: &Store) -> Result<(ClusterId, Full), SnapshotError> {
     let taken = upload(endpoint, store, &CancellationToken::new()).await?;
@@ -145,7 +145,7 @@ pub async fn take(endpoint: &Endpoint, store: &Store) -> Result<(ClusterId, Full
     Ok((cluster, taken.describe(store, cluster, None).await?))
 }
 
-/// Uploads a snapshot of a member that has a quorum. If `stop` is cancelled, nothing of it stays in the store.
+/// Uploads a snapshot of a member that has a quorum. If `stop` is cancelled, no part of the snapshot stays in the store.
 pub(super) async fn upload(
     endpoint: &Endpoint,
     store: &Store,
@@ -161,11 +161,13 @@ pub(super) async fn upload(
     let header = before.header.ok_or_else(|| Fault::odd(endpoint.url(), "a status without a header"))?;
     let mut snapshot = endpoint.snapshot().await?;
 
-    // With its first piece, etcd has chosen the state that it sends.
+    // Once the first piece arrives, etcd has chosen the state of the snapshot.
     let first = snapshot.next().await?.unwrap_or_default();
     let taken = now_in_seconds();
-    let (at_least, at_most) = (before.raft_applied_index, endpoint.status().await?.raft_applied_index);
+    let at_least = before.raft_applied_index;
+    let at_most = endpoint.status().await?.raft_applied_index;
     let full = Full { at_least, at_most, revision: header.revision, taken };
+
     let mut upload = store.upload(&full.snapshot_name())?;
     let copied = stop.run_until_cancelled(Box::pin(async {
         let rest = stream::try_unfold(snapshot, |mut snapshot: Snapshot| async {
@@ -173,8 +175,7 @@ pub(super) async fn upload(
         });
         let copied = copy(stream::iter([Ok(first)]).chain(rest), &mut upload, endpoint.url()).await?;
 
-        // The snapshot has this revision, so that it can be compared without any WAL. A member answers
-        // nothing during a hash, which is short now that the snapshot has filled its page cache.
+        // The snapshot has this revision, so the snapshot can be compared without any WAL. A member answers nothing during a hash, but the hash is quick because the snapshot has just filled the page cache.
         Ok::<_, SnapshotError>((copied, endpoint.hash(header.revision).await))
     }));
 
@@ -208,7 +209,7 @@ pub(super) async fn upload(
     Ok(Taken { cluster: ClusterId(header.cluster_id), full, description })
 }
 
-/// Returns the current time in seconds, rounded up: what the snapshot contains was there at that time.
+/// Returns the current time in seconds. The time is rounded up, so that a snapshot's content existed at that time.
 pub(super) fn now_in_seconds() -> Timestamp {
     next_second(Timestamp::now())
 }
@@ -221,7 +222,9 @@ pub(super) async fn copy(
 ) -> Result<(u64, String), SnapshotError> {
     let cores = std::thread::available_parallelism().map_or(1, NonZero::get).min(CORES_MAX);
     let mut blocks: VecDeque<JoinHandle<io::Result<Block>>> = VecDeque::new();
-    let (mut gzip, mut checked, mut plain) = (Gzip::default(), Checked::new(), Vec::new());
+    let mut gzip = Gzip::default();
+    let mut checked = Checked::new();
+    let mut plain = Vec::new();
     let mut pieces = pin!(pieces);
     upload.write(&Gzip::HEADER).await?;
 
@@ -241,7 +244,8 @@ pub(super) async fn copy(
         while (is_last || blocks.len() > cores)
             && let Some(block) = blocks.pop_front()
         {
-            upload.write(&gzip.add(block.await.map_err(io::Error::from)??)).await?;
+            let block = block.await.map_err(io::Error::from)?;
+            upload.write(&gzip.add(block?)).await?;
         }
     }
 
@@ -252,9 +256,10 @@ pub(super) async fn copy(
 
 /// Returns the hash of what the member contains now.
 pub(super) async fn check(endpoint: &Endpoint, database: std::path::PathBuf) -> Result<Check, Fault> {
-    // Otherwise the member would answer nothing while it reads a cold database page by page.
+    // Reads the database into the page cache. Otherwise the member would answer nothing while the hash reads a cold database page by page.
     let cached = spawn_blocking(move || io::copy(&mut std::fs::File::open(database)?, &mut io::sink())).await;
     cached.map_err(io::Error::from).flatten().map_err(|error| Fault::of_setup(endpoint.url(), &error))?;
+
     let revision = endpoint.status().await?.header.map_or(0, |header| header.revision);
     let hash = endpoint.hash(revision).await?;
     Ok(Check { index: endpoint.status().await?.raft_applied_index, hash })
@@ -263,7 +268,7 @@ pub(super) async fn check(endpoint: &Endpoint, database: std::path::PathBuf) -> 
 /// Computes the checksum of a database that is followed by its checksum.
 pub struct Checked {
     context: Context,
-    /// The last bytes so far. At the end, they are the checksum.
+    /// The last bytes so far. At the end of the input, these bytes are the checksum.
     last: Vec<u8>,
     size: u64,
 }

@@ -17,51 +17,52 @@ use crate::kubernetes::Backoff;
 use crate::telemetry;
 use crate::util::signals::Signals;
 
-/// Is set for a supervised backup process: to why the one before it has exited, or to nothing.
-const SUPERVISED: &str = "ETCD_WARDEN_SUPERVISED";
+/// The variable that marks a supervised backup process. Its value is why the previous process has exited, or is empty.
+const SUPERVISED_VARIABLE: &str = "ETCD_WARDEN_SUPERVISED";
 /// How much of the container's memory is left for the supervisor and the kernel, in bytes.
-const RESERVE: u64 = 8 * 1024 * 1024;
+const RESERVED_BYTES: u64 = 8 * 1024 * 1024;
 
-/// Replaces this process by a program that can't outlive its parent. Returns only if that fails.
+/// Replaces this process by a program that can't outlive its parent. Returns only on failure.
 pub(crate) fn exec(program: &OsString, arguments: &[OsString]) -> io::Error {
     exit_with_parent();
     std::process::Command::new(program).args(arguments).exec()
 }
 
 pub(crate) fn is_supervised() -> bool {
-    std::env::var_os(SUPERVISED).is_some()
+    std::env::var_os(SUPERVISED_VARIABLE).is_some()
 }
 
 /// Keeps a supervised process from outliving its supervisor, and from using all memory of the container.
 pub(crate) fn confine() {
     exit_with_parent();
-    // At the cgroup's limit, the kernel would kill the whole container. At this one, only an allocation fails.
-    if let Some(limit) = crate::backup::memory::limit().and_then(|limit| limit.checked_sub(RESERVE)) {
+    // At the cgroup's limit, the kernel would kill the whole container. At this lower limit, only an allocation fails.
+    if let Some(limit) = crate::backup::memory::limit().and_then(|limit| limit.checked_sub(RESERVED_BYTES)) {
         let _ = setrlimit(Resource::Data, Rlimit { current: Some(limit), maximum: Some(limit) });
     }
 }
 
-/// Returns why the backup process before this one has exited, if there was one.
+/// Returns why the previous backup process has exited, or `None` for the first process.
 pub(crate) fn earlier_fault() -> Option<String> {
-    std::env::var(SUPERVISED).ok().filter(|fault| !fault.is_empty())
+    std::env::var(SUPERVISED_VARIABLE).ok().filter(|fault| !fault.is_empty())
 }
 
 fn exit_with_parent() {
-    // Without it, the process only stays if its parent is killed.
+    // If this call fails, the only effect is that the process outlives a killed parent.
     #[cfg(target_os = "linux")]
     let _ = rustix::process::set_parent_process_death_signal(Some(Signal::KILL));
 }
 
-/// Runs the backup process again whenever it exits. A container that has ended would make the member unready.
+/// Restarts the backup process whenever the process exits. A container that has exited would make the member unready.
 pub(crate) async fn supervise(arguments: &[OsString]) -> io::Result<()> {
     let mut signals = Signals::listen()?;
     let mut backoff = Backoff::new(Duration::from_secs(1), Duration::from_mins(1));
     let mut fault = String::new();
     loop {
-        let (began, mut is_stopping) = (Instant::now(), false);
+        let began = Instant::now();
+        let mut is_stopping = false;
         fault = match run_child(arguments, &fault, &mut signals, &mut is_stopping).await {
             Ok((status, _)) if status.success() => return Ok(()),
-            Ok((status, said)) => describe_exit(status, &said),
+            Ok((status, cause)) => describe_exit(status, cause.as_ref()),
             Err(error) => format!("the backup process can't be started: {error}"),
         };
 
@@ -76,7 +77,7 @@ pub(crate) async fn supervise(arguments: &[OsString]) -> io::Result<()> {
 
         let pause = async {
             if let Some(pod) = pod_of_environment() {
-                // If that fails, the next process reports it.
+                // If this report fails, the next process reports the fault.
                 let _ = report::write(&pod, &State { fault: Some(fault.clone()), ..State::default() }).await;
             }
             sleep(backoff.failed()).await;
@@ -89,30 +90,28 @@ pub(crate) async fn supervise(arguments: &[OsString]) -> io::Result<()> {
     }
 }
 
-/// Runs one backup process, and passes signals on to it. Returns its last line about an error, too.
+/// Runs one backup process, and forwards signals to the process. Also returns the last cause of an exit that the process has printed.
 async fn run_child(
     arguments: &[OsString],
     fault: &str,
     signals: &mut Signals,
     is_stopping: &mut bool,
-) -> io::Result<(ExitStatus, String)> {
+) -> io::Result<(ExitStatus, Option<ExitCause>)> {
     let mut command = Command::new(std::env::current_exe()?);
-    command.args(arguments).env(SUPERVISED, fault).stderr(Stdio::piped()).process_group(0);
+    command.args(arguments).env(SUPERVISED_VARIABLE, fault).stderr(Stdio::piped()).process_group(0);
 
-    // The stack and the arena of each thread count towards the limit of its memory.
+    // The stack and the arena of each thread count towards the child's memory limit.
     let mut child = command.env("TOKIO_WORKER_THREADS", "2").env("MALLOC_ARENA_MAX", "1").spawn()?;
     let pid = child.id().and_then(|id| Pid::from_raw(id.cast_signed()));
     let mut lines = BufReader::new(child.stderr.take().ok_or(io::ErrorKind::BrokenPipe)?).split(b'\n');
 
-    let mut said = String::new();
+    let mut cause = None;
     loop {
         tokio::select! {
             line = lines.next_segment() => {
-                let Ok(Some(line)) = line else { return Ok((child.wait().await?, said)) };
+                let Ok(Some(line)) = line else { return Ok((child.wait().await?, cause)) };
                 telemetry::write(&[&line, &b"\n"[..]].concat());
-                if line.starts_with(b"error: ") || line.starts_with(b"memory allocation") {
-                    said = String::from_utf8_lossy(&line).into_owned();
-                }
+                cause = ExitCause::from_line(&line).or(cause);
             }
             _ = signals.next() => {
                 *is_stopping = true;
@@ -122,11 +121,30 @@ async fn run_child(
     }
 }
 
-fn describe_exit(status: ExitStatus, said: &str) -> String {
-    match said.strip_prefix("error: ") {
-        Some(error) => format!("the backup process can't run: {error}"),
-        None if said.is_empty() => format!("the backup process has exited ({status})"),
-        None => "the backup process ran out of memory: raise spec.backup.resources.limits.memory".to_owned(),
+/// Why a backup process exits, as its standard error shows.
+enum ExitCause {
+    /// The command has failed with this message, which is only passed on.
+    Failure(String),
+    /// Rust's allocator has aborted the process.
+    OutOfMemory,
+}
+
+impl ExitCause {
+    fn from_line(line: &[u8]) -> Option<Self> {
+        if let Some(message) = line.strip_prefix(b"error: ") {
+            return Some(Self::Failure(String::from_utf8_lossy(message).into_owned()));
+        }
+        line.starts_with(b"memory allocation").then_some(Self::OutOfMemory)
+    }
+}
+
+fn describe_exit(status: ExitStatus, cause: Option<&ExitCause>) -> String {
+    match cause {
+        Some(ExitCause::Failure(error)) => format!("the backup process can't run: {error}"),
+        Some(ExitCause::OutOfMemory) => {
+            "the backup process ran out of memory: raise spec.backup.resources.limits.memory".to_owned()
+        }
+        None => format!("the backup process has exited ({status})"),
     }
 }
 

@@ -1,4 +1,4 @@
-//! The snapshots and the WAL of one timeline, and which of its parts follow each other without a gap.
+//! The snapshots and the WAL of one timeline, and the runs of parts that have no gap.
 
 use std::collections::BTreeMap;
 
@@ -13,37 +13,37 @@ pub use crate::util::moment::Target;
 pub struct Timeline {
     /// The cluster.
     pub cluster: ClusterId,
-    /// Its full snapshots, the oldest first.
+    /// The cluster's full snapshots, the oldest first.
     pub fulls: Vec<Full>,
-    /// The parts of its log, in the order of their entries. They may overlap.
+    /// The parts of the cluster's WAL, sorted by their entries. Parts may overlap.
     pub parts: Vec<Part>,
-    /// Notes about them.
+    /// Notes about the backups.
     pub notes: Vec<Note>,
 }
 
-/// After this time without anything new, a cluster is no longer backed up. Its program uploads at least every five minutes.
-const SILENT: SignedDuration = SignedDuration::from_mins(6);
+/// After this time without a new object, a cluster is no longer backed up. A backup process uploads at least every five minutes.
+const SILENCE_MAX: SignedDuration = SignedDuration::from_mins(6);
 
-/// A full snapshot, and the log that follows it without a gap.
+/// A full snapshot, and the WAL that follows the snapshot without a gap.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Chain {
     /// The snapshot.
     pub full: Full,
-    /// The log, in its order.
+    /// The parts of the WAL, the oldest first.
     pub parts: Vec<Part>,
 }
 
 /// An unbroken period in which every moment can be recovered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Period {
-    /// Its first moment.
+    /// The first moment.
     pub from: Timestamp,
-    /// Its last one.
+    /// The last moment.
     pub until: Timestamp,
 }
 
 impl Period {
-    /// Whether a time is in it.
+    /// Whether a time is in the period.
     pub fn contains(&self, time: Timestamp) -> bool {
         self.from <= time && time <= self.until
     }
@@ -56,7 +56,7 @@ pub enum Unrecoverable {
     #[error("the store has no full snapshot of cluster {0}")]
     Empty(ClusterId),
     /// The moment is in none of the periods.
-    #[error("{wanted} can't be recovered. What can be: {}", shown(.periods))]
+    #[error("{wanted} can't be recovered. What can be: {}", format_periods(.periods))]
     Outside {
         /// The moment.
         wanted: String,
@@ -65,7 +65,7 @@ pub enum Unrecoverable {
     },
 }
 
-fn shown(periods: &[Period]) -> String {
+fn format_periods(periods: &[Period]) -> String {
     if periods.is_empty() {
         return "nothing, since there is no full snapshot".to_owned();
     }
@@ -97,24 +97,24 @@ pub fn timelines(objects: impl IntoIterator<Item = Object>) -> Vec<Timeline> {
 }
 
 impl Chain {
-    /// Returns the index of the last entry that it contains.
+    /// Returns the index of the chain's last entry.
     pub fn last(&self) -> u64 {
         self.parts.iter().map(|part| part.last).fold(self.full.at_least, u64::max)
     }
 
-    /// Returns the newest moment that it leads to.
+    /// Returns the newest moment that the chain leads to.
     pub fn until(&self) -> Timestamp {
         self.parts.iter().map(|part| part.until).fold(self.full.taken, Timestamp::max)
     }
 }
 
 impl Timeline {
-    /// Returns that of a cluster without backups.
+    /// Returns the timeline of a cluster without backups.
     pub const fn empty(cluster: ClusterId) -> Self {
         Self { cluster, fulls: Vec::new(), parts: Vec::new(), notes: Vec::new() }
     }
 
-    /// Returns when it was last proved that the backups can be recovered.
+    /// Returns when the backups were last verified.
     pub fn verified(&self) -> Option<Timestamp> {
         let times = self.notes.iter().filter_map(|note| match note {
             Note::Verified { at, .. } => Some(*at),
@@ -123,35 +123,41 @@ impl Timeline {
         times.max()
     }
 
-    /// Returns when the last program has ended that backed the cluster up, if none goes on.
+    /// Returns when the cluster's last backup process has exited, unless there are later backups.
     pub fn ended(&self) -> Option<Timestamp> {
         let times = self.notes.iter().filter_map(Note::ended);
         times.max().filter(|ended| self.newest().is_none_or(|newest| newest <= *ended))
     }
 
-    /// Returns a cluster that is backed up to the same place, was there first, and goes on. `others` are all clusters in the
-    /// store.
+    /// Returns another cluster that is backed up to the same place, was there first, and is still being backed up. `others` are all clusters in the store.
     pub fn rival<'t>(&self, others: &'t [Self], now: Timestamp) -> Option<&'t Self> {
         let first = |timeline: &Self| timeline.fulls.first().map(|full| full.taken);
         let was_first =
             |other: &&Self| first(self).is_none_or(|own| first(other).is_some_and(|first| first < own));
-        let goes_on = |other: &&Self| {
-            let newest = other.newest().filter(|_| other.ended().is_none());
-            newest.is_some_and(|newest| now.duration_since(newest) < SILENT)
-        };
-        others.iter().filter(|other| other.cluster != self.cluster).filter(was_first).find(goes_on)
+        others
+            .iter()
+            .filter(|other| other.cluster != self.cluster)
+            .filter(was_first)
+            .find(|other| other.is_active(now))
     }
 
-    /// Returns the log that follows a full snapshot without a gap.
+    /// Whether a backup process still uploads to this timeline.
+    fn is_active(&self, now: Timestamp) -> bool {
+        self.ended().is_none() && self.newest().is_some_and(|newest| now.duration_since(newest) < SILENCE_MAX)
+    }
+
+    /// Returns the WAL that follows a full snapshot without a gap.
     pub fn chain(&self, full: &Full) -> Chain {
         let mut chain = Chain { full: *full, parts: Vec::new() };
-        let (mut last, mut until) = (full.at_least, full.taken);
+        let mut last = full.at_least;
+        let mut until = full.taken;
         for part in &self.parts {
-            // A part without entries still says that there were none until then.
+            // A part without entries still shows that nothing was written until the part's time.
             let adds = part.last > last || (part.last == last && part.until > until);
             if adds && part.first <= last + 1 {
                 chain.parts.push(*part);
-                (last, until) = (part.last, until.max(part.until));
+                last = part.last;
+                until = until.max(part.until);
             }
         }
 
@@ -163,23 +169,26 @@ impl Timeline {
         self.periods().last().map(|period| period.until)
     }
 
-    /// Returns the periods that its snapshots and its WAL cover, the oldest first.
+    /// Returns the periods that the snapshots and the WAL cover, the oldest first.
     pub fn periods(&self) -> Vec<Period> {
         Runs::from_parts(&self.parts).periods(&self.fulls)
     }
 }
 
-/// The stretches of a WAL that have no gap, each as if it were one part, in their order.
+/// The stretches of a WAL that have no gap, the oldest first. Each stretch is represented as one part.
 #[derive(Clone, Debug)]
 pub(super) struct Runs(Vec<Part>);
 
 impl Runs {
-    /// Joins parts that are in the order of their entries.
+    /// Joins parts that are sorted by their entries.
     pub(super) fn from_parts(parts: &[Part]) -> Self {
         let mut runs: Vec<Part> = Vec::new();
         for part in parts {
             match runs.last_mut().filter(|run| part.first <= run.last.saturating_add(1)) {
-                Some(run) => (run.last, run.until) = (run.last.max(part.last), run.until.max(part.until)),
+                Some(run) => {
+                    run.last = run.last.max(part.last);
+                    run.until = run.until.max(part.until);
+                }
                 None => runs.push(*part),
             }
         }
@@ -193,7 +202,7 @@ impl Runs {
         run.map_or((full.at_least, full.taken), |run| (run.last, run.until.max(full.taken)))
     }
 
-    /// Returns the periods that these snapshots and the WAL after them cover, the oldest first.
+    /// Returns the periods that these snapshots and the following WAL cover, the oldest first.
     pub(super) fn periods(&self, fulls: &[Full]) -> Vec<Period> {
         let period = |full: &Full| Period { from: full.taken, until: self.reach(full).1 };
         let mut periods: Vec<Period> = fulls.iter().map(period).collect();
@@ -217,16 +226,16 @@ mod tests {
 
     const CLUSTER: ClusterId = ClusterId(7);
 
-    fn at(second: i64) -> Timestamp {
+    fn at_second(second: i64) -> Timestamp {
         Timestamp::from_second(second).unwrap()
     }
 
     fn full(at_least: u64, at_most: u64, taken: i64) -> Object {
-        Object::Full(CLUSTER, Full { at_least, at_most, revision: 1, taken: at(taken) })
+        Object::Full(CLUSTER, Full { at_least, at_most, revision: 1, taken: at_second(taken) })
     }
 
     fn part(first: u64, last: u64, until: i64) -> Object {
-        Object::Part(CLUSTER, Part { first, last, until: at(until) })
+        Object::Part(CLUSTER, Part { first, last, until: at_second(until) })
     }
 
     fn timeline(objects: &[Object]) -> Timeline {
@@ -238,8 +247,8 @@ mod tests {
         let objects = [full(10, 12, 100), part(5, 20, 110), part(21, 30, 120), part(32, 40, 130)];
         let timeline = timeline(&objects);
         let chain = timeline.chain(&timeline.fulls[0]);
-        assert_eq!((chain.last(), chain.until(), chain.parts.len()), (30, at(120), 2));
-        assert_eq!(timeline.periods(), [Period { from: at(100), until: at(120) }]);
+        assert_eq!((chain.last(), chain.until(), chain.parts.len()), (30, at_second(120), 2));
+        assert_eq!(timeline.periods(), [Period { from: at_second(100), until: at_second(120) }]);
     }
 
     #[test]
@@ -249,15 +258,15 @@ mod tests {
             [full(0, 0, 100), part(1, 20, 110), part(11, 25, 115), part(1, 15, 112), part(26, 25, 400)];
         let timeline = timeline(&objects);
         let chain = timeline.chain(&timeline.fulls[0]);
-        assert_eq!((chain.last(), chain.until()), (25, at(400)));
+        assert_eq!((chain.last(), chain.until()), (25, at_second(400)));
     }
 
     #[test]
     fn time_between_the_wal_and_a_snapshot_is_unknown() {
         let timeline = timeline(&[full(0, 0, 100), part(1, 30, 110), full(30, 30, 150)]);
-        let period = |from, until| Period { from: at(from), until: at(until) };
+        let period = |from, until| Period { from: at_second(from), until: at_second(until) };
         assert_eq!(timeline.periods(), [period(100, 110), period(150, 150)]);
-        assert!(timeline.chain_to(Target::Time(at(130))).is_err());
+        assert!(timeline.chain_to(Target::Time(at_second(130))).is_err());
     }
 
     #[test]
@@ -267,14 +276,19 @@ mod tests {
         let timeline = timeline(&objects);
         let found = |target| timeline.chain_to(target).map(|chain| chain.full.at_least);
         assert_eq!(found(Target::Latest), Ok(60));
-        assert_eq!(found(Target::Time(at(150))), Ok(10));
-        assert_eq!(found(Target::Time(at(195))), Ok(25));
+        assert_eq!(found(Target::Time(at_second(150))), Ok(10));
+        assert_eq!(found(Target::Time(at_second(195))), Ok(25));
         assert_eq!(found(Target::Before(13)), Ok(10));
         assert_eq!(found(Target::Before(28)), Ok(10));
         assert_eq!(found(Target::Before(31)), Ok(25));
         assert_eq!(found(Target::Before(71)), Ok(60));
 
-        for target in [Target::Time(at(99)), Target::Time(at(300)), Target::Before(12), Target::Before(40)] {
+        for target in [
+            Target::Time(at_second(99)),
+            Target::Time(at_second(300)),
+            Target::Before(12),
+            Target::Before(40),
+        ] {
             let error = found(target).unwrap_err().to_string();
             assert!(error.ends_with("1970-01-01T00:01:40Z to 1970-01-01T00:03:20Z, 1970-01-01T00:08:20Z to 1970-01-01T00:08:30Z"), "{error}");
         }
@@ -284,7 +298,7 @@ mod tests {
     fn cluster_with_the_newest_backup_comes_last() {
         let (old, new) = (ClusterId(9), ClusterId(3));
         let taken = |cluster, taken| {
-            Object::Full(cluster, Full { at_least: 1, at_most: 1, revision: 1, taken: at(taken) })
+            Object::Full(cluster, Full { at_least: 1, at_most: 1, revision: 1, taken: at_second(taken) })
         };
         let timelines = timelines([taken(new, 50), taken(old, 40)]);
         assert_eq!(timelines.iter().map(|timeline| timeline.cluster).collect::<Vec<_>>(), [old, new]);
@@ -312,7 +326,7 @@ mod tests {
     #[test]
     fn cluster_that_was_there_first_and_goes_on_is_a_rival() {
         let of = |cluster, first, newest, notes: &[Note]| {
-            let full = |taken| Full { at_least: 1, at_most: 1, revision: 1, taken: at(taken) };
+            let full = |taken| Full { at_least: 1, at_most: 1, revision: 1, taken: at_second(taken) };
             let cluster = ClusterId(cluster);
             Timeline {
                 fulls: vec![full(first), full(newest)],
@@ -322,12 +336,13 @@ mod tests {
         };
 
         let new = Timeline::empty(ClusterId(2));
-        let rival = |own: &Timeline, other: Timeline| own.rival(&[other, own.clone()], at(1000)).is_some();
+        let rival =
+            |own: &Timeline, other: Timeline| own.rival(&[other, own.clone()], at_second(1000)).is_some();
         assert!(rival(&new, of(1, 10, 900, &[])));
         assert!(rival(&of(2, 20, 990, &[]), of(1, 10, 900, &[])));
         assert!(!rival(&of(2, 5, 990, &[]), of(1, 10, 900, &[])), "it came later");
         assert!(!rival(&new, of(1, 10, 600, &[])), "it is silent");
-        assert!(!rival(&new, of(1, 10, 900, &[Note::Ended(at(900))])), "it has ended");
-        assert!(rival(&new, of(1, 10, 900, &[Note::Ended(at(800))])), "another member goes on");
+        assert!(!rival(&new, of(1, 10, 900, &[Note::Ended(at_second(900))])), "it has ended");
+        assert!(rival(&new, of(1, 10, 900, &[Note::Ended(at_second(800))])), "another member goes on");
     }
 }

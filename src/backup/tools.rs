@@ -1,4 +1,4 @@
-//! The programs that recover a backup: etcd replays its log, and etcdutl creates data directories.
+//! The programs that recover a backup: etcd replays the WAL, and etcdutl creates data directories.
 
 use std::ffi::OsStr;
 use std::fs::File;
@@ -16,13 +16,13 @@ use crate::backup::memory;
 use crate::etcd::{Minor, Release};
 use crate::text::tail;
 
-/// The first minor that can replay a log without a cluster.
-const OLDEST: Minor = Minor::new(3, 5);
+/// The first minor that can replay a WAL without a cluster.
+const OLDEST_MINOR: Minor = Minor::new(3, 5);
 
 /// Name of a member that runs for itself.
-const ALONE: &str = "alone";
+const ALONE_NAME: &str = "alone";
 /// A URL at which nothing ever answers.
-const NOWHERE: &str = "http://127.0.0.1:1";
+const UNREACHABLE_URL: &str = "http://127.0.0.1:1";
 /// Lets the system choose a port.
 pub const ANY_PORT: &str = "http://127.0.0.1:0";
 /// The subcommand of `backup` that runs a program which exits with its parent.
@@ -33,7 +33,7 @@ pub(crate) const EXEC: &str = "exec";
 pub struct Tools {
     etcd: PathBuf,
     etcdutl: PathBuf,
-    /// This program, if it starts the others.
+    /// The path of etcd-warden, if etcd-warden starts the two programs.
     launcher: Option<PathBuf>,
     /// The release of etcd.
     pub release: Release,
@@ -42,12 +42,12 @@ pub struct Tools {
 /// Why the programs can't be used.
 #[derive(Debug, thiserror::Error)]
 pub enum ToolsError {
-    /// One isn't there.
+    /// A program isn't installed.
     #[error(
         "there is no {0} in PATH: install etcd with its tools, or give their directory with --etcd-dir. etcd's images have both"
     )]
     Missing(&'static str),
-    /// One can't be run.
+    /// A program can't be run.
     #[error("can't run {path}: {cause}", path = .path.display())]
     NotRun {
         /// The program.
@@ -60,15 +60,15 @@ pub enum ToolsError {
     Release {
         /// The program.
         path: PathBuf,
-        /// Its output.
+        /// The program's output.
         said: String,
     },
-    /// etcd ends, or doesn't do what it should.
+    /// etcd exits, or doesn't behave as expected.
     #[error("etcd can't use the recovered data: {what}; it said last: {said}")]
     Etcd {
         /// What happened.
         what: String,
-        /// The end of its log.
+        /// The end of etcd's log.
         said: String,
     },
     /// etcdutl fails.
@@ -76,12 +76,12 @@ pub enum ToolsError {
     Restore {
         /// The data directory.
         directory: PathBuf,
-        /// Its output.
+        /// etcdutl's output.
         said: String,
     },
 }
 
-/// An etcd that serves no clients of its own. It is killed when this is dropped.
+/// An etcd that serves no clients of its own, and is killed on drop.
 #[derive(Debug)]
 pub struct Etcd {
     process: Child,
@@ -89,7 +89,7 @@ pub struct Etcd {
 }
 
 impl Etcd {
-    /// Returns an error if it has ended.
+    /// Returns an error if etcd has exited.
     pub fn check(&mut self) -> Result<(), ToolsError> {
         match self.process.try_wait() {
             Ok(Some(status)) if status.signal() == Some(Signal::KILL.as_raw()) => Err(ToolsError::Etcd {
@@ -103,13 +103,13 @@ impl Etcd {
         }
     }
 
-    /// Returns an error with what it said last.
+    /// Returns an error that quotes the end of etcd's log.
     pub fn failed(&self, what: &str) -> ToolsError {
         let said = std::fs::read_to_string(&self.log).unwrap_or_default();
-        ToolsError::Etcd { what: what.to_owned(), said: reason(&said) }
+        ToolsError::Etcd { what: what.to_owned(), said: failure_reason(&said) }
     }
 
-    /// Ends it. What it has written is complete: its database can be read at any time.
+    /// Kills etcd. No write is incomplete afterwards, since etcd's database can be read at any time.
     pub async fn kill(mut self) -> Result<(), ToolsError> {
         let killed = self.process.kill().await;
         killed.map_err(|error| self.failed(&error.to_string()))
@@ -119,11 +119,11 @@ impl Etcd {
 /// A member to create from a database.
 #[derive(Clone, Debug)]
 pub struct Member {
-    /// Its name.
+    /// The member's name.
     pub name: String,
     /// All members with their peer URLs: `a=http://…,b=http://…`.
     pub initial_cluster: String,
-    /// Its own peer URLs.
+    /// The member's own peer URLs.
     pub peer_urls: String,
     /// A token that no other cluster has, so that the ids of members and cluster are new.
     pub token: String,
@@ -131,7 +131,7 @@ pub struct Member {
     pub revision_bump: Option<u64>,
 }
 
-/// Revisions that a recovered cluster skips. A cluster that writes a thousand times a second needs eleven days for them.
+/// Number of revisions that a recovered cluster skips. A cluster that writes a thousand times a second needs eleven days for that many.
 pub(super) const BUMP: u64 = 1_000_000_000;
 
 impl Member {
@@ -140,13 +140,13 @@ impl Member {
         Self { name: name.to_owned(), initial_cluster, peer_urls, token, revision_bump: Some(BUMP) }
     }
 
-    /// Returns a member that no other can reach, in a cluster with so many others that never exist.
+    /// Returns a member that no peer can reach, in a cluster with `others` further members that never exist.
     pub fn alone(others: u16) -> Self {
         let others = (1..=others).map(|number| format!(",{number}=http://127.0.0.1:{}", number + 1));
         Self {
-            name: ALONE.to_owned(),
-            initial_cluster: format!("{ALONE}={NOWHERE}{}", others.collect::<String>()),
-            peer_urls: NOWHERE.to_owned(),
+            name: ALONE_NAME.to_owned(),
+            initial_cluster: format!("{ALONE_NAME}={UNREACHABLE_URL}{}", others.collect::<String>()),
+            peer_urls: UNREACHABLE_URL.to_owned(),
             token: format!("replay-{:016x}", fastrand::u64(..)),
             revision_bump: None,
         }
@@ -156,20 +156,17 @@ impl Member {
 impl Tools {
     /// Finds the programs in a list of directories as in `PATH`.
     pub async fn find(search: &OsStr) -> Result<Self, ToolsError> {
-        let find = |name: &'static str| {
-            let mut paths = std::env::split_paths(search).map(|directory| directory.join(name));
-            paths.find(|path| path.is_file()).ok_or(ToolsError::Missing(name))
-        };
-        let (etcd, etcdutl) = (find("etcd")?, find("etcdutl")?);
+        let etcd = find_program(search, "etcd")?;
+        let etcdutl = find_program(search, "etcdutl")?;
 
         let said = output(command(&etcd).arg("--version"), &etcd).await?.1;
-        match Release::of_binary(&said).filter(|release| release.minor >= OLDEST) {
+        match Release::of_binary(&said).filter(|release| release.minor >= OLDEST_MINOR) {
             Some(release) => Ok(Self { etcd, etcdutl, launcher: None, release }),
             None => Err(ToolsError::Release { path: etcd, said: tail(&said) }),
         }
     }
 
-    /// Lets its programs exit with this process, even if that is killed. This process must be etcd-warden.
+    /// Makes the programs exit with this process, even if this process is killed. This process must be etcd-warden.
     pub(crate) fn tied_to_this_process(self) -> Self {
         Self { launcher: std::env::current_exe().ok().filter(|path| path.is_file()), ..self }
     }
@@ -181,12 +178,12 @@ impl Tools {
         command
     }
 
-    /// Starts etcd with a data directory that [`Tools::restore`] has created. Its peers can't reach it.
+    /// Starts etcd with a data directory that [`Tools::restore`] has created. No peer can reach this etcd.
     pub fn start(&self, data: &Path, client_url: &str, log: &Path) -> Result<Etcd, ToolsError> {
         self.spawn(self.command(&self.etcd), data, [client_url, ANY_PORT], log)
     }
 
-    /// Does the same for an etcd that takes entries at `peer_url`, and keeps few of them.
+    /// Starts an etcd that receives entries at `peer_url`, and keeps few entries.
     pub(super) fn start_follower(&self, data: &Path, peer_url: &str, log: &Path) -> Result<Etcd, ToolsError> {
         let mut command = self.command(&self.etcd);
         // etcd deletes WAL files only every 30 seconds, and exits if another program is faster.
@@ -209,13 +206,19 @@ impl Tools {
         log: &Path,
     ) -> Result<Etcd, ToolsError> {
         let not_run = |cause| ToolsError::NotRun { path: self.etcd.clone(), cause };
-        command.args(["--name", ALONE, "--quota-backend-bytes=-1", "--unsafe-no-fsync", "--log-level=warn"]);
+        command.args([
+            "--name",
+            ALONE_NAME,
+            "--quota-backend-bytes=-1",
+            "--unsafe-no-fsync",
+            "--log-level=warn",
+        ]);
         command.args(["--listen-client-urls", client_url, "--advertise-client-urls", client_url]);
-        command.args(["--listen-peer-urls", peer_url, "--initial-advertise-peer-urls", NOWHERE]);
+        command.args(["--listen-peer-urls", peer_url, "--initial-advertise-peer-urls", UNREACHABLE_URL]);
         command.arg("--socket-reuse-port");
         command.arg("--data-dir").arg(data).stdout(Stdio::null()).stderr(File::create(log).map_err(not_run)?);
 
-        // A terminal's interrupt must not reach it before this process.
+        // A terminal's interrupt must not reach etcd before this process.
         let process = command.process_group(0).spawn().map_err(not_run)?;
         Ok(Etcd { process, log: log.to_owned() })
     }
@@ -244,12 +247,17 @@ impl Tools {
         }
 
         let remedy = if said.contains("unknown flag: --bump") { "; use etcdutl 3.5.10 or later" } else { "" };
-        Err(ToolsError::Restore { directory: directory.to_owned(), said: reason(&said) + remedy })
+        Err(ToolsError::Restore { directory: directory.to_owned(), said: failure_reason(&said) + remedy })
     }
 }
 
-/// Returns a port of the loopback network that no other program gets as long as the socket exists. etcd can listen on it,
-/// since both share their port.
+fn find_program(search: &OsStr, name: &'static str) -> Result<PathBuf, ToolsError> {
+    let mut paths = std::env::split_paths(search).map(|directory| directory.join(name));
+    paths.find(|path| path.is_file()).ok_or(ToolsError::Missing(name))
+}
+
+/// Returns a loopback port that no other program gets as long as the socket exists. etcd can still listen on the port,
+/// since both sockets have `SO_REUSEPORT`.
 pub(super) fn reserve_port() -> io::Result<(TcpSocket, SocketAddr)> {
     let socket = TcpSocket::new_v4()?;
     socket.set_reuseport(true)?;
@@ -258,20 +266,20 @@ pub(super) fn reserve_port() -> io::Result<(TcpSocket, SocketAddr)> {
     Ok((socket, address))
 }
 
-/// Returns the line in which a Go program says why it failed, or else the end of its output.
-fn reason(said: &str) -> String {
-    let names_it = |line: &&str| ["panic: ", "Error: "].iter().any(|begin| line.starts_with(begin));
-    tail(said.lines().find(names_it).unwrap_or(said))
+/// Returns the line in which a Go program names its failure, or else the end of the output.
+fn failure_reason(said: &str) -> String {
+    let failure = said.lines().find(|line| line.starts_with("panic: ") || line.starts_with("Error: "));
+    tail(failure.unwrap_or(said))
 }
 
 fn command(path: &Path) -> Command {
     let mut command = Command::new(path);
-    // Settings of another etcd, and proxies, must not reach this one.
+    // The settings of another etcd, and proxy variables, must not reach this etcd.
     command.env_clear().stdin(Stdio::null()).kill_on_drop(true);
     command
 }
 
-/// Runs a program. Returns whether it succeeded, and everything that it printed.
+/// Runs a program. Returns whether the program succeeded, and all its output.
 async fn output(command: &mut Command, path: &Path) -> Result<(bool, String), ToolsError> {
     let output =
         command.output().await.map_err(|cause| ToolsError::NotRun { path: path.to_owned(), cause })?;

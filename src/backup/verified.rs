@@ -1,4 +1,4 @@
-//! Verifies backups: restores every snapshot, replays the WAL after it, and compares the keys with the cluster's hashes.
+//! Verifies backups: restores every snapshot, replays the following WAL, and compares the keys with the cluster's hashes.
 
 use std::collections::BTreeMap;
 
@@ -17,22 +17,23 @@ use super::prepared::mark_of;
 use super::replay::{Recovered, Recovery, ReplayError, parse_part};
 use super::snapshot::Check;
 use super::store::Store;
+use super::timeline::Period;
 use crate::pb::backuppb::Mark;
 use crate::util::time::next_second;
 
 /// What was verified of a timeline.
 #[derive(Clone, Debug)]
 pub(crate) struct Verified {
-    /// Its last state, and the time of that.
+    /// The timeline's last state. `until` is the time of that state.
     pub(crate) recovered: Recovered,
     pub(crate) until: Timestamp,
     /// The revisions at which the keys had the cluster's hash.
     pub(crate) compared: Vec<i64>,
-    /// Whether that is so for the last snapshot or the WAL after it.
+    /// Whether a hash was compared for the last snapshot or the following WAL.
     pub(crate) is_newest_compared: bool,
-    /// Times without marks that the listing didn't show. It shows them from now on, if the store can be written.
+    /// Times without marks that the listing didn't show. The listing shows these times from now on, if the store can be written.
     pub(crate) unmarked: Vec<Unmarked>,
-    /// Whether the cluster had keys of the v2 API at its last snapshot, or afterwards.
+    /// Whether the cluster had keys of the v2 API at the last snapshot, or afterwards.
     pub(crate) lacks_v2: bool,
 }
 
@@ -43,7 +44,9 @@ impl Verified {
         history: &History,
         fulls: &[Full],
     ) -> Result<Self, RecoveryError> {
-        let (mut compared, mut marks, mut last) = (Vec::new(), BTreeMap::new(), None);
+        let mut compared = Vec::new();
+        let mut marks = BTreeMap::new();
+        let mut last = None;
         for (place, full) in fulls.iter().enumerate() {
             let before = compared.len();
             let recovered =
@@ -65,8 +68,7 @@ impl Verified {
     }
 }
 
-/// Replays the WAL from a snapshot up to the next one, or to its end, and compares at each hash on the way. Also returns
-/// whether the result lacks keys of the v2 API.
+/// Replays the WAL from a snapshot up to the next snapshot, or to the end, and compares at each hash on the way. Also returns whether the result lacks keys of the v2 API.
 async fn replay(
     recovery: &Recovery<'_>,
     history: &History,
@@ -100,18 +102,15 @@ async fn replay(
     Ok((cursor.finish().await?, lacks_v2))
 }
 
-/// Reads the parts that the replay didn't need. Returns the times that the listing offers although they have no marks.
+/// Reads the parts that the replay didn't need. Returns the times without marks that the listing still offers.
 async fn find_unlisted(
     store: &Store,
     history: &History,
     fulls: &[Full],
     mut read: BTreeMap<Part, Vec<Mark>>,
 ) -> Result<Vec<Unmarked>, ReplayError> {
-    let follows = |part: &&Part| {
-        let is_after = |full: &Full| full.at_least <= part.last && part.last <= history.reach(full).0;
-        !read.contains_key(part) && fulls.iter().any(is_after)
-    };
-    let rest: Vec<Part> = history.timeline.parts.iter().filter(follows).copied().collect();
+    let unread = history.timeline.parts.iter().filter(|part| !read.contains_key(part));
+    let rest: Vec<Part> = unread.filter(|part| follows_snapshot(history, fulls, part)).copied().collect();
 
     let mut fetched = prefetch(store, history, &rest);
     for part in rest {
@@ -128,10 +127,19 @@ async fn find_unlisted(
 
     let periods = history.periods();
     let first = fulls.first().map_or(Timestamp::MAX, |full| full.taken);
-    let is_offered = |gap: &Unmarked| {
-        let second = next_second(gap.last_known());
-        let overlaps = |from: Timestamp, until| gap.contains(from.max(second)) && from.max(second) <= until;
-        periods.iter().any(|period| overlaps(period.from.max(first), period.until))
-    };
-    Ok(find_unmarked(&marks).filter(is_offered).collect())
+    Ok(find_unmarked(&marks).filter(|gap| is_offered(gap, &periods, first)).collect())
+}
+
+/// Whether a part belongs to the unbroken WAL after one of these snapshots.
+fn follows_snapshot(history: &History, fulls: &[Full], part: &Part) -> bool {
+    fulls.iter().any(|full| full.at_least <= part.last && part.last <= history.reach(full).0)
+}
+
+/// Whether the periods offer a whole second in a gap, at or after the time `first`.
+fn is_offered(gap: &Unmarked, periods: &[Period], first: Timestamp) -> bool {
+    let second = next_second(gap.last_known());
+    periods.iter().any(|period| {
+        let from = period.from.max(first).max(second);
+        gap.contains(from) && from <= period.until
+    })
 }

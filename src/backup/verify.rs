@@ -15,14 +15,14 @@ use super::timeline::{Target, Timeline, Unrecoverable};
 use super::tools::{Tools, ToolsError};
 use super::verified::Verified;
 
-/// What was proved.
+/// The result of a verification.
 #[derive(Clone, Debug)]
 pub struct Outcome {
     /// The newest state.
     pub recovered: Recovered,
-    /// The moment that it is of.
+    /// The time of the newest state.
     pub until: Timestamp,
-    /// The revision at which its content was compared, if it could be.
+    /// The revision at which the keys were compared. `None` if there was no hash to compare with.
     pub compared: Option<i64>,
 }
 
@@ -32,7 +32,7 @@ pub enum VerifyError {
     /// There is nothing to recover.
     #[error(transparent)]
     Unrecoverable(#[from] Unrecoverable),
-    /// It can't be recovered.
+    /// The backup can't be recovered.
     #[error(transparent)]
     Replay(#[from] ReplayError),
     /// The store can't be read.
@@ -41,13 +41,13 @@ pub enum VerifyError {
     /// etcd's programs fail.
     #[error(transparent)]
     Tools(#[from] ToolsError),
-    /// The recovered content is another one.
+    /// The recovered keys differ from the cluster's keys.
     #[error(
         "the backup differs from the cluster: at revision {revision}, the hash of all keys was {expected:08x}, and is \
          {found:08x}. Take a full snapshot now, and check the members' data: etcdctl endpoint hashkv --cluster"
     )]
     Differs {
-        /// The revision at which they were compared.
+        /// The revision at which the keys were compared.
         revision: i64,
         /// The hash that the cluster had.
         expected: u32,
@@ -56,7 +56,7 @@ pub enum VerifyError {
     },
 }
 
-/// Recovers the newest backup in `scratch`. On the way there, it compares the content with the cluster's.
+/// Recovers the newest backup in `scratch`, and compares the keys with the cluster's hashes on the way.
 pub async fn verify(
     store: &Store,
     timeline: &Timeline,

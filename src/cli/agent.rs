@@ -67,7 +67,7 @@ pub(super) struct Args {
     #[arg(long, help_heading = MEMBER, value_name = "SECONDS")]
     token_lifetime: Option<u64>,
     /// Gives etcd a further setting, as in spec.etcd.settings
-    #[arg(long, help_heading = MEMBER, value_name = "NAME=VALUE", value_parser = setting)]
+    #[arg(long, help_heading = MEMBER, value_name = "NAME=VALUE", value_parser = parse_setting)]
     setting: Vec<(String, String)>,
     /// Waits at least so long for each answer of its own etcd
     #[arg(long, help_heading = MEMBER, value_name = "SECONDS", default_value_t = 0, hide_default_value = true)]
@@ -105,7 +105,7 @@ enum Port {
     Clients,
 }
 
-fn setting(text: &str) -> Result<(String, String), &'static str> {
+fn parse_setting(text: &str) -> Result<(String, String), &'static str> {
     let (name, value) = text.split_once('=').ok_or("write NAME=VALUE, such as election-timeout=2500")?;
     Ok((name.to_owned(), value.to_owned()))
 }
@@ -123,10 +123,10 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
 
     telemetry::init(args.log_format, &args.log_level)
         .map_err(|error| Failure::Usage(format!("--log-level {:?}: {error}", args.log_level)))?;
-    run_until_done(agent(args))
+    run_until_done(run_agent(args))
 }
 
-async fn agent(args: Args) -> Result<(), Failure> {
+async fn run_agent(args: Args) -> Result<(), Failure> {
     let signals = Signals::listen().map_err(|error| failed(format!("can't listen for signals: {error}")))?;
     let Some(cluster) = Cluster::connect(args.kubeconfig.as_deref()).await.map_err(failed)? else {
         return Err(failed(
@@ -138,10 +138,12 @@ async fn agent(args: Args) -> Result<(), Failure> {
     let stop = CancellationToken::new();
     let (tell_port, port) = oneshot::channel();
     let settings = args.setting.iter().map(|(name, value)| (name.clone(), value.as_str().into())).collect();
-    let context = context(args, cluster, address, tell_port).await;
+
+    let context = build_context(args, cluster, address, tell_port).await;
     let probes = tokio::spawn(probes::serve(address, port, Arc::clone(&context.local)));
     let reaper = tokio::spawn(crate::agent::process::reap::run());
     let work = Agent::new(context).with_settings(settings).run(stop.clone());
+
     let done = tokio::select! {
         done = work => done,
         number = signals.end(|| stop.cancel()) => return Err(Failure::Signal(number)),
@@ -151,7 +153,12 @@ async fn agent(args: Args) -> Result<(), Failure> {
     done.map_err(failed)
 }
 
-async fn context(args: Args, cluster: Cluster, address: IpAddr, tell_port: oneshot::Sender<u16>) -> Context {
+async fn build_context(
+    args: Args,
+    cluster: Cluster,
+    address: IpAddr,
+    tell_port: oneshot::Sender<u16>,
+) -> Context {
     let identity = Identity {
         etcd: args.etcd_name.unwrap_or_default(),
         namespace: args.pod_namespace.unwrap_or_default(),
@@ -164,15 +171,22 @@ async fn context(args: Args, cluster: Cluster, address: IpAddr, tell_port: onesh
         |port| Mode { is_plain: args.plain.contains(&port), is_automatic: args.auto_tls.contains(&port) };
     let modes =
         Modes { peers: mode(Port::Peers), clients: mode(Port::Clients), token_seconds: args.token_lifetime };
+
     let api = ApiServer::new(cluster.client, identity.clone());
-    let user =
-        args.password_secret.map(|secret| root(api.clone(), PasswordRef::new(secret, args.password_key)));
+    let user = args
+        .password_secret
+        .map(|secret| root_user(api.clone(), PasswordRef::new(secret, args.password_key)));
     let mounted = Mounted::below(Path::new("/")).of_pod(&identity.etcd, &identity.namespace, modes, user);
     let mut endpoints = args.service_endpoints;
 
     // The Service may lead to a member with either scheme.
-    endpoints
-        .extend(endpoints.first().filter(|_| modes.clients.is_plain).map(|own| Scheme::Http.applied_to(own)));
+    if modes.clients.is_plain
+        && let Some(service) = endpoints.first()
+    {
+        let plain = Scheme::Http.applied_to(service);
+        endpoints.push(plain);
+    }
+
     let own = if address.is_unspecified() { IpAddr::V4(Ipv4Addr::LOCALHOST) } else { address };
 
     Context {
@@ -193,9 +207,10 @@ async fn context(args: Args, cluster: Cluster, address: IpAddr, tell_port: onesh
 }
 
 /// Returns the user root, whose password is read for each login.
-fn root(api: ApiServer, place: PasswordRef) -> User {
+fn root_user(api: ApiServer, place: PasswordRef) -> User {
     let password = move || {
-        let (api, place) = (api.clone(), place.clone());
+        let api = api.clone();
+        let place = place.clone();
         async move { api.password(&place).await }.boxed()
     };
     User { name: ROOT.to_owned(), password: Box::new(password) }

@@ -1,4 +1,4 @@
-//! Rewrites the arguments before they are parsed, for the habits of kubectl's users.
+//! Rewrites the arguments before parsing, for the habits of kubectl's users.
 
 use std::ffi::{OsStr, OsString};
 use std::path::Path;
@@ -8,7 +8,7 @@ use clap::Command;
 /// The flags with a value that kubectl also takes before its command.
 const GLOBAL: [&str; 4] = ["-n", "--namespace", "--context", "--kubeconfig"];
 
-/// The commands that ignore those flags, which an alias in a shell puts before every command.
+/// The commands that ignore the [`GLOBAL`] flags, which a shell alias may put before every command.
 const OFFLINE: [&str; 3] = ["explain", "help", "version"];
 
 /// Whether kubectl runs the program as its plugin.
@@ -29,7 +29,7 @@ pub(super) fn normalize(root: &Command, arguments: Vec<OsString>) -> Vec<OsStrin
     arguments
 }
 
-/// Moves kubectl's global flags behind the name of the command. Returns `None` if no command follows them.
+/// Moves kubectl's global flags behind the name of the command. Returns `None` if no command follows the flags.
 fn with_command_first(root: &Command, arguments: &[OsString]) -> Option<Vec<OsString>> {
     let mut rest = arguments.iter();
     let mut names = vec![rest.next()?];
@@ -54,7 +54,7 @@ fn with_command_first(root: &Command, arguments: &[OsString]) -> Option<Vec<OsSt
     Some(names.into_iter().chain(flags).chain(rest).cloned().collect())
 }
 
-/// Inserts `serve` if the arguments name no command: if there are none, or if they begin with a flag.
+/// Inserts `serve` if the arguments are empty or begin with a flag, and so name no command.
 fn with_command(mut arguments: Vec<OsString>) -> Vec<OsString> {
     let of_root = ["-h", "--help", "-V", "--version"].map(OsStr::new);
     let names_none = match arguments.get(1) {

@@ -1,4 +1,4 @@
-//! The text for a person who tries the server: its addresses, and a command to paste.
+//! The banner for a person who tries the server: the addresses, and a command to paste.
 
 use std::io::{self, Write};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -10,15 +10,20 @@ use crate::pki::{Done, Files};
 use crate::server::Addresses;
 
 /// A review of an Etcd with several mistakes.
-const REVIEW: &str = r#"{"apiVersion":"admission.k8s.io/v1","kind":"AdmissionReview","request":{"uid":"try-it","kind":{"group":"druid.gardener.cloud","version":"v1alpha1","kind":"Etcd"},"resource":{"group":"druid.gardener.cloud","version":"v1alpha1","resource":"etcds"},"namespace":"default","name":"main","operation":"CREATE","userInfo":{"username":"me"},"object":{"apiVersion":"druid.gardener.cloud/v1alpha1","kind":"Etcd","metadata":{"name":"main","namespace":"default"},"spec":{"labels":{"app":"etcd"},"selector":{"matchLabels":{"app":"etcd"}},"etcd":{},"backup":{},"replicas":-1}}}}"#;
+const FAULTY_REVIEW: &str = r#"{"apiVersion":"admission.k8s.io/v1","kind":"AdmissionReview","request":{"uid":"try-it","kind":{"group":"druid.gardener.cloud","version":"v1alpha1","kind":"Etcd"},"resource":{"group":"druid.gardener.cloud","version":"v1alpha1","resource":"etcds"},"namespace":"default","name":"main","operation":"CREATE","userInfo":{"username":"me"},"object":{"apiVersion":"druid.gardener.cloud/v1alpha1","kind":"Etcd","metadata":{"name":"main","namespace":"default"},"spec":{"labels":{"app":"etcd"},"selector":{"matchLabels":{"app":"etcd"}},"etcd":{},"backup":{},"replicas":-1}}}}"#;
 
 /// Prints how to try a server that makes its own certificates.
 pub(super) fn print(addresses: Addresses, files: &Files, done: Done, operator: Operator) {
-    // If the reader closed the output, it doesn't want the text.
-    let _ = io::stdout().lock().write_all(banner(addresses, files, done, operator).as_bytes());
+    // A reader that has closed standard output doesn't want the banner.
+    let _ = io::stdout().lock().write_all(format_banner(addresses, files, done, operator).as_bytes());
 }
 
-fn banner(Addresses { https, probes }: Addresses, files: &Files, done: Done, operator: Operator) -> String {
+fn format_banner(
+    Addresses { https, probes }: Addresses,
+    files: &Files,
+    done: Done,
+    operator: Operator,
+) -> String {
     let operator = match operator {
         Operator::Druid => "etcd-druid. For etcd-warden's controller, add --with-controller",
         Operator::Warden => "etcd-warden's controller",
@@ -32,21 +37,21 @@ fn banner(Addresses { https, probes }: Addresses, files: &Files, done: Done, ope
         "etcd-warden checks Etcds at https://{https} (metrics: http://{probes}/metrics). Ctrl-C ends it.\n{new_ca}\
          It applies the rules for {operator}.\n\
          Send it a faulty Etcd from another terminal:\n\n{curl}\n\n",
-        curl = curl(https, &files.ca_certificate),
+        curl = curl_command(https, &files.ca_certificate),
     )
 }
 
-fn curl(https: SocketAddr, ca: &Path) -> String {
-    let (ca, review) = (quote(&ca.to_string_lossy()), quote(REVIEW));
-    let (target, resolve) = target(https);
+fn curl_command(https: SocketAddr, ca: &Path) -> String {
+    let ca = quote(&ca.to_string_lossy());
+    let review = quote(FAULTY_REVIEW);
+    let (target, resolve) = curl_target(https);
     format!(
         "curl --cacert {ca}{resolve} -H 'Content-Type: application/json' -d {review} https://{target}/validate"
     )
 }
 
-/// Returns the host and port for the URL, with a host that the certificate contains. If that name doesn't lead to the
-/// server, also returns the flag by which curl finds it.
-fn target(https: SocketAddr) -> (String, String) {
+/// Returns the host and port for the URL, with a host that the certificate contains. If that host doesn't resolve to the server, also returns curl's `--resolve` flag.
+fn curl_target(https: SocketAddr) -> (String, String) {
     let port = https.port();
     match https.ip() {
         ip if ip.is_unspecified() => (SocketAddr::new(loopback(ip), port).to_string(), String::new()),
@@ -81,7 +86,7 @@ mod tests {
             ("127.0.0.2:99", " --resolve 'localhost:99:127.0.0.2' "),
             ("[fd00::5]:99", " --resolve 'localhost:99:[fd00::5]' "),
         ] {
-            let line = curl(listen.parse().unwrap(), Path::new("certs/ca.crt"));
+            let line = curl_command(listen.parse().unwrap(), Path::new("certs/ca.crt"));
             assert!(line.contains(part), "{line}");
         }
     }
@@ -89,6 +94,6 @@ mod tests {
     #[test]
     fn quoted_path_is_one_shell_word() {
         assert_eq!(quote("it's here"), r"'it'\''s here'");
-        assert!(serde_json::from_str::<serde_json::Value>(REVIEW).is_ok());
+        assert!(serde_json::from_str::<serde_json::Value>(FAULTY_REVIEW).is_ok());
     }
 }

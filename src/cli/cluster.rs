@@ -86,7 +86,7 @@ pub(super) struct ControllerArgs {
     #[command(flatten)]
     pub(super) allowed: AllowanceArgs,
     /// Secrets in each Etcd's namespace with which its pods pull images, separated by commas
-    #[arg(long, env = "ETCD_WARDEN_IMAGE_PULL_SECRETS", hide_env = true, value_name = "NAMES", help_heading = CONTROLLER, value_delimiter = ',', value_parser = word)]
+    #[arg(long, env = "ETCD_WARDEN_IMAGE_PULL_SECRETS", hide_env = true, value_name = "NAMES", help_heading = CONTROLLER, value_delimiter = ',', value_parser = parse_word)]
     image_pull_secrets: Vec<String>,
     /// User of the members: fixed (65532), or assigned (by the platform, as on OpenShift)
     #[allow(clippy::doc_markdown, reason = "the help shows this text unchanged")]
@@ -94,7 +94,7 @@ pub(super) struct ControllerArgs {
     member_user: String,
     /// CPU and memory of the members' init container, for a LimitRange, such as cpu=100m,memory=64Mi
     #[allow(clippy::doc_markdown, reason = "the help shows this text unchanged")]
-    #[arg(long, env = "ETCD_WARDEN_INIT_RESOURCES", hide_env = true, value_name = "SIZES", help_heading = CONTROLLER, value_delimiter = ',', value_parser = resource)]
+    #[arg(long, env = "ETCD_WARDEN_INIT_RESOURCES", hide_env = true, value_name = "SIZES", help_heading = CONTROLLER, value_delimiter = ',', value_parser = parse_resource)]
     init_resources: Vec<(String, String)>,
     /// Number of Etcds whose members restart at the same time after an upgrade of etcd-warden
     #[arg(long, env = "ETCD_WARDEN_CONCURRENT_UPGRADES", hide_env = true, value_name = "NUMBER", help_heading = CONTROLLER, default_value = "5")]
@@ -117,11 +117,11 @@ pub(super) struct AllowanceArgs {
     #[arg(long, env = "ETCD_WARDEN_LOCAL_STORES", hide_env = true, value_name = "MODE", help_heading = CONTROLLER, default_value = "exclusive", hide_possible_values = true)]
     local_stores: LocalStores,
     /// Types of volumes that spec.volumes may have, separated by commas
-    #[arg(long, env = "ETCD_WARDEN_VOLUME_TYPES", hide_env = true, value_name = "TYPES", help_heading = CONTROLLER, value_delimiter = ',', default_values = VOLUME_TYPES, value_parser = word)]
+    #[arg(long, env = "ETCD_WARDEN_VOLUME_TYPES", hide_env = true, value_name = "TYPES", help_heading = CONTROLLER, value_delimiter = ',', default_values = VOLUME_TYPES, value_parser = parse_word)]
     volume_types: Vec<String>,
     /// Accounts that spec.serviceAccountName may name, separated by commas: NAME or NAMESPACE/NAME, with * for any [default: none]
     #[allow(clippy::doc_markdown, reason = "the help shows this text unchanged")]
-    #[arg(long, env = "ETCD_WARDEN_SERVICE_ACCOUNTS", hide_env = true, value_name = "NAMES", help_heading = CONTROLLER, value_delimiter = ',', value_parser = word)]
+    #[arg(long, env = "ETCD_WARDEN_SERVICE_ACCOUNTS", hide_env = true, value_name = "NAMES", help_heading = CONTROLLER, value_delimiter = ',', value_parser = parse_word)]
     service_accounts: Vec<String>,
 }
 
@@ -137,7 +137,7 @@ impl AllowanceArgs {
 }
 
 #[allow(clippy::unnecessary_wraps, reason = "clap expects a result")]
-fn word(text: &str) -> Result<String, std::convert::Infallible> {
+fn parse_word(text: &str) -> Result<String, std::convert::Infallible> {
     Ok(text.trim().to_owned())
 }
 
@@ -218,7 +218,10 @@ impl ControllerArgs {
 impl CertificateArgs {
     /// Checks that certificates can be managed with these flags.
     pub(super) fn check(&self, cluster: &ClusterArgs) -> Result<(), Contradiction> {
-        let (leaf, ca, settle) = (self.leaf_lifetime, self.ca_lifetime, self.ca_settle_time);
+        let leaf = self.leaf_lifetime;
+        let ca = self.ca_lifetime;
+        let settle = self.ca_settle_time;
+
         for (flag, example, time) in [("--leaf-lifetime", "24h", leaf), ("--ca-lifetime", "8760h", ca)] {
             if time < Duration::from_secs(1) {
                 return Err(Contradiction::NoTime { flag, example });
@@ -251,9 +254,9 @@ impl CertificateArgs {
     }
 }
 
-type Start = Box<dyn FnOnce(CancellationToken) -> Work + Send>;
+type StartTask = Box<dyn FnOnce(CancellationToken) -> Work + Send>;
 
-/// The tasks that run next to the server, and what they provide to it.
+/// The tasks that run next to the server, and what the server gets from the tasks.
 #[derive(Default)]
 pub(super) struct BackgroundTasks {
     /// Readiness conditions and metrics of the tasks.
@@ -262,11 +265,11 @@ pub(super) struct BackgroundTasks {
     pub(super) stored: Option<Arc<dyn Stored>>,
     /// Passes self-managed certificates to the server.
     pub(super) held: CertificateHandle,
-    /// The user that the controller acts as; `None` if no controller runs here, or if its user isn't known.
+    /// The user that the controller acts as; `None` if no controller runs here, or if the user isn't known.
     pub(super) controller_user: Option<String>,
     answers_reviews: bool,
     cluster: Option<Cluster>,
-    tasks: Vec<(&'static str, Start)>,
+    tasks: Vec<(&'static str, StartTask)>,
 }
 
 impl BackgroundTasks {
@@ -278,14 +281,14 @@ impl BackgroundTasks {
         controller: Option<&ControllerArgs>,
     ) -> Result<Self, ConnectError> {
         let mut background = Self { answers_reviews: true, ..Self::default() };
-        background.measure(telemetry::register);
+        background.add_metrics(telemetry::register);
         let Some(cluster) = connect(args).await? else { return Ok(background) };
 
         if let Some(certificates) = certificates {
             background.manage_certificates(&cluster, args, certificates);
         }
         if let Some(controller) = controller {
-            background.control(&cluster, args, controller);
+            background.add_controller(&cluster, args, controller);
         }
 
         background.cluster = Some(cluster);
@@ -298,20 +301,20 @@ impl BackgroundTasks {
         controller: &ControllerArgs,
     ) -> Result<Self, ConnectError> {
         let mut background = Self::default();
-        background.measure(telemetry::register);
+        background.add_metrics(telemetry::register);
         if let Some(cluster) = connect(args).await? {
-            background.control(&cluster, args, controller);
+            background.add_controller(&cluster, args, controller);
         }
         Ok(background)
     }
 
-    /// Returns the tasks with their names. They stop when `shutdown` starts to drain.
+    /// Returns the tasks with their names. The tasks stop when `shutdown` starts to drain.
     pub(super) fn tasks(self, shutdown: &Shutdown) -> impl Iterator<Item = (&'static str, Work)> {
         let stop = shutdown.draining();
         self.tasks.into_iter().map(move |(name, start)| (name, start(stop.clone())))
     }
 
-    /// Keeps and checks the stored Etcds: those of the cluster, or without one those of a file.
+    /// Caches and checks the stored Etcds. Watches the cluster or, without a cluster, uses the Etcds of a file.
     pub(super) fn keep_etcds(&mut self, settings: ReviewSettings, of_file: Option<Vec<Watched>>) {
         let metrics = stored_etcds::Metrics::default();
         let etcds = Arc::new(Etcds::scanning(metrics.clone(), settings));
@@ -326,7 +329,7 @@ impl BackgroundTasks {
 
         self.attached.conditions.insert(0, Arc::new(readiness::cache(Arc::clone(&etcds))));
         self.stored = Some(Arc::clone(&etcds) as Arc<dyn Stored>);
-        self.measure(move |registry| {
+        self.add_metrics(move |registry| {
             metrics.register(registry);
             registry.register_collector(Box::new(StoredFindings(Arc::clone(&etcds))));
         });
@@ -338,23 +341,27 @@ impl BackgroundTasks {
         let metrics = managed::Metrics::default();
         let lease_metrics = lease::Metrics::default();
         let status = Arc::new(Status::new(metrics.clone()));
+
         let lease = KubernetesLease::new(cluster.client.clone(), &settings.namespace, &args.lease);
         let elector = Elector::new(lease, identity.clone(), Timing::default(), lease_metrics.clone());
+
         let access = Access::new(cluster.client.clone(), settings, identity);
         let keeper = Keeper::new(access.clone(), Arc::clone(&status));
         let held = self.held.clone();
-        let leaves = Leaves::new(access, Arc::clone(&status), move |leaf| hand_over(&held, &leaf));
-        self.measure(move |registry| metrics.register(registry));
-        self.measure(move |registry| lease_metrics.register(registry));
+        let leaves = Leaves::new(access, Arc::clone(&status), move |leaf| serve_leaf(&held, &leaf));
+
+        self.add_metrics(move |registry| metrics.register(registry));
+        self.add_metrics(move |registry| lease_metrics.register(registry));
         self.attached.conditions.push(Arc::new(readiness::authority(status)));
         self.report_lease("lease", &elector);
+
         self.start("leaf", move |stop| leaves.run(stop));
         self.start("lease", move |stop| async move {
             elector.run(stop, move |over| keeper.clone().run(over)).await.map_err(io::Error::other)
         });
     }
 
-    fn control(&mut self, cluster: &Cluster, cluster_args: &ClusterArgs, args: &ControllerArgs) {
+    fn add_controller(&mut self, cluster: &Cluster, cluster_args: &ClusterArgs, args: &ControllerArgs) {
         let namespace = cluster_args.namespace(cluster);
         let identity = lease::identity();
         let metrics = controller::Metrics::default();
@@ -362,19 +369,22 @@ impl BackgroundTasks {
         let health = Arc::new(controller::Health::new(metrics.clone()));
         let allowances = args.allowed.allowances();
 
-        // The controller has its own Lease: certificates may not be self-managed, and two replicas may lead the two.
+        // The controller has its own Lease: certificates may not be self-managed, and different replicas may hold the two Leases.
         let lease = KubernetesLease::new(cluster.client.clone(), &namespace, &args.controller_lease)
             .with_annotation(Namespaces::ANNOTATION, allowances.namespaces.to_annotation());
         let elector = Elector::new(lease, identity.clone(), Timing::default(), lease_metrics.clone());
+
         let installation = args.installation();
         let settings = installation.settings.clone();
         let controller = Controller::new(cluster.client.clone(), settings, identity, Arc::clone(&health))
             .with_installation(installation);
+
         self.controller_user.clone_from(&cluster.user);
-        self.measure(move |registry| metrics.register(registry));
-        self.measure(move |registry| lease_metrics.register_for_loop(registry));
+        self.add_metrics(move |registry| metrics.register(registry));
+        self.add_metrics(move |registry| lease_metrics.register_for_loop(registry));
         self.attached.conditions.push(Arc::new(readiness::watching(health)));
         self.report_lease("controller-lease", &elector);
+
         self.start("controller", move |stop| async move {
             elector.run(stop, move |over| controller.clone().run(over)).await.map_err(io::Error::other)
         });
@@ -385,7 +395,7 @@ impl BackgroundTasks {
         self.attached.conditions.push(Arc::new(access));
     }
 
-    fn measure(&mut self, register: impl Fn(&mut Registry) + Send + Sync + 'static) {
+    fn add_metrics(&mut self, register: impl Fn(&mut Registry) + Send + Sync + 'static) {
         self.attached.metrics.push(Arc::new(register));
     }
 
@@ -405,11 +415,11 @@ async fn connect(args: &ClusterArgs) -> Result<Option<Cluster>, ConnectError> {
     Ok(cluster)
 }
 
-fn hand_over(held: &CertificateHandle, leaf: &Leaf) {
+fn serve_leaf(held: &CertificateHandle, leaf: &Leaf) {
     held.serve(leaf.certificate.clone().into_bytes(), Zeroizing::new(leaf.key.as_bytes().to_vec()));
 }
 
-fn resource(text: &str) -> Result<(String, String), String> {
+fn parse_resource(text: &str) -> Result<(String, String), String> {
     match text.trim().split_once('=') {
         Some((name @ ("cpu" | "memory"), size))
             if Quantity::read(size).is_some_and(Quantity::is_positive) =>

@@ -1,4 +1,4 @@
-//! `crd`: prints the custom resource definition.
+//! `crd`: prints the CRD.
 
 use super::output::print_as_is;
 use super::{Failure, failed};
@@ -30,7 +30,7 @@ enum Validation {
     Structural,
 }
 
-/// Prints the definition on standard output, as YAML, or the JSON Schema.
+/// Prints the CRD as YAML, or the JSON Schema, on standard output.
 pub(super) fn run(args: &Args) -> Result<(), Failure> {
     if args.json_schema {
         let schema = crd::json_schema().map_err(failed)?;

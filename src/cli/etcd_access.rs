@@ -1,4 +1,4 @@
-//! The flags by which a person names a running etcd. They and their variables are etcdctl's.
+//! The flags that name a running etcd. Flags and variables are the same as etcdctl's.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -47,7 +47,7 @@ pub(super) struct EtcdAccess {
 }
 
 impl EtcdAccess {
-    /// Whether a flag or a variable says where the cluster is.
+    /// Whether a flag or a variable names the cluster's endpoints.
     pub(super) fn names_endpoints(&self) -> bool {
         !self.endpoints.is_empty() || self.discovery_srv.is_some()
     }
@@ -58,6 +58,7 @@ impl EtcdAccess {
             self.endpoints.iter().map(|url| url.trim().trim_end_matches('/')).filter(|url| !url.is_empty());
         let mut given: Vec<&str> = given.collect();
         let has_tls = self.cacert.is_some() || self.cert.is_some() || self.insecure_skip_tls_verify;
+
         let urls = match &self.discovery_srv {
             Some(_) if !given.is_empty() => {
                 return Err(usage(
@@ -68,12 +69,11 @@ impl EtcdAccess {
                 discover(domain, self.discovery_srv_name.as_deref()).await.map_err(Failure::Failed)?
             }
             None => {
-                given.extend(given.is_empty().then_some("127.0.0.1:2379"));
+                if given.is_empty() {
+                    given.push("127.0.0.1:2379");
+                }
                 let scheme = if has_tls { "https" } else { "http" };
-                let with_scheme = |url: &str| {
-                    if url.contains("://") { url.to_owned() } else { format!("{scheme}://{url}") }
-                };
-                given.into_iter().map(with_scheme).collect()
+                given.into_iter().map(|url| with_default_scheme(url, scheme)).collect()
             }
         };
 
@@ -86,11 +86,6 @@ impl EtcdAccess {
     }
 
     pub(super) fn dialler(&self) -> Result<Dialler, Failure> {
-        let read = |path: &Option<PathBuf>| match path {
-            Some(path) => std::fs::read(path)
-                .map_err(|error| Failure::Unreadable(format!("can't read {}: {error}", path.display()))),
-            None => Ok(Vec::new()),
-        };
         let user = match (&self.user, &self.password) {
             (None, _) => None,
             (Some(name), Some(password)) => Some((name.as_str(), password.as_str())),
@@ -103,12 +98,23 @@ impl EtcdAccess {
         Ok(Dialler {
             clients: Clients::new(None, user),
             files: Files {
-                ca: read(&self.cacert)?,
-                certificate: read(&self.cert)?,
-                key: read(&self.key)?.into(),
+                ca: read_pem(self.cacert.as_ref())?,
+                certificate: read_pem(self.cert.as_ref())?,
+                key: read_pem(self.key.as_ref())?.into(),
             },
             skips_verification: self.insecure_skip_tls_verify,
             patience: self.command_timeout,
         })
     }
+}
+
+fn with_default_scheme(url: &str, scheme: &str) -> String {
+    if url.contains("://") { url.to_owned() } else { format!("{scheme}://{url}") }
+}
+
+/// Reads a certificate or a key. Returns no bytes if the flag isn't given.
+fn read_pem(path: Option<&PathBuf>) -> Result<Vec<u8>, Failure> {
+    let Some(path) = path else { return Ok(Vec::new()) };
+    std::fs::read(path)
+        .map_err(|error| Failure::Unreadable(format!("can't read {}: {error}", path.display())))
 }

@@ -1,4 +1,4 @@
-//! `etcdctl`: runs etcdctl as root against an Etcd. It runs in a member's pod, so keys and passwords stay in the cluster.
+//! `etcdctl`: runs etcdctl as root against an Etcd. etcdctl runs in a member's pod, so keys and passwords stay in the cluster.
 
 use std::ffi::OsString;
 use std::io::{self, IsTerminal as _};
@@ -45,19 +45,20 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     run_until_done(async {
         let (mut command, remedy) = match &args.in_pod {
             Some(password) => {
-                (in_pod(&args.etcd.name, password).await?, "use an image of etcd that contains it")
+                (in_pod_command(&args.etcd.name, password).await?, "use an image of etcd that contains it")
             }
-            None => (through_kubectl(args).await?, "install it"),
+            None => (kubectl_exec_command(args).await?, "install it"),
         };
         let error = command.args(&args.arguments).exec();
         Err(Failure::Failed(format!("can't run {}: {error}; {remedy}", command.get_program().display())))
     })
 }
 
-async fn through_kubectl(args: &Args) -> Result<Command, Failure> {
+async fn kubectl_exec_command(args: &Args) -> Result<Command, Failure> {
     let named = args.etcd.connect().await?;
     let etcd = named.etcd().await?;
     let pod = etcd.pod_name(ordinal(&etcd, args.member.as_deref())?);
+
     let mut command = args.etcd.cluster.kubectl();
     command.args(["exec", "--stdin", &pod, "--namespace", &named.namespace, "--container", CONTAINER]);
     command.args((io::stdin().is_terminal() && io::stdout().is_terminal()).then_some("--tty"));
@@ -71,12 +72,12 @@ fn ready_ordinals(etcd: &Etcd) -> impl Iterator<Item = u32> {
     ready.filter_map(|member| etcd.ordinal(&member.name))
 }
 
-/// Counts the members that may run. They keep running while a hibernation or a scale-in waits.
+/// Counts the members that may be running. Members keep running while a hibernation or a scale-in waits.
 pub(super) fn count_members(etcd: &Etcd) -> u32 {
     ready_ordinals(etcd).map(|ordinal| ordinal + 1).fold(etcd.spec.replicas, u32::max)
 }
 
-/// Chooses a member. Without a quorum none is ready, and each can still show its status.
+/// Chooses a member. Without a quorum no member is ready, but each member can still show its status.
 pub(super) fn ordinal(etcd: &Etcd, member: Option<&str>) -> Result<u32, Failure> {
     let members = count_members(etcd);
     if members == 0 {
@@ -90,8 +91,7 @@ pub(super) fn ordinal(etcd: &Etcd, member: Option<&str>) -> Result<u32, Failure>
     })
 }
 
-/// Returns the client URL in etcd's configuration file, if it is this pod's. The file is on the volume, so a copied or swapped
-/// volume brings one that leads to another member, or to another cluster.
+/// Returns the client URL in etcd's configuration file, if the URL is this pod's. The file is on the volume, so a copied or swapped volume has the URL of another member, or of another cluster.
 fn find_own_url(file: &[u8], Identity { etcd, namespace, pod, .. }: &Identity) -> Option<String> {
     let settings: serde_json::Value = serde_json::from_slice(file).ok()?;
     let url = settings.get("advertise-client-urls")?.as_str()?.split(',').next()?;
@@ -99,8 +99,8 @@ fn find_own_url(file: &[u8], Identity { etcd, namespace, pod, .. }: &Identity) -
     is_own.then(|| url.to_owned())
 }
 
-/// Returns etcdctl with the settings of this pod's etcd. They are variables, since other processes can read arguments.
-async fn in_pod(etcd: &str, password: &[String]) -> Result<Command, Failure> {
+/// Returns an etcdctl command for this pod's etcd. The settings are environment variables, since other processes can read arguments.
+async fn in_pod_command(etcd: &str, password: &[String]) -> Result<Command, Failure> {
     let variable = |name| std::env::var(name).map_err(|_| usage("--in-pod only works in a member's pod"));
     let identity = Identity {
         etcd: etcd.to_owned(),
@@ -114,6 +114,7 @@ async fn in_pod(etcd: &str, password: &[String]) -> Result<Command, Failure> {
         let Identity { pod, namespace, .. } = &identity;
         Failure::Failed(format!("etcd hasn't started in {pod}: see etcd-warden status {etcd} -n {namespace}"))
     })?;
+
     let mut command = Command::new("etcdctl");
     let paths = Mounted::below(Path::new("/")).paths(&TlsFiles::CLIENT);
 

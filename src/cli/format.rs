@@ -34,10 +34,8 @@ pub(super) fn yaml(value: &impl serde::Serialize) -> Result<String, Failure> {
     serde_saphyr::to_string(value).map_err(|error| Failure::Failed(format!("can't write YAML: {error}")))
 }
 
-/// Returns a document as YAML for a terminal. If it has characters that a terminal would interpret, that is JSON, which is
-/// YAML too, and in which they can be escaped.
+/// Returns a document as YAML for a terminal. A document with characters that a terminal would interpret is returned as JSON, which is YAML too, and can escape these characters.
 pub(super) fn printable_yaml(value: &impl serde::Serialize) -> Result<String, Failure> {
-    let is_hidden = |character: char| character != '\n' && is_unsafe(character);
     let text = yaml(value)?;
     if !text.contains(is_hidden) {
         return Ok(text);
@@ -45,14 +43,18 @@ pub(super) fn printable_yaml(value: &impl serde::Serialize) -> Result<String, Fa
 
     let json = serde_json::to_string_pretty(value);
     let json = json.map_err(|error| Failure::Failed(format!("can't write YAML: {error}")))?;
-    let escape = |character: char| match character {
-        _ if is_hidden(character) => format!("\\u{:04x}", u32::from(character)),
-        _ => character.to_string(),
-    };
-    Ok(json.chars().chain(['\n']).map(escape).collect())
+    Ok(json.chars().chain(['\n']).map(escape_if_hidden).collect())
 }
 
-/// Returns one item of a list in YAML, for a list that is printed while it is read.
+fn is_hidden(character: char) -> bool {
+    character != '\n' && is_unsafe(character)
+}
+
+fn escape_if_hidden(character: char) -> String {
+    if is_hidden(character) { format!("\\u{:04x}", u32::from(character)) } else { character.to_string() }
+}
+
+/// Returns one item of a YAML list, so that a list can be printed item by item.
 pub(super) fn yaml_item(value: &impl serde::Serialize) -> Result<String, Failure> {
     let text = printable_yaml(value)?;
     Ok(format!("- {}\n", text.strip_suffix('\n').unwrap_or(&text).replace('\n', "\n  ")))

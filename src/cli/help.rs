@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use clap::{Arg, ArgAction, Command};
 
 /// The commands by task.
-const TASKS: [(&str, &[&str]); 7] = [
+const COMMANDS_BY_TASK: [(&str, &[&str]); 7] = [
     ("Validate manifests", &["serve", "lint", "review", "render", "scan", "explain", "audit", "crd"]),
     ("Inspect clusters", &["status", "recommendations", "top", "ui", "etcdctl", "report"]),
     (
@@ -23,7 +23,7 @@ pub(super) fn group(root: Command) -> Command {
     let heading = root.get_styles().get_header();
     let literal = root.get_styles().get_literal();
     let mut list = String::new();
-    for (task, names) in TASKS {
+    for (task, names) in COMMANDS_BY_TASK {
         let _ = writeln!(list, "{heading}{task}:{heading:#}");
         for command in names.iter().filter_map(|name| root.find_subcommand(name)) {
             let names = command.get_name_and_visible_aliases().join(", ");
@@ -40,7 +40,7 @@ pub(super) fn group(root: Command) -> Command {
 }
 
 /// Flags that most people need.
-const COMMON: [&str; 12] = [
+const COMMON_FLAGS: [&str; 12] = [
     "listen",
     "certificates",
     "tls_cert",
@@ -55,9 +55,9 @@ const COMMON: [&str; 12] = [
     "log_level",
 ];
 
-/// Lets `--help` show the common flags, and adds `--help-all` for all of them.
+/// Limits `--help` to the common flags, and adds `--help-all` for all flags.
 pub(super) fn shorten(serve: Command) -> Command {
-    let common = |argument: &Arg| COMMON.contains(&argument.get_id().as_str());
+    let common = |argument: &Arg| COMMON_FLAGS.contains(&argument.get_id().as_str());
     serve
         .mut_args(|argument| if common(&argument) { argument } else { argument.hide_short_help(true) })
         .disable_help_flag(true)
@@ -80,7 +80,7 @@ mod tests {
     fn each_command_belongs_to_one_task() {
         let root = command();
         let mut all: Vec<&str> = root.get_subcommands().map(Command::get_name).collect();
-        let mut listed = TASKS.map(|(_, names)| names).concat();
+        let mut listed = COMMANDS_BY_TASK.map(|(_, names)| names).concat();
         all.sort_unstable();
         listed.sort_unstable();
         assert_eq!(listed, all);
@@ -90,7 +90,7 @@ mod tests {
     fn help_shows_the_common_flags_and_help_all_every_flag() {
         let root = command();
         let serve = root.find_subcommand("serve").unwrap();
-        for id in COMMON {
+        for id in COMMON_FLAGS {
             assert!(serve.get_arguments().any(|flag| flag.get_id() == id), "{id} is no flag");
         }
 
@@ -100,7 +100,7 @@ mod tests {
             error.to_string()
         };
         let shown = |help: &str| help.lines().filter(|line| line.starts_with("      --")).count();
-        assert_eq!(shown(&help("--help")), COMMON.len() + 1, "{}", help("--help"));
+        assert_eq!(shown(&help("--help")), COMMON_FLAGS.len() + 1, "{}", help("--help"));
         assert!(shown(&help("--help-all")) > 30);
     }
 }

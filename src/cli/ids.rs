@@ -1,4 +1,4 @@
-//! Parses ids of rules and warnings on the command line. The error for an unknown id suggests the nearest one.
+//! Parses ids of rules and warnings on the command line. The error for an unknown id suggests the nearest known id.
 
 use std::ffi::OsStr;
 
@@ -9,7 +9,7 @@ use clap::{Arg, Command, Error};
 use crate::lint::{entries, find};
 use crate::rules::{self, Entry};
 
-/// Parses the id of a rule or a warning. Accepts the brackets that messages have around it.
+/// Parses the id of a rule or a warning. Accepts the brackets that surround an id in messages.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct IdParser;
 
@@ -54,7 +54,7 @@ impl TypedValueParser for TextParser {
     }
 }
 
-/// Returns an id as shells complete it.
+/// Returns an id as a candidate for shell completion.
 fn offered(entry: &Entry) -> PossibleValue {
     PossibleValue::new(entry.id).help(entry.summary)
 }

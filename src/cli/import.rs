@@ -46,7 +46,7 @@ pub(super) struct Args {
     peer_auto_tls: bool,
     /// Further fields in YAML or JSON, such as '{spec: {storageClass: fast}}'
     #[allow(clippy::doc_markdown, reason = "the help shows this text unchanged")]
-    #[arg(long, value_name = "TEXT", value_parser = patch, help_heading = NEW)]
+    #[arg(long, value_name = "TEXT", value_parser = parse_patch, help_heading = NEW)]
     patch: Option<Value>,
     /// Also compare more than 8 MiB by etcd's hash, which covers the history and needs no client port. Each member in turn stops serving, and leases can expire
     #[arg(long, help_heading = "Comparison")]
@@ -55,22 +55,29 @@ pub(super) struct Args {
     access: EtcdAccess,
 }
 
-fn patch(text: &str) -> Result<Value, &'static str> {
+fn parse_patch(text: &str) -> Result<Value, &'static str> {
+    const ADVICE: &str = "write an object with spec or metadata, such as '{spec: {storageClass: fast}}'";
+
     let file = manifest::read(text);
-    let document = file.documents.first().filter(|_| file.errors.is_empty());
-    let value = document.map(|document| document.root(text).value());
-    let is_known = |key: &String| key == "metadata" || key == "spec";
-    let is_manifest = |value: &Value| value.as_object().is_some_and(|fields| fields.keys().all(is_known));
-    value
-        .filter(is_manifest)
-        .ok_or("write an object with spec or metadata, such as '{spec: {storageClass: fast}}'")
+    if !file.errors.is_empty() {
+        return Err(ADVICE);
+    }
+
+    let value = file.documents.first().ok_or(ADVICE)?.root(text).value();
+    let fields = value.as_object().ok_or(ADVICE)?;
+    if !fields.keys().all(|key| key == "metadata" || key == "spec") {
+        return Err(ADVICE);
+    }
+    Ok(value)
 }
 
 pub(super) fn run(args: Args) -> Result<(), Failure> {
     run_until_done(async {
-        let (dialler, urls) = (args.access.dialler()?, args.access.urls().await?);
+        let dialler = args.access.dialler()?;
+        let urls = args.access.urls().await?;
         let endpoints: Result<Vec<_>, _> = urls.iter().map(|url| dialler.dial(url)).collect();
         let endpoints = endpoints.map_err(|fault| Failure::Usage(escaped(&fault.to_string())))?;
+
         let reported = Mutex::new(Instant::now());
         let progress = |done, all| show_comparison(done, all, &reported);
         let options = Options { allows_pause: args.allow_pause, proved: &[], progress: &progress };
@@ -80,8 +87,8 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
         let survey = survey.map_err(|fault| Failure::Failed(escaped(&fault)))?;
         let peers = survey.members.iter().flat_map(|member| &member.peer_urls);
         let wish = Wish {
-            peer_auto_tls: if args.peer_auto_tls { Some(true) } else { is_automatic(peers).await },
-            client_auto_tls: is_automatic(urls.iter()).await == Some(true),
+            peer_auto_tls: if args.peer_auto_tls { Some(true) } else { detect_automatic_tls(peers).await },
+            client_auto_tls: detect_automatic_tls(urls.iter()).await == Some(true),
             name: args.name,
             namespace: args.namespace,
             replicas: args.replicas,
@@ -89,7 +96,7 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
             patch: args.patch,
             endpoints: urls,
         };
-        print(&survey, &plan(&survey, &wish))
+        print_import(&survey, &plan(&survey, &wish))
     })
 }
 
@@ -106,7 +113,7 @@ fn show_comparison(done: u64, all: u64, reported: &Mutex<Instant>) {
     }
 }
 
-async fn is_automatic(urls: impl Iterator<Item = &String>) -> Option<bool> {
+async fn detect_automatic_tls(urls: impl Iterator<Item = &String>) -> Option<bool> {
     join_all(urls.filter(|url| url.starts_with("https:")).map(|url| has_automatic_tls(url)))
         .await
         .into_iter()
@@ -114,7 +121,7 @@ async fn is_automatic(urls: impl Iterator<Item = &String>) -> Option<bool> {
         .next()
 }
 
-fn print(survey: &Survey, Import { manifest, faults, notes }: &Import) -> Result<(), Failure> {
+fn print_import(survey: &Survey, Import { manifest, faults, notes }: &Import) -> Result<(), Failure> {
     let releases: Vec<String> = survey.releases().iter().map(ToString::to_string).collect();
     let agreed = survey.comparison.as_ref().filter(|comparison| comparison.verdict == Verdict::Equal);
     let agreed = agreed.map(|comparison| format!("; {}", comparison.message)).unwrap_or_default();

@@ -13,18 +13,18 @@ pub(super) struct LogArgs {
     #[arg(long, env = "ETCD_WARDEN_LOG_FORMAT", hide_env = true, value_name = "FORMAT", help_heading = LOGS, default_value = "auto")]
     log_format: Format,
     /// Level of the log: error, warn, info (with rejections), debug (with every review), or a filter by module
-    #[arg(long, env = "ETCD_WARDEN_LOG_LEVEL", hide_env = true, value_name = "FILTER", help_heading = LOGS, default_value = LEVEL)]
+    #[arg(long, env = "ETCD_WARDEN_LOG_LEVEL", hide_env = true, value_name = "FILTER", help_heading = LOGS, default_value = DEFAULT_LEVEL)]
     log_level: String,
 }
 
 /// Default of `--log-level`.
-const LEVEL: &str = "info";
+const DEFAULT_LEVEL: &str = "info";
 
 impl LogArgs {
-    /// Omits the messages of a module from the default level, because the user sees them elsewhere.
+    /// Omits the messages of a module from the default level, because the user sees the same information elsewhere.
     pub(super) fn omit(&mut self, module: &str) {
-        if self.log_level == LEVEL {
-            self.log_level = format!("{LEVEL},{module}=warn");
+        if self.log_level == DEFAULT_LEVEL {
+            self.log_level = format!("{DEFAULT_LEVEL},{module}=warn");
         }
     }
 

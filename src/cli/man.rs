@@ -26,7 +26,7 @@ pub(super) struct Args {
 pub(super) fn run(args: &Args) -> Result<(), Failure> {
     let pages = pages().map_err(|error| Failure::Failed(format!("can't make manual pages: {error}")))?;
     match (&args.dir, pages.first()) {
-        (Some(directory), _) => write(directory, &pages).map_err(|error| {
+        (Some(directory), _) => write_pages(directory, &pages).map_err(|error| {
             Failure::Failed(format!("can't write manual pages to {}: {error}", directory.display()))
         }),
         (None, Some((_, page))) => print_as_is(page),
@@ -34,21 +34,21 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     }
 }
 
-fn write(directory: &Path, pages: &[(String, Vec<u8>)]) -> io::Result<()> {
+fn write_pages(directory: &Path, pages: &[(String, Vec<u8>)]) -> io::Result<()> {
     fs::create_dir_all(directory)?;
     pages.iter().try_for_each(|(file, page)| fs::write(directory.join(file), page))
 }
 
-/// Returns file names and pages: the program's first, then those of its commands.
+/// Returns file names and pages: first the program's page, then the pages of the commands.
 fn pages() -> io::Result<Vec<(String, Vec<u8>)>> {
     let mut root = command().disable_help_subcommand(true);
     root.build();
     let mut pages = Vec::new();
-    collect(&root, &mut pages)?;
+    collect_pages(&root, &mut pages)?;
     Ok(pages)
 }
 
-fn collect(command: &Command, pages: &mut Vec<(String, Vec<u8>)>) -> io::Result<()> {
+fn collect_pages(command: &Command, pages: &mut Vec<(String, Vec<u8>)>) -> io::Result<()> {
     // The library would reflow the text after the help, which breaks the lines of examples.
     let man = Man::new(command.clone().after_help(None::<&str>).after_long_help(None::<&str>));
     let mut page = Vec::new();
@@ -59,7 +59,7 @@ fn collect(command: &Command, pages: &mut Vec<(String, Vec<u8>)>) -> io::Result<
     command
         .get_subcommands()
         .filter(|command| !command.is_hide_set())
-        .try_for_each(|command| collect(command, pages))
+        .try_for_each(|command| collect_pages(command, pages))
 }
 
 /// Renders the examples and notes after the help, with their own line breaks.

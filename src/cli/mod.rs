@@ -39,7 +39,7 @@ mod values;
 mod version;
 mod which;
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::fmt::Display;
 use std::process::ExitCode;
 
@@ -48,13 +48,13 @@ use futures_util::future::LocalBoxFuture;
 
 use crate::telemetry;
 
-/// Width of the help. It fits a terminal of 100 columns, and a page.
+/// Width of the help, which fits a terminal of 100 columns and a page of the manual.
 const HELP_WIDTH: usize = 98;
 
 /// The program's name.
 const NAME: &str = "etcd-warden";
 
-/// The release and, if `build.rs` found it, the commit.
+/// The release, and the commit if `build.rs` found one.
 const VERSION: &str = env!("VERSION_WITH_COMMIT");
 
 /// Admission webhook for Etcd objects, and operator for etcd clusters on Kubernetes
@@ -145,7 +145,7 @@ enum Failure {
     /// The command has already printed what is wrong: this exit status.
     #[error("exit status {0}")]
     Reported(u8),
-    /// The reader of standard output closed it (`| head`): exit status 0, without a message.
+    /// The reader has closed standard output (`| head`): exit status 0, without a message.
     #[error("standard output is closed")]
     ReaderGone,
     /// A second signal with this number ended the command at once: exit status 128 plus the number.
@@ -181,10 +181,10 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
     let arguments: Vec<OsString> = arguments.into_iter().collect();
     let done = match backup::intercept(&arguments) {
         Some(done) => done,
-        None => match parse(arguments) {
+        None => match parse_arguments(arguments, |name| std::env::var_os(name)) {
             Ok(cli) => run_command(cli.command),
             Err(error) => {
-                // clap returns help and version as errors, too. If they can't be printed, nothing can be done.
+                // clap returns help and version as errors, too. If printing fails, there is no other place to report to.
                 let _ = error.print();
                 return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(2));
             }
@@ -236,7 +236,7 @@ fn run_until_done(work: impl Future<Output = Result<(), Failure>>) -> Result<(),
     run_boxed(Box::pin(work))
 }
 
-/// Isn't generic, so that the runtime is compiled once for all commands.
+/// Runs boxed work. This function isn't generic, so that the runtime is compiled once for all commands.
 fn run_boxed(work: LocalBoxFuture<'_, Result<(), Failure>>) -> Result<(), Failure> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
     let runtime = runtime.map_err(|error| Failure::Failed(format!("can't start threads: {error}")))?;
@@ -250,8 +250,12 @@ fn command() -> clap::Command {
     help::group(Cli::command().mut_subcommand("serve", help::shorten))
 }
 
-fn parse(arguments: Vec<OsString>) -> Result<Cli, clap::Error> {
-    let mut command = with_variables(command());
+/// Returns the value of an environment variable.
+type ReadVariable = fn(&OsStr) -> Option<OsString>;
+
+/// Parses the command line. clap itself reads the variables of flags, except the variables that `read_variable` finds empty.
+fn parse_arguments(arguments: Vec<OsString>, read_variable: ReadVariable) -> Result<Cli, clap::Error> {
+    let mut command = with_variables(command(), read_variable);
     if arguments::is_plugin(&arguments) {
         command = command.bin_name("kubectl etcd-warden");
     }
@@ -265,18 +269,23 @@ fn parse(arguments: Vec<OsString>) -> Result<Cli, clap::Error> {
     })
 }
 
-fn with_variables(command: clap::Command) -> clap::Command {
+fn with_variables(command: clap::Command, read_variable: ReadVariable) -> clap::Command {
     command
         .mut_args(crate::util::renamed::with_former_names)
-        .mut_args(unset_if_empty)
-        .mut_subcommands(with_variables)
+        .mut_args(|argument| unset_if_empty(argument, read_variable))
+        .mut_subcommands(|subcommand| with_variables(subcommand, read_variable))
 }
 
-/// Ignores the variable of a flag if it is empty: templates leave an empty variable for a value that was not given.
-/// Unit tests ignore every variable, since they can't clear those of their user.
-fn unset_if_empty(argument: clap::Arg) -> clap::Arg {
-    let empty = argument.get_env().and_then(std::env::var_os).is_some_and(|value| value.is_empty());
-    if empty || cfg!(test) { argument.env(None::<&str>) } else { argument }
+/// Ignores a flag's variable if the variable is empty: templates leave an empty variable for a value that was not given.
+fn unset_if_empty(argument: clap::Arg, read_variable: ReadVariable) -> clap::Arg {
+    let is_empty = argument.get_env().and_then(read_variable).is_some_and(|value| value.is_empty());
+    if is_empty { argument.env(None::<&str>) } else { argument }
+}
+
+/// Parses the command line as if every variable were empty, so that a test doesn't depend on its environment.
+#[cfg(test)]
+fn parse(arguments: Vec<OsString>) -> Result<Cli, clap::Error> {
+    parse_arguments(arguments, |_| Some(OsString::new()))
 }
 
 #[cfg(test)]
@@ -303,6 +312,31 @@ mod tests {
                 assert_eq!(argument.get_env().unwrap(), variable.as_str());
             }
         }
+    }
+
+    /// Returns the variable that clap reads for `serve --listen`.
+    fn listen_variable(read_variable: ReadVariable) -> Option<OsString> {
+        let command = with_variables(command(), read_variable);
+        let serve = command.find_subcommand("serve").unwrap();
+        let listen = serve.get_arguments().find(|flag| flag.get_long() == Some("listen")).unwrap();
+        listen.get_env().map(OsString::from)
+    }
+
+    #[test]
+    fn variable_with_a_value_is_used() {
+        let variable = listen_variable(|_| Some("127.0.0.1:1".into()));
+        assert_eq!(variable.unwrap(), "ETCD_WARDEN_LISTEN");
+    }
+
+    #[test]
+    fn unset_variable_stays_with_its_flag() {
+        assert_eq!(listen_variable(|_| None).unwrap(), "ETCD_WARDEN_LISTEN");
+    }
+
+    #[test]
+    fn only_the_empty_variable_is_ignored() {
+        assert_eq!(listen_variable(|name| (name == "ETCD_WARDEN_LISTEN").then(OsString::new)), None);
+        assert!(listen_variable(|name| (name != "ETCD_WARDEN_LISTEN").then(OsString::new)).is_some());
     }
 
     #[test]

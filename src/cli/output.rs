@@ -44,7 +44,7 @@ impl From<ColorArgs> for Style {
     }
 }
 
-/// Prints text on standard output. Removes its colours unless the flag or the terminal asks for them.
+/// Prints text on standard output. Removes the colours unless the flag or the terminal asks for colours.
 pub(super) fn print(text: &str, color: ColorArgs) -> Result<(), Failure> {
     let choice = if color.on_stdout() { ColorChoice::Always } else { ColorChoice::Never };
     let mut out = AutoStream::new(io::stdout().lock(), choice);
@@ -86,7 +86,7 @@ pub(super) fn ignore_closed_output(done: Result<(), Failure>) -> Result<(), Fail
     }
 }
 
-/// Whether the reader of standard output is gone. Polls for that, because a pipe reports it only on a write.
+/// Whether the reader of standard output is gone. Polls, because a pipe reports a closed reader only on a write.
 pub(super) fn reader_is_gone() -> bool {
     let out = io::stdout();
     // macOS reports a hangup only together with a requested event.

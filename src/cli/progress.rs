@@ -1,4 +1,4 @@
-//! Shows progress in one line of the terminal, with its rate and the remaining time.
+//! Shows progress in one line of the terminal, with the rate and the remaining time.
 
 use std::sync::{Mutex, PoisonError};
 
@@ -6,32 +6,32 @@ use indicatif::{ProgressBar, ProgressStyle};
 
 use crate::backup::replay::Progress;
 
-/// The bar of the present stage, and the count with which that began.
-static SHOWN: Mutex<Option<(ProgressBar, u64)>> = Mutex::new(None);
+/// The bar of the present stage, and the count at which the stage began.
+static CURRENT_BAR: Mutex<Option<(ProgressBar, u64)>> = Mutex::new(None);
 
-const BYTES: &str = "{prefix} {wide_bar} {bytes} of {total_bytes}, {bytes_per_sec}, {eta} left";
-const ITEMS: &str = "{prefix} {wide_bar} {human_pos} of {human_len}, {per_sec:0}, {eta} left";
+const BYTES_TEMPLATE: &str = "{prefix} {wide_bar} {bytes} of {total_bytes}, {bytes_per_sec}, {eta} left";
+const ITEMS_TEMPLATE: &str = "{prefix} {wide_bar} {human_pos} of {human_len}, {per_sec:0}, {eta} left";
 
 /// Shows the progress of a recovery.
 pub(super) fn show_progress(progress: Progress) {
     match progress {
-        Progress::Snapshot(read, size) => show("reading the snapshot", BYTES, read, size),
+        Progress::Snapshot(read, size) => show("reading the snapshot", BYTES_TEMPLATE, read, size),
         Progress::Log(index, last) => show_items("replaying entries", index, last),
     }
 }
 
 /// Shows how many bytes of a stage are done.
 pub(super) fn show_bytes(stage: &'static str, done: u64, all: u64) {
-    show(stage, BYTES, done, all);
+    show(stage, BYTES_TEMPLATE, done, all);
 }
 
-/// Shows how many items of a stage are done. It counts from those that were done at its first call.
+/// Shows how many items of a stage are done, not counting the items that were done at the first call.
 pub(super) fn show_items(stage: &'static str, done: u64, all: u64) {
-    show(stage, ITEMS, done, all);
+    show(stage, ITEMS_TEMPLATE, done, all);
 }
 
 fn show(stage: &'static str, template: &str, done: u64, all: u64) {
-    let mut shown = SHOWN.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut shown = CURRENT_BAR.lock().unwrap_or_else(PoisonError::into_inner);
     if let Some((bar, _)) =
         shown.take_if(|(bar, first)| bar.prefix() != stage || done < *first + bar.position())
     {
@@ -40,10 +40,9 @@ fn show(stage: &'static str, template: &str, done: u64, all: u64) {
 
     let (bar, first) = shown.get_or_insert_with(|| {
         let style = ProgressStyle::with_template(template).unwrap_or_else(|_| ProgressStyle::default_bar());
-        (
-            ProgressBar::no_length().with_style(style).with_prefix(stage),
-            if template == BYTES { 0 } else { done },
-        )
+        let bar = ProgressBar::no_length().with_style(style).with_prefix(stage);
+        let first = if template == BYTES_TEMPLATE { 0 } else { done };
+        (bar, first)
     });
 
     bar.update(|state| {
@@ -54,7 +53,7 @@ fn show(stage: &'static str, template: &str, done: u64, all: u64) {
 
 /// Removes the line with the progress.
 pub(super) fn end_progress() {
-    if let Some((bar, _)) = SHOWN.lock().unwrap_or_else(PoisonError::into_inner).take() {
+    if let Some((bar, _)) = CURRENT_BAR.lock().unwrap_or_else(PoisonError::into_inner).take() {
         bar.finish_and_clear();
     }
 }

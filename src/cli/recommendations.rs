@@ -35,8 +35,10 @@ struct Item {
     recommendation: Recommendation,
 }
 
-fn describe(Item { namespace, name, recommendation: it }: &Item) -> String {
-    let [kind, sentence, command] = [&it.kind, &sentence(it), &it.command].map(|text| escaped(text));
+fn describe(Item { namespace, name, recommendation }: &Item) -> String {
+    let kind = escaped(&recommendation.kind);
+    let sentence = escaped(&sentence(recommendation));
+    let command = escaped(&recommendation.command);
     format!("{namespace}/{name}: {sentence} [{kind}]\n    {command}\n")
 }
 
@@ -44,6 +46,7 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
     run_until_done(async move {
         let named = args.which.connect().await?;
         let objects = args.which.read(&named).await?;
+
         let mut items = Vec::new();
         let mut unreadable = Vec::new();
         for object in &objects {
@@ -56,12 +59,11 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
                 }
             };
 
-            let item = |recommendation| Item {
+            items.extend(recommendations(&etcd, &[]).into_iter().map(|recommendation| Item {
                 namespace: etcd.namespace.clone(),
                 name: etcd.name.clone(),
                 recommendation,
-            };
-            items.extend(recommendations(&etcd, &[]).into_iter().map(item));
+            }));
         }
 
         let text = match args.output.document(&items)? {

@@ -81,6 +81,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     if args.files.iter().filter(|file| *file == Path::new(STDIN)).count() > 1 {
         return Err(usage("standard input can be read once: write - only once"));
     }
+
     let sources: Vec<Source> = args.files.iter().map(|file| read(file)).collect::<Result<_, _>>()?;
     let settings = Settings { controller_user: Some(String::new()), ..Settings::default() };
     let mut lint = Lint::new(settings, Filter::default());
@@ -92,6 +93,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     if let Some(report) = &objects.report {
         print_findings(report, args.color)?;
     }
+
     let installation = args.controller.installation();
     let (namespace, _) = &objects.etcd;
     if !installation.platform.allowances.namespaces.contains(namespace) {
@@ -124,7 +126,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     })
 }
 
-/// Prints the findings on standard error, and fails if one of them rejects the Etcd.
+/// Prints the findings on standard error, and fails if a finding rejects the Etcd.
 fn print_findings(report: &Report, color: ColorArgs) -> Result<(), Failure> {
     for finding in &report.findings {
         telemetry::write((text::render(&report.source, finding, color.into()) + "\n\n").as_bytes());

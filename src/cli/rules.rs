@@ -34,7 +34,7 @@ pub(super) struct RulesArgs {
 #[derive(Debug, Default, clap::Args)]
 pub(super) struct LevelArgs {
     /// Sets rules and warnings to reject, warn or off, everywhere or in a namespace: `ports=warn,prod/require-tls=reject`. `dev/*=warn` lowers all rules in dev
-    #[arg(long, env = "ETCD_WARDEN_RULE_LEVELS", hide_env = true, value_name = "LEVELS", help_heading = RULES, value_parser = settings)]
+    #[arg(long, env = "ETCD_WARDEN_RULE_LEVELS", hide_env = true, value_name = "LEVELS", help_heading = RULES, value_parser = parse_entries)]
     rule_levels: Vec<Entries>,
 }
 
@@ -42,8 +42,8 @@ pub(super) struct LevelArgs {
 #[derive(Clone, Debug)]
 struct Entries(Vec<Setting>);
 
-fn settings(text: &str) -> Result<Entries, String> {
-    // As from "$(cat FILE)" if the file is missing. The default levels would let a required rule pass unnoticed.
+fn parse_entries(text: &str) -> Result<Entries, String> {
+    // The value is empty for "$(cat FILE)" if the file is missing. The default levels would let a required rule pass unnoticed.
     if text.is_empty() {
         return Err("it is empty: give levels or a comment, or leave the flag out".to_owned());
     }
@@ -69,7 +69,7 @@ impl LevelArgs {
     }
 }
 
-/// A list flag whose items are all blank. Treating it as not set would allow everything.
+/// A list flag whose items are all blank. Treating such a flag as not set would allow everything.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0} names nothing, which would let everything in: give what it should name, or leave it out")]
 pub(super) struct NamesNothing(pub(super) &'static str);
@@ -92,7 +92,7 @@ impl RulesArgs {
     }
 }
 
-/// Whether a list has items, but all of them are blank.
+/// Whether a list has items, but only blank items.
 pub(super) fn names_nothing(list: &[String]) -> bool {
     !list.is_empty() && list.iter().all(|item| item.trim().is_empty())
 }

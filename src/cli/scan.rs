@@ -63,7 +63,9 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
         let unreadable = |error: CallError| Failure::Unreadable(RemoteError::from(error).to_string());
         let named = args.cluster.connect("").await.map_err(|error| Failure::Unreadable(error.to_string()))?;
         let etcds = list(&named.cluster.client, args.cluster.namespace()).await.map_err(unreadable)?;
-        if let Some(namespace) = args.cluster.namespace().filter(|_| etcds.is_empty()) {
+        if etcds.is_empty()
+            && let Some(namespace) = args.cluster.namespace()
+        {
             return Err(Failure::Unreadable(format!(
                 "the namespace {} has no Etcd: check its name",
                 quoted(namespace)
@@ -76,14 +78,14 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
         };
         let rules = Settings {
             allowed_images: given(args.allowed_images),
-            // Which user that is makes no difference without a request.
+            // Without a request, the name of the controller's user makes no difference.
             controller_user: has_controller.then(String::new),
             ..Settings::default()
         };
 
         let settings = ReviewSettings { rules, ..settings };
         let scan = Scan::new(&etcds, &settings);
-        let text = args.output.document(&scan)?.unwrap_or_else(|| describe(&scan, &settings));
+        let text = args.output.document(&scan)?.unwrap_or_else(|| describe_scan(&scan, &settings));
         print_as_is(text.as_bytes())?;
 
         if args.cluster.namespace().is_none() {
@@ -98,24 +100,25 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
     })
 }
 
-/// Warns of the namespaces that have levels and no Etcd, since a misspelt one protects nothing.
+/// Warns of the namespaces that have levels and no Etcd, since a misspelt namespace protects nothing.
 fn warn_of_unused_namespaces(levels: &Levels, etcds: &[Watched]) {
     let mut unused: BTreeSet<&str> =
-        levels.settings().iter().filter_map(|it| it.namespace.as_deref()).collect();
+        levels.settings().iter().filter_map(|setting| setting.namespace.as_deref()).collect();
     for (namespace, _) in etcds.iter().filter_map(Watched::key) {
         unused.remove(namespace);
     }
+
     for namespace in unused {
         warn(&format!("--rule-levels names the namespace {namespace}, which has no Etcd"));
     }
 }
 
-fn describe(scan: &Scan, settings: &ReviewSettings) -> String {
+fn describe_scan(scan: &Scan, settings: &ReviewSettings) -> String {
     let mut text = String::new();
     for findings in
         scan.findings.chunk_by(|one, other| (&one.namespace, &one.name) == (&other.namespace, &other.name))
     {
-        for Finding { namespace, name, .. } in findings.iter().take(1) {
+        if let Some(Finding { namespace, name, .. }) = findings.first() {
             let _ = writeln!(text, "{}/{}", escaped(namespace), escaped(name));
         }
 
@@ -135,7 +138,8 @@ fn describe(scan: &Scan, settings: &ReviewSettings) -> String {
         let _ = writeln!(text, "{} isn't checked: it is larger or deeper than a review may be", escaped(key));
     }
 
-    let warned = scan.findings.iter().map(|finding| &finding.found).filter(|it| it.level == Level::Warn);
+    let warned =
+        scan.findings.iter().map(|finding| &finding.found).filter(|found| found.level == Level::Warn);
     for rule in warned.map(|found| found.rule).collect::<BTreeSet<_>>() {
         if let Some(by) = list_enforcers(rule, &settings.rules).next() {
             let _ = writeln!(text, "{rule} is lowered, but still enforced at least in part by {by}");

@@ -100,7 +100,7 @@ pub(super) struct Args {
 
     /// Which decisions to record
     #[arg(long, env = "ETCD_WARDEN_AUDIT", hide_env = true, value_name = "WHICH", help_heading = AUDIT, default_value = "rejections")]
-    audit: Which,
+    audit: AuditScope,
     /// File for the records, one JSON object per line. - means standard output
     #[arg(long, env = "ETCD_WARDEN_AUDIT_LOG", hide_env = true, value_name = "FILE", help_heading = AUDIT, default_value = "-")]
     audit_log: PathBuf,
@@ -163,7 +163,7 @@ enum Enforced {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum Which {
+enum AuditScope {
     Rejections,
     All,
     Off,
@@ -204,13 +204,13 @@ enum Contradiction {
     NamesNothing(#[from] NamesNothing),
 }
 
-/// Default of `--drain-time` if other machines can connect: they take some seconds to notice that the server ends.
+/// Default of `--drain-time` if other machines can connect: other machines take some seconds to notice the shutdown.
 const DRAIN_TIME: Duration = Duration::from_secs(10);
 
 /// What standard output is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Output {
-    /// A person reads it: the banner, and decisions as text.
+enum StdoutUse {
+    /// A person reads the banner, and the decisions as text.
     Terminal,
     /// A program reads the audit log there.
     AuditLog,
@@ -218,7 +218,7 @@ enum Output {
     Unused,
 }
 
-impl Output {
+impl StdoutUse {
     fn from_args(args: &Args) -> Self {
         match (io::stdout().is_terminal(), args.prints_audit_log()) {
             (true, _) => Self::Terminal,
@@ -230,8 +230,8 @@ impl Output {
 
 /// Runs the server until a shutdown signal.
 pub(super) fn run(mut args: Args) -> Result<(), Failure> {
-    check(&args).map_err(usage)?;
-    if args.prints_audit_log() && Output::from_args(&args) == Output::Terminal {
+    check_flags(&args).map_err(usage)?;
+    if args.prints_audit_log() && StdoutUse::from_args(&args) == StdoutUse::Terminal {
         args.logs.omit("etcd_warden::server::log");
     }
 
@@ -246,26 +246,29 @@ async fn serve(args: Args) -> Result<(), Failure> {
     let controller = args.controller.then_some(&args.controlling);
     let mut settings = args.review_settings()?;
     let of_file = args.stored_etcds.as_deref().map(stored::read).transpose()?;
+
     let mut background =
         BackgroundTasks::serving(&args.cluster, managed, controller).await.map_err(failed)?;
-    let output = Output::from_args(&args);
+    let output = StdoutUse::from_args(&args);
     settings.rules = args.rules.settings(background.controller_user.clone());
     background.keep_etcds(settings.clone(), of_file);
     log_levels(&settings);
 
     let operator = settings.rules.operator();
     let rules = Arc::new(Rules { settings, stored: background.stored.clone() });
-    let (config, certs) = plan(args, output, &background, Arc::clone(&rules)).map_err(failed)?;
+    let (config, certs) = build_config(args, output, &background, Arc::clone(&rules)).map_err(failed)?;
     let mut server = Server::bind_with_rules(config, rules).map_err(failed)?;
     for (name, task) in background.tasks(&server.shutdown()) {
         server.attach(name, task);
     }
 
     let addresses = server.addresses();
-    if output != Output::Terminal || certs.is_none() {
+    if output != StdoutUse::Terminal || certs.is_none() {
         tracing::info!(https = %addresses.https, probes = %addresses.probes, version = env!("CARGO_PKG_VERSION"), "listening");
     }
-    if let Some((files, done)) = certs.as_ref().filter(|_| output != Output::AuditLog) {
+    if output != StdoutUse::AuditLog
+        && let Some((files, done)) = &certs
+    {
         banner::print(addresses, files, *done, operator);
     }
 
@@ -277,13 +280,13 @@ async fn serve(args: Args) -> Result<(), Failure> {
 }
 
 impl Args {
-    /// Returns the settings for reviews, without those that depend on a controller in this process.
+    /// Returns the settings for reviews, except the settings that depend on a controller in this process.
     fn review_settings(&self) -> Result<ReviewSettings, Failure> {
         Ok(ReviewSettings {
             audited: match self.audit {
-                Which::Rejections => Audited::Rejections,
-                Which::All => Audited::All,
-                Which::Off => Audited::Nothing,
+                AuditScope::Rejections => Audited::Rejections,
+                AuditScope::All => Audited::All,
+                AuditScope::Off => Audited::Nothing,
             },
             audits_after_mutation: self.audit_after_mutation,
             enforcement: match self.enforcement {
@@ -314,19 +317,23 @@ impl Args {
     }
 
     fn prints_audit_log(&self) -> bool {
-        self.audit != Which::Off && self.audit_log.as_os_str() == "-"
+        self.audit != AuditScope::Off && self.audit_log.as_os_str() == "-"
     }
 }
 
-fn check(args: &Args) -> Result<(), Contradiction> {
-    let (source, files) = (args.source(), args.tls_cert.is_some());
+fn check_flags(args: &Args) -> Result<(), Contradiction> {
+    let source = args.source();
+    let files = args.tls_cert.is_some();
     let to_stdout = args.audit_log.as_os_str() == "-";
     let contradictions = [
         (args.tls_cert.is_some() != args.tls_key.is_some(), Contradiction::HalfAPair),
         (source == Certificates::Files && !files, Contradiction::FilesWithoutFiles),
         (source != Certificates::Files && files, Contradiction::FilesNotUsed),
         (!args.client_names.is_empty() && args.client_ca.is_none(), Contradiction::NamesWithoutCa),
-        (args.audit_required && (to_stdout || args.audit == Which::Off), Contradiction::RequiredWithoutFile),
+        (
+            args.audit_required && (to_stdout || args.audit == AuditScope::Off),
+            Contradiction::RequiredWithoutFile,
+        ),
         (args.stored_etcds.is_some() && args.cluster.is_available(), Contradiction::StoredWithCluster),
         (args.audit_max_size == 0, Contradiction::NoRoom),
         (names_nothing(&args.client_names), NamesNothing("--client-names").into()),
@@ -352,10 +359,10 @@ fn share_a_port(one: SocketAddr, other: SocketAddr) -> bool {
     one.port() != 0 && one.port() == other.port() && overlap
 }
 
-/// Converts the flags to the server's configuration. No other function does this.
-fn plan(
+/// Converts the flags to the server's configuration. This is the only place for that conversion.
+fn build_config(
     args: Args,
-    output: Output,
+    output: StdoutUse,
     background: &BackgroundTasks,
     rules: Arc<Rules>,
 ) -> Result<(Config, OwnFiles), pki::CertsError> {
@@ -403,7 +410,7 @@ fn plan(
 
     let clients = client_ca.map(|ca| Clients { ca, names: given(client_names) });
     let (target, format) = match (audit_log.as_os_str() == "-", output) {
-        (true, Output::Terminal) => (Target::Stdout, Format::Text { coloured: telemetry::colours() }),
+        (true, StdoutUse::Terminal) => (Target::Stdout, Format::Text { coloured: telemetry::colours() }),
         (true, _) => (Target::Stdout, Format::Json),
         (false, _) => {
             let rotation = Rotation { max_bytes: audit_max_size, max_files: audit_max_files };
@@ -416,7 +423,11 @@ fn plan(
         listen,
         probes_listen,
         tls: Tls { source, clients, minimum, poll: Tls::POLL },
-        audit: (audit != Which::Off).then_some(server::Audit { target, format, required: audit_required }),
+        audit: (audit != AuditScope::Off).then_some(server::Audit {
+            target,
+            format,
+            required: audit_required,
+        }),
         limits: Limits { max_concurrent, max_connections, ..Limits::default() },
         drain_time: drain_time.unwrap_or(default_drain_time),
         shutdown_grace,
@@ -426,7 +437,7 @@ fn plan(
     Ok((config, certs))
 }
 
-/// The files of a server that creates its own certificate, and what it did to them at this start.
+/// The files of a server that creates its own certificate, and how this start has changed the files.
 type OwnFiles = Option<(Files, Done)>;
 
 fn own_certificate(directory: &std::path::Path) -> Result<(Source, OwnFiles), pki::CertsError> {

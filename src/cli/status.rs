@@ -1,4 +1,4 @@
-//! `status`: shows the state of an Etcd, or one row for each of many.
+//! `status`: shows the state of one Etcd, or a row for each of many Etcds.
 
 use std::fmt::Write as _;
 use std::io::IsTerminal;
@@ -40,7 +40,7 @@ pub(super) struct Args {
     color: ColorArgs,
 }
 
-/// Shows the Etcd once or, with `--watch`, until it is deleted.
+/// Shows the status once or, with `--watch`, until the Etcd is deleted.
 pub(super) fn run(args: &Args) -> Result<(), Failure> {
     run_until_done(show(args))
 }
@@ -64,7 +64,7 @@ async fn show(args: &Args) -> Result<(), Failure> {
     if args.watch { follow(args, &etcd, &first.uid, &mut screen).await } else { Ok(()) }
 }
 
-/// Shows a row for each Etcd, the troubled ones first.
+/// Shows a row for each Etcd, the unhealthy Etcds first.
 async fn list(args: &Args, any: &Named, screen: &mut Screen<'_>) -> Result<(), Failure> {
     let mut found = Ok(args.which.read(any).await?);
     loop {
@@ -135,9 +135,11 @@ impl<'a> Screen<'a> {
                     _ => format!("{}\n", serde_json::json!(value)),
                 }
             }
-            None if self.args.watch && std::io::stdout().is_terminal() => redrawn(&lines(now), self.color),
+            None if self.args.watch && std::io::stdout().is_terminal() => {
+                redraw_screen(&lines(now), self.color)
+            }
             None if self.args.watch => self.new_lines(lines(Ages::Without)),
-            None => joined(&lines(now), self.color),
+            None => join_lines(&lines(now), self.color),
         };
         print_as_is(text.as_bytes())
     }
@@ -146,24 +148,29 @@ impl<'a> Screen<'a> {
     fn new_lines(&mut self, now: Vec<Line>) -> String {
         let before = std::mem::replace(&mut self.shown, now);
         if before.is_empty() {
-            return joined(&self.shown, self.color);
+            return join_lines(&self.shown, self.color);
         }
         let new = new(&before, &self.shown);
-        if new.is_empty() { String::new() } else { format!("\n{}\n{}", time(), joined(&new, self.color)) }
+        if new.is_empty() {
+            String::new()
+        } else {
+            format!("\n{}\n{}", current_time(), join_lines(&new, self.color))
+        }
     }
 
     /// Prints a line for a person, with the time.
     fn note(&self, text: &str) -> Result<(), Failure> {
         match self.args.output {
             Output::Json | Output::Yaml => Ok(()),
-            Output::Text => print_as_is(format!("\n{} {text}\n", time()).as_bytes()),
+            Output::Text => print_as_is(format!("\n{} {text}\n", current_time()).as_bytes()),
         }
     }
 }
 
-/// Returns the lines that aren't in `before`, each below its title: a row of a table says nothing without it.
+/// Returns the lines that aren't in `before`, each below its title, since a table's row says nothing without the title.
 fn new(before: &[Line], now: &[Line]) -> Vec<Line> {
-    let (mut new, mut title) = (Vec::new(), None);
+    let mut new = Vec::new();
+    let mut title = None;
     for line in now {
         if line.mark == Mark::Title {
             title = Some(line);
@@ -177,25 +184,24 @@ fn new(before: &[Line], now: &[Line]) -> Vec<Line> {
     new
 }
 
-fn time() -> String {
+fn current_time() -> String {
     Timestamp::now().strftime("%H:%M:%SZ").to_string()
 }
 
-/// Draws from the terminal's first line on, and clears the rest of each line and everything below. This doesn't
-/// flicker.
-fn redrawn(lines: &[Line], with_colours: bool) -> String {
+/// Draws from the terminal's first line on, and clears the rest of each line and everything below. Unlike clearing the screen first, this doesn't flicker.
+fn redraw_screen(lines: &[Line], with_colours: bool) -> String {
     let mut text = String::from("\u{1b}[H");
     for line in lines {
-        let _ = write!(text, "{}\u{1b}[K\r\n", shown(line, with_colours));
+        let _ = write!(text, "{}\u{1b}[K\r\n", style_line(line, with_colours));
     }
     text + "\u{1b}[J"
 }
 
-fn joined(lines: &[Line], with_colours: bool) -> String {
-    lines.iter().map(|line| shown(line, with_colours) + "\n").collect()
+fn join_lines(lines: &[Line], with_colours: bool) -> String {
+    lines.iter().map(|line| style_line(line, with_colours) + "\n").collect()
 }
 
-fn shown(line: &Line, with_colours: bool) -> String {
+fn style_line(line: &Line, with_colours: bool) -> String {
     let style = match line.mark {
         Mark::Title => Style::new().bold(),
         Mark::Good => AnsiColor::Green.on_default(),

@@ -11,7 +11,7 @@ use crate::lint::discovery::files::Input;
 use crate::manifest;
 use crate::stored_etcds::Watched;
 
-/// Reads Etcds that are documents, the items of a `List`, or those of an array.
+/// Reads Etcds that are YAML documents, items of a `List`, or items of an array.
 pub(super) fn read(file: &Path) -> Result<Vec<Watched>, Failure> {
     let unreadable = |why: &str| Failure::Unreadable(format!("--stored-etcds {}: {why}", file.display()));
     let text = Input::from_path(file).read().map_err(|why| unreadable(&why))?;

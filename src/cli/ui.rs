@@ -49,7 +49,9 @@ pub(super) struct Args {
 
 pub(super) fn run(args: &Args) -> Result<(), Failure> {
     run_until_done(async {
-        let (sources, mut signals) = (args.open().await?, Signals::listen().map_err(failed)?);
+        let sources = args.open().await?;
+        let mut signals = Signals::listen().map_err(failed)?;
+
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, args.port)).await;
         let listener = listener.map_err(|error| {
             Failure::Failed(format!(
@@ -87,6 +89,7 @@ impl Args {
             FollowError::Log(_) => Failure::Unreadable(error.to_string()),
             FollowError::Thread(_) => failed(error),
         })?;
+
         let has_others = store.is_some() || rejected.is_some();
         let cluster = match (self.no_cluster, has_others) {
             (true, false) => {
@@ -110,6 +113,7 @@ impl Args {
             let fleet = Arc::new(Fleet::new(named.cluster.client.clone(), self.cluster.namespace()));
             (named, fleet)
         });
+
         let mut token = [0; 16];
         aws_lc_rs::rand::fill(&mut token)
             .map_err(|_| failed("the system has no random bytes for a token"))?;

@@ -7,7 +7,7 @@ use url::Url;
 
 use crate::server::go_duration;
 
-/// Maximum length of a website's address in bytes. It is part of warnings, which can have 256 characters.
+/// Maximum length of a website's address in bytes. The address is part of warnings, which can have 256 characters.
 const WEBSITE_MAX: usize = 120;
 
 /// Parses an IP address with a port, such as `127.0.0.1:9443` or `[::]:9443`.

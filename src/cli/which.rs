@@ -46,7 +46,7 @@ impl Selection {
         }
     }
 
-    /// Says that it selects nothing.
+    /// Returns the message for a selection without Etcds.
     pub(super) fn describe_none(&self, named: &Named) -> String {
         if self.all_namespaces {
             return "There is no Etcd in any namespace.".to_owned();
@@ -58,11 +58,11 @@ impl Selection {
     }
 }
 
-/// Parses the name of an Etcd, also as `kubectl get -o name` prints it.
+/// Parses the name of an Etcd, also in the output format of `kubectl get -o name`.
 pub(super) fn etcd_name(text: &str) -> Result<String, String> {
     match text.split_once('/') {
         Some(("etcd.druid.gardener.cloud" | "etcds.druid.gardener.cloud", name)) => etcd_name(name),
-        // That is a kind, and a common name of a namespace.
+        // `etcd` is both a kind and a common name of a namespace.
         Some(("etcd" | "etcds" | "Etcd", name)) => {
             Err(format!("write only {name}, and its namespace after -n"))
         }
@@ -91,7 +91,7 @@ pub(super) struct ClusterAccess {
 }
 
 impl EtcdArgs {
-    /// Connects to its cluster, as the person.
+    /// Connects to the Etcd's Kubernetes cluster, with the user's kubeconfig.
     pub(super) async fn connect(&self) -> Result<Named, Failure> {
         self.cluster.connect(&self.name).await
     }
@@ -116,7 +116,7 @@ impl ClusterAccess {
         command
     }
 
-    /// Connects, as the person, for the Etcd of this name.
+    /// Connects with the user's kubeconfig, for the Etcd of this name.
     pub(super) async fn connect(&self, name: &str) -> Result<Named, Failure> {
         let cluster = Cluster::of_person(self.kubeconfig.as_deref(), self.context.as_deref()).await;
         let cluster = cluster.map_err(failed)?;

@@ -1,10 +1,10 @@
-//! Kubernetes' own resources: how their keys name them, and how kubectl does.
+//! Kubernetes' built-in resources, with their names in etcd keys and in kubectl.
 
 use super::names::{
     ADDRESSES, API_SERVICES, CLAIMS, DEFINITIONS, ENDPOINTS, NAMESPACES, NODES, SERVICES, VOLUMES,
 };
 
-/// A resource of kube-apiserver. One that no rule names, and whose keys have the plural of its kind, needs no row.
+/// A resource of kube-apiserver. A resource needs no row if no rule names the resource and its keys have the plural of its kind.
 #[derive(Debug)]
 pub(super) struct BuiltIn {
     /// The part of a key that follows the prefix.
@@ -75,12 +75,12 @@ pub(super) const BUILT_IN: &[BuiltIn] = &[
 
 impl BuiltIn {
     pub(super) fn of_resource(resource: &str) -> Option<&'static Self> {
-        BUILT_IN.iter().find(|it| it.resource == resource)
+        BUILT_IN.iter().find(|row| row.resource == resource)
     }
 
-    /// Some kinds have come from the group `extensions`. A CRD's group always has a dot.
+    /// Finds a resource by its kind. Any group without a dot matches, since some kinds have moved from the group `extensions`, and a CRD's group always has a dot.
     pub(super) fn of_kind(group: &str, kind: &str) -> Option<&'static Self> {
-        BUILT_IN.iter().find(|it| it.kind == kind && (it.group == group || !group.contains('.')))
+        BUILT_IN.iter().find(|row| row.kind == kind && (row.group == group || !group.contains('.')))
     }
 }
 

@@ -1,4 +1,4 @@
-//! Checks that a cluster continues the history of a backup. Its id doesn't show that: etcd derives it from peer URLs and token.
+//! Checks that a cluster continues the history of a backup. The cluster id doesn't show this, because etcd derives the id from peer URLs and token.
 
 use super::live::Running;
 use super::state::{Keys, State, Version};
@@ -9,7 +9,7 @@ use crate::member::ClusterId;
 use crate::text::printable;
 
 /// Number of keys that are looked up outside of the selected prefix.
-const SAMPLE: usize = 32;
+const SAMPLED_KEYS: usize = 32;
 
 /// Why an undo must not write to a cluster.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -27,13 +27,14 @@ pub(crate) enum Discontinuity {
     Etcd(#[from] Fault),
 }
 
-/// Compares a moment with some or all keys of a later one. Returns whether a key shows that they have one history.
+/// Compares a moment with some or all keys of a later moment. Returns whether a key proves that both moments have one history.
 pub(crate) fn compare(earlier: &State, later: &Keys, revision: i64) -> Result<bool, String> {
     if revision < earlier.revision {
         return Err(format!("the backup has revision {}, and the cluster only {revision}", earlier.revision));
     }
 
-    let (mut proofs, mut differing) = (0, Vec::new());
+    let mut proofs = 0;
+    let mut differing = Vec::new();
     for (key, now) in later.iter().filter(|(_, now)| now.create_revision <= earlier.revision) {
         let is_untouched = now.mod_revision <= earlier.revision;
         // The write that the file should have.
@@ -58,7 +59,7 @@ pub(crate) fn compare(earlier: &State, later: &Keys, revision: i64) -> Result<bo
     }
 }
 
-/// Whether a moment has a key as it must, if the key existed then and has this version now.
+/// Whether a moment's version of a key fits the key's present version. The key must have existed at the moment.
 fn agrees(earlier: &State, key: &[u8], now: &Version) -> bool {
     earlier.keys.get(key).is_some_and(|then| {
         then.create_revision == now.create_revision
@@ -67,13 +68,14 @@ fn agrees(earlier: &State, key: &[u8], now: &Version) -> bool {
     })
 }
 
-/// Gives a moment of a damaged file the present version of each key that it has lost, so that the key counts as neither deleted nor
-/// created, and stays as it is. Returns those that have been written since the moment.
+/// Fills each key that a damaged file has lost with the key's present version. The key then counts as neither deleted nor created, and an undo leaves the key unchanged. Returns the filled keys that have been written since the moment.
 pub(crate) fn complete(moment: &mut State, live: &Keys) -> Vec<Vec<u8>> {
     let mut changed = Vec::new();
     for (key, now) in live {
         if !moment.loss.is_empty() && now.create_revision <= moment.revision && !agrees(moment, key, now) {
-            changed.extend((now.mod_revision > moment.revision).then(|| key.clone()));
+            if now.mod_revision > moment.revision {
+                changed.push(key.clone());
+            }
             moment.keys.insert(key.clone(), now.clone());
         }
     }
@@ -87,7 +89,8 @@ fn describe_difference(key: &[u8], revision: i64) -> String {
 impl Running {
     /// Checks the id, for a backup that names its cluster.
     pub(crate) fn check_id(&self, backed_up: ClusterId) -> Result<(), Discontinuity> {
-        let (url, running) = (self.endpoint.url(), self.cluster);
+        let url = self.endpoint.url();
+        let running = self.cluster;
         if backed_up == running {
             return Ok(());
         }
@@ -97,9 +100,9 @@ impl Running {
         )))
     }
 
-    /// Checks that the cluster once had the keys of `from` and `to`. `live` has its present keys with a prefix.
+    /// Checks that the cluster once had the keys of `from` and `to`. `live` has the cluster's present keys with a prefix.
     ///
-    /// If it was rewound to a later moment, the backup's further writes aren't its own, and the trail begins again.
+    /// If the cluster was rewound to a later moment, the backup's further writes aren't the cluster's, and the trail begins again.
     pub(crate) async fn check_history(
         &self,
         (from, to): (&State, Option<&State>),
@@ -124,7 +127,7 @@ impl Running {
             (key, version, if from.may_be_outdated(version) { version.mod_revision } else { from.revision })
         });
         let deleted = trail.deleted.iter().map(|(key, version)| (key, version, version.mod_revision));
-        for (key, version, revision) in at_moment.take(SAMPLE).chain(deleted.take(SAMPLE)) {
+        for (key, version, revision) in at_moment.take(SAMPLED_KEYS).chain(deleted.take(SAMPLED_KEYS)) {
             match self.remembers(key, version, revision).await {
                 Ok(true) => return Ok(()),
                 Err(Discontinuity::Other(_)) if from.loss.affects_any_value() => {}
@@ -135,14 +138,14 @@ impl Running {
         Err(Discontinuity::Unproven)
     }
 
-    /// Checks a key at an earlier revision. Returns `false` if that can't be read.
+    /// Checks a key at an earlier revision. Returns `false` if that revision can't be read.
     async fn remembers(&self, key: &[u8], version: &Version, revision: i64) -> Result<bool, Discontinuity> {
         let found = match self.endpoint.get_at(key, revision).await {
             Err(fault) if fault.kind == Kind::Authentication || fault.says(COMPACTED) => return Ok(false),
             found => found?.as_ref().map(|pair| Version::from_pair(pair.into())),
         };
-        let is_same =
-            found.is_some_and(|it| it.mod_revision == version.mod_revision && it.has_value_of(version));
+        let is_same = found
+            .is_some_and(|found| found.mod_revision == version.mod_revision && found.has_value_of(version));
         is_same.then_some(true).ok_or_else(|| Discontinuity::Other(describe_difference(key, revision)))
     }
 
@@ -163,7 +166,7 @@ impl Running {
         }
 
         let others = || moment.keys.keys().filter(|key| !key.starts_with(prefix));
-        for key in others().step_by(others().count().div_ceil(SAMPLE).max(1)) {
+        for key in others().step_by(others().count().div_ceil(SAMPLED_KEYS).max(1)) {
             match self.endpoint.get(key).await {
                 Err(fault) if fault.kind == Kind::Authentication => break,
                 found => is_proven |= check(&versions(found?.as_slice()))?,

@@ -15,17 +15,17 @@ pub(crate) struct Deletions {
     pub(crate) last: i64,
 }
 
-/// For each key, the revision of its deletion if that is its last change, and its last version.
-type Found = HashMap<Vec<u8>, (Option<i64>, Option<Version>)>;
+/// For each key: the revision of the deletion, if the last change is a deletion, and the last version.
+type LastChanges = HashMap<Vec<u8>, (Option<i64>, Option<Version>)>;
 
 impl Deletions {
-    /// If one revision has deleted most of the keys, it returns only that one.
+    /// Finds the deletions of selected keys. If one revision has deleted most of the keys, returns only that revision.
     pub(crate) fn find(
         reader: Reader<'_>,
         database: &impl Changes,
         filter: &Filter,
     ) -> Result<Option<Self>, KeysError> {
-        let (found, has) = reader.collect(database, 0, |found: &mut Found, change, pair| {
+        let (found, has) = reader.collect(database, 0, |found: &mut LastChanges, change, pair| {
             let deletion = change.is_deletion.then_some(change.revision);
             let (_, last) = found.entry(pair.key.to_vec()).or_insert((deletion, None));
             if last.is_none() && !change.is_deletion {
@@ -34,9 +34,14 @@ impl Deletions {
             Ok(())
         })?;
 
-        let (mut keys, mut deleted) = (Keys::new(), Vec::new());
+        let mut keys = Keys::new();
+        let mut deleted = Vec::new();
         for (key, (deletion, last)) in found {
-            deleted.extend(deletion.filter(|it| *it > has.compacted).map(|revision| (key.clone(), revision)));
+            if let Some(revision) = deletion
+                && revision > has.compacted
+            {
+                deleted.push((key.clone(), revision));
+            }
             keys.extend(last.map(|last| (key, last)));
         }
 

@@ -1,11 +1,11 @@
-//! The fields of single kinds that decide whether an object can safely return. The numbers are those of Kubernetes' `generated.proto`.
+//! The fields of single kinds that decide whether an object can safely be restored. The field numbers are from Kubernetes' `generated.proto`.
 
 use super::encoding::Node;
 use super::names::{
     API_BINDINGS, API_SERVICES, CLAIMS, DEFINITIONS, ENDPOINTS, METADATA, SERVICES, STATUS, VOLUMES,
 };
 
-/// What matters of an object, next to its metadata.
+/// The fields of an object that matter for an undo, apart from the metadata.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) enum Details {
     #[default]
@@ -35,18 +35,18 @@ pub(super) enum Details {
         runs_once: bool,
         is_finished: bool,
     },
-    /// A StatefulSet, with the names of its PVC templates. If it prunes, it deletes the PVCs of pods with other ordinals.
+    /// A StatefulSet, with the names of its PVC templates. With `prunes`, Kubernetes deletes the PVCs of pods with other ordinals.
     Set {
         templates: Vec<String>,
         prunes: bool,
         ordinals: std::ops::Range<u64>,
     },
-    /// A CRD. `names` has its singular, short names and categories.
+    /// A CRD. `names` has the singular, the short names and the categories.
     Definition {
         names: Vec<String>,
         versions: Vec<String>,
     },
-    /// An `APIBinding` of kcp, with each `GROUP/RESOURCE` that it brings into its workspace.
+    /// An `APIBinding` of kcp, with each `GROUP/RESOURCE` that the binding brings into its workspace.
     Binding {
         resources: Vec<String>,
     },
@@ -89,7 +89,7 @@ impl Details {
                     templates: spec()
                         .items((4, "volumeClaimTemplates"))
                         .iter()
-                        .map(|it| it.get(METADATA).text((1, "name")))
+                        .map(|template| template.get(METADATA).text((1, "name")))
                         .collect(),
                     prunes: spec().get((10, "persistentVolumeClaimRetentionPolicy")).text((2, "whenScaled"))
                         == "Delete",
@@ -114,14 +114,15 @@ impl Details {
             }
             API_BINDINGS => {
                 let bound = whole.get(STATUS).items((0, "boundResources")).into_iter();
-                let name = |it: Node<'_>| format!("{}/{}", it.text((0, "group")), it.text((0, "resource")));
+                let name =
+                    |bound: Node<'_>| format!("{}/{}", bound.text((0, "group")), bound.text((0, "resource")));
                 Self::Binding { resources: bound.map(name).collect() }
             }
             _ => Self::None,
         }
     }
 
-    /// Whether it would begin work that is to be done only once.
+    /// Whether the restored object would begin work that must be done only once.
     pub(super) const fn is_unfinished(&self) -> bool {
         matches!(
             self,
@@ -145,5 +146,5 @@ fn is_of_controller(metadata: Node<'_>) -> bool {
         || metadata
             .items((17, "managedFields"))
             .iter()
-            .any(|it| it.text((1, "manager")) == "kube-controller-manager")
+            .any(|fields| fields.text((1, "manager")) == "kube-controller-manager")
 }

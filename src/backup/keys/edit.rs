@@ -1,4 +1,4 @@
-//! The changes that an undo makes to a stored object. Its controller must never see a status or a generation go back.
+//! The changes that an undo makes to a stored object. The object's controller must never see a status or a generation go back.
 
 use jiff::Timestamp;
 
@@ -10,7 +10,7 @@ use super::object::{Object, PROTOBUF, RAW, unwrap};
 const GENERATION: Field = (7, "generation");
 const MANAGED_FIELDS: Field = (17, "managedFields");
 
-/// The resources whose field 3 in protobuf is a status. In others it is content, such as a Secret's type.
+/// The resources whose field 3 in protobuf is a status. In other resources, field 3 is content, such as a Secret's type.
 const WITH_STATUS: &[&str] = &[
     "certificatesigningrequests",
     "controllers",
@@ -43,7 +43,7 @@ pub(super) fn intent(object: &Object, value: &[u8]) -> Vec<u8> {
     replace(object, value, &[(GENERATION, Nothing), (MANAGED_FIELDS, Nothing)], Nothing)
 }
 
-/// Returns an earlier value as an update of the present one: with its status, and its next generation.
+/// Returns an earlier value as an update of the present value: with the present status, and the next generation.
 pub(super) fn as_update(object: &Object, earlier: &[u8], present: &[u8]) -> Vec<u8> {
     let present = unwrap(present);
     let generation = present.get(METADATA).number(GENERATION);
@@ -83,7 +83,7 @@ fn replace(
     whole.with(&replacements)
 }
 
-/// Returns a value with another object in it.
+/// Returns a stored value whose object is replaced. Keeps the protobuf envelope.
 fn wrap(value: &[u8], object: Vec<u8>) -> Vec<u8> {
     match value.strip_prefix(PROTOBUF) {
         Some(envelope) => [PROTOBUF, &Node::protobuf(envelope).with(&[(RAW, Encoded(&object))])].concat(),

@@ -8,7 +8,7 @@ use serde_json::value::RawValue;
 /// A field's number in protobuf, and its name in JSON.
 pub(super) type Field = (u32, &'static str);
 
-/// An encoded message, or the value of a field. That of a missing field is empty.
+/// An encoded message, or the value of a field. The value of a missing field is empty.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Node<'a> {
     pub(super) bytes: &'a [u8],
@@ -24,7 +24,7 @@ pub(super) enum Replacement<'a> {
     Encoded(&'a [u8]),
 }
 
-/// Takes the first field of a protobuf message. Returns its number and its value.
+/// Takes the first field of a protobuf message. Returns the field's number and value.
 pub(super) fn take_field<'a>(rest: &mut &'a [u8]) -> Option<(u32, &'a [u8])> {
     if rest.is_empty() {
         return None;
@@ -132,10 +132,11 @@ impl<'a> Node<'a> {
             };
         }
 
-        let member = |(name, value): (String, Vec<u8>)| {
-            [serde_json::Value::from(name).to_string().into(), value].join(&b':')
-        };
-        [b"{", &members.into_iter().map(member).collect::<Vec<_>>().join(&b',')[..], b"}"].concat()
+        let members: Vec<Vec<u8>> = members
+            .into_iter()
+            .map(|(name, value)| [serde_json::Value::from(name).to_string().into(), value].join(&b':'))
+            .collect();
+        [b"{", &members.join(&b',')[..], b"}"].concat()
     }
 
     fn with_fields(self, replacements: &[(Field, Replacement<'_>)]) -> Vec<u8> {

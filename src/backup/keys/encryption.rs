@@ -7,7 +7,7 @@ use jiff::Timestamp;
 pub(crate) struct Encryption {
     /// Provider, version and name: `aesgcm:v1:key1`.
     pub(crate) key: String,
-    /// The text up to the last colon that follows. A name can have colons, so this is either its rest or ciphertext.
+    /// The text after `key`, up to the last colon. A name can have colons, so this text is either the rest of the name or ciphertext.
     rest: String,
 }
 
@@ -18,15 +18,20 @@ impl Encryption {
         const HEADER_BYTES_MAX: usize = 512;
 
         let sealed = value.strip_prefix(b"k8s:enc:")?;
-        let text =
-            sealed.get(..HEADER_BYTES_MAX).unwrap_or(sealed).utf8_chunks().next().map_or("", |it| it.valid());
+        let text = sealed
+            .get(..HEADER_BYTES_MAX)
+            .unwrap_or(sealed)
+            .utf8_chunks()
+            .next()
+            .map_or("", |chunk| chunk.valid());
         let header = text.rsplit_once(':').map_or(text, |(header, _)| header);
         let mut ends = header.match_indices(':').map(|(at, _)| at).chain([header.len()]).skip(2);
         let first = ends.next().unwrap_or(header.len());
 
         // k3s ends a name with an RFC 3339 time, which has two colons, or three with an offset.
         let start = first.saturating_sub("2026-03-01T10".len());
-        let is_time = |end: &usize| header.get(start..*end).is_some_and(|it| it.parse::<Timestamp>().is_ok());
+        let is_time =
+            |end: &usize| header.get(start..*end).is_some_and(|time| time.parse::<Timestamp>().is_ok());
         let (key, rest) = header.split_at_checked(ends.take(3).filter(is_time).last().unwrap_or(first))?;
         Some(Self { key: key.to_owned(), rest: rest.to_owned() })
     }

@@ -10,15 +10,15 @@ use super::object::Object;
 use super::place::ControlPlane;
 use super::state::{Keys, Version};
 
-/// Selects the keys that meet all of its conditions. An empty list is no condition.
+/// Selects the keys that meet all conditions. An empty list is no condition.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Filter {
     pub(crate) key: Option<Vec<u8>>,
     pub(crate) prefix: Vec<u8>,
     pub(crate) kinds: Vec<String>,
-    /// Each selects the Namespace object, too.
+    /// Each name also selects the Namespace object.
     pub(crate) namespaces: Vec<String>,
-    /// Each also selects the objects without a control plane, which may be its own.
+    /// Each name also selects the objects whose control plane is unknown, since these may belong to the named control plane.
     pub(crate) planes: Vec<String>,
 }
 
@@ -33,48 +33,50 @@ impl Filter {
 
     pub(super) fn takes_plane_of(&self, object: Option<&Object>) -> bool {
         let is_named = |plane: &ControlPlane| self.planes.iter().any(|word| plane.is_called(word));
-        self.planes.is_empty() || object.is_some_and(|it| it.plane.as_ref().is_none_or(is_named))
+        self.planes.is_empty() || object.is_some_and(|object| object.plane.as_ref().is_none_or(is_named))
     }
 
-    /// Whether it has a condition that only Kubernetes objects meet.
+    /// Whether the filter has a condition that only Kubernetes objects meet.
     pub(crate) const fn is_about_objects(&self) -> bool {
         !(self.kinds.is_empty() && self.namespaces.is_empty() && self.planes.is_empty())
     }
 
     /// Whether a key can be selected, before its object is placed and `resolve` has run.
     pub(crate) fn may_take(&self, key: &[u8], version: &Version) -> bool {
-        let may_fit = |it: &Object| {
-            it.plane.is_none()
-                || (is_any(key, Some(it), &self.namespaces, is_in)
-                    && (it.custom().is_some() || is_any(key, Some(it), &self.kinds, Object::is_called)))
-        };
-        self.takes_key(key) && version.object.as_deref().map_or_else(|| !self.is_about_objects(), may_fit)
+        if !self.takes_key(key) {
+            return false;
+        }
+        let Some(object) = version.object.as_deref() else { return !self.is_about_objects() };
+
+        object.plane.is_none()
+            || (is_any(key, Some(object), &self.namespaces, is_in)
+                && (object.custom().is_some() || is_any(key, Some(object), &self.kinds, Object::is_called)))
     }
 
-    /// Whether a key must be read to list the selected ones. Kinds need the CRDs.
+    /// Whether a key must be read to list the selected keys. Selecting by kind needs the CRDs.
     pub(crate) fn needs(&self, key: &[u8]) -> bool {
         self.is_about_objects() || self.takes_key(key) || shows_prefix(key)
     }
 
-    /// Returns the prefix of the keys that an undo must know. Objects depend on others, anywhere in their API server.
+    /// Returns the prefix of the keys that an undo must know. An object can depend on any other object of its API server.
     pub(crate) fn scope(&self, keys: &Keys) -> &[u8] {
-        // Objects aren't placed yet, so an opaque one shows only the first segment of its prefix.
-        fn first(key: &[u8]) -> Option<&[u8]> {
-            key.split(|byte| *byte == b'/').nth(1)
-        }
-
-        let is_inside = |plane: &ControlPlane| self.prefix.starts_with(plane.prefix.as_bytes());
-        let is_near = |(key, version): (&Vec<u8>, &Version)| {
-            version.object.as_ref().filter(|it| !it.may_be_copy(key)).is_some_and(|it| {
-                key.starts_with(&self.prefix)
-                    || first(key) == first(&self.prefix)
-                    || it.plane.as_ref().is_some_and(is_inside)
-            })
-        };
-        if keys.iter().any(is_near) { &[] } else { &self.prefix }
+        if keys.iter().any(|(key, version)| self.is_near_prefix(key, version)) { &[] } else { &self.prefix }
     }
 
-    /// Returns the control planes in which it selects an object.
+    /// Whether a key has an object that may share an API server with the keys below the prefix.
+    fn is_near_prefix(&self, key: &[u8], version: &Version) -> bool {
+        let Some(object) = &version.object else { return false };
+        if object.may_be_copy(key) {
+            return false;
+        }
+
+        // Objects aren't placed yet, so an opaque object shows only the first segment of its prefix.
+        key.starts_with(&self.prefix)
+            || first_segment(key) == first_segment(&self.prefix)
+            || object.plane.as_ref().is_some_and(|plane| self.prefix.starts_with(plane.prefix.as_bytes()))
+    }
+
+    /// Returns the control planes in which the filter selects an object.
     pub(crate) fn find_planes<'k>(&self, states: &[&'k Keys]) -> BTreeSet<&'k ControlPlane> {
         let selected = states.iter().copied().flatten().filter(|(key, version)| self.takes(key, version));
         selected.filter_map(|(_, version)| version.object.as_ref()?.plane.as_ref()).collect()
@@ -84,7 +86,7 @@ impl Filter {
         key.starts_with(&self.prefix) && self.key.as_ref().is_none_or(|wanted| wanted == key)
     }
 
-    /// Adds the custom resources that its kinds mean by a short name or a category.
+    /// Adds the custom resources that the filter's kinds mean by a short name or a category.
     pub(crate) fn resolve(mut self, states: &[&Keys]) -> Self {
         let words: Vec<String> = self
             .kinds
@@ -97,10 +99,13 @@ impl Filter {
             return self;
         }
 
-        for object in states.iter().flat_map(|keys| keys.values()).filter_map(|it| it.object.as_deref()) {
+        for object in
+            states.iter().flat_map(|keys| keys.values()).filter_map(|version| version.object.as_deref())
+        {
             let Details::Definition { names, .. } = &object.details else { continue };
-            let is_meant =
-                |(name, group)| names.iter().any(|it| it == name) && split(&object.name).1.starts_with(group);
+            let is_meant = |(name, group)| {
+                names.iter().any(|known| known == name) && split(&object.name).1.starts_with(group)
+            };
             if words.iter().map(|word| split(word)).any(is_meant) && self.takes_plane_of(Some(object)) {
                 self.kinds.push(object.name.clone());
             }
@@ -109,33 +114,37 @@ impl Filter {
         self
     }
 
-    /// Returns the selected keys that differ, in their order. A key that was written again with its old value doesn't.
+    /// Returns the selected keys that differ, sorted by key. A key that was written again with its old value doesn't differ.
     pub(crate) fn compare<'k>(&self, from: &'k Keys, to: &'k Keys) -> Vec<Change<'k>> {
         let earlier =
             from.iter().map(|(key, before)| Change { key, before: Some(before), after: to.get(key) });
         let created = to.iter().filter(|(key, _)| !from.contains_key(*key));
+
         let mut changes: Vec<Change<'_>> = earlier
             .chain(created.map(|(key, after)| Change { key, before: None, after: Some(after) }))
-            .filter(|change| {
-                change
-                    .before
-                    .zip(change.after)
-                    .is_none_or(|(old, new)| !old.has_value_of(new) || old.lease != new.lease)
+            .filter(|change| match (change.before, change.after) {
+                (Some(old), Some(new)) => !old.has_value_of(new) || old.lease != new.lease,
+                _ => true,
             })
             .filter(|change| {
-                change.before.into_iter().chain(change.after).any(|it| self.takes(change.key, it))
+                change.before.into_iter().chain(change.after).any(|version| self.takes(change.key, version))
             })
             .collect();
+
         changes.sort_by_key(|change| change.key);
         changes
     }
+}
+
+fn first_segment(key: &[u8]) -> Option<&[u8]> {
+    key.split(|byte| *byte == b'/').nth(1)
 }
 
 fn is_in(object: &Object, namespace: &str) -> bool {
     object.namespace == namespace || (object.resource == NAMESPACES && object.name == namespace)
 }
 
-/// Whether one of the words fits the object of a key, or there are none.
+/// Whether one of the words fits the object of a key, or there are no words.
 fn is_any(key: &[u8], object: Option<&Object>, words: &[String], fits: fn(&Object, &str) -> bool) -> bool {
     let fits = |object: &Object| words.iter().any(|word| fits(object, word));
     match object {
@@ -171,10 +180,10 @@ impl<'k> Change<'k> {
 
     /// Whether the deletion of an object has begun, and not ended.
     pub(super) fn is_being_deleted(&self) -> bool {
-        self.before.zip(self.after).is_some_and(|(old, new)| new.is_terminating() && !old.is_terminating())
+        matches!((self.before, self.after), (Some(old), Some(new)) if new.is_terminating() && !old.is_terminating())
     }
 
-    /// Whether the key was deleted, also if it was created again.
+    /// Whether the key was deleted, even if the key was created again.
     pub(super) fn was_deleted(&self) -> bool {
         self.before.is_some_and(|old| self.after.is_none_or(|new| new.create_revision != old.create_revision))
     }

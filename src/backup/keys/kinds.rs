@@ -4,12 +4,12 @@ use super::built_in::{BUILT_IN, BuiltIn, is_plural};
 use super::object::Object;
 
 impl Object {
-    /// Whether a person means its kind by `NAME`, `NAME.GROUP` or `NAME.VERSION.GROUP`, in any case.
+    /// Whether a word names the object's kind, as `NAME`, `NAME.GROUP` or `NAME.VERSION.GROUP`. Ignores case.
     pub(super) fn is_called(&self, word: &str) -> bool {
         let word = word.to_ascii_lowercase();
         let (name, group) = split(&word);
         let built_in = BuiltIn::of_resource(&self.resource);
-        let further = built_in.into_iter().flat_map(|it| it.names);
+        let further = built_in.into_iter().flat_map(|row| row.names);
         let mut names =
             self.resource.rsplit('/').take(1).filter(|name| *name != "specs").chain(further.copied());
         let is_named = self.kind.eq_ignore_ascii_case(name)
@@ -26,10 +26,10 @@ impl Object {
     }
 }
 
-/// Whether a word names a built-in kind, which kubectl prefers to a custom one.
+/// Whether a word names a built-in kind, which kubectl prefers to a custom kind.
 pub(super) fn is_built_in(word: &str) -> bool {
     let names =
-        BUILT_IN.iter().flat_map(|it| it.resource.rsplit('/').take(1).chain(it.names.iter().copied()));
+        BUILT_IN.iter().flat_map(|row| row.resource.rsplit('/').take(1).chain(row.names.iter().copied()));
     let mut names = names.filter(|name| !["all", "controllers", "minions", "specs"].contains(name));
     names.any(|name| name == word || is_plural(name, word))
 }

@@ -1,4 +1,4 @@
-//! Learns from the objects of an etcd which API servers write to it, and gives each object its control plane.
+//! Learns from the objects in an etcd which API servers use that etcd, and assigns each object to its control plane.
 //!
 //! A readable value shows where its prefix ends. The prefixes then show how to read the keys of opaque values.
 
@@ -16,7 +16,7 @@ use super::state::{Keys, Version};
 pub(crate) struct Layout {
     kubernetes: BTreeSet<String>,
     kcp: BTreeSet<String>,
-    /// Those of aggregated API servers, which have no built-in objects. Each has the prefix of its cluster, if that is certain.
+    /// The prefixes of aggregated API servers, which have no built-in objects. Each maps to the prefix of its cluster, if the cluster is certain.
     aggregated: BTreeMap<String, Option<String>>,
 }
 
@@ -28,11 +28,12 @@ pub(super) fn shows_prefix(key: &[u8]) -> bool {
 impl Layout {
     /// Places the objects of all states by one layout.
     ///
-    /// Applications keep copies of objects in JSON, under keys that no API server would choose. They stay objects only `with_copies`.
+    /// Applications keep copies of objects in JSON, under keys that no API server would choose. Such copies count as objects only with `with_copies`.
     pub(crate) fn apply(states: &mut [&mut Keys], with_copies: bool) {
         let versions = states.iter().flat_map(|keys| keys.iter());
-        let layout =
-            Self::learn(versions.filter_map(|(key, it)| Some((key.as_slice(), it.object.as_deref()?))));
+        let layout = Self::learn(
+            versions.filter_map(|(key, version)| Some((key.as_slice(), version.object.as_deref()?))),
+        );
         for (key, version) in states.iter_mut().flat_map(|keys| keys.iter_mut()) {
             layout.place_version(key, version, with_copies);
         }
@@ -81,7 +82,8 @@ impl Layout {
 
     /// Adds the prefixes that only opaque values have. The shortest come first: `PREFIX/example.com/jobs/` has custom resources, and no Jobs.
     fn learn_from_keys<'k>(&mut self, keys: impl Iterator<Item = &'k str>) {
-        let guess = |key| Some((key, Reading::all(key, |_, _| true).find(|it| it.built_in.is_some())?));
+        let guess =
+            |key| Some((key, Reading::all(key, |_, _| true).find(|reading| reading.built_in.is_some())?));
         let mut guesses: Vec<_> = keys.filter_map(guess).collect();
         guesses.sort_by_key(|(_, guess)| guess.prefix.len());
         for (key, guess) in guesses {
@@ -91,7 +93,7 @@ impl Layout {
         }
     }
 
-    /// Finds the cluster of each aggregated API server: the only one, or the only one with an `APIService` for its groups.
+    /// Finds the cluster of each aggregated API server: the only cluster, or the only cluster with an `APIService` for the server's groups.
     fn find_clusters(&mut self, groups: &BTreeMap<&str, BTreeSet<&str>>, delegated: &BTreeSet<(&str, &str)>) {
         self.aggregated.clear();
         for (prefix, groups) in groups.iter().filter(|(prefix, _)| !self.kubernetes.contains(**prefix)) {
@@ -100,14 +102,14 @@ impl Layout {
             });
             let cluster = match clusters.collect::<Vec<_>>().as_slice() {
                 [only] => Some(*only),
-                // It has this etcd to itself.
+                // The aggregated API server is the only user of this etcd.
                 [] if self.kubernetes.is_empty() && self.kcp.is_empty() => Some(*prefix),
                 _ => None,
             };
             self.aggregated.insert((*prefix).to_owned(), cluster.map(str::to_owned));
         }
 
-        // OpenShift's prefixes are fixed, and it can encrypt all that the second one has.
+        // OpenShift's prefixes are fixed, and OpenShift can encrypt every object below `openshift.io`.
         for cluster in &self.kubernetes {
             let second =
                 cluster.strip_suffix("/kubernetes.io").map(|parent| format!("{parent}/openshift.io"));
@@ -116,23 +118,26 @@ impl Layout {
         }
     }
 
-    /// Reads a key alone. One prefix can begin with another, so a built-in resource wins, and then the longer prefix.
+    /// Reads a key without its value. One prefix can begin with another, so a built-in resource wins, and then the longer prefix.
     fn read<'k>(&self, key: &'k str) -> Option<Reading<'k>> {
-        let is_known = |prefix: &str, is_kcp| {
-            if is_kcp {
-                self.kcp.contains(prefix)
-            } else {
-                self.kubernetes.contains(prefix) || self.aggregated.contains_key(prefix)
-            }
-        };
-        Reading::all(key, is_known).max_by_key(|it| (it.built_in.is_some(), it.prefix.len()))
+        Reading::all(key, |prefix, is_kcp| self.has_prefix(prefix, is_kcp))
+            .max_by_key(|reading| (reading.built_in.is_some(), reading.prefix.len()))
+    }
+
+    fn has_prefix(&self, prefix: &str, is_kcp: bool) -> bool {
+        if is_kcp {
+            self.kcp.contains(prefix)
+        } else {
+            self.kubernetes.contains(prefix) || self.aggregated.contains_key(prefix)
+        }
     }
 
     fn place_version(&self, key: &[u8], version: &mut Version, with_copies: bool) {
         let Some(object) = &mut version.object else { return };
         self.place(key, object);
         if !with_copies && self.is_copy(key, object) {
-            (version.object, version.intact) = (None, None);
+            version.object = None;
+            version.intact = None;
         }
         if let Some(intact) = &mut version.intact {
             self.place_version(key, &mut intact.0, with_copies);
@@ -141,7 +146,7 @@ impl Layout {
 
     fn is_copy(&self, key: &[u8], object: &Object) -> bool {
         let is_below =
-            |prefix: &String| key.strip_prefix(prefix.as_bytes()).is_some_and(|it| it.starts_with(b"/"));
+            |prefix: &String| key.strip_prefix(prefix.as_bytes()).is_some_and(|rest| rest.starts_with(b"/"));
         object.may_be_copy(key)
             && !self.kubernetes.iter().chain(&self.kcp).chain(self.aggregated.keys()).any(is_below)
     }
@@ -168,8 +173,8 @@ impl Layout {
         };
 
         let plural = resource.rsplit('/').next().unwrap_or_default();
-        built_in.map_or(plural, |it| it.kind).clone_into(&mut object.kind);
-        built_in.map_or("", |it| it.group).clone_into(&mut object.group);
+        built_in.map_or(plural, |row| row.kind).clone_into(&mut object.kind);
+        built_in.map_or("", |row| row.group).clone_into(&mut object.group);
         namespace.clone_into(&mut object.namespace);
         object.plane = Some(ControlPlane::new(prefix, workspace));
         object.resource = resource;
@@ -179,7 +184,8 @@ impl Layout {
     fn place_irregular(&self, key: &str, object: &mut Object) {
         let is_foreign =
             object.resource.is_empty() && directory(key, &object.namespace, &object.name).is_some();
-        let Some(reading) = self.read(key).filter(|it| is_foreign && self.aggregated.contains_key(it.prefix))
+        let Some(reading) =
+            self.read(key).filter(|reading| is_foreign && self.aggregated.contains_key(reading.prefix))
         else {
             return;
         };

@@ -1,4 +1,4 @@
-//! Reads the running cluster: its keys, and its latest changes.
+//! Reads the keys and the latest changes of the running cluster.
 
 use super::state::{Keys, KeysError, Reader, State};
 use super::trail::Trail;
@@ -7,9 +7,8 @@ use crate::etcd_client::{Endpoint, Fault};
 use crate::member::ClusterId;
 use crate::text::tail;
 
-/// Number of revisions that a watch goes back at most. etcd reads all of them again for each thousand that it sends, and blocks writes
-/// meanwhile.
-const WATCHED_MAX: i64 = 10_000;
+/// Maximum number of revisions that a watch goes back. etcd reads all these revisions again for each thousand that it sends, and blocks writes meanwhile.
+const WATCHED_REVISIONS_MAX: i64 = 10_000;
 
 /// A member that has a quorum.
 #[derive(Debug)]
@@ -19,7 +18,7 @@ pub(crate) struct Running {
 }
 
 impl Running {
-    /// Returns the first of these that has a quorum, or the fault of each.
+    /// Returns the first endpoint that has a quorum, or the faults of all endpoints.
     pub(crate) async fn find(endpoints: Vec<Endpoint>) -> Result<Self, Vec<Fault>> {
         let mut faults = Vec::new();
         for endpoint in endpoints {
@@ -31,14 +30,15 @@ impl Running {
         Err(faults)
     }
 
-    /// Reads the keys with a prefix, page by page. It needs no single revision, since each write has its own conditions.
+    /// Reads the keys with a prefix, page by page. The pages needn't have one revision, since each write of an undo has its own conditions.
     pub(crate) async fn read(
         &self,
         reader: Reader<'_>,
         prefix: &[u8],
         progress: &dyn Fn(u64, u64),
     ) -> Result<State, KeysError> {
-        let (mut keys, mut next) = (Keys::new(), prefix.to_vec());
+        let mut keys = Keys::new();
+        let mut next = prefix.to_vec();
         loop {
             let page = self.endpoint.page(&next, prefix).await?;
             progress(keys.len() as u64, (keys.len() as u64).saturating_add_signed(page.count));
@@ -46,9 +46,9 @@ impl Running {
                 keys.insert(pair.key.clone(), reader.version(pair.into())?);
             }
 
-            match page.pairs.last().filter(|_| page.more) {
-                Some(last) => next = [&last.key[..], &[0]].concat(),
-                None => return Ok(State { keys, revision: page.header.revision, ..State::default() }),
+            match page.pairs.last() {
+                Some(last) if page.more => next = [&last.key[..], &[0]].concat(),
+                _ => return Ok(State { keys, revision: page.header.revision, ..State::default() }),
             }
         }
     }
@@ -60,9 +60,9 @@ impl Running {
         reader: Reader<'_>,
         until: i64,
     ) -> Result<(), KeysError> {
-        trail.skip_to(until - WATCHED_MAX);
+        trail.skip_to(until - WATCHED_REVISIONS_MAX);
         'watch: while trail.end.revision < until {
-            // Some releases send nothing for a deletion at the compacted revision. A watch from before it is answered with that revision.
+            // Some releases send nothing for a deletion at the compacted revision. A watch from an earlier revision is answered with the compacted revision.
             let is_compacted = self.endpoint.is_compacted(trail.end.revision).await;
             let mut watch =
                 self.endpoint.watch_all(trail.end.revision + i64::from(!is_compacted), trail.has_gap).await?;
@@ -82,7 +82,9 @@ impl Running {
                     }
 
                     trail.forget_if_outdated(&pair.key, pair.mod_revision);
-                    if let Some(previous) = previous.filter(|it| !trail.end.keys.contains_key(&it.key)) {
+                    if let Some(previous) = previous
+                        && !trail.end.keys.contains_key(&previous.key)
+                    {
                         trail.put(pair.key.clone(), reader.version((&previous).into())?);
                     }
 

@@ -10,30 +10,30 @@ use super::place::{ControlPlane, directory, locate};
 /// A Kubernetes object in etcd.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Object {
-    /// `None` if its key fits no known form.
+    /// `None` if the object's key fits no known form.
     pub(crate) plane: Option<ControlPlane>,
-    /// Its resource, as kube-apiserver's keys name it: `secrets`, `services/specs` or `example.com/widgets`.
+    /// The resource, as kube-apiserver's keys name it: `secrets`, `services/specs` or `example.com/widgets`.
     pub(crate) resource: String,
-    /// For an opaque value, it is derived from the key, and empty without a control plane.
+    /// The kind. For an opaque value, the kind is derived from the key, and is empty without a control plane.
     pub(crate) kind: String,
-    /// Empty if it is cluster-scoped.
+    /// Empty for a cluster-scoped object.
     pub(crate) namespace: String,
     pub(crate) name: String,
-    /// `None` for an opaque value: one that is encrypted, or in CBOR.
+    /// `None` for an opaque value, which is encrypted or in CBOR.
     pub(crate) uid: Option<String>,
-    /// The API group and the version in which it is stored, such as `apps` and `v1`.
+    /// The API group and the version in which the object is stored, such as `apps` and `v1`.
     pub(super) group: String,
     pub(super) version: String,
-    /// Whether it is stored as JSON, rather than protobuf.
+    /// Whether the object is stored as JSON, rather than protobuf.
     pub(super) is_json: bool,
     pub(super) owners: Vec<Owner>,
-    /// Whether it has a `deletionTimestamp`.
+    /// Whether the object has a `deletionTimestamp`.
     pub(crate) is_terminating: bool,
     pub(crate) encryption: Option<Encryption>,
     pub(super) details: Details,
 }
 
-/// An object without which Kubernetes deletes another one.
+/// An object without which Kubernetes deletes the dependent object.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Owner {
     pub(super) kind: String,
@@ -54,40 +54,38 @@ pub(super) fn unwrap(value: &[u8]) -> Node<'_> {
 }
 
 impl Object {
-    /// Returns `None` if the value is no object. An opaque one has only its name until a `Layout` places it.
+    /// Reads a stored value. Returns `None` if the value is no object. An opaque object has only a name until a `Layout` places the object.
     pub(crate) fn read(key: &[u8], value: &[u8]) -> Option<Self> {
         /// The tag with which CBOR describes itself.
         const CBOR: &[u8] = &[0xd9, 0xd9, 0xf7];
 
         let key = str::from_utf8(key).ok()?;
-        let opaque = |encryption| {
-            Some(Self { name: key.rsplit('/').next()?.to_owned(), encryption, ..Self::default() })
-        };
-
         if let Some(encryption) = Encryption::read(value) {
-            return opaque(Some(encryption));
+            return Self::opaque(key, Some(encryption));
         }
 
         let types = match value.strip_prefix(PROTOBUF) {
             Some(envelope) => Node::protobuf(envelope).get((1, "typeMeta")),
             None if value.starts_with(b"{") => Node::json(value),
-            None => return value.starts_with(CBOR).then(|| opaque(None))?,
+            None if value.starts_with(CBOR) => return Self::opaque(key, None),
+            None => return None,
         };
         let whole = unwrap(value);
         let metadata = whole.get(METADATA);
 
-        let (kind, name, uid) =
-            (types.text((2, "kind")), metadata.text((1, "name")), metadata.text((5, "uid")));
+        let kind = types.text((2, "kind"));
+        let name = metadata.text((1, "name"));
+        let uid = metadata.text((5, "uid"));
         if kind.is_empty() || uid.is_empty() {
             // The API server's own records, such as its allocated addresses, have no metadata.
-            return if whole.is_json { None } else { opaque(None) };
+            return if whole.is_json { None } else { Self::opaque(key, None) };
         }
 
         let api = types.text((1, "apiVersion"));
         let (group, version) = api.split_once('/').unwrap_or(("", &api));
         let namespace = metadata.text((3, "namespace"));
         let (plane, resource) =
-            directory(key, &namespace, &name).and_then(|it| locate(it, group, &kind)).unzip();
+            directory(key, &namespace, &name).and_then(|directory| locate(directory, group, &kind)).unzip();
         let resource = resource.or_else(|| Some(BuiltIn::of_kind(group, &kind)?.resource.to_owned()));
         let resource = resource.unwrap_or_default();
 
@@ -108,12 +106,16 @@ impl Object {
         })
     }
 
-    /// Whether it is JSON under a key that no API server would choose.
+    fn opaque(key: &str, encryption: Option<Encryption>) -> Option<Self> {
+        Some(Self { name: key.rsplit('/').next()?.to_owned(), encryption, ..Self::default() })
+    }
+
+    /// Whether the object is JSON under a key that no API server would choose.
     pub(super) fn may_be_copy(&self, key: &[u8]) -> bool {
         self.is_json && key.rsplit(|byte| *byte == b'/').next() != Some(self.name.as_bytes())
     }
 
-    /// Returns its `apiVersion`, which is empty for an opaque value.
+    /// Returns the object's `apiVersion`, which is empty for an opaque value.
     pub(super) fn api_version(&self) -> String {
         if self.group.is_empty() || self.version.is_empty() {
             self.version.clone()
@@ -122,7 +124,7 @@ impl Object {
         }
     }
 
-    /// Returns the key of another object of its control plane, by `NAME` or `NAMESPACE/NAME`. Without one, that is no key of etcd.
+    /// Returns the key of another object in the same control plane, by `NAME` or `NAMESPACE/NAME`. Without a control plane, returns an empty key, which etcd never has.
     pub(super) fn key_of(&self, resource: &str, name: &str) -> Vec<u8> {
         self.plane.as_ref().map(|plane| plane.key_of(resource, name)).unwrap_or_default()
     }

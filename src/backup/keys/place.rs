@@ -5,8 +5,7 @@
 //! | kube-apiserver, and aggregated ones | `PREFIX/[GROUP/]RESOURCE/[NAMESPACE/]NAME` |
 //! | kcp | `PREFIX/GROUP/RESOURCE/[IDENTITY/]WORKSPACE/[NAMESPACE/]NAME` |
 //!
-//! A prefix has any number of segments, and each segment can be any word. So a key is read from its end with what its value says,
-//! or else from a prefix that is known.
+//! A prefix has any number of segments, and each segment can be any word. So a key is read from the end, with the help of the key's value, or else from a known prefix.
 
 use std::fmt;
 
@@ -18,7 +17,7 @@ const CORE: &str = "core";
 /// What kcp writes in place of an `APIExport`'s identity, for the objects of a CRD.
 const UNBOUND: &str = "customresources";
 
-/// The objects that can refer to each other: those of one Kubernetes cluster, or of one workspace of kcp.
+/// The objects that can refer to each other: the objects of one Kubernetes cluster, or of one workspace of kcp.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct ControlPlane {
     /// The API server's `--etcd-prefix`, without a slash at its end.
@@ -39,9 +38,10 @@ impl ControlPlane {
         Self { prefix: prefix.to_owned(), workspace: workspace.map(str::to_owned) }
     }
 
-    /// Whether a person means it by `PREFIX` or `PREFIX@WORKSPACE`. As for the API server, the outer slashes are optional.
+    /// Whether a word names this control plane, as `PREFIX` or `PREFIX@WORKSPACE`. As for the API server, the outer slashes are optional.
     pub(crate) fn is_called(&self, word: &str) -> bool {
-        let in_workspace = self.workspace.as_ref().and_then(|it| word.strip_suffix(it)?.strip_suffix('@'));
+        let in_workspace =
+            self.workspace.as_ref().and_then(|workspace| word.strip_suffix(workspace)?.strip_suffix('@'));
         in_workspace.unwrap_or(word).trim_matches('/') == self.prefix.trim_matches('/')
     }
 
@@ -50,10 +50,10 @@ impl ControlPlane {
         let prefix = &self.prefix;
         let key = match (&self.workspace, BuiltIn::of_resource(resource)) {
             (None, _) => format!("{prefix}/{resource}/{name}"),
-            (Some(workspace), Some(it)) => {
-                let mut names = it.names.iter().copied().chain(resource.rsplit('/'));
-                let plural = names.find(|name| is_resource_of(name, it.kind)).unwrap_or(resource);
-                format!("{prefix}/{}/{plural}/{workspace}/{name}", in_kcp(it.group))
+            (Some(workspace), Some(row)) => {
+                let mut names = row.names.iter().copied().chain(resource.rsplit('/'));
+                let plural = names.find(|name| is_resource_of(name, row.kind)).unwrap_or(resource);
+                format!("{prefix}/{}/{plural}/{workspace}/{name}", in_kcp(row.group))
             }
             (Some(workspace), None) => format!("{prefix}/{resource}/{UNBOUND}/{workspace}/{name}"),
         };
@@ -74,18 +74,18 @@ fn is_identity(segment: &str) -> bool {
     segment == UNBOUND || (segment.len() == 64 && segment.bytes().all(|byte| byte.is_ascii_hexdigit()))
 }
 
-/// Returns a path without its last segments, if it ends with these.
+/// Strips trailing segments from a path. Returns `None` if the path has another end.
 fn without_end<'k>(path: &'k str, segments: &str) -> Option<&'k str> {
     path.strip_suffix(segments)?.strip_suffix('/')
 }
 
-/// Returns a key without `[NAMESPACE/]NAME`, if it ends with that.
+/// Strips `[NAMESPACE/]NAME` from a key. Returns `None` if the key has another end.
 pub(super) fn directory<'k>(key: &'k str, namespace: &str, name: &str) -> Option<&'k str> {
     let rest = without_end(key, name)?;
     if namespace.is_empty() { Some(rest) } else { without_end(rest, namespace) }
 }
 
-/// Names a resource as kube-apiserver's keys do: with its group, unless it is built in.
+/// Names a resource as kube-apiserver's keys do: with the group, unless the resource is built in.
 pub(super) fn name_resource(group: &str, plural: &str, is_custom: bool) -> String {
     let is_foreign = group.contains('.') && (is_custom || !group.ends_with(".k8s.io"));
     if is_foreign { format!("{group}/{plural}") } else { plural.to_owned() }
@@ -95,8 +95,11 @@ pub(super) fn name_resource(group: &str, plural: &str, is_custom: bool) -> Strin
 pub(super) fn locate(directory: &str, group: &str, kind: &str) -> Option<(ControlPlane, String)> {
     let built_in = BuiltIn::of_kind(group, kind);
     let (parent, last) = directory.rsplit_once('/')?;
-    let plain = match (built_in, without_end(parent, group).filter(|_| group.contains('.'))) {
-        (Some(it), _) => without_end(directory, it.resource).map(|prefix| (prefix, it.resource.to_owned())),
+    let in_group = if group.contains('.') { without_end(parent, group) } else { None };
+    let plain = match (built_in, in_group) {
+        (Some(row), _) => {
+            without_end(directory, row.resource).map(|prefix| (prefix, row.resource.to_owned()))
+        }
         (None, Some(prefix)) => Some((prefix, name_resource(group, last, true))),
         (None, None) => is_resource_of(last, kind).then(|| (parent, name_resource(group, last, false))),
     };
@@ -108,13 +111,13 @@ pub(super) fn locate(directory: &str, group: &str, kind: &str) -> Option<(Contro
     let custom = parent.rsplit_once('/').filter(|(_, segment)| is_identity(segment));
     let (rest, plural) = custom.map_or(parent, |(rest, _)| rest).rsplit_once('/')?;
     let resource = match built_in {
-        Some(it) => is_resource_of(plural, kind).then_some(it.resource)?.to_owned(),
+        Some(row) => is_resource_of(plural, kind).then_some(row.resource)?.to_owned(),
         None => name_resource(group, plural, custom.is_some()),
     };
     Some((ControlPlane::new(without_end(rest, in_kcp(group))?, Some(last)), resource))
 }
 
-/// What a key says by itself, once its prefix is known.
+/// The parts of a key, for one choice of the prefix.
 #[derive(Debug)]
 pub(super) struct Reading<'k> {
     pub(super) prefix: &'k str,
@@ -125,7 +128,7 @@ pub(super) struct Reading<'k> {
 }
 
 impl<'k> Reading<'k> {
-    /// Returns each way to read a key, by the length of the prefix. `allows` gets a prefix, and whether it would be kcp's.
+    /// Returns each way to read a key, the shortest prefix first. `allows` gets a prefix, and whether the prefix would be kcp's.
     pub(super) fn all(key: &'k str, allows: impl Fn(&str, bool) -> bool) -> impl Iterator<Item = Self> {
         let splits = key.match_indices('/').filter_map(|(at, _)| Some((key.get(..at)?, key.get(at + 1..)?)));
         splits
@@ -159,15 +162,16 @@ impl<'k> Reading<'k> {
             _ => return None,
         };
         let built_in = BuiltIn::of_resource(&resource);
-        let has_its_scope = built_in.is_none_or(|it| it.is_namespaced != namespace.is_empty());
+        let has_its_scope = built_in.is_none_or(|row| row.is_namespaced != namespace.is_empty());
 
         // In kcp, a built-in resource follows its own group.
-        let has_its_group = !is_kcp || built_in.is_none_or(|it| segments.first() == Some(&in_kcp(it.group)));
+        let has_its_group =
+            !is_kcp || built_in.is_none_or(|row| segments.first() == Some(&in_kcp(row.group)));
         (has_its_scope && has_its_group).then_some(Self { prefix, workspace, resource, built_in, namespace })
     }
 }
 
 fn name_in_kcp(group: &str, plural: &str, is_custom: bool) -> String {
-    let built_in = BUILT_IN.iter().find(|it| in_kcp(it.group) == group && is_resource_of(plural, it.kind));
-    built_in.map_or_else(|| name_resource(group, plural, is_custom), |it| it.resource.to_owned())
+    let built_in = BUILT_IN.iter().find(|row| in_kcp(row.group) == group && is_resource_of(plural, row.kind));
+    built_in.map_or_else(|| name_resource(group, plural, is_custom), |row| row.resource.to_owned())
 }

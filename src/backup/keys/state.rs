@@ -1,4 +1,4 @@
-//! The keys of one moment. Values are in a file if they are needed at all, so that memory doesn't grow with them.
+//! The keys of one moment. Needed values are kept in a file, so that memory doesn't grow with the size of the values.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -19,7 +19,7 @@ use crate::data_dir::snapshot::Changes;
 use crate::etcd_client::Fault;
 use crate::etcd_client::kv::KeyValue;
 
-/// Its key is random, so that no client can choose two values with one hash.
+/// Hashes values with a random key, so that no client can choose two values with one hash.
 static HASHER: LazyLock<RandomState> = LazyLock::new(RandomState::new);
 
 /// The keys of one moment.
@@ -30,7 +30,7 @@ pub(crate) type Keys = BTreeMap<Vec<u8>, Version>;
 pub(crate) struct State {
     pub(crate) keys: Keys,
     pub(crate) revision: i64,
-    /// What its file has lost.
+    /// What the moment's file has lost.
     pub(crate) loss: Arc<Loss>,
 }
 
@@ -49,12 +49,12 @@ pub(crate) struct Version {
     /// Length of the value, in bytes.
     pub(crate) size: usize,
     hash: u64,
-    /// For an object in a known place, the hash of all but its status and its generation.
+    /// For an object in a known place, the hash of everything but the status and the generation.
     intent: u64,
-    /// Where [`Values`] has the value, if it was kept.
+    /// The position of the value in [`Values`]. `None` if the value wasn't kept.
     offset: Option<u64>,
     pub(crate) object: Option<Box<Object>>,
-    /// For a version that is part of a deletion, the last version before that began, and the revision of the next one.
+    /// For a version that is part of a deletion: the last version before the deletion began, and the revision at which the deletion began.
     pub(crate) intact: Option<Box<(Self, i64)>>,
 }
 
@@ -80,7 +80,7 @@ impl Version {
         (self.size, self.hash) == (other.size, other.hash)
     }
 
-    /// Whether the two differ at most in what a controller records.
+    /// Whether two versions differ at most in what a controller records.
     pub(super) const fn has_intent_of(&self, other: &Self) -> bool {
         self.intent == other.intent
     }
@@ -94,7 +94,7 @@ impl Version {
         self.object.as_ref().map_or(&Details::None, |object| &object.details)
     }
 
-    /// Whether Kubernetes would delete the object, or its disk, if it saw this version.
+    /// Whether Kubernetes would delete the object, or the object's disk, on seeing this version.
     pub(super) fn is_ending(&self) -> bool {
         self.is_terminating()
             || matches!(self.details(), Details::Volume { is_released: true, is_retained: false, .. })
@@ -122,7 +122,7 @@ pub(crate) struct Values {
 }
 
 impl Values {
-    /// Creates the file. Its directory must be private.
+    /// Creates the file, whose directory must be private.
     pub(crate) fn create(path: &Path) -> io::Result<Self> {
         Ok(Self { file: File::create_new(path)?, length: AtomicU64::new(0) })
     }
@@ -205,7 +205,7 @@ impl Reader<'_> {
         Ok(Version { offset: offset.transpose().map_err(KeysError::Scratch)?, ..version })
     }
 
-    /// Reads the keys in a database, at a revision or at its last one.
+    /// Reads the keys in a database, at a given revision or at the last revision.
     pub(crate) fn state(
         self,
         database: &(impl Changes + ?Sized),
@@ -249,13 +249,14 @@ impl Reader<'_> {
         after: i64,
         add: impl Fn(&mut T, Change<'_>, Pair<'_>) -> Result<(), KeysError>,
     ) -> Result<(T, Revisions), KeysError> {
-        /// Only a compaction that etcd is still doing writes meanwhile.
+        /// How often a read is tried. Only a compaction that is still running writes to the database meanwhile.
         const ATTEMPTS: usize = 100;
 
         let start = self.values.length.load(Relaxed);
         for _ in 0..ATTEMPTS {
             self.values.length.store(start, Relaxed);
-            let (mut found, mut added) = (T::default(), Ok(()));
+            let mut found = T::default();
+            let mut added = Ok(());
             let visited = database.visit(after, |change| {
                 let pair = Pair::decode(change)?;
                 if added.is_ok() && (self.reads)(pair.key) {

@@ -1,6 +1,6 @@
-//! Follows the keys from a moment on, to find the last value of each that is deleted.
+//! Follows the keys from a moment on, to find the last value of each deleted key.
 //!
-//! It reads the replayed database before every compaction, and then watches the cluster.
+//! A trail reads the replayed database before every compaction, and then watches the cluster.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -14,11 +14,11 @@ use crate::data_dir::snapshot::Changes;
 /// What became of the keys of a moment.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Trail {
-    /// The keys as far as they were followed. After a gap, only those that were seen since.
+    /// The keys at the last followed revision. After a gap, only the keys that were seen since the gap.
     pub(crate) end: State,
     /// The last version of each key whose deletion was seen.
     pub(crate) deleted: Keys,
-    /// The objects whose successor of the same name was deleted, too. That is mostly an empty one, which a controller has created.
+    /// The objects whose successor of the same name was deleted, too. A successor is mostly an empty object that a controller has created.
     pub(super) replaced: HashSet<Vec<u8>>,
     /// The UID and the `create_revision` of each object at the beginning.
     originals: HashMap<Vec<u8>, (Option<String>, i64)>,
@@ -36,11 +36,13 @@ impl Trail {
             |version: &Version| Some((version.object.as_ref()?.uid.clone(), version.create_revision));
         let originals =
             from.keys.iter().filter_map(|(key, version)| Some((key.clone(), identity(version)?))).collect();
-        let (loss, has_gap) = (Arc::clone(&from.loss), !from.loss.gaps.is_empty());
+
+        let loss = Arc::clone(&from.loss);
+        let has_gap = !loss.gaps.is_empty();
         Self { end: from.clone(), originals, has_gap, loss, start: from.revision, ..Self::default() }
     }
 
-    /// Goes on with the changes that a later database has, up to a revision or to its end.
+    /// Continues with the changes that a later database has, up to a revision or to the database's end.
     pub(crate) fn read_on(
         &mut self,
         reader: Reader<'_>,
@@ -66,7 +68,7 @@ impl Trail {
         for (key, revision, version) in changes.into_iter().rev() {
             match version {
                 Some(version) => self.put(key, version),
-                // The version before it may be gone.
+                // The version before the deletion may be compacted.
                 None if revision <= has.compacted => _ = self.end.keys.remove(&key),
                 None => {
                     self.forget_if_outdated(&key, revision);
@@ -79,7 +81,7 @@ impl Trail {
         Ok(())
     }
 
-    /// Goes on at a revision, without the changes up to it.
+    /// Continues at a revision, without the changes up to that revision.
     pub(crate) fn skip_to(&mut self, revision: i64) {
         if revision > self.end.revision {
             self.end = State { revision, ..State::default() };
@@ -87,16 +89,22 @@ impl Trail {
         }
     }
 
-    /// Forgets the version of a key, if a lost write may have replaced it before a revision.
+    /// Forgets the version of a key, if a lost write may have replaced that version before a revision.
     pub(super) fn forget_if_outdated(&mut self, key: &[u8], revision: i64) {
-        if self.end.keys.get(key).is_some_and(|it| self.loss.may_be_outdated(it.mod_revision, revision)) {
+        if self
+            .end
+            .keys
+            .get(key)
+            .is_some_and(|version| self.loss.may_be_outdated(version.mod_revision, revision))
+        {
             self.end.keys.remove(key);
         }
     }
 
     pub(super) fn put(&mut self, key: Vec<u8>, mut version: Version) {
         let is_part_of_deletion = version.is_ending() || self.is_reaction(&version);
-        if let Some(before) = self.end.keys.remove(&key).filter(|_| is_part_of_deletion) {
+        let before = self.end.keys.remove(&key);
+        if is_part_of_deletion && let Some(before) = before {
             version.intact = if before.is_ending() || before.intact.is_some() {
                 before.intact
             } else {
@@ -111,16 +119,19 @@ impl Trail {
     /// the Deployment scales up the `ReplicaSet` that is left.
     fn is_reaction(&self, version: &Version) -> bool {
         let replica_set = version.object.as_deref().filter(|object| object.resource == REPLICA_SETS);
-        let namespace = replica_set.and_then(|it| self.end.keys.get(&it.key_of(NAMESPACES, &it.namespace)));
+        let namespace =
+            replica_set.and_then(|set| self.end.keys.get(&set.key_of(NAMESPACES, &set.namespace)));
         namespace.is_some_and(Version::is_terminating)
     }
 
     pub(super) fn delete(&mut self, key: Vec<u8>) {
         let last = self.end.keys.remove(&key);
-        let is_successor =
-            last.as_ref().zip(self.originals.get(&key)).is_some_and(|(last, (uid, created))| {
+        let is_successor = match (&last, self.originals.get(&key)) {
+            (Some(last), Some((uid, created))) => {
                 last.create_revision != *created && (uid.is_none() || uid.as_deref() != last.uid())
-            });
+            }
+            _ => false,
+        };
 
         match last.filter(|last| !last.restorable().is_ending()) {
             _ if is_successor => _ = self.replaced.insert(key),

@@ -1,6 +1,6 @@
-//! Writes a plan to the running cluster, and checks that it lasts.
+//! Writes a plan to the running cluster, and checks that the restored objects stay.
 //!
-//! Each write is a transaction on the revisions that the plan saw: that of the key, and those of the keys that it needs.
+//! Each write is a transaction on the revisions that the plan saw: the key's own revision, and the revisions of the key's dependencies.
 
 use std::collections::{HashMap, HashSet};
 use std::fs::File;
@@ -22,10 +22,10 @@ use crate::etcd_client::kv::{Condition, KeyValue, Write};
 use crate::text::printable;
 
 /// Time in which Kubernetes' controllers notice an object.
-const NOTICED: Duration = Duration::from_secs(2);
+const NOTICE_TIME: Duration = Duration::from_secs(2);
 /// How often an object is read again whose controller has just written its status.
 const ATTEMPTS: usize = 5;
-const TOO_LARGE: &str =
+const TOO_LARGE_REASON: &str =
     "with its conditions, the write exceeds etcd's --max-request-bytes: pipe backup get --raw to etcdctl put";
 
 /// Writes plans.
@@ -34,15 +34,14 @@ pub(crate) struct Undo<'a> {
     /// The state that the plan was made for.
     pub(crate) live: &'a Keys,
     pub(crate) values: &'a Values,
-    /// Gets each value before that is replaced.
+    /// Receives each value before the undo replaces the value.
     pub(crate) saved: Option<File>,
 }
 
 /// A key that this undo has written.
-struct Written {
+struct WrittenKey {
     create_revision: i64,
-    /// When its dependents may follow. The garbage collector examines an owner that it hasn't seen yet. It would delete that for an
-    /// owner of its own that it remembers as deleted, and take it for gone while its CRD isn't served.
+    /// When the key's dependents may be written. The garbage collector examines an owner that it hasn't seen yet. The collector would delete that owner if the owner's own owner is remembered as deleted, and would take the owner for gone while its CRD isn't served.
     known_at: Option<Instant>,
 }
 
@@ -55,9 +54,9 @@ impl Undo<'_> {
     ) -> Result<(), KeysError> {
         let mut pending: HashSet<&[u8]> = plan.writes().map(|step| step.change.key).collect();
         let count = pending.len() as u64;
-        let mut written: HashMap<&[u8], Written> = HashMap::new();
+        let mut written: HashMap<&[u8], WrittenKey> = HashMap::new();
 
-        // For each adopter, when its controller knows all that it is to adopt.
+        // For each adopter, when its controller has seen all objects to adopt.
         let mut adoptable: HashMap<Vec<u8>, Instant> = HashMap::new();
         for step in plan.steps.iter_mut().filter(|step| step.verdict == Verdict::Write) {
             progress(count - pending.len() as u64, count);
@@ -83,19 +82,23 @@ impl Undo<'_> {
                 None => Ok(None),
             };
             pending.remove(key);
-            adoptable.extend(step.adopter().map(|adopter| (adopter.to_vec(), Instant::now() + NOTICED)));
+            adoptable.extend(step.adopter().map(|adopter| (adopter.to_vec(), Instant::now() + NOTICE_TIME)));
 
             step.verdict = match result {
                 Ok(Some(revision)) => {
-                    let needs_time =
-                        step.change.object().is_some_and(|it| !it.owners.is_empty() || it.custom().is_some());
+                    let needs_time = step
+                        .change
+                        .object()
+                        .is_some_and(|object| !object.owners.is_empty() || object.custom().is_some());
                     let create_revision = self.live.get(key).map_or(revision, |live| live.create_revision);
-                    let known_at = needs_time.then(|| Instant::now() + NOTICED);
-                    written.insert(key, Written { create_revision, known_at });
+                    let known_at = needs_time.then(|| Instant::now() + NOTICE_TIME);
+                    written.insert(key, WrittenKey { create_revision, known_at });
                     Verdict::Done
                 }
                 Ok(None) => step.overtaken("it, or a key that it needs, was written after the plan was made"),
-                Err(KeysError::Etcd(fault)) if fault.is_too_large() => Verdict::Refused(TOO_LARGE.to_owned()),
+                Err(KeysError::Etcd(fault)) if fault.is_too_large() => {
+                    Verdict::Refused(TOO_LARGE_REASON.to_owned())
+                }
                 Err(error) => return Err(error),
             };
         }
@@ -107,13 +110,13 @@ impl Undo<'_> {
     async fn check_objects(
         &self,
         plan: &mut Plan<'_>,
-        written: &HashMap<&[u8], Written>,
+        written: &HashMap<&[u8], WrittenKey>,
     ) -> Result<(), KeysError> {
         let objects = plan.steps.iter_mut().filter(|step| step.change.object().is_some());
         let objects: Vec<_> =
             objects.filter_map(|step| Some((written.get(step.change.key)?, step))).collect();
         if !objects.is_empty() {
-            sleep(NOTICED).await;
+            sleep(NOTICE_TIME).await;
         }
 
         for (written, step) in objects {
@@ -132,19 +135,23 @@ impl Undo<'_> {
         Ok(())
     }
 
-    /// Returns the conditions that a needed key is still the same object. `None` if its own write has failed.
-    fn guard(&self, Need { key, role }: &Need, written: &HashMap<&[u8], Written>) -> Option<Vec<Condition>> {
+    /// Returns the conditions that a needed key is still the same object. `None` if the write of the needed key has failed.
+    fn guard(
+        &self,
+        Need { key, role }: &Need,
+        written: &HashMap<&[u8], WrittenKey>,
+    ) -> Option<Vec<Condition>> {
         match written.get(&**key) {
-            // The API server may delete it while its Service is missing, and then creates it again.
+            // The API server may delete an `IPAddress` while the Service is missing, and then creates the address again.
             Some(_) if *role == Role::Address => return Some(Vec::new()),
             Some(written) => return Some(vec![Condition::created_at(key, written.create_revision)]),
             None => {}
         }
 
         let live = self.live.get(key)?;
-        // The deletion of these begins with a write. Owners have many others, to their status.
+        // The deletion of a PVC or a namespace begins with a write. Owners also get many harmless writes, to their status.
         let is_quiet = matches!(role, Role::Claim(_))
-            || live.object.as_ref().is_some_and(|it| it.resource == NAMESPACES);
+            || live.object.as_ref().is_some_and(|object| object.resource == NAMESPACES);
 
         Some(vec![if is_quiet {
             Condition::modified_at(key, live.mod_revision)
@@ -155,23 +162,35 @@ impl Undo<'_> {
 
     /// Returns the revision of the write, or `None` if a condition has failed.
     async fn write_step(&self, step: &Step<'_>, conditions: &[Condition]) -> Result<Option<i64>, KeysError> {
-        let (key, endpoint) = (step.change.key, &self.running.endpoint);
-        let write = async |present: Option<&KeyValue>| {
-            let own = Condition::modified_at(key, present.map_or(0, |pair| pair.mod_revision));
-            Ok(endpoint.write_if([conditions, &[own]].concat(), self.request(step, present)?).await?)
-        };
-        let Some(planned) = self.live.get(key) else { return write(None).await };
+        let key = step.change.key;
+        let endpoint = &self.running.endpoint;
+        let Some(planned) = self.live.get(key) else { return self.write_over(step, None, conditions).await };
 
         for _ in 0..ATTEMPTS {
             let is_as_planned = |pair: &KeyValue| Version::from_pair(pair.into()).is_still(planned);
             let Some(present) = endpoint.get(key).await?.filter(is_as_planned) else { break };
             self.save(&present)?;
-            if let Some(revision) = write(Some(&present)).await? {
+            if let Some(revision) = self.write_over(step, Some(&present), conditions).await? {
                 return Ok(Some(revision));
             }
         }
 
         Ok(None)
+    }
+
+    /// Writes a step's key if the key is still `present`, and the conditions hold. Returns the revision of the write.
+    async fn write_over(
+        &self,
+        step: &Step<'_>,
+        present: Option<&KeyValue>,
+        conditions: &[Condition],
+    ) -> Result<Option<i64>, KeysError> {
+        let own = Condition::modified_at(step.change.key, present.map_or(0, |pair| pair.mod_revision));
+        Ok(self
+            .running
+            .endpoint
+            .write_if([conditions, &[own]].concat(), self.request(step, present)?)
+            .await?)
     }
 
     fn request(&self, step: &Step<'_>, present: Option<&KeyValue>) -> io::Result<Write> {

@@ -14,7 +14,7 @@ use super::state::{KeysError, Pair};
 use crate::data_dir::database::Revisions;
 use crate::data_dir::snapshot::Changes;
 
-/// What some keys take. Bytes are those of keys and values.
+/// The space that some keys take. Bytes count both keys and values.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Usage {
     pub(crate) keys: u64,
@@ -39,11 +39,11 @@ pub(crate) struct Grouping {
     pub(crate) by_kind: bool,
     pub(crate) by_namespace: bool,
     pub(crate) by_plane: bool,
-    /// Number of segments after the prefix, for keys that are grouped by none of these.
+    /// Number of segments after the prefix, for keys that are not grouped by kind, namespace or control plane.
     pub(crate) depth: usize,
 }
 
-/// A group of keys. It has a prefix, or else consists of Kubernetes objects.
+/// A group of keys, which either share a prefix or are Kubernetes objects.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Group<'t> {
     pub(crate) prefix: Option<&'t [u8]>,
@@ -58,12 +58,16 @@ pub(crate) struct Group<'t> {
 pub(crate) struct Tally {
     prefix: Vec<u8>,
     keys: HashMap<Box<[u8]>, Usage, RandomState>,
-    /// For each directory of Kubernetes objects, one of them. All have its kind and its namespace.
+    /// One sample for each directory of Kubernetes objects. All objects in a directory have the same kind and namespace.
     objects: HashMap<Box<[u8]>, Option<Box<Sample>>, RandomState>,
 }
 
 /// An object, and its key.
-type Sample = (Vec<u8>, Object);
+#[derive(Debug)]
+struct Sample {
+    key: Vec<u8>,
+    object: Object,
+}
 
 impl Tally {
     pub(crate) fn read(
@@ -88,14 +92,15 @@ impl Tally {
         Ok((tally, revisions?.ok_or(KeysError::Busy)?))
     }
 
-    /// Adds a change that is older than all before.
+    /// Adds a change. Changes must be added from the newest to the oldest.
     fn add(&mut self, Pair { key, value, .. }: Pair<'_>, is_deletion: bool) {
         let bytes = (key.len() + value.len()) as u64;
         let usage = self.keys.entry(key.into()).or_default();
         if is_deletion || *usage != Usage::default() {
             usage.history_bytes += bytes;
         } else {
-            (usage.keys, usage.live_bytes) = (1, bytes);
+            usage.keys = 1;
+            usage.live_bytes = bytes;
         }
     }
 
@@ -105,24 +110,27 @@ impl Tally {
             directory(key).ends_with(API_SERVICES.as_bytes()) && self.objects.contains_key(directory(key));
         let slot = if is_next_service { key } else { directory(key) };
         if !self.objects.contains_key(slot) {
-            // If its key doesn't end with its name, it says nothing about its neighbours.
-            let is_typical = |it: &Object| {
-                str::from_utf8(key).is_ok_and(|key| place::directory(key, &it.namespace, &it.name).is_some())
-            };
-            let object = Object::read(key, value).filter(is_typical);
-            self.objects.insert(slot.into(), object.map(|it| Box::new((key.to_vec(), it))));
+            // An object whose key doesn't end with its name says nothing about its neighbours.
+            let object = Object::read(key, value).filter(|object| {
+                str::from_utf8(key)
+                    .is_ok_and(|key| place::directory(key, &object.namespace, &object.name).is_some())
+            });
+            self.objects
+                .insert(slot.into(), object.map(|object| Box::new(Sample { key: key.to_vec(), object })));
         }
     }
 
     fn place(&mut self) {
-        let layout = Layout::learn(self.objects.values().flatten().map(|it| (it.0.as_slice(), &it.1)));
+        let layout = Layout::learn(
+            self.objects.values().flatten().map(|sample| (sample.key.as_slice(), &sample.object)),
+        );
         for sample in self.objects.values_mut().flatten() {
-            layout.place(&sample.0, &mut sample.1);
+            layout.place(&sample.key, &mut sample.object);
         }
     }
 
     pub(crate) fn has_several_planes(&self) -> bool {
-        let mut planes = self.objects.values().flatten().filter_map(|it| it.1.plane.as_ref());
+        let mut planes = self.objects.values().flatten().filter_map(|sample| sample.object.plane.as_ref());
         planes.next().is_some_and(|first| planes.any(|plane| plane != first))
     }
 
@@ -136,11 +144,11 @@ impl Tally {
     pub(crate) fn groups(&self, grouping: Grouping) -> Vec<(Group<'_>, Usage)> {
         let mut groups: HashMap<Group<'_>, Usage, RandomState> = HashMap::default();
         for (key, usage) in &self.keys {
-            let object = self.objects.get(directory(key)).and_then(|sample| Some(&sample.as_ref()?.1));
+            let object = self.objects.get(directory(key)).and_then(|sample| Some(&sample.as_ref()?.object));
             let group = match object.filter(|object| !object.kind.is_empty()) {
                 Some(object) if grouping.by_kind || grouping.by_namespace || grouping.by_plane => Group {
                     prefix: None,
-                    plane: object.plane.as_ref().filter(|_| grouping.by_plane),
+                    plane: if grouping.by_plane { object.plane.as_ref() } else { None },
                     kind: grouping.by_kind.then_some(&object.kind),
                     namespace: grouping.by_namespace.then_some(&object.namespace),
                 },

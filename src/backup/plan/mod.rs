@@ -1,6 +1,6 @@
-//! Turns the listing of a store and a moment into the plan for a recovery, or into a refusal. It reads no object.
+//! Turns the listing of a store and a moment into the plan for a recovery, or into a refusal. Planning reads no object.
 //!
-//! Every command, the retention and the reports use it.
+//! Every command, the retention and the reports use this planner.
 
 mod refusal;
 #[cfg(test)]
@@ -20,14 +20,14 @@ use crate::util::time::shown;
 /// The names of snapshots have whole seconds.
 const SECOND: SignedDuration = SignedDuration::from_secs(1);
 /// For how long a timeline may still be uploaded after its successor's first snapshot.
-const OVERLAP: SignedDuration = SignedDuration::from_hours(1);
+const SUCCESSOR_OVERLAP: SignedDuration = SignedDuration::from_hours(1);
 /// How many periods a refusal lists on each side of the wanted time.
-const NEAREST: usize = 2;
+const NEAREST_PERIODS: usize = 2;
 
 /// What a recovery starts from.
 #[derive(Clone, Debug)]
 pub(crate) enum Plan<'c> {
-    /// A full snapshot and the WAL after it. `fulls` are the snapshots that lead to the moment, the best one first.
+    /// A full snapshot and the following WAL. `fulls` are the snapshots that lead to the moment, the best snapshot first.
     Wal { history: &'c History, fulls: Vec<Full> },
     /// A full snapshot and the deltas of etcd-backup-restore.
     Druid(druid::Chain),
@@ -40,7 +40,8 @@ pub(crate) fn plan(catalog: &Catalog, moment: Moment, of_druid: bool) -> Result<
     histories
         .retain(|history| !history.is_imported() || cluster.is_some() || catalog.not_imported().is_empty());
 
-    let Some(newest) = histories.last().filter(|_| !of_druid) else {
+    let newest = if of_druid { None } else { histories.last() };
+    let Some(newest) = newest else {
         return match cluster {
             Some(cluster) => Err(no_backup(catalog, format!(" of cluster {cluster}"))),
             None => plan_druid(catalog, target),
@@ -57,8 +58,8 @@ pub(crate) fn plan(catalog: &Catalog, moment: Moment, of_druid: bool) -> Result<
     };
 
     let own = chosen.and_then(|history| Ok(Plan::Wal { history, fulls: choose_fulls(history, target)? }));
-    // A prefix has both kinds after a move from etcd-druid, or back to it.
-    let foreign = newest_foreign(catalog).filter(|_| cluster.is_none());
+    // A prefix has both kinds of backups after a takeover from etcd-druid, or after a hand-back.
+    let foreign = if cluster.is_none() { newest_foreign(catalog) } else { None };
     match (own, foreign, target) {
         (Err(refusal @ Refusal::NoSuccessor { .. }), ..) if !has_deltas(catalog) => Err(refusal),
         (_, Some(foreign), Target::Latest) if newest.end() < foreign.taken.checked_sub(SECOND).ok() => {
@@ -87,13 +88,14 @@ fn no_backup(catalog: &Catalog, which: String) -> Refusal {
     Refusal::NoBackup { store: catalog.store.clone(), which }
 }
 
-/// Returns the timeline with the newest backup, or the one that has replaced it just then.
+/// Returns the timeline with the newest backup, or the successor that has replaced this timeline at about that time.
 fn find_successor<'c>(histories: &[&'c History], newest: &'c History) -> Result<&'c History, Refusal> {
     let Some(at) = newest.replaced() else { return Ok(newest) };
-    let is_successor = |history: &&History| {
-        history.replaced().is_none() && history.end().is_some_and(|end| at.duration_since(end) < OVERLAP)
-    };
-    histories.iter().copied().rfind(is_successor).ok_or(Refusal::NoSuccessor { id: newest.id, at })
+    let successor = histories.iter().copied().rfind(|history| {
+        history.replaced().is_none()
+            && history.end().is_some_and(|end| at.duration_since(end) < SUCCESSOR_OVERLAP)
+    });
+    successor.ok_or(Refusal::NoSuccessor { id: newest.id, at })
 }
 
 /// Returns the one timeline that a moment belongs to.
@@ -102,40 +104,36 @@ fn choose_timeline<'c>(
     newest: &'c History,
     target: Target,
 ) -> Result<&'c History, Refusal> {
-    let those = |has: &dyn Fn(&History) -> bool| -> Vec<&'c History> {
+    let matching = |has: &dyn Fn(&History) -> bool| -> Vec<&'c History> {
         histories.iter().copied().filter(|history| has(history)).collect()
     };
     let (found, wanted) = match target {
         Target::Latest => return Ok(newest),
-        Target::Time(time) => (those(&|history| choose_fulls(history, target).is_ok()), format!("{time:.0}")),
-        // Also a timeline in whose gap it lies: the person may mean that one.
+        Target::Time(time) => {
+            (matching(&|history| choose_fulls(history, target).is_ok()), format!("{time:.0}"))
+        }
+        // A timeline counts even if the entry lies in a gap, since the person may mean that timeline.
         Target::Before(index) => {
             let has = |(first, last): (u64, u64)| first < index && index <= last.saturating_add(1);
-            (those(&|history| history.indices().is_some_and(has)), format!("entry {index}"))
+            (matching(&|history| history.indices().is_some_and(has)), format!("entry {index}"))
         }
         Target::Revision(wanted) => {
-            let has = |history: &History| {
-                // Clients know revisions of the running cluster that aren't uploaded yet.
-                let is_open = history.id == newest.id;
-                history.described().any(|full| full.revision <= wanted)
-                    && (is_open || history.last_revision.is_none_or(|last| wanted <= last))
-            };
-            (those(&has), format!("revision {wanted}"))
+            (matching(&|history| may_have_revision(history, newest, wanted)), format!("revision {wanted}"))
         }
     };
 
     match (found.as_slice(), target) {
         ([history], _) => Ok(history),
         ([], Target::Time(time)) => {
-            // A cluster that was replaced and came back has a gap around all of the other one's.
+            // A cluster that was replaced and came back has a gap that spans the other cluster's whole backup.
             let gap = |history: &History| history.unmarked().find(|gap| gap.contains(time));
             let periods = histories.iter().flat_map(|history| history.periods());
             let nearest =
-                those(&|history| gap(history).is_some()).into_iter().max_by_key(|history| gap(history));
+                matching(&|history| gap(history).is_some()).into_iter().max_by_key(|history| gap(history));
             nearest.ok_or_else(|| outside(time, periods.collect()))
         }
         ([], Target::Revision(wanted)) => {
-            let earlier = those(&|history| history.described().any(|full| full.revision <= wanted)).pop();
+            let earlier = matching(&|history| history.described().any(|full| full.revision <= wanted)).pop();
             Ok(earlier.or_else(|| histories.first().copied()).unwrap_or(newest))
         }
         ([], _) => Ok(newest),
@@ -146,6 +144,13 @@ fn choose_timeline<'c>(
     }
 }
 
+fn may_have_revision(history: &History, newest: &History, wanted: i64) -> bool {
+    // Clients know revisions of the running cluster that aren't uploaded yet.
+    let is_open = history.id == newest.id;
+    history.described().any(|full| full.revision <= wanted)
+        && (is_open || history.last_revision.is_none_or(|last| wanted <= last))
+}
+
 fn span(periods: &[Period]) -> Option<Period> {
     Some(Period { from: periods.first()?.from, until: periods.last()?.until })
 }
@@ -154,53 +159,56 @@ fn span(periods: &[Period]) -> Option<Period> {
 pub(super) fn outside(time: Timestamp, mut periods: Vec<Period>) -> Refusal {
     periods.sort_by_key(|period| period.from);
     let next = periods.partition_point(|period| period.from <= time);
-    let periods = periods.into_iter().take(next + NEAREST).skip(next.saturating_sub(NEAREST)).collect();
+    let periods =
+        periods.into_iter().take(next + NEAREST_PERIODS).skip(next.saturating_sub(NEAREST_PERIODS)).collect();
     Unrecoverable::Outside { wanted: format!("{time:.0}"), periods }.into()
 }
 
-/// Returns the snapshots from which a timeline's WAL leads to a moment. The newest comes first, since it needs the
-/// shortest WAL. There is at least one.
+/// Returns the snapshots from which a timeline's WAL leads to a moment. The result has at least one snapshot. The newest snapshot comes first, since it needs the shortest WAL.
 pub(crate) fn choose_fulls(history: &History, target: Target) -> Result<Vec<Full>, Refusal> {
     let fulls = &history.timeline.fulls;
     let Some(oldest) = fulls.first() else { return Err(Refusal::NoSnapshot(history.id)) };
-    let those = |leads: &dyn Fn(&Full) -> bool| {
-        let found: Vec<Full> = fulls.iter().rev().copied().filter(leads).collect();
-        Some(found).filter(|found| !found.is_empty())
-    };
+    let matching = |leads: &dyn Fn(&Full) -> bool| select_newest_first(fulls, leads);
 
     match target {
         Target::Latest => {
             let last = find_end(history)?;
-            Ok(those(&|full| history.reach(full).0 == last).unwrap_or_default())
+            Ok(matching(&|full| history.reach(full).0 == last).unwrap_or_default())
         }
         Target::Time(time) => {
             let is_its_time = |full: &Full| full.taken <= time && time.duration_since(full.taken) < SECOND;
             if let Some(gap) = history.unmarked().find(|gap| gap.contains(time)) {
-                return those(&is_its_time).ok_or(Refusal::Unmarked { id: history.id, time, gap });
+                return matching(&is_its_time).ok_or(Refusal::Unmarked { id: history.id, time, gap });
             }
-            those(&|full| is_its_time(full) || (full.taken <= time && time <= history.reach(full).1))
+            matching(&|full| is_its_time(full) || (full.taken <= time && time <= history.reach(full).1))
                 .ok_or_else(|| outside(time, history.periods()))
         }
         Target::Before(index) => {
             let range = |full: &Full| (full.at_most + 1, history.reach(full).0 + 1);
-            those(&|full| range(full).0 <= index && index <= range(full).1).ok_or_else(|| {
+            matching(&|full| range(full).0 <= index && index <= range(full).1).ok_or_else(|| {
                 let mut ranges: Vec<_> = fulls.iter().map(range).filter(|(from, to)| from <= to).collect();
                 ranges.dedup_by_key(|(_, to)| *to);
                 Refusal::Index { index, ranges }
             })
         }
-        // The names of parts don't say which revisions they lead to.
+        // The names of parts don't say which revisions the parts lead to.
         Target::Revision(wanted) => {
             if let Some(last) = history.last_revision.filter(|last| wanted > *last) {
                 return Err(Refusal::LateRevision { wanted, last });
             }
-            those(&|full| full.revision <= wanted)
+            matching(&|full| full.revision <= wanted)
                 .ok_or(Refusal::EarlyRevision { wanted, first: oldest.revision })
         }
     }
 }
 
-/// Returns the last entry of a timeline, if a snapshot and the WAL lead to it.
+/// Returns the snapshots that meet a condition, the newest first, or `None` if no snapshot does.
+fn select_newest_first(fulls: &[Full], leads: &dyn Fn(&Full) -> bool) -> Option<Vec<Full>> {
+    let found: Vec<Full> = fulls.iter().rev().copied().filter(leads).collect();
+    (!found.is_empty()).then_some(found)
+}
+
+/// Returns the last entry of a timeline, if a snapshot and the WAL lead to that entry.
 fn find_end(history: &History) -> Result<u64, Refusal> {
     let reached = history.timeline.fulls.iter().map(|full| history.reach(full)).max();
     let (last, until) = reached.ok_or(Refusal::NoSnapshot(history.id))?;

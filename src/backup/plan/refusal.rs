@@ -18,15 +18,14 @@ pub(crate) enum Refusal {
     /// A timeline has lost its snapshots.
     #[error("cluster {0}, has no full snapshot left: backup list shows what other timelines have")]
     NoSnapshot(TimelineId),
-    /// The timeline that took the newest one's place is gone.
+    /// The successor of the newest timeline is gone.
     #[error(
         "cluster {id}, was replaced at {at:.0}, but its successor is missing in the store. To recover its own last state, \
          give {flags}",
         flags = .id.flags()
     )]
     NoSuccessor { id: TimelineId, at: Timestamp },
-    /// The newest timeline is of a cluster that may have begun empty, perhaps by mistake. One that etcdutl has restored
-    /// from a small snapshot looks the same.
+    /// The newest timeline is of a cluster that may have begun empty, perhaps by mistake. A cluster that etcdutl has restored from a small snapshot looks the same.
     #[error(
         "the newest backups are of cluster {newest}, which may have begun empty. The store also has those of cluster \
          {other}, until {until:.0}: give {} for those, or {} for the newest. In an annotation, write \"latest of ID\"",
@@ -68,10 +67,10 @@ pub(crate) enum Refusal {
          later one, or test it with backup export"
     )]
     UncertainRevision { wanted: i64, certain: i64 },
-    /// Several timelines have the moment, or may have it.
+    /// Several timelines have the moment, or may have the moment.
     #[error("{wanted} can be in several timelines. Choose one:{}", show_choices(.choices))]
     Ambiguous { wanted: String, choices: Vec<(TimelineId, Option<Period>)> },
-    /// An index was given for backups that have none.
+    /// An index was given for backups without indices.
     #[error(
         "etcd-druid's backups contain no requests: choose a time or a revision. If etcd-warden has taken these snapshots, \
          their description is missing in the store"

@@ -12,30 +12,31 @@ const FIRST: TimelineId = TimelineId { cluster: ClusterId(7 << 32), number: 1 };
 const REWOUND: TimelineId = TimelineId { number: 2, ..FIRST };
 const RECOVERED: TimelineId = TimelineId { cluster: ClusterId(9 << 32), number: 1 };
 
-fn at(second: i64) -> Timestamp {
+fn at_second(second: i64) -> Timestamp {
     Timestamp::from_second(second).unwrap()
 }
 
 /// Returns the names of a description and its snapshot. The revision is the index.
 fn full(id: TimelineId, index: u64, taken: i64) -> Vec<String> {
-    let full = Full { at_least: index, at_most: index, revision: index.cast_signed(), taken: at(taken) };
+    let full =
+        Full { at_least: index, at_most: index, revision: index.cast_signed(), taken: at_second(taken) };
     let label = (id.number > 1).then(|| Label::TimelineOf(id.cluster).name(id.directory()));
     [full.name(id.directory()), full.snapshot_name()].into_iter().chain(label).collect()
 }
 
 /// Does the same for a cluster whose revision was raised by its recovery.
 fn recovered(index: u64, taken: i64) -> Vec<String> {
-    let full = Full { at_least: index, at_most: index, revision: 1 << 40, taken: at(taken) };
+    let full = Full { at_least: index, at_most: index, revision: 1 << 40, taken: at_second(taken) };
     vec![full.name(RECOVERED.directory()), full.snapshot_name()]
 }
 
 fn part(id: TimelineId, first: u64, last: u64, until: i64) -> Vec<String> {
-    vec![Part { first, last, until: at(until) }.name(id.directory())]
+    vec![Part { first, last, until: at_second(until) }.name(id.directory())]
 }
 
 fn unmarked(from: i64, until: i64) -> Vec<String> {
     vec![
-        Label::Unmarked(Unmarked { from: at(from), until: at(until), before: 20, after: 30 })
+        Label::Unmarked(Unmarked { from: at_second(from), until: at_second(until), before: 20, after: 30 })
             .name(FIRST.directory()),
     ]
 }
@@ -66,10 +67,14 @@ fn older_snapshot_is_the_fallback_if_the_wal_connects_it() {
     let mut names =
         vec![full(FIRST, 2, 10), full(FIRST, 10, 100), part(FIRST, 11, 50, 300), full(FIRST, 40, 200)];
     assert_eq!(planned(&names, Target::Latest, None), Ok((Some(FIRST), vec![40, 10])));
-    assert_eq!(planned(&names, Target::Time(at(150)), None), Ok((Some(FIRST), vec![10])));
-    assert_eq!(planned(&names, Target::Time(at(10)), None), Ok((Some(FIRST), vec![2])));
+    assert_eq!(planned(&names, Target::Time(at_second(150)), None), Ok((Some(FIRST), vec![10])));
+    assert_eq!(planned(&names, Target::Time(at_second(10)), None), Ok((Some(FIRST), vec![2])));
 
-    refuses(&names, Target::Time(at(50)), "What can be: 1970-01-01T00:00:10Z to 1970-01-01T00:00:10Z, ");
+    refuses(
+        &names,
+        Target::Time(at_second(50)),
+        "What can be: 1970-01-01T00:00:10Z to 1970-01-01T00:00:10Z, ",
+    );
     refuses(&names, Target::Before(7), "What can be: --before 3, 11 to 51");
     refuses(&names, Target::Revision(1), "starts with revision 2");
     names[3].truncate(1);
@@ -93,9 +98,15 @@ fn newest_snapshot_behind_the_wal_refuses_the_newest_state() {
 #[test]
 fn time_without_marks_offers_indices() {
     let names = [full(FIRST, 10, 100), part(FIRST, 11, 50, 300), unmarked(150, 250)];
-    refuses(&names, Target::Time(at(153)), "--before 21; at the end, with --before 31");
+    refuses(&names, Target::Time(at_second(153)), "--before 21; at the end, with --before 31");
     let periods = Catalog::of_names(names.concat()).histories[0].periods();
-    assert_eq!(periods, [Period { from: at(100), until: at(152) }, Period { from: at(250), until: at(300) }]);
+    assert_eq!(
+        periods,
+        [
+            Period { from: at_second(100), until: at_second(152) },
+            Period { from: at_second(250), until: at_second(300) }
+        ]
+    );
 }
 
 #[test]
@@ -112,7 +123,7 @@ fn number_in_several_timelines_must_be_chosen() {
     let chosen = |target, cluster| planned(&names, target, cluster).map(|(id, _)| id.unwrap());
     assert_eq!(chosen(Target::Latest, None), Ok(RECOVERED));
     assert_eq!(chosen(Target::Latest, Some(FIRST.cluster)), Ok(REWOUND));
-    assert_eq!(chosen(Target::Time(at(150)), None), Ok(FIRST));
+    assert_eq!(chosen(Target::Time(at_second(150)), None), Ok(FIRST));
     assert_eq!(chosen(Target::Before(70), None), Ok(FIRST));
     assert_eq!(chosen(Target::Before(20), Some(FIRST.selector())), Ok(FIRST));
     assert_eq!(chosen(Target::Before(20), Some(RECOVERED.cluster)), Ok(RECOVERED));
@@ -136,7 +147,7 @@ fn revision_that_the_newest_timeline_may_reach_must_be_chosen() {
 
 #[test]
 fn replaced_timeline_is_never_the_newest_state() {
-    let replaced = vec![Label::Replaced(at(302)).name(FIRST.directory())];
+    let replaced = vec![Label::Replaced(at_second(302)).name(FIRST.directory())];
     let mut names = vec![full(FIRST, 10, 100), part(FIRST, 11, 90, 301), replaced, full(REWOUND, 5, 300)];
     assert_eq!(planned(&names, Target::Latest, None), Ok((Some(REWOUND), vec![5])));
 
@@ -162,8 +173,8 @@ fn newer_backups_of_etcd_druid_win() {
         ["v2/Full-00000000-00000060-300.gz", "v2/Incr-00000061-00000070-320.gz"].map(str::to_owned).to_vec();
     let mut names = vec![full(FIRST, 10, 100), part(FIRST, 11, 50, 200), druid];
     assert_eq!(planned(&names, Target::Latest, None), Ok((None, vec![60])));
-    assert_eq!(planned(&names, Target::Time(at(310)), None), Ok((None, vec![60])));
-    assert_eq!(planned(&names, Target::Time(at(150)), None), Ok((Some(FIRST), vec![10])));
+    assert_eq!(planned(&names, Target::Time(at_second(310)), None), Ok((None, vec![60])));
+    assert_eq!(planned(&names, Target::Time(at_second(150)), None), Ok((Some(FIRST), vec![10])));
 
     names.push(recovered(4, 500));
     assert_eq!(planned(&names, Target::Latest, None), Ok((Some(RECOVERED), vec![4])));
@@ -185,8 +196,8 @@ proptest! {
         names.extend(gaps.iter().map(|(from, length)| unmarked(*from, from + length)));
         let periods = Catalog::of_names(names.concat()).histories[0].periods();
         for second in 0..160 {
-            let is_listed = periods.iter().any(|period| period.contains(at(second)));
-            prop_assert_eq!(planned(&names, Target::Time(at(second)), None).is_ok(), is_listed, "{}", second);
+            let is_listed = periods.iter().any(|period| period.contains(at_second(second)));
+            prop_assert_eq!(planned(&names, Target::Time(at_second(second)), None).is_ok(), is_listed, "{}", second);
         }
     }
 }
@@ -197,7 +208,7 @@ fn marks_of_a_time_are_sought_in_overlapping_parts() {
     let names = parts.into_iter().flat_map(|(first, last, until)| part(FIRST, first, last, until));
     let catalog = Catalog::of_names(names);
     let around = |time| -> Vec<u64> {
-        catalog.histories[0].parts_around(at(time)).iter().map(|part| part.first).collect()
+        catalog.histories[0].parts_around(at_second(time)).iter().map(|part| part.first).collect()
     };
     assert_eq!((around(250), around(350)), (vec![11, 51, 80], vec![51, 91]));
 }

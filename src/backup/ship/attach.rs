@@ -1,4 +1,4 @@
-//! Decides where a backup goes on. The WAL in the store is continued only with proof that it is the member's own.
+//! Decides where a backup continues. The WAL in the store is continued only with proof that this WAL is the member's own.
 
 use std::time::Duration;
 
@@ -26,18 +26,18 @@ use crate::member::{ClusterId, MemberId};
 use crate::pb::backuppb::{Header, Mark};
 
 /// Longest time in which another member is expected to upload.
-const OTHER_UPLOADS: Duration = Duration::from_secs(30);
+const OTHER_UPLOAD_WAIT_MAX: Duration = Duration::from_secs(30);
 
 /// Where the upload starts.
 #[derive(Clone, Debug)]
 pub(super) struct Start {
     pub(super) place: Place,
     pub(super) header: Header,
-    /// The last part in the store, or one without entries that stands for a snapshot.
+    /// The last part in the store, or a part without entries that stands for a snapshot.
     pub(super) last: Part,
     /// The last mark before what is uploaded.
     pub(super) mark: Mark,
-    /// When the newest snapshot was taken that the WAL follows. `None` if one is due now.
+    /// When the newest snapshot was taken that the WAL follows. `None` if a snapshot is due now.
     pub(super) taken: Option<Timestamp>,
     /// Whether this member uploads first.
     pub(super) is_working: bool,
@@ -45,42 +45,41 @@ pub(super) struct Start {
 
 /// What is known about the store and the member.
 #[derive(Clone, Copy, Debug)]
-struct Facts {
+struct AttachFacts {
     /// The last entry that the timeline has.
     stored: u64,
-    /// Whether its WAL is the member's, and whether that shows more than equal indices.
+    /// Whether the timeline's WAL is the member's, and whether that proof rests on more than equal indices.
     by_wal: (Proof, bool),
-    /// Whether its newest snapshot is the member's, and whether no WAL follows that.
+    /// Whether the timeline's newest snapshot is the member's, and whether no WAL follows that snapshot.
     by_snapshot: (Proof, bool),
     /// The last entry of the cluster, if the member has a quorum.
     confirmed: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Step {
+enum AttachStep {
     ContinueWal,
     ContinueSnapshot,
     /// The cluster was rewound.
     NewTimeline,
-    /// Nothing links the member to the store. A snapshot after a gap can't be mixed with what is there. Without a gap, it
-    /// needs another timeline.
+    /// Nothing links the member to the store. A snapshot after a gap can't be mixed with the stored backups. Without a gap, the snapshot needs another timeline.
     StartOver {
         needs_timeline: bool,
     },
 }
 
-fn decide(Facts { stored, by_wal, by_snapshot, confirmed }: Facts) -> Step {
+fn decide(AttachFacts { stored, by_wal, by_snapshot, confirmed }: AttachFacts) -> AttachStep {
     match (by_wal, by_snapshot) {
-        ((Proof::Differs, _), _) | (_, (Proof::Differs, _)) => Step::NewTimeline,
-        _ if confirmed.is_some_and(|index| index < stored) => Step::NewTimeline,
-        ((Proof::Same, true), _) | ((Proof::Same, _), (Proof::Same, _)) => Step::ContinueWal,
-        (_, (Proof::Same, true)) => Step::ContinueSnapshot,
-        _ => Step::StartOver { needs_timeline: confirmed == Some(stored) },
+        ((Proof::Differs, _), _) | (_, (Proof::Differs, _)) => AttachStep::NewTimeline,
+        _ if confirmed.is_some_and(|index| index < stored) => AttachStep::NewTimeline,
+        ((Proof::Same, true), _) | ((Proof::Same, _), (Proof::Same, _)) => AttachStep::ContinueWal,
+        (_, (Proof::Same, true)) => AttachStep::ContinueSnapshot,
+        _ => AttachStep::StartOver { needs_timeline: confirmed == Some(stored) },
     }
 }
 
 impl Session {
-    /// Finds where to go on, and takes a snapshot if that is needed. Returns `None` if the backup is stopped first.
+    /// Finds where to continue, and takes a snapshot if needed. Returns `None` if the backup is stopped first.
     pub(super) async fn attach(
         &mut self,
         link: &Link,
@@ -94,22 +93,22 @@ impl Session {
             let next = TimelineId { number: current.number + 1, ..current };
             let timeline = match decided {
                 None => current,
-                Some(Step::ContinueWal | Step::ContinueSnapshot) => {
+                Some(AttachStep::ContinueWal | AttachStep::ContinueSnapshot) => {
                     self.timeline = Some(current);
                     return Ok(Some(start));
                 }
-                Some(Step::NewTimeline) => {
+                Some(AttachStep::NewTimeline) => {
                     look.confirmed()?;
                     tracing::warn!(cluster = %next, "the cluster was rewound, so its backup starts a new timeline");
                     next
                 }
-                Some(Step::StartOver { needs_timeline }) => {
+                Some(AttachStep::StartOver { needs_timeline }) => {
                     let found = look.confirmed()?;
-                    // A member that has just joined can go on when another one has uploaded a little more.
+                    // A member that has just joined can continue once another member has uploaded a little more.
                     if waits > 0 {
                         waits -= 1;
                         let period = link.backup.period.unwrap_or_default();
-                        stop.run_until_cancelled(sleep(period.min(OTHER_UPLOADS))).await;
+                        stop.run_until_cancelled(sleep(period.min(OTHER_UPLOAD_WAIT_MAX))).await;
                         continue;
                     }
 
@@ -125,28 +124,29 @@ impl Session {
 
             let place = Place { timeline, ..start.place };
             let full = link.take_full(place, stop).await?;
-            if matches!(decided, Some(Step::StartOver { .. })) {
+            if matches!(decided, Some(AttachStep::StartOver { .. })) {
                 self.started_over = Some(Instant::now());
             }
 
-            (self.timeline, self.store_failed) = (Some(timeline), false);
+            self.timeline = Some(timeline);
+            self.store_failed = false;
             return Ok(Some(Start { place, is_working: true, ..start.after(&full) }));
         }
     }
 
     /// Compares the store with the member. There is no step if the timeline has no backup yet.
-    async fn examine(&mut self, link: &Link) -> Result<(Option<Step>, Start, Look), ShipError> {
+    async fn examine(&mut self, link: &Link) -> Result<(Option<AttachStep>, Start, Look), ShipError> {
         let header = link.check_member(&link.observer.fresh().await)?;
         link.mark_wal().await?;
         let cluster = ClusterId(header.cluster);
         if let Some(former) = self.timeline.filter(|former| former.cluster != cluster) {
-            // Another cluster answers in its place, and needn't wait until it has been silent for long.
+            // Another cluster answers at the endpoint. The note spares the new cluster from waiting until the former cluster has been silent for long.
             link.note_end(former).await?;
             self.timeline = None;
         }
 
         let catalog = Catalog::read(link.store()).await?;
-        // After the listing, so that a member with a quorum has applied everything in it.
+        // The member is asked after the listing, so that a member with a quorum has applied every listed entry.
         let look = link.observer.fresh().await;
         if link.check_member(&look)? != header {
             return Err(FollowError::Replaced(look.applied()).into());
@@ -158,9 +158,10 @@ impl Session {
         link.check_rival(&catalog, cluster)?;
 
         let is_working = link.backup.state.borrow().is_working;
-        let (place, last) =
-            (Place { timeline, era: look.era }, Part { first: 1, last: 0, until: Timestamp::UNIX_EPOCH });
+        let place = Place { timeline, era: look.era };
+        let last = Part { first: 1, last: 0, until: Timestamp::UNIX_EPOCH };
         let mut start = Start { place, header, last, mark: Mark::default(), taken: None, is_working };
+
         let Some((history, (_, stored))) = history.and_then(|history| Some((history, history.indices()?)))
         else {
             return Ok((None, start, look));
@@ -174,15 +175,16 @@ impl Session {
         Ok((Some(step), start, look))
     }
 
-    /// Decides how a timeline with backups goes on, and moves `start` to its end.
+    /// Decides how a timeline with backups continues, and moves `start` to the timeline's end.
     async fn prove(
         &self,
         link: &Link,
         history: &History,
         (stored, look): (u64, &Look),
         start: &mut Start,
-    ) -> Result<Step, ShipError> {
-        let (directory, confirmed) = (history.directory(), look.confirmed().ok());
+    ) -> Result<AttachStep, ShipError> {
+        let directory = history.directory();
+        let confirmed = look.confirmed().ok();
         let newest = history.timeline.fulls.last();
         let described = match newest {
             Some(full) => if_readable(read_description(link.store(), directory, full).await)?,
@@ -190,12 +192,12 @@ impl Session {
         };
 
         let is_whole = described.is_some() && choose_fulls(history, Target::Latest).is_ok();
-        let taken = newest.filter(|_| is_whole).map(|full| full.taken);
+        let taken = if is_whole { newest.map(|full| full.taken) } else { None };
         if link.backup.period.is_none() {
             start.taken = taken;
             let is_behind = newest.is_some_and(|full| look.header().revision < full.revision);
             let is_rewound = confirmed.is_some_and(|index| index < stored || is_behind);
-            return Ok(if is_rewound { Step::NewTimeline } else { Step::ContinueSnapshot });
+            return Ok(if is_rewound { AttachStep::NewTimeline } else { AttachStep::ContinueSnapshot });
         }
 
         let mut parts = history.timeline.parts.clone();
@@ -217,18 +219,19 @@ impl Session {
             None => (Proof::Unknown, is_last),
         };
 
-        let step = decide(Facts { stored, by_wal, by_snapshot, confirmed });
-        match (step, last.zip(tail), newest) {
-            (Step::ContinueWal, Some((last, tail)), _) => {
+        let step = decide(AttachFacts { stored, by_wal, by_snapshot, confirmed });
+        match (step, last, tail, newest) {
+            (AttachStep::ContinueWal, Some(last), Some(tail), _) => {
                 let unknown = Mark {
                     time: last.until.as_millisecond(),
                     index: last.first.saturating_sub(1),
                     revision: 0,
                 };
-                (start.last, start.mark) = (last, tail.mark.unwrap_or(unknown));
+                start.last = last;
+                start.mark = tail.mark.unwrap_or(unknown);
                 start.is_working |= tail.member == start.header.member && link.may_be_alone().await;
             }
-            (Step::ContinueSnapshot, _, Some(full)) => *start = start.clone().after(full),
+            (AttachStep::ContinueSnapshot, _, _, Some(full)) => *start = start.clone().after(full),
             _ => start.last.last = stored,
         }
 
@@ -246,7 +249,7 @@ impl Start {
 }
 
 impl Link {
-    /// Checks that endpoint and WAL are of one member. Returns the header for its parts.
+    /// Checks that endpoint and WAL belong to one member. Returns the header for that member's parts.
     fn check_member(&self, look: &Look) -> Result<Header, ShipError> {
         let etcd = look.status.as_ref().map_err(Clone::clone)?.version.clone();
         let answer = look.header();
@@ -289,8 +292,7 @@ impl Link {
         Err(ShipError::Shared { store: self.store().location().to_string(), cluster, rival })
     }
 
-    /// Whether this member's cluster has taken the place of that one. A copied volume has the data of its original set aside too,
-    /// and the original still runs.
+    /// Whether this member's cluster is the successor of `cluster`. A copied volume also has the data that its original has set aside, although the original still runs.
     fn has_succeeded(&self, cluster: ClusterId) -> bool {
         let former = self.backup.data.with_file_name(former_name(cluster));
         match &self.backup.pod {
@@ -299,7 +301,7 @@ impl Link {
         }
     }
 
-    /// Whether no other member may have been backed up meanwhile. If one was, it has marks that this process lacks.
+    /// Whether no other member can have been backed up meanwhile. Another member's backup has marks that this process lacks.
     async fn may_be_alone(&self) -> bool {
         let is_in_pod = self.backup.ends_with_member;
         !is_in_pod || self.backup.endpoint.list(None).await.is_ok_and(|list| list.members.len() == 1)
@@ -323,20 +325,20 @@ mod tests {
 
     #[test]
     fn store_is_continued_only_with_proof() {
-        let start_over = |needs_timeline| Step::StartOver { needs_timeline };
+        let start_over = |needs_timeline| AttachStep::StartOver { needs_timeline };
         for (by_wal, by_snapshot, confirmed, expected) in [
-            ((Same, true), (Unknown, false), Some(120), Step::ContinueWal),
-            ((Same, true), (Unknown, false), None, Step::ContinueWal),
-            ((Same, false), (Same, false), Some(100), Step::ContinueWal),
-            ((Unknown, false), (Same, true), Some(100), Step::ContinueSnapshot),
-            ((Differs, true), (Same, false), Some(120), Step::NewTimeline),
-            ((Same, true), (Differs, true), Some(120), Step::NewTimeline),
-            ((Unknown, true), (Same, false), Some(99), Step::NewTimeline),
+            ((Same, true), (Unknown, false), Some(120), AttachStep::ContinueWal),
+            ((Same, true), (Unknown, false), None, AttachStep::ContinueWal),
+            ((Same, false), (Same, false), Some(100), AttachStep::ContinueWal),
+            ((Unknown, false), (Same, true), Some(100), AttachStep::ContinueSnapshot),
+            ((Differs, true), (Same, false), Some(120), AttachStep::NewTimeline),
+            ((Same, true), (Differs, true), Some(120), AttachStep::NewTimeline),
+            ((Unknown, true), (Same, false), Some(99), AttachStep::NewTimeline),
             ((Same, false), (Unknown, false), Some(120), start_over(false)),
             ((Unknown, true), (Same, false), Some(120), start_over(false)),
             ((Unknown, false), (Unknown, true), Some(100), start_over(true)),
         ] {
-            let facts = Facts { stored: 100, by_wal, by_snapshot, confirmed };
+            let facts = AttachFacts { stored: 100, by_wal, by_snapshot, confirmed };
             assert_eq!(decide(facts), expected, "{facts:?}");
         }
     }

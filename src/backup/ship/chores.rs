@@ -1,5 +1,4 @@
-//! What a backup does next to uploading the WAL: it takes snapshots and hashes, reads notes and requests, and checks that
-//! the store still leads to the newest state.
+//! The periodic work of a backup besides uploading the WAL: takes snapshots and hashes, reads notes and requests, and checks that the store still leads to the newest state.
 
 use std::time::Duration;
 
@@ -23,22 +22,26 @@ use crate::backup::timeline::Target;
 use crate::etcd_client::Fault;
 
 /// Time until a requested snapshot is tried again.
-const AGAIN: Duration = Duration::from_secs(15);
-/// How much later than the member that works another one takes a full snapshot.
-const STAND_IN: SignedDuration = SignedDuration::from_mins(2);
-/// The notes are read after so many uploads, or after this time. That also shows whether the store works.
-const NOTES: (u32, Duration) = (3, Duration::from_secs(30));
-/// The whole store is listed after so many readings of the notes. A large store waits this long for each object.
-const LISTINGS: (u32, Duration) = (5, Duration::from_millis(50));
+const SNAPSHOT_RETRY_DELAY: Duration = Duration::from_secs(15);
+/// How much later than the working member another member takes a full snapshot.
+const STAND_IN_DELAY: SignedDuration = SignedDuration::from_mins(2);
+/// The notes are read after this number of uploads. Reading the notes also shows whether the store works.
+const UPLOADS_PER_NOTES: u32 = 3;
+/// Longest time between two readings of the notes.
+const NOTES_PERIOD_MAX: Duration = Duration::from_secs(30);
+/// The whole store is listed after this number of readings of the notes.
+const NOTES_PER_LISTING: u32 = 5;
+/// The next listing waits this much longer for each part, so that a large store is listed less often.
+const LISTING_DELAY_PER_PART: Duration = Duration::from_millis(50);
 
 /// What the upload does next.
 pub(super) enum Turn {
     Keep,
-    /// It takes the place of the leader's.
+    /// The upload takes over from the leader's upload.
     TakeOver,
-    /// It compares the store with the member again.
+    /// The upload compares the store with the member again.
     Detach,
-    /// It connects with new credentials.
+    /// The upload connects with new credentials.
     Reconnect,
 }
 
@@ -46,18 +49,18 @@ pub(super) struct Chores {
     link: Link,
     place: Place,
     requests: Requests,
-    /// When the newest full snapshot was taken. `None` if the store needs one now.
+    /// When the newest full snapshot was taken. `None` if the store needs a snapshot now.
     taken: Option<Timestamp>,
-    /// When this member began its last one, unless that has succeeded.
+    /// When this member began its last snapshot. `None` once that snapshot has succeeded.
     begun: Option<Instant>,
-    /// A full snapshot that is being taken. That can last for minutes, in which the WAL goes on.
+    /// A full snapshot that is being taken. A snapshot can take minutes, while the upload of the WAL continues.
     full: JoinSet<Result<Full, ShipError>>,
     stop: CancellationToken,
-    /// A time until which the store should have marks, since it has a snapshot of then.
+    /// A time until which the store should have marks, since the store has a snapshot of that time.
     wanted_wal: Option<Timestamp>,
-    /// Requests of `backup now`, and when they were seen first.
+    /// Requests of `backup now`, and when these requests were first seen.
     wanted: Option<(Vec<Timestamp>, Instant)>,
-    /// The last one that was served. Its note stays if the credentials can't delete.
+    /// The last request that was served. Its note stays if the credentials can't delete.
     served: Option<Timestamp>,
     hash: Hashes,
     /// When the notes were read, and when the store is listed next.
@@ -67,7 +70,7 @@ pub(super) struct Chores {
     led: u32,
     /// When this upload began.
     attached: Timestamp,
-    /// When a leader asked last for a follower to take over, as far as this member has followed it.
+    /// The time of the last leader's request for a takeover that this member has followed.
     handed_over: Timestamp,
     /// Why the last snapshot has failed.
     snapshot_fault: Option<String>,
@@ -77,10 +80,10 @@ pub(super) struct Chores {
 
 /// The hashes that `verify` compares.
 struct Hashes {
-    /// When the last one was begun, and of which revision.
+    /// When the last hash was begun, and of which revision.
     last: (Instant, i64),
     task: JoinSet<Result<Check, Fault>>,
-    /// A hash whose entries aren't in the store yet. If they never get there, other entries can take their indices.
+    /// A hash whose entries aren't in the store yet. If the entries never get there, other entries can take their indices.
     waiting: Option<Check>,
 }
 
@@ -100,7 +103,7 @@ impl Chores {
             served: None,
             hash: Hashes { last: (now, 0), task: JoinSet::new(), waiting: None },
             noted: now,
-            listed_next: now + notes_period(link) * LISTINGS.0,
+            listed_next: now + notes_period(link) * NOTES_PER_LISTING,
             led: 0,
             attached: Timestamp::now(),
             handed_over: Timestamp::now(),
@@ -141,15 +144,12 @@ impl Chores {
         })
     }
 
-    /// Returns what keeps snapshots from being taken, or else the newest state from being recovered.
+    /// Returns the fault that keeps snapshots from being taken.
     pub(super) fn fault(&self) -> Option<String> {
-        self.store_fault
-            .clone()
-            .or_else(|| self.snapshot_fault.clone())
-            .or_else(|| self.link.notice.borrow().clone())
+        self.store_fault.clone().or_else(|| self.snapshot_fault.clone())
     }
 
-    /// Whether the WAL is to be uploaded before it is due.
+    /// Whether the WAL must be uploaded ahead of schedule.
     pub(super) const fn wants_wal(&self) -> bool {
         self.wanted_wal.is_some() || self.requests.wants_wal()
     }
@@ -158,7 +158,7 @@ impl Chores {
         self.wanted_wal = self.wanted_wal.filter(|wanted| *wanted > until);
     }
 
-    /// Ends a snapshot that is being taken, and deletes what it has uploaded.
+    /// Aborts a snapshot that is being taken, and deletes the incomplete upload.
     pub(super) async fn abort(&mut self) {
         self.stop.cancel();
         while self.full.join_next().await.is_some() {}
@@ -177,7 +177,10 @@ impl Chores {
 
         let begun = self.begun.take();
         self.requests.full_is_stored(&self.link, begun, &full);
-        (self.taken, self.snapshot_fault, self.wanted_wal) = (Some(full.taken), None, Some(full.taken));
+        self.taken = Some(full.taken);
+        self.wanted_wal = Some(full.taken);
+        self.snapshot_fault = None;
+
         if let Some((wanted, _)) = self.wanted.take_if(|(_, seen)| Some(*seen) <= begun) {
             self.served = wanted.iter().copied().max();
             let names = wanted.iter().map(|at| Note::FullWanted(*at).name(self.place.timeline.directory()));
@@ -187,14 +190,15 @@ impl Chores {
         }
     }
 
-    /// Takes a full snapshot if one is due, and no other member has taken it.
+    /// Begins a full snapshot if a snapshot is due, and no other member has taken one.
     async fn begin_full_if_due(&mut self, is_working: bool) -> Result<(), ShipError> {
         if !self.full.is_empty() {
             return Ok(());
         }
 
         let is_recent = |time: Duration| self.begun.is_some_and(|begun| begun.elapsed() < time);
-        let is_requested = self.requests.wants_full(self.begun.filter(|_| is_recent(AGAIN)));
+        let recently_begun = if is_recent(SNAPSHOT_RETRY_DELAY) { self.begun } else { None };
+        let is_requested = self.requests.wants_full(recently_begun);
         if !is_requested {
             // After a failure of the store, the listing waits for the next notes.
             if !self.is_due(is_working) || is_recent(BETWEEN_FULLS) || self.store_fault.is_some() {
@@ -207,7 +211,9 @@ impl Chores {
             }
         }
 
-        let (link, place, stop) = (self.link.clone(), self.place, self.stop.clone());
+        let link = self.link.clone();
+        let place = self.place;
+        let stop = self.stop.clone();
         self.begun = Some(Instant::now());
         self.full.spawn(async move { link.take_full(place, &stop).await });
         Ok(())
@@ -215,22 +221,22 @@ impl Chores {
 
     fn is_due(&self, is_working: bool) -> bool {
         // Another member waits a little longer.
-        let later = if is_working { SignedDuration::ZERO } else { STAND_IN };
+        let later = if is_working { SignedDuration::ZERO } else { STAND_IN_DELAY };
         let Some(taken) = self.taken else { return true };
 
-        let is_wanted = |(wanted, seen): &(Vec<Timestamp>, Instant)| {
+        let is_wanted = self.wanted.as_ref().is_some_and(|(wanted, seen)| {
             wanted.iter().any(|at| *at >= taken) && seen.elapsed() >= later.unsigned_abs()
-        };
+        });
         let scheduled = self.link.backup.fulls.after(taken).saturating_add(later);
-        self.wanted.as_ref().is_some_and(is_wanted) || scheduled.is_ok_and(|due| Timestamp::now() >= due)
+        is_wanted || scheduled.is_ok_and(|due| Timestamp::now() >= due)
     }
 
-    /// Lists the store, and reports what it has. Returns the last entry that it leads to.
+    /// Lists the store, and reports what can be recovered. Returns the last entry in the timeline.
     async fn list(&mut self) -> Result<u64, ShipError> {
-        self.listed_next = Instant::now() + notes_period(&self.link) * LISTINGS.0;
+        self.listed_next = Instant::now() + notes_period(&self.link) * NOTES_PER_LISTING;
         let catalog = Catalog::read(self.link.store()).await?;
         let objects: usize = catalog.histories.iter().map(|history| history.sizes.len()).sum();
-        self.listed_next += LISTINGS.1.saturating_mul(objects.try_into().unwrap_or(u32::MAX));
+        self.listed_next += LISTING_DELAY_PER_PART.saturating_mul(objects.try_into().unwrap_or(u32::MAX));
 
         let history = catalog.find(self.place.timeline.directory());
         self.link.report(&catalog, self.place.timeline.directory());
@@ -240,9 +246,9 @@ impl Chores {
         }
 
         let newest = fulls.and_then(|fulls| fulls.ok()?.first().copied());
-        // A snapshot that can't be read with this key counts as little as a lost one.
+        // A snapshot that can't be read with this key counts as lost.
         let is_known = self.taken.is_some() || newest.is_some_and(|full| full.taken > self.attached);
-        let taken = newest.filter(|_| is_known).map(|full| full.taken);
+        let taken = if is_known { newest.map(|full| full.taken) } else { None };
         if taken > self.taken {
             self.snapshot_fault = None;
         }
@@ -251,7 +257,7 @@ impl Chores {
         Ok(history.and_then(History::indices).map_or(0, |(_, last)| last))
     }
 
-    /// Lists the store now and then. Returns `false` if it has lost its last parts.
+    /// Lists the store if a listing is due. Returns `false` if the store has lost its last parts.
     async fn check_store(&mut self, is_working: bool, stored: u64) -> Result<bool, ShipError> {
         if Instant::now() < self.listed_next || !self.full.is_empty() {
             return Ok(true);
@@ -273,7 +279,8 @@ impl Chores {
             self.link.label(self.place.timeline, Label::Hash(check)).await?;
         }
 
-        let ((begun, hashed), revision) = (self.hash.last, look.header().revision);
+        let (begun, hashed) = self.hash.last;
+        let revision = look.header().revision;
         let is_due =
             self.link.backup.hash_every.is_some_and(|every| begun.elapsed() >= every) && revision != hashed;
         let has_wal = self.link.backup.period.is_some();
@@ -291,7 +298,8 @@ impl Chores {
     /// Reads the notes in the store: whether a full snapshot is wanted, whether the backup was verified, and who uploads.
     async fn read_notes(&mut self, leads: bool, is_working: bool) -> Result<Turn, ShipError> {
         self.noted = Instant::now();
-        let (store, directory) = (self.link.store(), self.place.timeline.directory());
+        let store = self.link.store();
+        let directory = self.place.timeline.directory();
         let mut listing = Listing::default();
         store.visit(&Note::directory(directory), None, |name, size| listing.add(name, size)).await?;
         self.store_fault = None;
@@ -348,5 +356,7 @@ impl Chores {
 }
 
 fn notes_period(link: &Link) -> Duration {
-    link.backup.period.map_or(NOTES.1, |period| period.saturating_mul(NOTES.0).min(NOTES.1))
+    link.backup
+        .period
+        .map_or(NOTES_PERIOD_MAX, |period| period.saturating_mul(UPLOADS_PER_NOTES).min(NOTES_PERIOD_MAX))
 }

@@ -17,8 +17,7 @@ use crate::etcd_client::Endpoint;
 /// How to back up.
 #[derive(Clone, Copy, Debug)]
 pub struct Settings {
-    /// Time between two uploads. If all members are lost, so are the writes since the last one. `None` means that only
-    /// full snapshots are taken.
+    /// Time between two uploads. If all members are lost, so are the writes since the last upload. `None` means that only full snapshots are taken.
     pub period: Option<Duration>,
     /// When full snapshots are taken.
     pub fulls: FullsDue,
@@ -31,17 +30,17 @@ pub struct Settings {
 pub struct Shipper {
     /// The member, on this machine.
     pub endpoint: Endpoint,
-    /// Its data directory.
+    /// The member's data directory.
     pub data: PathBuf,
     /// Where the backups go.
     pub store: Store,
-    /// The mounted credentials for it, if there are any.
+    /// The mounted credentials for the store, if any.
     pub credentials: Option<Mounted>,
     /// How to back up.
     pub settings: Settings,
-    /// Whether the member ends when the backup does. Clients can write until then.
+    /// Whether the member exits together with the backup. Clients can write until the member has exited.
     pub ends_with_member: bool,
-    /// A file in which a snapshot can be requested, if there is one.
+    /// A file in which a snapshot can be requested, if any.
     pub requests: Option<PathBuf>,
     /// Receives how far the backup is.
     pub state: watch::Sender<State>,

@@ -1,4 +1,4 @@
-//! Takes a full snapshot for a timeline, and deletes what has expired by it.
+//! Takes a full snapshot for a timeline, and deletes the backups that expire with the new snapshot.
 
 use jiff::Timestamp;
 use tokio_util::sync::CancellationToken;
@@ -12,9 +12,10 @@ use crate::data_dir::follower::FollowError;
 use crate::util::time::next_second;
 
 impl Link {
-    /// Takes a full snapshot. If `stop` is cancelled, it leaves no open upload.
+    /// Takes a full snapshot. Leaves no open upload if `stop` is cancelled.
     pub(super) async fn take_full(&self, place: Place, stop: &CancellationToken) -> Result<Full, ShipError> {
-        let (store, Place { timeline, era }) = (self.store(), place);
+        let Place { timeline, era } = place;
+        let store = self.store();
         if timeline.number > 1 {
             self.label(timeline, Label::TimelineOf(timeline.cluster)).await?;
         }
@@ -31,7 +32,7 @@ impl Link {
         let full = taken.describe(store, timeline.directory(), entry).await?;
         tracing::info!(revision = full.revision, name = full.snapshot_name(), "took a full snapshot");
 
-        // What fails now is done after the next one.
+        // A deletion that fails now is repeated after the next snapshot.
         if let Some(Err(error)) = stop.run_until_cancelled(self.expire(place, &full)).await {
             tracing::warn!(%error, "expired backups stay");
         }
@@ -39,9 +40,11 @@ impl Link {
     }
 
     async fn expire(&self, Place { timeline, .. }: Place, full: &Full) -> Result<(), ShipError> {
-        let (store, directory) = (self.store(), timeline.directory());
+        let store = self.store();
+        let directory = timeline.directory();
         let catalog = Catalog::read(store).await?;
         self.report(&catalog, directory);
+
         for other in catalog.select(None).into_iter().filter(|other| other.directory() != directory) {
             let is_earlier = other.id.cluster == timeline.cluster && other.id.number < timeline.number;
             // Only a timeline that was replaced ever expires.

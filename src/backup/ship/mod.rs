@@ -1,17 +1,6 @@
-//! Backs an etcd up continuously: uploads its log while etcd writes it, and takes full snapshots.
+//! Backs an etcd up continuously: uploads the WAL while etcd writes, and takes full snapshots.
 //!
-//! Nothing is kept between two runs: the store itself shows where to go on.
-//!
-//! | file | what it does |
-//! |---|---|
-//! | `observer` | asks the member once a second how far it is, whatever the store does |
-//! | `attach` | decides where the backup goes on: in the store's WAL, after a new snapshot, or in a new timeline |
-//! | `proof` | compares the store's last entries with the member's |
-//! | `upload` | reads the member's WAL, and uploads it |
-//! | `chores` | snapshots by schedule and on request, hashes, notes |
-//! | `requests` | the controller's requests for snapshots |
-//! | `full` | takes a snapshot for a timeline, and deletes what has expired |
-//! | `compat` | released names, as adapters |
+//! Nothing is kept between two runs: the store itself shows where to continue.
 
 mod attach;
 mod chores;
@@ -25,6 +14,8 @@ mod upload;
 use std::io;
 use std::panic::AssertUnwindSafe;
 use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
@@ -58,14 +49,14 @@ const BETWEEN_FULLS: Duration = Duration::from_mins(5);
 /// When full snapshots are taken.
 #[derive(Clone, Copy, Debug)]
 pub enum FullsDue {
-    /// So long after each other.
+    /// At this interval.
     Every(SignedDuration),
     /// At these times.
     At(Schedule),
 }
 
 impl FullsDue {
-    /// Returns when the next one is due.
+    /// Returns when the next snapshot is due.
     fn after(self, taken: Timestamp) -> Timestamp {
         match self {
             Self::Every(time) => taken.saturating_add(time).unwrap_or(Timestamp::MAX),
@@ -79,16 +70,33 @@ impl FullsDue {
 pub struct State {
     /// Since when every second can be recovered.
     pub from: Option<Timestamp>,
-    /// Until when.
+    /// Until when every second can be recovered.
     pub until: Option<Timestamp>,
-    /// When it was last proved that the backup can be recovered.
+    /// When the backup was last verified.
     pub verified: Option<Timestamp>,
     /// What keeps the backup from going on.
     pub fault: Option<String>,
     /// The result of the last snapshot that was requested.
     pub requested: Option<TaskResult>,
-    /// Whether this member was the last to upload. After an interruption, it goes on.
+    /// Whether this member was the last to upload. Such a member continues after an interruption.
     pub is_working: bool,
+}
+
+/// Whether [`State::fault`] is the notice that this cluster began empty over another cluster's backups.
+///
+/// `State` is released, and can't get this field. To stay consistent with the fault, the flag is only read and written
+/// while the state's channel is locked.
+#[derive(Clone, Default)]
+pub(crate) struct NoticeFlag(Arc<AtomicBool>);
+
+impl NoticeFlag {
+    pub(crate) fn get(&self) -> bool {
+        self.0.load(Ordering::Relaxed)
+    }
+
+    fn set(&self, is_notice: bool) {
+        self.0.store(is_notice, Ordering::Relaxed);
+    }
 }
 
 /// An etcd that is backed up.
@@ -96,16 +104,15 @@ pub struct State {
 pub(crate) struct Backup {
     /// The member, on this machine.
     pub(crate) endpoint: Endpoint,
-    /// Its data directory.
+    /// The member's data directory.
     pub(crate) data: PathBuf,
-    /// The directory of its WAL files.
+    /// The directory of the member's WAL files.
     pub(crate) wal: PathBuf,
     /// Where the backups go.
     pub(crate) store: Store,
-    /// The mounted credentials for it, if there are any.
+    /// The mounted credentials for the store, if any.
     pub(crate) credentials: Option<Mounted>,
-    /// Time between two uploads. If all members are lost, so are the writes since the last one. `None` means that only
-    /// full snapshots are taken.
+    /// Time between two uploads. If all members are lost, so are the writes since the last upload. `None` means that only full snapshots are taken.
     pub(crate) period: Option<Duration>,
     /// When full snapshots are taken.
     pub(crate) fulls: FullsDue,
@@ -113,11 +120,11 @@ pub(crate) struct Backup {
     pub(crate) retention: Option<Retention>,
     /// Time between two hashes of all keys, which `verify` compares.
     pub(crate) hash_every: Option<Duration>,
-    /// Whether the member ends when the backup does. Clients can write until then.
+    /// Whether the member exits together with the backup. Clients can write until the member has exited.
     pub(crate) ends_with_member: bool,
-    /// The pod that the backup runs in, if it runs in one.
+    /// The pod that the backup runs in, if any.
     pub(crate) pod: Option<PodName>,
-    /// A file in which a snapshot can be requested, if there is one.
+    /// A file in which a snapshot can be requested, if any.
     pub(crate) requests: Option<PathBuf>,
     /// Receives how far the backup is.
     pub(crate) state: watch::Sender<State>,
@@ -143,7 +150,7 @@ pub enum ShipError {
     /// A full snapshot can't be taken.
     #[error("no full snapshot: {0}")]
     Snapshot(#[from] SnapshotError),
-    /// The log can't be read.
+    /// The WAL can't be read.
     #[error(transparent)]
     Log(#[from] FollowError),
     /// A part can't be written.
@@ -162,10 +169,10 @@ pub enum ShipError {
         store: String,
         /// This cluster.
         cluster: ClusterId,
-        /// The other one, which was there first.
+        /// The other cluster, which was there first.
         rival: ClusterId,
     },
-    /// The data directory is that of another member.
+    /// The data directory belongs to another member.
     #[error(
         "{url} is member {answers}, but {data} holds the data of {holds}: give the endpoint and the data directory of one member"
     )]
@@ -176,7 +183,7 @@ pub enum ShipError {
         answers: String,
         /// The directory.
         data: String,
-        /// The member whose data it holds.
+        /// The member whose data is in the directory.
         holds: String,
     },
 }
@@ -185,21 +192,27 @@ pub enum ShipError {
 #[derive(Default)]
 pub(crate) struct Session {
     observer: Observer,
-    /// The timeline that it has backed up last.
+    /// The timeline that was backed up last.
     timeline: Option<TimelineId>,
     /// The entry after which the member's WAL has a gap.
     gap_after: Option<(TimelineId, u64)>,
-    /// When it has last taken a snapshot because the store's WAL couldn't be continued.
+    /// When the last snapshot was taken because the store's WAL couldn't be continued.
     started_over: Option<Instant>,
     /// Whether the store or an earlier process has failed, and nothing was written since. The fault stays until then.
     store_failed: bool,
-    /// Whether it has warned of a write to the v2 API.
+    /// Whether the warning about a write to the v2 API was logged.
     has_seen_v2: bool,
+    fault_is_notice: NoticeFlag,
 }
 
 impl Session {
-    /// Backs up until `stop` is cancelled. It then uploads what is left. Whatever fails is tried again, with a new connection
-    /// and with the credentials as they are by then.
+    /// Returns the flag that belongs to the states which [`Self::run`] sends.
+    pub(crate) fn notice_flag(&self) -> NoticeFlag {
+        self.fault_is_notice.clone()
+    }
+
+    /// Backs up until `stop` is cancelled, and then uploads the rest. Whatever fails is tried again, with a new connection and
+    /// freshly read credentials.
     pub(crate) async fn run(
         &mut self,
         connect: impl Fn() -> Result<Backup, ShipError>,
@@ -223,7 +236,11 @@ impl Session {
             };
 
             tracing::error!(error = fault, "the backup is interrupted, and goes on soon");
-            state.send_modify(|state| state.fault = Some(fault));
+            state.send_modify(|state| {
+                state.fault = Some(fault);
+                self.fault_is_notice.set(false);
+            });
+
             if began.elapsed() > Duration::from_mins(1) {
                 backoff.succeeded();
             }
@@ -233,9 +250,10 @@ impl Session {
 
     async fn back_up(&mut self, backup: Backup, stop: &CancellationToken) -> Result<(), ShipError> {
         self.observer.watch(&backup.endpoint);
-        let link = Link::new(backup, &self.observer);
+        let link = Link::new(backup, &self.observer, self.notice_flag());
         while let Some(start) = self.attach(&link, stop).await? {
-            let (store, timeline) = (link.store().location(), start.place.timeline);
+            let store = link.store().location();
+            let timeline = start.place.timeline;
             tracing::info!(%store, cluster = %timeline, from = start.last.last + 1, "uploads the log");
             if !Upload::new(&link, self, start).follow(stop).await? {
                 break;
@@ -253,16 +271,18 @@ struct Link {
     /// The last known position in the WAL that was compared with the store.
     bookmark: watch::Sender<Option<Bookmark>>,
     observer: observer::Handle,
-    /// Says that this cluster began empty over another one's backups.
+    /// The notice that this cluster began empty over another cluster's backups.
     notice: watch::Sender<Option<String>>,
+    fault_is_notice: NoticeFlag,
 }
 
 impl Link {
-    fn new(backup: Backup, observer: &Observer) -> Self {
+    fn new(backup: Backup, observer: &Observer, fault_is_notice: NoticeFlag) -> Self {
         Self {
             backup,
             bookmark: watch::Sender::default(),
             notice: watch::Sender::default(),
+            fault_is_notice,
             observer: observer.handle(),
         }
     }
@@ -283,15 +303,30 @@ impl Link {
 
         let newest = history.and_then(|history| history.periods().pop());
         self.backup.state.send_modify(|state| {
-            state.fault = notice.or_else(|| state.fault.take());
+            if notice.is_some() {
+                state.fault = notice;
+                self.fault_is_notice.set(true);
+            }
             state.from = newest.map(|period| period.from);
             state.until = newest.map(|period| period.until);
             state.verified = history.and_then(|history| history.timeline.verified());
         });
     }
+
+    /// Reports a fault or, without a fault, the notice.
+    fn report_fault(&self, fault: Option<String>) {
+        let notice = self.notice.borrow().clone();
+        let is_notice = fault.is_none() && notice.is_some();
+        let fault = fault.or(notice);
+
+        self.backup.state.send_if_modified(|state| {
+            self.fault_is_notice.set(is_notice);
+            std::mem::replace(&mut state.fault, fault) != state.fault
+        });
+    }
 }
 
-/// A timeline, and the run of the member's history that belongs to it.
+/// A timeline, and the era of the member's history that belongs to the timeline.
 #[derive(Clone, Copy, Debug)]
 struct Place {
     timeline: TimelineId,

@@ -1,6 +1,6 @@
-//! Asks the member once a second how far it is, and keeps the marks until they are in the store.
+//! Asks the member for its status once a second, and keeps the resulting marks until the store has them.
 //!
-//! It is a task of its own, so that a slow or unreachable store costs no marks.
+//! The observer is a separate task, so that a slow or unreachable store costs no marks.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -18,7 +18,7 @@ use crate::pb::etcdserverpb::{ResponseHeader, StatusResponse};
 
 /// Time between two marks.
 pub(super) const EVERY: Duration = Duration::from_secs(1);
-/// Most marks that are kept: those of a day.
+/// Maximum number of marks that are kept, which is enough for a day.
 const MARKS_MAX: usize = 86_400;
 
 /// What the member has answered.
@@ -26,7 +26,7 @@ const MARKS_MAX: usize = 86_400;
 pub(super) struct Look {
     pub(super) began: Instant,
     pub(super) status: Result<StatusResponse, Fault>,
-    /// Whether the status contains everything that the cluster had acknowledged when the look began.
+    /// Whether the status contains everything that the cluster had acknowledged at `began`.
     pub(super) quorum: Result<(), Fault>,
     /// Grows whenever the member is found to have another history than before.
     pub(super) era: u64,
@@ -37,12 +37,12 @@ impl Look {
         self.status.as_ref().ok().and_then(|status| status.header).unwrap_or_default()
     }
 
-    /// Returns the last entry that the member has applied, or 0 if it doesn't answer.
+    /// Returns the last entry that the member has applied, or 0 if the member doesn't answer.
     pub(super) fn applied(&self) -> u64 {
         self.status.as_ref().map_or(0, |status| status.raft_applied_index)
     }
 
-    /// Returns the same, if the cluster has no later one.
+    /// Returns the last entry that the member has applied. Fails without a quorum, since the cluster may then have later entries.
     pub(super) fn confirmed(&self) -> Result<u64, Fault> {
         let applied = self.status.as_ref().map_err(Clone::clone)?.raft_applied_index;
         self.quorum.clone().map(|()| applied)
@@ -68,13 +68,14 @@ impl Marks {
         *self = Self { era: self.era + 1, ..Self::default() };
     }
 
-    /// Notes what a member has applied. A cluster that has a quorum never goes back, unless it was rewound.
+    /// Notes what a member has applied. The index of a cluster with a quorum only decreases if the cluster was rewound.
     fn see(&mut self, cluster: u64, confirmed: Option<u64>) {
         if (self.cluster != 0 && self.cluster != cluster) || confirmed.is_some_and(|index| index < self.index)
         {
             self.start_over();
         }
-        (self.cluster, self.index) = (cluster, confirmed.unwrap_or(self.index));
+        self.cluster = cluster;
+        self.index = confirmed.unwrap_or(self.index);
     }
 
     fn add(&mut self, mark: Mark) {
@@ -102,7 +103,7 @@ pub(super) struct Handle {
     wanted: Arc<Notify>,
 }
 
-/// Observes a member until it is dropped.
+/// Observes a member until the observer is dropped.
 #[derive(Default)]
 pub(super) struct Observer {
     handle: Handle,
@@ -134,7 +135,8 @@ impl Handle {
 
     async fn observe(self, endpoints: watch::Receiver<Endpoint>) {
         loop {
-            let (began, endpoint) = (Instant::now(), endpoints.borrow().clone());
+            let began = Instant::now();
+            let endpoint = endpoints.borrow().clone();
             let quorum = endpoint.confirm_quorum().await;
             let status = endpoint.status().await;
             let time = Timestamp::now().as_millisecond();
@@ -146,22 +148,25 @@ impl Handle {
     }
 
     fn record(&self, look: Look, time: i64) {
-        let (mut marks, header) = (self.marks(), look.header());
+        let mut marks = self.marks();
+        let header = look.header();
         if look.status.is_ok() {
             marks.see(header.cluster_id, look.confirmed().ok());
         }
-        if let (Ok(index), true) = (look.confirmed(), look.began.elapsed() <= LATENCY) {
+        if let Ok(index) = look.confirmed()
+            && look.began.elapsed() <= LATENCY
+        {
             marks.add(Mark { time, index, revision: header.revision });
         }
         self.looks.send_replace(Some(Look { era: marks.era, ..look }));
     }
 
-    /// Returns the last look.
+    /// Returns the last observation.
     pub(super) async fn latest(&self) -> Look {
         self.wait_for(|_| true).await
     }
 
-    /// Returns a look that begins after this call.
+    /// Returns an observation that begins after this call.
     pub(super) async fn fresh(&self) -> Look {
         let now = Instant::now();
         self.wanted.notify_one();
@@ -191,7 +196,7 @@ impl Handle {
         self.marks().waiting.retain(|mark| mark.time > time.as_millisecond());
     }
 
-    /// Drops all marks, since they may be of another history.
+    /// Drops all marks, since the marks may belong to another history.
     pub(super) fn start_over(&self) {
         self.marks().start_over();
     }

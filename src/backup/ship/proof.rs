@@ -19,16 +19,16 @@ use crate::pb::backuppb::record::Content;
 use crate::pb::walpb::Entry;
 
 /// How many parts with entries are searched for a request.
-const PARTS: usize = 8;
-/// How many entries before a snapshot are searched for one.
-const ENTRIES: u64 = 16;
+const SEARCHED_PARTS: usize = 8;
+/// How many entries before a snapshot are searched for a request.
+const SEARCHED_ENTRIES: u64 = 16;
 
 /// Whether the member continues the history in the store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Proof {
     Same,
     Differs,
-    /// The member doesn't have these entries, or the store's can't be read.
+    /// The member doesn't have these entries, or the store's entries can't be read.
     Unknown,
 }
 
@@ -37,7 +37,7 @@ pub(super) enum Proof {
 pub(super) struct Tail {
     /// The entries from the last request on.
     pub(super) entries: Vec<Fingerprint>,
-    /// Whether there is a request. The other entries of two histories can be equal.
+    /// Whether `entries` has a request. Other entries can be equal in two histories.
     pub(super) has_request: bool,
     pub(super) mark: Option<Mark>,
     /// The member that has uploaded the last part.
@@ -48,8 +48,7 @@ const fn is_request(entry: &Entry) -> bool {
     entry.r#type == 0 && !entry.data.is_empty()
 }
 
-/// Returns `None` for an object that is gone, damaged, or encrypted with another key. Fails without any key: plain
-/// objects must not follow encrypted ones.
+/// Returns `None` for an object that is gone, damaged, or encrypted with another key. Fails for an encrypted object if there is no key, since plain objects must not follow encrypted objects.
 pub(super) fn if_readable<T>(read: Result<T, ReplayError>) -> Result<Option<T>, ShipError> {
     match read {
         Ok(content) => Ok(Some(content)),
@@ -69,17 +68,16 @@ impl Link {
     pub(super) async fn mark_wal(&self) -> Result<(), ShipError> {
         if self.backup.period.is_some() {
             let wal = self.backup.wal.clone();
-            self.bookmark.send_replace(spawn_blocking(move || Bookmark::at_end(&wal)).await??);
+            let bookmark = spawn_blocking(move || Bookmark::at_end(&wal)).await?;
+            self.bookmark.send_replace(bookmark?);
         }
         Ok(())
     }
 
-    /// Returns whether the member still has the WAL of the bookmark. Its answers don't show that: a rewound cluster can
-    /// pass its former index between two of them.
+    /// Returns whether the member still has the WAL of the bookmark. The member's status doesn't show this: a rewound cluster can pass its former index between two observations.
     pub(super) async fn confirm_wal(&self) -> Result<bool, ShipError> {
-        let (Some(bookmark), wal) = (self.bookmark.borrow().clone(), self.backup.wal.clone()) else {
-            return Ok(true);
-        };
+        let Some(bookmark) = self.bookmark.borrow().clone() else { return Ok(true) };
+        let wal = self.backup.wal.clone();
 
         let is_same = spawn_blocking(move || bookmark.is_in(&wal)).await?.map_err(FollowError::from)?;
         if !is_same {
@@ -88,8 +86,7 @@ impl Link {
         Ok(is_same)
     }
 
-    /// Returns whether the store's WAL has entries that the member will never have. After `--force-new-cluster` its own WAL
-    /// goes on, while other members may have uploaded more of the former one.
+    /// Returns whether the store's WAL has entries that the member will never have. After `--force-new-cluster`, the member's own WAL continues, while other members may have uploaded more of the former WAL.
     pub(super) async fn has_left_wal_of(&self, directory: ClusterId) -> Result<bool, ShipError> {
         if self.backup.period.is_none() {
             return Ok(false);
@@ -110,21 +107,23 @@ impl Link {
         Ok(self.compare(&tail.entries, look.applied()).await? == Proof::Differs)
     }
 
-    /// Reads the end of parts that follow each other. Returns `None` if one can't be read.
+    /// Reads the end of consecutive parts. Returns `None` if a part can't be read.
     pub(super) async fn read_tail(
         &self,
         directory: ClusterId,
         parts: &[Part],
     ) -> Result<Option<Tail>, ShipError> {
         let mut tail = Tail::default();
-        let with_entries = parts.iter().rev().skip(1).filter(|part| part.first <= part.last).take(PARTS);
+        let with_entries =
+            parts.iter().rev().skip(1).filter(|part| part.first <= part.last).take(SEARCHED_PARTS);
         for part in parts.last().into_iter().chain(with_entries) {
             let Some(content) = if_readable(read_part(self.store(), directory, part).await)? else {
                 return Ok(None);
             };
 
             if Some(part) == parts.last() {
-                (tail.mark, tail.member) = (content.marks().next_back(), content.header.member);
+                tail.mark = content.marks().next_back();
+                tail.member = content.header.member;
             }
 
             for record in content.records.iter().rev() {
@@ -141,43 +140,41 @@ impl Link {
         Ok(Some(tail))
     }
 
-    /// Compares entries that follow each other with those that the member has applied.
+    /// Compares consecutive entries with the entries that the member has applied.
     pub(super) async fn compare(&self, expected: &[Fingerprint], applied: u64) -> Result<Proof, ShipError> {
         let (Some(first), Some(last)) = (expected.first(), expected.last()) else { return Ok(Proof::Same) };
-        let (wal, range) = (self.backup.wal.clone(), (first.index, last.index.min(applied)));
+        let wal = self.backup.wal.clone();
+        let range = (first.index, last.index.min(applied));
         let found = match spawn_blocking(move || read_entries(&wal, range)).await? {
             Ok(found) => found,
             Err(error @ FollowError::Wal(_)) => return Err(error.into()),
             Err(_) => return Ok(Proof::Unknown),
         };
 
-        Ok(
-            if found.iter().zip(expected).any(|(found, expected)| Fingerprint::from_entry(found) != *expected)
-            {
-                Proof::Differs
-            } else if found.len() < expected.len() {
-                Proof::Unknown
-            } else {
-                Proof::Same
-            },
-        )
+        if found.iter().zip(expected).any(|(found, expected)| Fingerprint::from_entry(found) != *expected) {
+            return Ok(Proof::Differs);
+        }
+        Ok(if found.len() < expected.len() { Proof::Unknown } else { Proof::Same })
     }
 
     /// Returns the last request up to an entry, if the member's WAL has one.
     pub(super) async fn last_request(&self, index: u64) -> Option<Fingerprint> {
         let wal = self.backup.wal.clone();
-        let read =
-            spawn_blocking(move || match read_entries(&wal, (index.saturating_sub(ENTRIES).max(1), index)) {
+        let read = spawn_blocking(move || {
+            match read_entries(&wal, (index.saturating_sub(SEARCHED_ENTRIES).max(1), index)) {
                 Err(FollowError::Gap { found, .. }) => read_entries(&wal, (found, index)),
                 read => read,
-            });
-        read.await.ok()?.ok()?.iter().rfind(|entry| is_request(entry)).map(Fingerprint::from_entry)
+            }
+        });
+        let Ok(Ok(entries)) = read.await else { return None };
+        entries.iter().rfind(|entry| is_request(entry)).map(Fingerprint::from_entry)
     }
 }
 
-/// Reads entries that the member has applied, as far as its WAL has them.
+/// Reads a range of applied entries, as far as the member's WAL has the range.
 fn read_entries(wal: &Path, (first, last): (u64, u64)) -> Result<Vec<Entry>, FollowError> {
-    let (mut follower, mut found) = (Follower::in_directory(wal, first), Vec::new());
+    let mut follower = Follower::in_directory(wal, first);
+    let mut found = Vec::new();
     while follower.next() <= last {
         let entries = follower.entries(last, 1)?;
         if entries.is_empty() {

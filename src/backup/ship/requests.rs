@@ -13,11 +13,14 @@ use crate::text::{escaped, shortened};
 /// A requested snapshot that isn't there yet.
 struct Requested {
     request: SnapshotRequest,
-    /// When the request was seen first, and the cluster's last entry by then. That belongs to the snapshot.
-    since: (Instant, Timestamp, u64),
+    /// When the request was first seen, by the monotonic clock and by the wall clock.
+    seen: Instant,
+    time: Timestamp,
+    /// The cluster's last entry at that time. The snapshot must contain this entry.
+    index: u64,
 }
 
-/// The controller's request, if there is one.
+/// The controller's pending request, if any.
 #[derive(Default)]
 pub(super) struct Requests(Option<Requested>);
 
@@ -40,7 +43,7 @@ impl Requests {
 
         let time = Timestamp::now();
         match link.observer.fresh().await.confirmed() {
-            Ok(index) => self.0 = Some(Requested { request, since: (Instant::now(), time, index) }),
+            Ok(index) => self.0 = Some(Requested { request, seen: Instant::now(), time, index }),
             Err(fault) => tracing::info!(%fault, "the requested snapshot waits for a quorum"),
         }
 
@@ -51,19 +54,19 @@ impl Requests {
         }
     }
 
-    /// Whether the changes are requested that the store doesn't contain yet.
+    /// Whether a delta snapshot is requested, which means the changes that the store doesn't contain yet.
     pub(super) const fn wants_wal(&self) -> bool {
         matches!(&self.0, Some(requested) if !requested.request.full)
     }
 
-    /// Whether a full snapshot is requested, and none was begun for it at `begun`.
+    /// Whether a full snapshot is requested, and the snapshot that was begun at `begun` is too early for the request.
     pub(super) fn wants_full(&self, begun: Option<Instant>) -> bool {
-        self.0.as_ref().is_some_and(|requested| requested.request.full && begun < Some(requested.since.0))
+        self.0.as_ref().is_some_and(|requested| requested.request.full && begun < Some(requested.seen))
     }
 
-    /// Answers a request for changes, if the store has them with the entry `stored`.
+    /// Answers a request for a delta snapshot, if the store's last entry `stored` covers the request.
     pub(super) fn wal_is_stored(&mut self, link: &Link, stored: u64) {
-        if let Some(Requested { since: (_, time, index), .. }) = self.0
+        if let Some(Requested { time, index, .. }) = self.0
             && self.wants_wal()
             && stored >= index
         {
@@ -71,7 +74,7 @@ impl Requests {
         }
     }
 
-    /// Answers a request for a full snapshot. One that was begun earlier lacks what was written in between.
+    /// Answers a request for a full snapshot, unless the snapshot was begun before the request and so lacks writes.
     pub(super) fn full_is_stored(&mut self, link: &Link, begun: Option<Instant>, full: &Full) {
         if self.wants_full(None) && !self.wants_full(begun) {
             self.answer(link, Ok(format!("{} has revision {}", full.snapshot_name(), full.revision)));

@@ -1,4 +1,4 @@
-//! Reads the member's WAL while etcd writes it, and uploads what no other member has uploaded.
+//! Reads the member's WAL while etcd writes, and uploads the entries that no other member has uploaded.
 
 use std::time::Duration;
 
@@ -24,17 +24,17 @@ use crate::pb::backuppb::{Header, Mark};
 use crate::pb::walpb::Entry;
 use crate::util::time::next_second;
 
-/// How long entries that the member has applied may be missing in its WAL. Then the WAL is unreadable.
-const MISSING: Duration = Duration::from_mins(1);
+/// How long applied entries may be missing in the member's WAL. After this time, the WAL counts as unreadable.
+const MISSING_ENTRIES_TIMEOUT: Duration = Duration::from_mins(1);
 /// Longest time in which a backup that is to stop reads the last entries. A pod has a minute for everything.
-const LAST_ENTRIES: Duration = Duration::from_secs(40);
-/// Time between two looks at a member that is about to end.
-const LOOK: Duration = Duration::from_millis(100);
-/// How many parts of other members are remembered, to compare them before this member goes on from them.
-const FOREIGN: usize = 8;
+const LAST_ENTRIES_TIMEOUT: Duration = Duration::from_secs(40);
+/// Time between two checks of a member that is about to exit.
+const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// How many parts of other members are remembered, to be compared before this member continues these parts.
+const FOREIGN_PARTS_MAX: usize = 8;
 
 /// Why the WAL isn't followed any further.
-enum End {
+enum UploadEnd {
     /// The process is asked to stop, or the credentials have changed.
     Stop,
     /// The store and the member must be compared again.
@@ -42,7 +42,7 @@ enum End {
     Failed(Box<ShipError>),
 }
 
-impl<E: Into<ShipError>> From<E> for End {
+impl<E: Into<ShipError>> From<E> for UploadEnd {
     fn from(error: E) -> Self {
         Self::Failed(Box::new(error.into()))
     }
@@ -50,7 +50,7 @@ impl<E: Into<ShipError>> From<E> for End {
 
 /// When to upload.
 #[derive(Clone, Copy)]
-enum When {
+enum UploadTime {
     IfDue,
     /// Now, also if there are only marks.
     Now,
@@ -65,11 +65,11 @@ pub(super) struct Upload<'s> {
     follower: Follower,
     pending: Pending,
     chores: Chores,
-    /// The last part that the store is known to contain, and since when that is known.
+    /// The last part that the store is known to contain, and when this member learned of the part.
     last: (Part, Instant),
     /// The last mark in the store.
     mark: Mark,
-    /// The last parts, if other members have uploaded them and they aren't compared yet.
+    /// The last parts, if other members have uploaded these parts and the comparison is still due.
     foreign: Vec<Part>,
     /// Time of the last mark that was added to `pending`.
     marked: i64,
@@ -99,41 +99,41 @@ impl<'s> Upload<'s> {
         }
     }
 
-    /// Uploads until something ends that. Returns whether to attach again.
+    /// Uploads until the backup stops, detaches or fails. Returns whether to attach again.
     pub(super) async fn follow(mut self, stop: &CancellationToken) -> Result<bool, ShipError> {
         let Err(mut end) = self.run(stop).await;
-        // If the member has failed, this may be the last that is ever known of it.
-        if !matches!(&end, End::Failed(error) if matches!(**error, ShipError::Store(_)))
-            && let Err(failed) = self.upload(When::Now).await
+        // If the member has failed, the pending entries may be the last that are ever known of the member.
+        if !matches!(&end, UploadEnd::Failed(error) if matches!(**error, ShipError::Store(_)))
+            && let Err(failed) = self.upload(UploadTime::Now).await
         {
             end = failed;
         }
 
         self.chores.abort().await;
         match end {
-            // A cluster that takes the place of this one needn't wait until it is silent for long.
-            End::Stop if stop.is_cancelled() => {
+            // With this note, a successor cluster needn't wait until this cluster has been silent for long.
+            UploadEnd::Stop if stop.is_cancelled() => {
                 tracing::info!(until = %self.last.0.until, index = self.last.0.last, "everything is uploaded");
                 self.link.note_end(self.place.timeline).await.map(|()| false)
             }
-            End::Stop => Ok(false),
-            End::Detach => Ok(true),
-            End::Failed(error) if stop.is_cancelled() && matches!(*error, ShipError::Etcd(_)) => {
+            UploadEnd::Stop => Ok(false),
+            UploadEnd::Detach => Ok(true),
+            UploadEnd::Failed(error) if stop.is_cancelled() && matches!(*error, ShipError::Etcd(_)) => {
                 self.link.note_end(self.place.timeline).await.and(Err(*error))
             }
-            End::Failed(error) => Err(*error),
+            UploadEnd::Failed(error) => Err(*error),
         }
     }
 
-    async fn run(&mut self, stop: &CancellationToken) -> Result<std::convert::Infallible, End> {
+    async fn run(&mut self, stop: &CancellationToken) -> Result<std::convert::Infallible, UploadEnd> {
         let mut look = self.link.observer.latest().await;
         loop {
             if stop.run_until_cancelled(sleep(EVERY)).await.is_none() {
                 self.read_the_rest().await?;
-                return Err(End::Stop);
+                return Err(UploadEnd::Stop);
             }
 
-            // etcd 3.4 can apply an entry just before it writes it. A second later, it has.
+            // etcd 3.4 can apply an entry just before writing the entry to the WAL. A second later, the entry is written.
             let applied = look.applied();
             look = self.link.observer.latest().await;
             self.check(&look)?;
@@ -141,46 +141,43 @@ impl<'s> Upload<'s> {
             look.status.as_ref().map_err(Clone::clone)?;
 
             let is_forced = self.session.store_failed || self.chores.wants_wal();
-            self.upload(if is_forced { When::Now } else { When::IfDue }).await?;
+            self.upload(if is_forced { UploadTime::Now } else { UploadTime::IfDue }).await?;
             let stored = self.pending.first().saturating_sub(1);
             match self.chores.run(&look, self.pending.is_working(), stored).await {
                 Turn::Keep => {}
                 Turn::TakeOver => self.pending.take_over(),
-                Turn::Detach => return Err(End::Detach),
-                Turn::Reconnect => return Err(End::Stop),
+                Turn::Detach => return Err(UploadEnd::Detach),
+                Turn::Reconnect => return Err(UploadEnd::Stop),
             }
 
             if !self.session.store_failed {
                 let quorum =
                     look.quorum.as_ref().err().map(|fault| format!("the member has no quorum: {fault}"));
-                let fault = quorum.or_else(|| self.chores.fault());
-                self.link
-                    .backup
-                    .state
-                    .send_if_modified(|state| std::mem::replace(&mut state.fault, fault) != state.fault);
+                self.link.report_fault(quorum.or_else(|| self.chores.fault()));
             }
         }
     }
 
     /// Fails if the member has another history than the timeline.
-    fn check(&self, look: &Look) -> Result<(), End> {
+    fn check(&self, look: &Look) -> Result<(), UploadEnd> {
         let (last, known) = self.last;
         let is_behind = look.began > known && look.confirmed().is_ok_and(|index| index < last.last);
-        if look.era != self.place.era || is_behind { Err(End::Detach) } else { Ok(()) }
+        if look.era != self.place.era || is_behind { Err(UploadEnd::Detach) } else { Ok(()) }
     }
 
-    /// Reads what the member has applied by now. If it ends together with the backup, clients can write until it has.
-    async fn read_the_rest(&mut self) -> Result<(), End> {
-        let (backup, late) = (&self.link.backup, CancellationToken::new());
-        let deadline = Instant::now() + LAST_ENTRIES;
+    /// Reads all entries that the member has applied. If the member exits together with the backup, clients can write until that exit.
+    async fn read_the_rest(&mut self) -> Result<(), UploadEnd> {
+        let backup = &self.link.backup;
+        let late = CancellationToken::new();
+        let deadline = Instant::now() + LAST_ENTRIES_TIMEOUT;
         let mut applied = 0;
         while backup.period.is_some() && Instant::now() < deadline {
-            // Once the member has ended, its WAL says which entries are committed.
+            // Once the member has exited, the WAL says which entries are committed.
             let is_last = !backup.ends_with_member || database::is_closed(&backup.data);
             let look = self.link.observer.fresh().await;
             self.check(&look)?;
             applied = look.applied().max(applied);
-            sleep(LOOK).await;
+            sleep(EXIT_POLL_INTERVAL).await;
             self.read_until(applied, &late).await?;
 
             if is_last && self.follower.next() > applied {
@@ -194,32 +191,33 @@ impl<'s> Upload<'s> {
         Ok(())
     }
 
-    /// Reads the WAL up to an entry, as far as it is written, and uploads full parts on the way.
-    async fn read_until(&mut self, applied: u64, stop: &CancellationToken) -> Result<(), End> {
+    /// Reads the WAL up to an entry, as far as the WAL is written, and uploads full parts on the way.
+    async fn read_until(&mut self, applied: u64, stop: &CancellationToken) -> Result<(), UploadEnd> {
         if self.link.backup.period.is_none() {
             self.link.observer.forget_until(Timestamp::MAX);
             self.session.store_failed = false;
             return Ok(());
         }
+
         loop {
             let has_entries = self.read(applied).await?;
             let is_complete = self.follower.next() > applied;
             if has_entries || is_complete {
                 self.read = Instant::now();
-            } else if self.read.elapsed() > MISSING {
+            } else if self.read.elapsed() > MISSING_ENTRIES_TIMEOUT {
                 return Err(self.gap(&FollowError::Gap { next: self.follower.next(), found: applied }));
             }
 
             if !has_entries || is_complete || stop.is_cancelled() {
                 return Ok(());
             }
-            self.upload(When::IfDue).await?;
+            self.upload(UploadTime::IfDue).await?;
         }
     }
 
-    /// Returns the next entries of the WAL, about a part of them.
-    async fn read_entries(&mut self, applied: u64) -> Result<Vec<Entry>, End> {
-        // In a thread of its own, since a disk may be slow.
+    /// Returns the next entries of the WAL, about as many as fill one part.
+    async fn read_entries(&mut self, applied: u64) -> Result<Vec<Entry>, UploadEnd> {
+        // The read runs in its own thread, since a disk may be slow.
         let mut follower =
             std::mem::replace(&mut self.follower, Follower::in_directory(&self.link.backup.wal, 0));
         let reading = spawn_blocking(move || (follower.entries(applied, PART), follower));
@@ -228,7 +226,7 @@ impl<'s> Upload<'s> {
 
         // The follower itself notices another WAL only from its second read on.
         if !self.link.confirm_wal().await? {
-            return Err(End::Detach);
+            return Err(UploadEnd::Detach);
         }
 
         match entries {
@@ -239,14 +237,14 @@ impl<'s> Upload<'s> {
             Err(error @ FollowError::Gap { .. }) => Err(self.gap(&error)),
             Err(FollowError::Replaced(_)) => {
                 self.link.observer.start_over();
-                Err(End::Detach)
+                Err(UploadEnd::Detach)
             }
             Err(error) => Err(error.into()),
         }
     }
 
-    /// Adds the next entries to what is pending, with their marks in between. Returns whether there were any.
-    async fn read(&mut self, applied: u64) -> Result<bool, End> {
+    /// Adds the next entries to `pending`, with their marks in between. Returns whether there were entries.
+    async fn read(&mut self, applied: u64) -> Result<bool, UploadEnd> {
         let entries = self.read_entries(applied).await?;
         if !self.session.has_seen_v2 && entries.iter().any(is_v2_write) {
             self.session.has_seen_v2 = true;
@@ -254,7 +252,8 @@ impl<'s> Upload<'s> {
         }
 
         let mut entries = entries.into_iter().peekable();
-        let (has_entries, now) = (entries.peek().is_some(), Instant::now());
+        let has_entries = entries.peek().is_some();
+        let now = Instant::now();
         for mark in self.link.observer.marks_after(self.place.era, self.marked, self.follower.next()) {
             let before = std::iter::from_fn(|| entries.next_if(|entry| entry.index <= mark.index));
             self.pending.add(before.collect(), Some(mark), now);
@@ -265,23 +264,19 @@ impl<'s> Upload<'s> {
         Ok(has_entries)
     }
 
-    fn gap(&mut self, error: &FollowError) -> End {
+    fn gap(&mut self, error: &FollowError) -> UploadEnd {
         tracing::warn!(%error, "the member's WAL has a gap");
         self.session.gap_after = Some((self.place.timeline, self.pending.next().saturating_sub(1)));
-        End::Detach
+        UploadEnd::Detach
     }
 
     /// Uploads what is pending, except what another member has uploaded meanwhile.
-    async fn upload(&mut self, when: When) -> Result<(), End> {
+    async fn upload(&mut self, when: UploadTime) -> Result<(), UploadEnd> {
         let Some(period) = self.link.backup.period else { return Ok(()) };
-        let is_due = |pending: &Pending| match when {
-            When::Now => pending.records().next().is_some(),
-            When::IfDue => pending.due(period, false, Instant::now()).is_some(),
-        };
 
-        while is_due(&self.pending) {
+        while self.is_due(when, period) {
             let ahead = self.skip_what_is_stored().await?;
-            if is_due(&self.pending) {
+            if self.is_due(when, period) {
                 self.upload_before(ahead).await?;
             }
 
@@ -293,18 +288,26 @@ impl<'s> Upload<'s> {
         Ok(())
     }
 
+    fn is_due(&self, when: UploadTime, period: Duration) -> bool {
+        match when {
+            UploadTime::Now => self.pending.records().next().is_some(),
+            UploadTime::IfDue => self.pending.due(period, false, Instant::now()).is_some(),
+        }
+    }
+
     /// Uploads one part, which ends before the entry `ahead`.
-    async fn upload_before(&mut self, ahead: u64) -> Result<(), End> {
+    async fn upload_before(&mut self, ahead: u64) -> Result<(), UploadEnd> {
         self.compare_foreign().await?;
-        let (store, timeline) = (self.link.store(), self.place.timeline);
+        let store = self.link.store();
+        let timeline = self.place.timeline;
         let (earlier, later): (Vec<Mark>, Vec<Mark>) =
             marks_of(self.pending.records_before(ahead)).partition(|mark| mark.time <= self.mark.time);
 
-        // A snapshot's time is rounded up, so a mark before it can have more entries.
+        // A snapshot's time is rounded up, so an earlier mark can have more entries than the snapshot.
         let index = earlier.iter().map(|mark| mark.index).fold(self.mark.index, u64::max);
         let marks: Vec<Mark> = std::iter::once(Mark { index, ..self.mark }).chain(later).collect();
 
-        // Before the part, so that the listing never offers that time.
+        // The labels are written before the part, so that the listing never offers an unmarked time.
         let mut known_from = None;
         for gap in find_unmarked(&marks) {
             tracing::warn!(from = %gap.from, until = %gap.until, "this time has no marks: after its first two seconds, it can be recovered only by index");
@@ -326,9 +329,8 @@ impl<'s> Upload<'s> {
         Ok(())
     }
 
-    /// Drops what other members have uploaded. Returns the first entry of the parts after a gap, or the highest number.
-    /// This member only fills that gap: it goes on from those parts like from any others, with proof.
-    async fn skip_what_is_stored(&mut self) -> Result<u64, End> {
+    /// Drops what other members have uploaded. Returns the first entry of the parts after a gap, or `u64::MAX` without a gap. This member only fills the gap, and continues the later parts like any other member's parts, with proof.
+    async fn skip_what_is_stored(&mut self) -> Result<u64, UploadEnd> {
         let directory = self.place.timeline.directory();
         let found =
             self.link.store().list_after(&Part::directory(directory), &self.last.0.name(directory)).await?;
@@ -348,7 +350,7 @@ impl<'s> Upload<'s> {
             if (part.last, part.until) > (last.last, last.until) {
                 self.pending.found(&part, Instant::now());
                 self.foreign.retain(|earlier| earlier.first <= earlier.last);
-                self.foreign.drain(..self.foreign.len().saturating_sub(FOREIGN));
+                self.foreign.drain(..self.foreign.len().saturating_sub(FOREIGN_PARTS_MAX));
                 self.foreign.push(part);
                 self.reached(part, None);
             }
@@ -357,13 +359,16 @@ impl<'s> Upload<'s> {
         Ok(u64::MAX)
     }
 
-    /// Checks that the parts of other members have this member's history, before it continues them.
-    async fn compare_foreign(&mut self) -> Result<(), End> {
+    /// Checks that the parts of other members have this member's history, before this member continues these parts.
+    async fn compare_foreign(&mut self) -> Result<(), UploadEnd> {
         let Some(&last) = self.foreign.last() else { return Ok(()) };
-        let tail =
-            self.link.read_tail(self.place.timeline.directory(), &self.foreign).await?.ok_or(End::Detach)?;
+        let tail = self
+            .link
+            .read_tail(self.place.timeline.directory(), &self.foreign)
+            .await?
+            .ok_or(UploadEnd::Detach)?;
         if self.link.compare(&tail.entries, self.follower.next().saturating_sub(1)).await? != Proof::Same {
-            return Err(End::Detach);
+            return Err(UploadEnd::Detach);
         }
 
         self.mark = tail.mark.unwrap_or(Mark { time: last.until.as_millisecond(), ..self.mark });
@@ -371,7 +376,7 @@ impl<'s> Upload<'s> {
         Ok(())
     }
 
-    /// Reports that the store has a part. `from` is the end of a time that it has no marks for.
+    /// Reports that the store has a part. `from` is the end of a time for which the part has no marks.
     fn reached(&mut self, part: Part, from: Option<Timestamp>) {
         self.last = (part, Instant::now());
         self.session.store_failed = false;

@@ -12,12 +12,12 @@ use super::{SILENCE, Store, StoreError, generic, within};
 use crate::backup::cipher::Opener;
 
 /// How often a download is resumed without a single new byte.
-const RESUMES: u32 = 3;
+const RESUMES_MAX: u32 = 3;
 /// How much of a local file is read at once, in bytes.
-const PIECE: u64 = 1024 * 1024;
+const PIECE_BYTES: u64 = 1024 * 1024;
 /// Number of objects that are fetched at the same time.
-const AT_ONCE: usize = 128;
-/// How much is fetched ahead, in bytes as it is stored.
+const CONCURRENT_DOWNLOADS: usize = 128;
+/// How much is fetched ahead, in stored bytes.
 pub(crate) const AHEAD: u64 = 16 * 1024 * 1024;
 
 type Pieces = BoxStream<'static, object_store::Result<Bytes>>;
@@ -26,7 +26,7 @@ type Pieces = BoxStream<'static, object_store::Result<Bytes>>;
 struct Download {
     store: Store,
     name: String,
-    /// What the object was when the download began.
+    /// The object's version when the download began.
     e_tag: Option<String>,
     size: u64,
     read: u64,
@@ -47,7 +47,7 @@ impl Download {
             };
 
             failures += 1;
-            if failures > RESUMES {
+            if failures > RESUMES_MAX {
                 return Err(self.store.failed(format!("read {}", self.name))(error));
             }
 
@@ -68,18 +68,20 @@ fn pieces_of(found: GetResult) -> Pieces {
     // The client reads a file in pieces of 8 KiB, each in another thread.
     match found {
         GetResult { payload: GetResultPayload::File(file, _), range, .. } if range.start == 0 => {
-            let read = async |file: std::fs::File| {
-                let reading = tokio::task::spawn_blocking(move || {
-                    let mut piece = Vec::with_capacity(usize::try_from(PIECE).unwrap_or_default());
-                    let length = (&file).take(PIECE).read_to_end(&mut piece).map_err(generic)?;
-                    Ok((length > 0).then(|| (piece.into(), file)))
-                });
-                reading.await.map_err(generic)?
-            };
-            stream::try_unfold(file, read).boxed()
+            stream::try_unfold(file, read_piece).boxed()
         }
         found => found.into_stream(),
     }
+}
+
+/// Reads the next piece of a file in another thread. Returns `None` at the end of the file.
+async fn read_piece(file: std::fs::File) -> object_store::Result<Option<(Bytes, std::fs::File)>> {
+    let reading = tokio::task::spawn_blocking(move || {
+        let mut piece = Vec::with_capacity(usize::try_from(PIECE_BYTES).unwrap_or_default());
+        let length = (&file).take(PIECE_BYTES).read_to_end(&mut piece).map_err(generic)?;
+        Ok((length > 0).then(|| (piece.into(), file)))
+    });
+    reading.await.map_err(generic)?
 }
 
 impl Store {
@@ -93,17 +95,26 @@ impl Store {
         pieces.try_collect().await.map(BytesMut::freeze)
     }
 
-    /// Reads an object piece by piece. Returns its size, too.
+    /// Reads an object piece by piece. Also returns the object's size.
     pub async fn stream(
         &self,
         name: &str,
     ) -> Result<(u64, BoxStream<'static, Result<Bytes, StoreError>>), StoreError> {
         let found =
             self.get(name, GetOptions::default()).await.map_err(self.failed(format!("read {name}")))?;
-        let (size, e_tag) = (found.meta.size, found.meta.e_tag.clone());
-        let (store, pieces) = (self.clone(), pieces_of(found));
-        let download = Download { store, name: name.to_owned(), e_tag, size, read: 0, pieces };
-        let (opener, cipher) = (Opener::new(self.keys.as_ref(), name), self.cipher(name));
+        let size = found.meta.size;
+        let e_tag = found.meta.e_tag.clone();
+        let download = Download {
+            store: self.clone(),
+            name: name.to_owned(),
+            e_tag,
+            size,
+            read: 0,
+            pieces: pieces_of(found),
+        };
+
+        let opener = Opener::new(self.keys.as_ref(), name);
+        let cipher = self.cipher(name);
         let plain =
             stream::try_unfold((download, Some(opener), cipher), async |(mut download, opener, cipher)| {
                 let Some(mut opener) = opener else { return Ok(None) };
@@ -117,7 +128,7 @@ impl Store {
     }
 }
 
-/// Reads objects in their order, several at a time: each takes a round trip, and a day has thousands.
+/// Reads objects in a given order, several at a time: each object takes a round trip, and a day has thousands of objects.
 pub(crate) struct Prefetch {
     store: Store,
     /// Names and sizes of the objects that aren't requested yet.
@@ -136,7 +147,7 @@ impl Prefetch {
 
     fn request(&mut self) {
         let mut used: u64 = self.requested.iter().map(|(size, _)| size).sum();
-        while self.requested.len() < AT_ONCE
+        while self.requested.len() < CONCURRENT_DOWNLOADS
             && let Some((name, size)) =
                 self.later.pop_front_if(|(_, size)| used == 0 || used.saturating_add(*size) <= AHEAD)
         {

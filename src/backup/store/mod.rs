@@ -1,4 +1,4 @@
-//! An object store with backups: S3 and what speaks its protocol, Azure, Google Cloud Storage, or a directory.
+//! An object store with backups: S3 and compatible stores, Azure, Google Cloud Storage, or a directory.
 
 mod download;
 mod providers;
@@ -21,6 +21,7 @@ use object_store::{ObjectStore, RetryConfig};
 
 pub(crate) use self::download::{AHEAD, Prefetch};
 use self::providers::{azure, google, s3};
+use self::trust::NewClient;
 pub use self::upload::Upload;
 use super::cipher::{CipherError, Keys, NoKey};
 use super::object::{OWN, Object};
@@ -50,9 +51,9 @@ pub struct Location {
     pub provider: Provider,
     /// Bucket or container, or the path of the directory.
     pub container: String,
-    /// Path within it, without a slash at its ends.
+    /// Path within the container, without a slash at either end.
     pub prefix: String,
-    /// URL of the store, if it isn't the provider's usual one.
+    /// URL of the store. `None` means the provider's usual URL.
     pub endpoint: Option<String>,
 }
 
@@ -87,8 +88,12 @@ impl FromStr for Location {
             return Err(NoLocation);
         }
 
-        let (container, prefix) = (container.to_owned(), prefix.trim_matches('/').to_owned());
-        Ok(Self { provider, container, prefix, endpoint: None })
+        Ok(Self {
+            provider,
+            container: container.to_owned(),
+            prefix: prefix.trim_matches('/').to_owned(),
+            endpoint: None,
+        })
     }
 }
 
@@ -120,12 +125,11 @@ impl fmt::Display for Location {
     }
 }
 
-/// The credentials for a store: the files of a Secret, by name. Without any, the store's own client finds them: in its
-/// environment variables, or by the identity of the machine.
+/// The credentials for a store: the files of a Secret, by name. Without files, the store's own client finds credentials in the environment variables, or uses the identity of the machine.
 #[derive(Clone, Default)]
 pub struct Credentials {
     files: BTreeMap<String, String>,
-    /// Where the files are, unless they come from the API server.
+    /// The directory of the files. `None` if the files come from the API server.
     directory: Option<PathBuf>,
     /// The keys for the backup's content, which the store never sees.
     pub encryption_keys: Option<Keys>,
@@ -142,12 +146,8 @@ impl fmt::Debug for Credentials {
 }
 
 impl Credentials {
-    /// Reads the files of a mounted Secret with the keys that etcd-backup-restore uses. It may also have one JSON file
-    /// with them.
+    /// Reads the files of a mounted Secret with the keys that etcd-backup-restore uses. The Secret may also have one JSON file with these keys.
     pub fn read(directory: &Path) -> Result<Self, StoreError> {
-        let unreadable = |path: &Path, error: &dyn fmt::Display| {
-            StoreError::Credentials(format!("can't read {}: {error}", path.display()))
-        };
         let mut files = Vec::new();
         for entry in fs::read_dir(directory).map_err(|error| unreadable(directory, &error))? {
             let path = entry.map_err(|error| unreadable(directory, &error))?.path();
@@ -165,7 +165,7 @@ impl Credentials {
         Ok(Self { directory: Some(directory.to_owned()), ..credentials })
     }
 
-    /// Does the same with files that are read already. `origin` is the name of their directory or Secret.
+    /// Builds credentials from files that are read already. `origin` is the name of the files' directory or Secret.
     pub fn of_files(
         origin: &str,
         files: impl IntoIterator<Item = (String, String)>,
@@ -173,7 +173,7 @@ impl Credentials {
         let mut found = BTreeMap::new();
         for (name, text) in files {
             let text = text.trim_start_matches('\u{feff}');
-            // The file of a Google service account is used as it is.
+            // The file of a Google service account is used unchanged.
             if Path::new(&name).extension().is_some_and(|extension| extension == "json")
                 && name != SERVICE_ACCOUNT
             {
@@ -181,10 +181,9 @@ impl Credentials {
                     serde_json::from_str(text).map_err(|error| {
                         StoreError::Credentials(format!("can't read {name} of {origin}: {error}"))
                     })?;
-                let text = |value: serde_json::Value| {
-                    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
-                };
-                found.extend(fields.into_iter().map(|(key, value)| (key, text(value))));
+                for (key, value) in fields {
+                    found.insert(key, value.as_str().map_or_else(|| value.to_string(), str::to_owned));
+                }
             } else {
                 // Files that people write end with a line break.
                 found.insert(name, text.trim_end_matches(['\r', '\n']).to_owned());
@@ -217,7 +216,11 @@ impl Credentials {
     }
 }
 
-/// A mounted Secret with credentials, as it was when they were read.
+fn unreadable(path: &Path, error: &std::io::Error) -> StoreError {
+    StoreError::Credentials(format!("can't read {}: {error}", path.display()))
+}
+
+/// A mounted Secret with credentials, and the hash of the Secret's content when the credentials were read.
 #[derive(Clone, Debug)]
 pub struct Mounted {
     /// Directories, and single files.
@@ -236,13 +239,13 @@ impl Mounted {
         Self { hash: hash(&paths), paths }
     }
 
-    /// Whether it contains something else now.
+    /// Whether the content has changed since the credentials were read.
     pub fn has_changed(&self) -> bool {
         hash(&self.paths).is_some_and(|hash| Some(hash) != self.hash)
     }
 }
 
-/// Returns the hash of all files at these paths, or `None` if one can't be read.
+/// Returns the hash of all files at these paths, or `None` if a file can't be read.
 fn hash(paths: &[PathBuf]) -> Option<String> {
     let mut files = BTreeMap::new();
     for entry in paths.iter().flat_map(|path| walkdir::WalkDir::new(path).max_depth(1)) {
@@ -260,7 +263,7 @@ const SERVICE_ACCOUNT: &str = "serviceaccount.json";
 /// Why a store can't be used.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
-    /// The credentials can't be read, or one is missing.
+    /// The credentials can't be read, or a required key is missing.
     #[error("{0}")]
     Credentials(String),
     /// The settings are wrong.
@@ -335,24 +338,34 @@ pub struct Store {
 pub struct Listed {
     /// The object.
     pub object: Object,
-    /// Its size in bytes.
+    /// The object's size in bytes.
     pub size: u64,
 }
 
 impl Store {
-    /// Opens a store. The first request shows whether it exists.
+    /// Opens a store. The first request shows whether the store exists.
     pub fn open(location: Location, credentials: &Credentials) -> Result<Self, StoreError> {
+        Self::open_with_client(location, credentials, reqwest::Client::builder)
+    }
+
+    /// Opens a store. If the credentials have a `trustedCaCert`, the HTTP clients start from `new_client`.
+    fn open_with_client(
+        location: Location,
+        credentials: &Credentials,
+        new_client: NewClient,
+    ) -> Result<Self, StoreError> {
         let setup = |cause| StoreError::Setup { location: location.to_string(), cause };
         let endpoint = location.endpoint.as_deref();
         let retry = RetryConfig { max_retries: 5, ..RetryConfig::default() };
         let container = location.container.as_str();
+
         let objects: Arc<dyn ObjectStore> = match location.provider {
             Provider::S3 => {
-                let builder = s3(credentials, container, endpoint)?;
+                let builder = s3(credentials, container, endpoint, new_client)?;
                 Arc::new(builder.with_bucket_name(container).with_retry(retry).build().map_err(setup)?)
             }
             Provider::Azure => {
-                let builder = azure(credentials, endpoint)?;
+                let builder = azure(credentials, endpoint, new_client)?;
                 Arc::new(builder.with_container_name(container).with_retry(retry).build().map_err(setup)?)
             }
             Provider::Google => {
@@ -367,11 +380,12 @@ impl Store {
                 Arc::new(LocalFileSystem::new_with_prefix(path).map_err(setup)?.with_fsync(true))
             }
         };
+
         let keys = credentials.encryption_keys.clone();
         Ok(Self { objects, location, keys, rejects_conditions: Arc::default() })
     }
 
-    /// Returns where it is.
+    /// Returns the store's location.
     pub fn location(&self) -> &Location {
         &self.location
     }
@@ -380,8 +394,7 @@ impl Store {
         ObjectPath::from(format!("{}/{name}", self.location.prefix))
     }
 
-    /// Fails if a directory is gone. Its client would create it again, for example in the place of a volume that isn't
-    /// mounted any more.
+    /// Fails if a directory is gone. The client would create the directory again, for example in the place of a volume that isn't mounted any more.
     fn must_exist(&self) -> Result<(), StoreError> {
         if self.location.provider != Provider::Directory || Path::new(&self.location.container).is_dir() {
             return Ok(());
@@ -411,14 +424,14 @@ impl Store {
         Ok(found)
     }
 
-    /// Lists the names of all objects in a directory, also those of other programs.
+    /// Lists the names of all objects in a directory, including the objects of other programs.
     pub async fn names(&self, directory: &str) -> Result<Vec<String>, StoreError> {
         let mut names = Vec::new();
         self.visit(directory, None, |name, _| names.push(name.to_owned())).await?;
         Ok(names)
     }
 
-    /// Calls `visit` with the name and the size of each object in a directory, or of those after a name.
+    /// Calls `visit` with the name and the size of each object in a directory. With `after`, skips the objects up to that name.
     pub(super) async fn visit(
         &self,
         directory: &str,
@@ -446,11 +459,12 @@ impl Store {
     }
 
     fn cipher(&self, name: &str) -> impl Fn(CipherError) -> StoreError + use<> {
-        let (location, name) = (self.location.to_string(), name.to_owned());
+        let location = self.location.to_string();
+        let name = name.to_owned();
         move |cause| StoreError::Cipher { location: location.clone(), name: name.clone(), cause }
     }
 
-    /// Deletes objects, in this order. Those that don't exist any more are fine.
+    /// Deletes objects, in this order. An object that doesn't exist any more is no error.
     pub async fn delete(&self, names: Vec<String>) -> Result<(), StoreError> {
         let paths: Vec<_> = names.iter().map(|name| Ok(self.path(name))).collect();
         let mut deleted = self.objects.delete_stream(stream::iter(paths).boxed());

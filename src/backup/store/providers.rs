@@ -10,14 +10,13 @@ use object_store::gcp::{GcpCredential, GoogleCloudStorageBuilder};
 use object_store::{Certificate, ClientOptions, StaticCredentialProvider};
 use url::Url;
 
-use super::trust::Connector;
+use super::trust::{Connector, NewClient};
 use super::{Credentials, Location, Provider, SERVICE_ACCOUNT, StoreError};
 
 /// Key of a Google store's URL in a Secret.
 const GOOGLE_ENDPOINT: &str = "storageAPIEndpoint";
 
-/// The keys of a Secret that are no credentials. With these alone, the client uses the identity of its pod or machine. Any other
-/// key may be a misspelt credential.
+/// The keys of a Secret that are no credentials. With only these keys, the client uses the identity of its pod or machine. Any other key may be a misspelt credential.
 const S3_SETTINGS: &[&str] = &[
     "bucketName",
     "endpoint",
@@ -41,14 +40,10 @@ impl Credentials {
     /// Whether the client would send this machine's own credentials to another server than the provider's.
     pub(crate) fn exposes_own_identity(&self, location: &Location) -> bool {
         let endpoint = location.endpoint.as_deref();
-        let redirects = |own: &str| {
-            endpoint.is_some()
-                || [own, "trustedCaCert", "insecureSkipVerify"].iter().any(|key| self.get(key).is_some())
-        };
 
         match location.provider {
-            Provider::S3 => self.has_only(S3_SETTINGS) && redirects("endpoint"),
-            Provider::Azure => self.has_only(AZURE_SETTINGS) && redirects("domain"),
+            Provider::S3 => self.has_only(S3_SETTINGS) && self.redirects(endpoint, "endpoint"),
+            Provider::Azure => self.has_only(AZURE_SETTINGS) && self.redirects(endpoint, "domain"),
             Provider::Google => {
                 let endpoint = endpoint.or_else(|| self.get(GOOGLE_ENDPOINT));
                 endpoint.is_some_and(|endpoint| !is_plain(endpoint)) && self.get(SERVICE_ACCOUNT).is_none()
@@ -57,11 +52,17 @@ impl Credentials {
         }
     }
 
+    /// Whether an endpoint, the Secret's key `host_key` or a TLS setting lets another server answer for the provider.
+    fn redirects(&self, endpoint: Option<&str>, host_key: &str) -> bool {
+        endpoint.is_some()
+            || [host_key, "trustedCaCert", "insecureSkipVerify"].iter().any(|key| self.get(key).is_some())
+    }
+
     /// Returns the path of the file with the web identity token.
     fn token_file(&self) -> Result<String, StoreError> {
         let token = self.required("token")?;
         match self.directory.as_ref().map(|directory| directory.join("token")) {
-            // No token begins with a slash: this names a file that Kubernetes renews.
+            // No token begins with a slash, so this value names a file that Kubernetes renews.
             Some(_) if token.starts_with('/') => Ok(token.to_owned()),
             Some(file) if file.is_file() => Ok(file.display().to_string()),
             Some(_) => Err(invalid("token", "give it a file of its own")),
@@ -73,7 +74,7 @@ impl Credentials {
     }
 }
 
-/// Returns an error that doesn't quote the value, since it may be a secret in the wrong place.
+/// Returns an error that doesn't quote the value, since the value may be a secret in the wrong place.
 fn invalid(key: &str, remedy: &str) -> StoreError {
     StoreError::Credentials(format!("the store's {key} is invalid: {remedy}"))
 }
@@ -100,12 +101,12 @@ fn is_plain(endpoint: &str) -> bool {
     endpoint.starts_with("http://")
 }
 
-fn client(credentials: &Credentials, endpoint: Option<&str>) -> Result<ClientOptions, StoreError> {
+fn client_options(credentials: &Credentials, endpoint: Option<&str>) -> Result<ClientOptions, StoreError> {
     endpoint.map(check_endpoint).transpose()?;
     let mut options =
         ClientOptions::new().with_allow_http(endpoint.is_some_and(is_plain)).with_timeout_disabled();
 
-    // The client doesn't work without any certificate, also where it needs none.
+    // The client needs at least one CA certificate, even for an endpoint without TLS.
     if rustls_native_certs::load_native_certs().certs.is_empty() {
         let known = webpki_root_certs::TLS_SERVER_ROOT_CERTS.iter();
         let known = known.filter_map(|certificate| Certificate::from_der(certificate).ok());
@@ -118,7 +119,7 @@ fn client(credentials: &Credentials, endpoint: Option<&str>) -> Result<ClientOpt
     Ok(options)
 }
 
-/// Returns the key for SSE-C in base64. A Secret has its 32 bytes as they are, or in base64.
+/// Returns the key for SSE-C in base64. A Secret has the key's 32 bytes either raw or in base64.
 fn customer_key(key: &str) -> Result<String, StoreError> {
     match BASE64_STANDARD.decode(key).map(|bytes| bytes.len()) {
         Ok(32) => Ok(key.to_owned()),
@@ -127,7 +128,7 @@ fn customer_key(key: &str) -> Result<String, StoreError> {
     }
 }
 
-/// Whether the bucket goes into the host name. As for Amazon's own clients, that needs a DNS label and a host that is no IP address.
+/// Whether the bucket goes into the host name. As for Amazon's own clients, the bucket must be a DNS label, and the host must not be an IP address.
 fn is_virtual_hosted(credentials: &Credentials, bucket: &str, endpoint: Option<&str>) -> bool {
     credentials.get("s3ForcePathStyle").is_some_and(|value| value.eq_ignore_ascii_case("false"))
         && bucket.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'))
@@ -138,14 +139,16 @@ pub(super) fn s3(
     credentials: &Credentials,
     bucket: &str,
     endpoint: Option<&str>,
+    new_client: NewClient,
 ) -> Result<AmazonS3Builder, StoreError> {
     let has_identity = credentials.has_only(S3_SETTINGS);
-    let variable = |name: &str| std::env::var(name).ok().filter(|_| has_identity);
+    let variable = |name: &str| if has_identity { std::env::var(name).ok() } else { None };
     let of_variable =
         ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL", "AWS_ENDPOINT"].into_iter().find_map(variable);
     let of_variable = of_variable.as_deref().filter(|endpoint| !endpoint.is_empty());
     let endpoint = endpoint.or_else(|| credentials.get("endpoint")).or(of_variable);
-    let options = client(credentials, endpoint)?;
+    let options = client_options(credentials, endpoint)?;
+
     let mut builder = if has_identity {
         AmazonS3Builder::from_env()
     } else if let Some(role) = credentials.get("roleARN") {
@@ -159,7 +162,7 @@ pub(super) fn s3(
     };
 
     if let Some(region) = credentials.get("region") {
-        // Amazon's hosts contain the region, also the one that takes a role's token. Other stores name regions freely.
+        // Amazon's host names contain the region, including the host that takes a role's token. Other stores name regions freely.
         let is_in_host = endpoint.is_none() || has_identity || credentials.get("roleARN").is_some();
         let checked = if is_in_host { checked_host_part } else { checked_header_part };
         builder = builder.with_region(checked("region", region)?);
@@ -176,7 +179,7 @@ pub(super) fn s3(
         builder = builder.with_endpoint(endpoint).with_config(AmazonS3ConfigKey::S3Endpoint, endpoint);
     }
 
-    // A bucket with an object lock demands checksums. Some stores that aren't Amazon's reject them.
+    // A bucket with an object lock demands checksums. Some stores that aren't Amazon's reject checksums.
     let checksums = credentials.get("requestChecksumCalculation").map(str::to_owned);
     let checksums = checksums.or_else(|| variable("AWS_REQUEST_CHECKSUM_CALCULATION"));
     if !checksums.is_some_and(|when| when.eq_ignore_ascii_case("when_required")) {
@@ -185,7 +188,7 @@ pub(super) fn s3(
     if let Some(key) = credentials.get("sseCustomerKey") {
         builder = builder.with_ssec_encryption(customer_key(key)?);
     }
-    if let Some(connector) = Connector::from_credentials(credentials)? {
+    if let Some(connector) = Connector::from_credentials(credentials, new_client)? {
         builder = builder.with_http_connector(connector);
     }
 
@@ -195,13 +198,14 @@ pub(super) fn s3(
 pub(super) fn azure(
     credentials: &Credentials,
     endpoint: Option<&str>,
+    new_client: NewClient,
 ) -> Result<MicrosoftAzureBuilder, StoreError> {
-    let options = client(credentials, endpoint)?;
+    let options = client_options(credentials, endpoint)?;
     let has_identity = credentials.has_only(AZURE_SETTINGS);
     let builder = if has_identity { MicrosoftAzureBuilder::from_env() } else { MicrosoftAzureBuilder::new() };
-    let (mut builder, mut account) = (builder.with_client_options(options), None);
+    let mut builder = builder.with_client_options(options);
 
-    if let Some(connector) = Connector::from_credentials(credentials)? {
+    if let Some(connector) = Connector::from_credentials(credentials, new_client)? {
         builder = builder.with_http_connector(connector);
     }
     // AKS ends the URL with a slash, and the client adds another.
@@ -209,9 +213,11 @@ pub(super) fn azure(
         builder = builder.with_authority_host(host.trim_end_matches('/'));
     }
 
+    let mut account = None;
     if !has_identity || ["storageAccount", "domain"].iter().any(|key| credentials.get(key).is_some()) {
         let name = checked_host_part("storageAccount", credentials.required("storageAccount")?)?;
-        (builder, account) = (builder.with_account(name), Some(name));
+        builder = builder.with_account(name);
+        account = Some(name);
     }
 
     if !has_identity {
@@ -230,8 +236,8 @@ pub(super) fn google(
     endpoint: Option<&str>,
 ) -> Result<GoogleCloudStorageBuilder, StoreError> {
     let endpoint = endpoint.or_else(|| credentials.get(GOOGLE_ENDPOINT));
-    // Certificates are those of the system.
-    let options = client(&Credentials::default(), endpoint)?;
+    // Only the system's CA certificates are trusted.
+    let options = client_options(&Credentials::default(), endpoint)?;
     let mut builder = match credentials.get(SERVICE_ACCOUNT) {
         Some(key)
             if serde_json::from_str::<serde_json::Value>(key)
@@ -248,7 +254,7 @@ pub(super) fn google(
         let without_path = Url::parse(endpoint).map(|url| url.origin().ascii_serialization());
         builder = builder.with_base_url(without_path.as_deref().unwrap_or(endpoint));
 
-        // Only servers for tests have no TLS, and they know no users.
+        // Only servers for tests have no TLS, and such servers know no users.
         if is_plain(endpoint) {
             let anonymous = StaticCredentialProvider::new(GcpCredential { bearer: String::new() });
             builder = builder.with_credentials(Arc::new(anonymous));
@@ -313,7 +319,9 @@ mod tests {
 
     #[test]
     fn misspelt_key_is_not_replaced_by_an_identity() {
-        let error = s3(&secret(&[("region", "r"), ("accessKeyId", "me")]), "b", None).unwrap_err();
+        let error =
+            s3(&secret(&[("region", "r"), ("accessKeyId", "me")]), "b", None, reqwest::Client::builder)
+                .unwrap_err();
         assert_eq!(error.to_string(), "the credentials have no accessKeyID");
     }
 

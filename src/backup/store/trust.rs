@@ -1,6 +1,6 @@
 //! Connects to a store with a `trustedCaCert`.
 //!
-//! The HTTP client of `object_store` rejects a server whose certificate is a CA itself, as `openssl req -x509` writes it.
+//! The HTTP client of `object_store` rejects a server whose certificate is itself a CA, which is what `openssl req -x509` writes.
 
 use std::time::Duration;
 
@@ -16,20 +16,34 @@ use crate::etcd_client::tls::Trusted;
 /// The default of `object_store`.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Creates HTTP clients that trust the certificates of a Secret, and those of the system.
+/// Returns the builder that an HTTP client starts from. The builder decides which proxies the client uses:
+/// `reqwest::Client::builder` takes them from the environment.
+pub(super) type NewClient = fn() -> reqwest::ClientBuilder;
+
+/// Creates HTTP clients that trust the CA certificates of a Secret, and the CA certificates of the system.
 #[derive(Debug)]
-pub(super) struct Connector(ClientConfig);
+pub(super) struct Connector {
+    tls: ClientConfig,
+    new_client: NewClient,
+}
 
 impl Connector {
-    /// Returns `None` if the Secret has no certificates, or switches their verification off.
-    pub(super) fn from_credentials(credentials: &Credentials) -> Result<Option<Self>, StoreError> {
-        let pem = credentials.get("trustedCaCert").filter(|_| !credentials.is("insecureSkipVerify"));
-        pem.map(Self::trusting)
-            .transpose()
-            .map_err(|error| StoreError::Credentials(format!("trustedCaCert: {error}")))
+    /// Returns `None` if the Secret has no certificates, or disables their verification.
+    pub(super) fn from_credentials(
+        credentials: &Credentials,
+        new_client: NewClient,
+    ) -> Result<Option<Self>, StoreError> {
+        if credentials.is("insecureSkipVerify") {
+            return Ok(None);
+        }
+        let Some(pem) = credentials.get("trustedCaCert") else { return Ok(None) };
+
+        let tls = Self::tls_config(pem)
+            .map_err(|error| StoreError::Credentials(format!("trustedCaCert: {error}")))?;
+        Ok(Some(Self { tls, new_client }))
     }
 
-    fn trusting(pem: &str) -> Result<Self, Box<dyn std::error::Error>> {
+    fn tls_config(pem: &str) -> Result<ClientConfig, Box<dyn std::error::Error>> {
         let own: Vec<_> = CertificateDer::pem_slice_iter(pem.as_bytes()).collect::<Result<_, _>>()?;
         let mut roots = RootCertStore::empty();
 
@@ -42,7 +56,7 @@ impl Connector {
             roots.add(certificate.clone())?;
         }
 
-        Ok(Self(Trusted::new(roots, own)?.client_config()?))
+        Ok(Trusted::new(roots, own)?.client_config()?)
     }
 }
 
@@ -51,11 +65,8 @@ impl HttpConnector for Connector {
         let allows_http =
             options.get_config_value(&ClientConfigKey::AllowHttp).is_some_and(|value| value == "true");
 
-        // Unit tests can't clear the proxy variables of their user.
-        let builder =
-            if cfg!(test) { reqwest::Client::builder().no_proxy() } else { reqwest::Client::builder() };
-        let client = builder
-            .tls_backend_preconfigured(self.0.clone())
+        let client = (self.new_client)()
+            .tls_backend_preconfigured(self.tls.clone())
             .user_agent(concat!("etcd-warden/", env!("CARGO_PKG_VERSION")))
             .connect_timeout(CONNECT_TIMEOUT)
             .https_only(!allows_http)
@@ -88,6 +99,18 @@ mod tests {
         (params, KeyPair::generate().unwrap())
     }
 
+    fn credentials_trusting(pem: &str) -> Credentials {
+        let files = [
+            ("accessKeyID", "me"),
+            ("secretAccessKey", "made-up"),
+            ("storageAccount", "me"),
+            ("storageKey", "bWFkZS11cA=="),
+            ("trustedCaCert", pem),
+        ];
+        Credentials::of_files("the Secret", files.map(|(key, value)| (key.to_owned(), value.to_owned())))
+            .unwrap()
+    }
+
     /// Lists an empty store on a loopback port that serves this certificate. Returns the error.
     async fn list(
         url: &str,
@@ -115,18 +138,10 @@ mod tests {
             }
         });
 
-        let files = [
-            ("accessKeyID", "me"),
-            ("secretAccessKey", "made-up"),
-            ("storageAccount", "me"),
-            ("storageKey", "bWFkZS11cA=="),
-            ("trustedCaCert", trusted),
-        ];
-
-        let credentials =
-            Credentials::of_files("the Secret", files.map(|(key, value)| (key.to_owned(), value.to_owned())));
         let location = Location { endpoint: Some(endpoint), ..url.parse().unwrap() };
-        let listed = Store::open(location, &credentials.unwrap()).unwrap().list().await;
+        let without_proxy = || reqwest::Client::builder().no_proxy();
+        let store = Store::open_with_client(location, &credentials_trusting(trusted), without_proxy).unwrap();
+        let listed = store.list().await;
         task.abort();
         listed.err().map(|error| causes(&error))
     }
@@ -143,6 +158,40 @@ mod tests {
             (CertificateParams::new(["127.0.0.1".to_owned()]).unwrap(), KeyPair::generate().unwrap());
         let signed = leaf.signed_by(&leaf_key, &Issuer::new(params, key)).unwrap();
         assert_eq!(list("s3://b", (&signed, &leaf_key), &ca.pem()).await, None);
+    }
+
+    /// A test can't set variables in its own process, so this test runs itself again as the store's client.
+    #[tokio::test]
+    async fn proxy_of_the_environment_is_used() {
+        const TEST: &str = "backup::store::trust::tests::proxy_of_the_environment_is_used";
+        const ENDPOINT: &str = "PROXY_TEST_STORE_ENDPOINT";
+
+        if let Ok(endpoint) = std::env::var(ENDPOINT) {
+            let (params, key) = authority("127.0.0.1");
+            let credentials = credentials_trusting(&params.self_signed(&key).unwrap().pem());
+            let location = Location { endpoint: Some(endpoint), .."s3://b".parse().unwrap() };
+            // The parent only awaits the request, and answers nothing.
+            Store::open(location, &credentials).unwrap().list().await.unwrap_err();
+            return;
+        }
+
+        let store = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let proxy = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = store.local_addr().unwrap();
+        let _client = tokio::process::Command::new(std::env::current_exe().unwrap())
+            .args(["--exact", TEST])
+            .env_clear()
+            .env(ENDPOINT, format!("https://{address}"))
+            .env("HTTPS_PROXY", format!("http://{}", proxy.local_addr().unwrap()))
+            .stdout(std::process::Stdio::null())
+            .kill_on_drop(true)
+            .spawn()
+            .unwrap();
+
+        let accepted = tokio::time::timeout(Duration::from_mins(1), proxy.accept()).await;
+        let (stream, _) = accepted.expect("the client doesn't use the proxy").unwrap();
+        let request = BufReader::new(stream).lines().next_line().await.unwrap();
+        assert_eq!(request, Some(format!("CONNECT {address} HTTP/1.1")));
     }
 
     #[tokio::test]

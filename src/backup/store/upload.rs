@@ -1,4 +1,4 @@
-//! Writes objects. None is ever changed: a name says what an object contains.
+//! Writes objects. No object is ever changed, since a name says what an object contains.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -12,21 +12,23 @@ use super::{Provider, SILENCE, Store, StoreError, within};
 use crate::backup::cipher::Sealer;
 use crate::text::causes;
 
-/// Size of an upload's parts, in bytes. S3 accepts 10,000 of them, which is enough for 80 GB.
+/// Size of an upload's parts, in bytes. S3 accepts 10,000 parts, which is enough for 80 GB.
 pub(super) const CHUNK: usize = 8 * 1024 * 1024;
 /// Number of parts that are uploaded at the same time. This limits the memory.
-const AT_ONCE: usize = 2;
+const CONCURRENT_CHUNKS: usize = 2;
 /// The slowest line on which an upload succeeds, in bytes per second.
-const SLOWEST: usize = 64 * 1024;
-/// How often a write is repeated after a conflict, and the time between.
-const CONFLICTS: (u32, Duration) = (3, Duration::from_millis(200));
+const SLOWEST_BYTES_PER_SECOND: usize = 64 * 1024;
+/// How often a write is repeated after a conflict.
+const CONFLICT_RETRIES: u32 = 3;
+/// Time between two attempts after a conflict.
+const CONFLICT_DELAY: Duration = Duration::from_millis(200);
 
 fn time_to_send(bytes: usize) -> Duration {
-    SILENCE + Duration::from_secs((bytes / SLOWEST) as u64)
+    SILENCE + Duration::from_secs((bytes / SLOWEST_BYTES_PER_SECOND) as u64)
 }
 
 impl Store {
-    /// Creates an object. If there is one with its name, that one stays: a name says what an object contains.
+    /// Creates an object. An existing object of the same name stays, since a name says what an object contains.
     pub async fn create(&self, name: &str, content: Bytes) -> Result<(), StoreError> {
         let Some(mut sealer) = self.sealer(name)? else { return self.put(name, content).await.map(drop) };
         let encrypted = sealer.update(&content).and_then(|begin| Ok([begin, sealer.finish()?].concat()));
@@ -42,22 +44,24 @@ impl Store {
     /// Returns whether the object is new.
     async fn put(&self, name: &str, content: Bytes) -> Result<bool, StoreError> {
         self.must_exist()?;
-        let (path, time) = (self.path(name), time_to_send(content.len()));
+        let path = self.path(name);
+        let time = time_to_send(content.len());
         let is_directory = self.location.provider == Provider::Directory;
+
         let mut conflicts = 0;
         let error = loop {
             let is_conditional = !self.rejects_conditions.load(Ordering::Relaxed);
             let mode = if is_conditional { PutMode::Create } else { PutMode::Overwrite };
             match within(time, self.objects.put_opts(&path, content.clone().into(), mode.into())).await {
                 Ok(_) => return Ok(true),
-                // S3 also answers 409 to a write that must be repeated, which the client can't tell from this.
+                // S3 also answers 409 to a write that must be repeated, and the client reports both cases alike.
                 Err(error @ (Error::AlreadyExists { .. } | Error::Precondition { .. })) => {
                     match within(SILENCE, self.objects.head(&path)).await {
                         Ok(_) => return Ok(false),
-                        Err(Error::NotFound { .. }) if conflicts < CONFLICTS.0 => conflicts += 1,
+                        Err(Error::NotFound { .. }) if conflicts < CONFLICT_RETRIES => conflicts += 1,
                         Err(_) => break error,
                     }
-                    sleep(CONFLICTS.1).await;
+                    sleep(CONFLICT_DELAY).await;
                 }
                 // Backblaze B2 and Alibaba OSS have no conditional writes. The client's error has the status only as text.
                 Err(error)
@@ -73,7 +77,7 @@ impl Store {
         Err(self.failed(format!("create {name}"))(error))
     }
 
-    /// Begins to upload an object of unknown size. It exists only once the upload is finished.
+    /// Begins to upload an object of unknown size. The object exists only once the upload is finished.
     pub fn upload(&self, name: &str) -> Result<Upload, StoreError> {
         let sealer = self.sealer(name)?;
         Ok(Upload { store: self.clone(), name: name.to_owned(), small: BytesMut::new(), large: None, sealer })
@@ -93,19 +97,19 @@ fn lacks_hard_links(error: &(dyn std::error::Error + 'static)) -> bool {
     })
 }
 
-/// An object that is being uploaded. A small one takes a single request.
+/// An object that is being uploaded. A small object takes a single request.
 #[derive(Debug)]
 pub struct Upload {
     store: Store,
     name: String,
-    /// Everything, as long as it is small.
+    /// The whole content, as long as the content is smaller than one chunk.
     small: BytesMut,
     large: Option<WriteMultipart>,
     sealer: Option<Sealer>,
 }
 
 impl Upload {
-    /// Adds bytes. Waits while too many are on their way.
+    /// Adds bytes. Waits while too many chunks are in flight.
     pub async fn write(&mut self, bytes: &[u8]) -> Result<(), StoreError> {
         match &mut self.sealer {
             Some(sealer) => {
@@ -119,7 +123,9 @@ impl Upload {
     async fn send(&mut self, bytes: &[u8]) -> Result<(), StoreError> {
         if let Some(large) = &mut self.large {
             large.write(bytes);
-            let waited = within(time_to_send(CHUNK * AT_ONCE), large.wait_for_capacity(AT_ONCE)).await;
+            let waited =
+                within(time_to_send(CHUNK * CONCURRENT_CHUNKS), large.wait_for_capacity(CONCURRENT_CHUNKS))
+                    .await;
             return waited.map_err(self.store.failed(format!("write {}", self.name)));
         }
 
@@ -136,12 +142,12 @@ impl Upload {
         Ok(())
     }
 
-    /// Completes the object. If there is one with its name, that one stays.
+    /// Completes the object. An existing object of the same name stays.
     pub async fn finish(self) -> Result<(), StoreError> {
         self.finish_if_new().await.map(drop)
     }
 
-    /// Does the same. Returns whether the object has this upload's content, as far as the store shows that.
+    /// Completes the object unless its name exists. Returns whether the object has this upload's content, as far as the store shows.
     pub(crate) async fn finish_if_new(mut self) -> Result<bool, StoreError> {
         // An upload in parts has no condition.
         if within(SILENCE, self.store.objects.head(&self.store.path(&self.name))).await.is_ok() {
@@ -156,7 +162,7 @@ impl Upload {
 
         match self.large {
             Some(large) => {
-                let finished = within(time_to_send(CHUNK * (AT_ONCE + 1)), large.finish()).await;
+                let finished = within(time_to_send(CHUNK * (CONCURRENT_CHUNKS + 1)), large.finish()).await;
                 finished.map(|_| true).map_err(self.store.failed(format!("write {}", self.name)))
             }
             None => self.store.put(&self.name, self.small.freeze()).await,

@@ -19,10 +19,10 @@ use super::select::Selection;
 use super::table::{Column, Row, Table};
 use super::{OUTPUT, how_many};
 
-/// Interval at which a followed log is read. `--help` documents it.
-const POLL: Duration = Duration::from_millis(500);
+/// Interval at which a followed audit log is read. `--help` documents this value.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// If `/validate` hasn't recorded a followed request after this time, the CRD has rejected it.
+/// If `/validate` hasn't recorded a request within this time, the CRD has rejected the request.
 const VALIDATED_WITHIN: Duration = Duration::from_secs(2);
 
 /// The flags of `audit list`.
@@ -81,7 +81,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     }
 
     while args.follow && !reader.merged.is_over() {
-        thread::sleep(POLL);
+        thread::sleep(POLL_INTERVAL);
         if reader_is_gone() {
             return Err(Failure::ReaderGone);
         }
@@ -103,14 +103,14 @@ fn follow_rejections(mut reader: Reader, printer: &mut Printer) -> Result<Reader
             match reader.next_record()? {
                 Some(recorded) => sender.send(recorded).map_err(|_| Failure::ReaderGone)?,
                 None if reader.merged.is_over() => return Ok(reader),
-                None => thread::sleep(POLL),
+                None => thread::sleep(POLL_INTERVAL),
             }
         }
     });
 
     let mut last_found = Instant::now();
     loop {
-        let next = records.recv_timeout(POLL);
+        let next = records.recv_timeout(POLL_INTERVAL);
         let is_over = matches!(next, Err(RecvTimeoutError::Disconnected));
         if next.as_ref().is_ok_and(|recorded| recorded.entry.decision == Decision::Found) {
             last_found = Instant::now();
@@ -128,7 +128,7 @@ fn follow_rejections(mut reader: Reader, printer: &mut Printer) -> Result<Reader
     }
 }
 
-/// Prints the present records, in the order in which `next` returns them.
+/// Prints the records that `next` returns, until none is left.
 fn print_all(
     printer: &mut Printer,
     mut next: impl FnMut() -> Result<Option<Recorded>, Failure>,
@@ -160,9 +160,9 @@ enum Printer {
     Yaml(Out),
 }
 
-const TABLE: &[Column] = &[TIME, REVIEW, Column::new("DECISION", 8), OPERATION, OBJECT, USER, RULES];
+const TABLE_COLUMNS: &[Column] = &[TIME, REVIEW, Column::new("DECISION", 8), OPERATION, OBJECT, USER, RULES];
 
-const WIDE: &[Column] = &[
+const WIDE_COLUMNS: &[Column] = &[
     TIME,
     REVIEW.whole(),
     Column::new("STAGE", 0).whole(),
@@ -180,8 +180,8 @@ impl Printer {
     fn new(output: Output) -> Self {
         let out = BufWriter::new(io::stdout().lock());
         match output {
-            Output::Table => Self::Table(Table::new(out, TABLE, terminal_width())),
-            Output::Wide => Self::Wide(Table::new(out, WIDE, None)),
+            Output::Table => Self::Table(Table::new(out, TABLE_COLUMNS, terminal_width())),
+            Output::Wide => Self::Wide(Table::new(out, WIDE_COLUMNS, None)),
             Output::Json => Self::Json(out),
             Output::Yaml => Self::Yaml(out),
         }
@@ -189,8 +189,8 @@ impl Printer {
 
     fn print(&mut self, recorded: &Recorded) -> Result<(), Failure> {
         written(match self {
-            Self::Table(table) => table.row(short(&recorded.entry)),
-            Self::Wide(table) => table.row(long(&recorded.entry)),
+            Self::Table(table) => table.row(short_row(&recorded.entry)),
+            Self::Wide(table) => table.row(wide_row(&recorded.entry)),
             Self::Json(out) => {
                 out.write_all(recorded.without_credentials().line()).and_then(|()| out.write_all(b"\n"))
             }
@@ -216,14 +216,16 @@ pub(super) fn document(recorded: &Recorded) -> Result<String, Failure> {
     printable_yaml(&whole)
 }
 
-fn short(entry: &Entry) -> Row {
-    let (time, user) = (entry.time.to_the_second(), entry.user.name.clone());
+fn short_row(entry: &Entry) -> Row {
+    let time = entry.time.to_the_second();
+    let user = entry.user.name.clone();
     let decision = entry.decision.word().to_owned();
+
     let cells = vec![time, short_uid(entry), decision, entry.operation(), entry.object(), user];
-    Row { cells, words: rules(entry) }
+    Row { cells, words: broken_rules(entry) }
 }
 
-fn long(entry: &Entry) -> Row {
+fn wide_row(entry: &Entry) -> Row {
     let cells = vec![
         entry.time.text.clone(),
         entry.uid.clone(),
@@ -242,8 +244,8 @@ fn long(entry: &Entry) -> Row {
     Row { cells, words: words.chain(message).collect() }
 }
 
-/// Returns the rules that were broken. If the request was rejected without any, returns the status code.
-fn rules(entry: &Entry) -> Vec<String> {
+/// Returns the rules that were broken, or the status code of a rejection without a rule.
+fn broken_rules(entry: &Entry) -> Vec<String> {
     match (entry.rules(), entry.code) {
         (rules, Some(code)) if rules.is_empty() => vec![format!("none (code {code})")],
         (rules, _) => rules.into_iter().map(str::to_owned).collect(),

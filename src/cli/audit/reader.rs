@@ -7,7 +7,7 @@ use crate::cli::{Failure, usage};
 use crate::telemetry::warn;
 use crate::text::{counted, in_shell, quoted};
 
-/// Maximum number of skipped lines that are named one by one. Further ones are only counted.
+/// Maximum number of skipped lines that are named one by one. Further lines are only counted.
 const NAMED_MAX: u64 = 10;
 
 /// The audit logs to read.
@@ -42,7 +42,7 @@ impl Logs {
 
         let logs = self.logs.iter().map(|path| Log::open(path)).collect::<Result<Vec<_>, _>>()?;
         let mut others: Vec<PathBuf> = logs.iter().flat_map(Log::passed_over).collect();
-        let logs = each_once(logs).into_iter().map(|log| if follow { log.follow() } else { log });
+        let logs = remove_duplicates(logs).into_iter().map(|log| if follow { log.follow() } else { log });
         let merged = Merged::new(logs.collect());
         if merged.reads_stdout() {
             return Err(usage(
@@ -54,20 +54,20 @@ impl Logs {
         others.sort_unstable();
         others.dedup();
         if !others.is_empty() {
-            warn(&passed_over_text(&others));
+            warn(&describe_passed_over(&others));
         }
 
         Ok(Reader {
             merged,
             selector: Selector::new(filter),
             window: Window::default(),
-            counts: Counts::default(),
+            counts: ReadCounts::default(),
         })
     }
 }
 
-/// Removes duplicate files, so that each is read once, however often it is named.
-fn each_once(logs: Vec<Log>) -> Vec<Log> {
+/// Removes duplicate files, so that a file that is named twice is read once.
+fn remove_duplicates(logs: Vec<Log>) -> Vec<Log> {
     let mut kept: Vec<Log> = Vec::with_capacity(logs.len());
     for mut log in logs {
         for earlier in &kept {
@@ -90,18 +90,20 @@ pub(super) struct Reader {
     pub(super) merged: Merged,
     pub(super) selector: Selector,
     window: Window,
-    counts: Counts,
+    counts: ReadCounts,
 }
 
-/// What a [`Reader`] has come across so far.
+/// The lines and records that a [`Reader`] has seen so far.
 #[derive(Debug, Default)]
-struct Counts {
+struct ReadCounts {
     skipped: u64,
-    /// Number of records that follow other text in their line, and the first such text.
+    /// Number of records that follow other text in their line.
     prefixed: u64,
+    /// The text before the first such record.
     prefix: String,
-    /// Number of records that were read, and of those that the filter selected.
+    /// Number of records that were read.
     read: u64,
+    /// Number of records that the filter selected.
     selected: u64,
 }
 
@@ -158,17 +160,16 @@ impl Reader {
             warn(&format!("{} lines in all were no records and were skipped", self.counts.skipped));
         }
         if self.counts.prefixed > 0 {
-            warn(&prefixed_text(self.counts.prefixed, &self.counts.prefix));
+            warn(&describe_prefixed(self.counts.prefixed, &self.counts.prefix));
         }
         if self.window.late() > 0 {
-            warn(&not_by_time(self.window.late()));
+            warn(&describe_late_records(self.window.late()));
         }
 
         self.counts.skipped
     }
 
-    /// Fails if nothing that a server wrote was read. A server that has rejected nothing leaves an empty file, or only its
-    /// own log.
+    /// Fails if the input has no line from a server. A server that has rejected nothing leaves an empty file, or only its container log.
     pub(super) fn check_is_log(&self) -> Result<(), Failure> {
         let is_empty_file = self.counts.skipped == 0 && !self.merged.logs().any(Log::is_stream);
         if is_empty_file || self.merged.logs().any(Log::has_server_log) {
@@ -178,7 +179,7 @@ impl Reader {
         }
     }
 
-    /// Fails if a result has no records, although those that can't be read might belong to it.
+    /// Fails if a result is empty, although unreadable records might belong to the result.
     pub(super) fn check_empty_result(&self, records: u64) -> Result<(), Failure> {
         let unreadable: u64 = self.merged.logs().map(Log::unreadable).sum();
         if records > 0 || unreadable == 0 {
@@ -208,12 +209,15 @@ impl Reader {
     /// Warns if no record was selected.
     pub(super) fn warn_of_nothing(&self) {
         if self.counts.selected == 0 {
-            warn(&(no_record_fits(self.counts.read) + &only_warned(&self.selector.filter.warnings)));
+            warn(
+                &(describe_empty_selection(self.counts.read)
+                    + &explain_missing_warnings(&self.selector.filter.warnings)),
+            );
         }
     }
 }
 
-fn prefixed_text(count: u64, prefix: &str) -> String {
+fn describe_prefixed(count: u64, prefix: &str) -> String {
     let (records, stand) = if count == 1 { ("record", "stands") } else { ("records", "stand") };
     format!(
         "{count} {records} {stand} behind other text, which is passed over: {} for instance",
@@ -221,7 +225,7 @@ fn prefixed_text(count: u64, prefix: &str) -> String {
     )
 }
 
-fn passed_over_text(paths: &[PathBuf]) -> String {
+fn describe_passed_over(paths: &[PathBuf]) -> String {
     let are = if paths.len() == 1 { "is" } else { "are" };
     let names = paths.iter().map(|path| in_shell(&path.to_string_lossy())).collect::<Vec<_>>().join(", ");
     format!(
@@ -231,7 +235,7 @@ fn passed_over_text(paths: &[PathBuf]) -> String {
 }
 
 /// Explains why records with these warnings may be missing in the log.
-fn only_warned(ids: &[&str]) -> String {
+fn explain_missing_warnings(ids: &[&str]) -> String {
     let (are, reject) = match ids {
         [] => return String::new(),
         [_] => ("is a warning, which", "rejects"),
@@ -241,7 +245,7 @@ fn only_warned(ids: &[&str]) -> String {
     format!("; {ids} {are} {reject} nothing: what was allowed is in the log only with --audit all")
 }
 
-fn not_by_time(late: u64) -> String {
+fn describe_late_records(late: u64) -> String {
     let (records, are) = if late == 1 { ("record", "is") } else { ("records", "are") };
     format!(
         "{late} {records} came too late to be sorted by time, and {are} listed after newer ones. If these are \
@@ -249,7 +253,7 @@ fn not_by_time(late: u64) -> String {
     )
 }
 
-fn no_record_fits(read: u64) -> String {
+fn describe_empty_selection(read: u64) -> String {
     match read {
         0 => "the log has no records".to_owned(),
         1 => "no record fits: the one in the log isn't of those that the flags select".to_owned(),
@@ -273,24 +277,27 @@ mod tests {
         for (read, part) in
             [(0, "the log has no records"), (1, "the one in the log"), (7, "none of the 7 in the log")]
         {
-            assert!(no_record_fits(read).contains(part), "{}", no_record_fits(read));
+            assert!(describe_empty_selection(read).contains(part), "{}", describe_empty_selection(read));
         }
 
-        assert!(not_by_time(1).starts_with("1 record came"));
-        assert!(not_by_time(2).starts_with("2 records came"));
+        assert!(describe_late_records(1).starts_with("1 record came"));
+        assert!(describe_late_records(2).starts_with("2 records came"));
     }
 
     #[test]
     fn warnings_use_singular_and_plural() {
         assert!(
-            prefixed_text(1, "[pod/a/b]")
+            describe_prefixed(1, "[pod/a/b]")
                 .starts_with("1 record stands behind other text, which is passed over: \"[pod")
         );
-        assert!(prefixed_text(2, "x").starts_with("2 records stand"));
-        assert_eq!(only_warned(&[]), "");
+        assert!(describe_prefixed(2, "x").starts_with("2 records stand"));
+        assert_eq!(explain_missing_warnings(&[]), "");
         assert!(
-            only_warned(&["even-voters"]).starts_with("; even-voters is a warning, which rejects nothing")
+            explain_missing_warnings(&["even-voters"])
+                .starts_with("; even-voters is a warning, which rejects nothing")
         );
-        assert!(only_warned(&["a", "b"]).starts_with("; a, b are warnings, which reject nothing"));
+        assert!(
+            explain_missing_warnings(&["a", "b"]).starts_with("; a, b are warnings, which reject nothing")
+        );
     }
 }

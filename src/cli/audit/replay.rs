@@ -22,7 +22,7 @@ use super::reader::Logs;
 use super::select::Selection;
 use super::table::{Column, Row, Table};
 
-/// Decisions of `/validate`, which are final. What `/mutate` found is in the log before them.
+/// The final decisions, which `/validate` makes. The findings of `/mutate` precede these in the audit log.
 const VALIDATED: [Decision; 3] = [Decision::Rejected, Decision::Warned, Decision::Allowed];
 
 /// The flags of `audit replay`.
@@ -64,6 +64,7 @@ enum Output {
 /// Validates the records again, and prints the verdicts that changed.
 pub(super) fn run(args: &Args) -> Result<(), Failure> {
     args.rules.check().map_err(usage)?;
+
     let mut settings = args.rules.levels.review_settings(&args.allowed)?;
     settings.rules = args.rules.settings(None);
     let mut for_controller = settings.clone();
@@ -73,6 +74,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     let mut filter = args.selection.filter()?;
     filter.decisions = args.selection.decisions(&VALIDATED);
     let mut reader = args.logs.open(filter, false)?;
+
     let mut counts = Counts::default();
     let mut printer = Printer::new(args.output);
     written(printer.begin())?;
@@ -102,7 +104,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     if counts.now_accepted + counts.now_rejected > 0 { Err(Failure::Reported(1)) } else { Ok(()) }
 }
 
-fn describe(counts: &Counts) -> String {
+fn describe_counts(counts: &Counts) -> String {
     let mut text = format!(
         "{} validated again: {} as before, {} would be accepted now, {} would be rejected now, {} rejected by \
          other rules\n",
@@ -126,15 +128,18 @@ fn describe(counts: &Counts) -> String {
     text
 }
 
-fn row(difference: &Difference<'_>) -> Row {
+fn difference_row(difference: &Difference<'_>) -> Row {
     let change = match difference.change {
         Change::NowAccepted => "accepted",
         Change::NowRejected => "rejected",
         Change::OtherRules => "other rules",
     };
+
     let entry = difference.entry;
-    let (time, user) = (entry.time.to_the_second(), entry.user.name.clone());
+    let time = entry.time.to_the_second();
+    let user = entry.user.name.clone();
     let cells = vec![time, short_uid(entry), entry.operation(), entry.object(), user, change.to_owned()];
+
     let gone = difference.gone.iter().map(|rule| format!("-{rule}"));
     let new = difference.new.iter().map(|rule| format!("+{rule}"));
     Row { cells, words: gone.chain(new).collect() }
@@ -170,7 +175,7 @@ impl Printer {
 
     fn print(&mut self, difference: &Difference<'_>) -> io::Result<()> {
         match self {
-            Self::Table(table) => table.row(row(difference)),
+            Self::Table(table) => table.row(difference_row(difference)),
             Self::Yaml { out, is_first } => {
                 let separator = if std::mem::take(is_first) { "\n" } else { "" };
                 write!(out, "{separator}{}", yaml_item(difference).map_err(io::Error::other)?)
@@ -186,7 +191,7 @@ impl Printer {
         match self {
             Self::Table(table) => {
                 table.settle()?;
-                table.below(&describe(counts))
+                table.below(&describe_counts(counts))
             }
             Self::Yaml { out, is_first } => {
                 let summary = yaml(&serde_json::json!({"summary": WithFormerKeys::new(counts)}))

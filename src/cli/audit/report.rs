@@ -20,11 +20,11 @@ use super::select::Selection;
 use super::summary::{FINAL, summarize};
 use super::{OUTPUT, how_many};
 
-/// Maximum size of the records in the page, whatever `--limit` allows: they stay in memory until the page is written.
+/// Maximum size of the records in the page, whatever `--limit` allows, because all records stay in memory until the page is written.
 const BYTES_MAX: usize = 256 * 1024 * 1024;
 
 /// File mode of the page, the same as the log's: the owner writes, the group reads.
-const MODE: u32 = 0o640;
+const FILE_MODE: u32 = 0o640;
 
 /// The flags of `audit report`.
 #[derive(Debug, clap::Args)]
@@ -87,7 +87,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     print_result(args, &summary, &newest)
 }
 
-/// Explains why the page must not be written to a path. Returns `None` if it may.
+/// Explains why the page must not be written to a path. Returns `None` if the path is safe.
 fn conflict_with_log(logs: &Merged, html: &Path) -> Option<&'static str> {
     if html.as_os_str() == "-" {
         None
@@ -100,8 +100,7 @@ fn conflict_with_log(logs: &Merged, html: &Path) -> Option<&'static str> {
     }
 }
 
-/// Writes the page to a temporary file next to `html`, and renames that when it is complete. Writes directly to a path
-/// that exists and is no regular file.
+/// Writes the page to a temporary file next to `html`, and renames the complete file. Writes directly to a path that exists and is no regular file.
 fn write(html: &Path, report: &Report<'_>) -> io::Result<()> {
     if fs::metadata(html).is_ok_and(|found| !found.is_file()) {
         return write_to(OpenOptions::new().write(true).open(html)?, report);
@@ -109,7 +108,7 @@ fn write(html: &Path, report: &Report<'_>) -> io::Result<()> {
 
     let html = fs::canonicalize(html).unwrap_or_else(|_| html.to_owned());
     let temporary = html.with_added_extension(process::id().to_string());
-    let file = OpenOptions::new().write(true).create(true).truncate(true).mode(MODE).open(&temporary);
+    let file = OpenOptions::new().write(true).create(true).truncate(true).mode(FILE_MODE).open(&temporary);
     let written = file.and_then(|file| write_to(file, report)).and_then(|()| fs::rename(&temporary, &html));
     if written.is_err() {
         // If the file was never created, there is nothing to remove.

@@ -20,37 +20,37 @@ use crate::telemetry::warn;
 use crate::text::in_shell;
 
 /// Help heading of these flags.
-const WHICH: &str = "Which records (several values: a,b or the flag again)";
+const SELECTION_HEADING: &str = "Which records (several values: a,b or the flag again)";
 
 /// The flags that select records. A record matches all flags, and one of the values of a repeated flag.
 #[derive(Debug, Default, clap::Args)]
 pub(super) struct Selection {
     /// Not older than 2h or 7d, or than a time: 2026-11-29T16:00:00Z, 2026-11-29 (UTC)
-    #[arg(long, value_name = "TIME", help_heading = WHICH, value_parser = time, allow_hyphen_values = true)]
+    #[arg(long, value_name = "TIME", help_heading = SELECTION_HEADING, value_parser = parse_time, allow_hyphen_values = true)]
     since: Option<Timestamp>,
     /// Older than this. For all records of the 29th: --since 2026-11-29 --until 2026-11-30
-    #[arg(long, value_name = "TIME", help_heading = WHICH, value_parser = time, allow_hyphen_values = true)]
+    #[arg(long, value_name = "TIME", help_heading = SELECTION_HEADING, value_parser = parse_time, allow_hyphen_values = true)]
     until: Option<Timestamp>,
     /// Namespace of the object. In this flag and the next three, * means any text
-    #[arg(long, short, value_name = "NAMESPACE", help_heading = WHICH, value_delimiter = ',')]
+    #[arg(long, short, value_name = "NAMESPACE", help_heading = SELECTION_HEADING, value_delimiter = ',')]
     namespace: Vec<String>,
     /// All namespaces, which is the default
-    #[arg(long, short = 'A', conflicts_with = "namespace", help_heading = WHICH, hide = true)]
+    #[arg(long, short = 'A', conflicts_with = "namespace", help_heading = SELECTION_HEADING, hide = true)]
     all_namespaces: bool,
     /// Name of the object
-    #[arg(long, value_name = "NAME", help_heading = WHICH, value_delimiter = ',')]
+    #[arg(long, value_name = "NAME", help_heading = SELECTION_HEADING, value_delimiter = ',')]
     name: Vec<String>,
     /// User who sent the request
-    #[arg(long, value_name = "USER", help_heading = WHICH)]
+    #[arg(long, value_name = "USER", help_heading = SELECTION_HEADING)]
     user: Vec<String>,
     /// Rule that was broken, or warning that was given
-    #[arg(long, value_name = "RULE", help_heading = WHICH, value_delimiter = ',', value_parser = TextParser::RECORDED, hide_possible_values = true)]
+    #[arg(long, value_name = "RULE", help_heading = SELECTION_HEADING, value_delimiter = ',', value_parser = TextParser::RECORDED, hide_possible_values = true)]
     rule: Vec<String>,
     /// UID of the review, or the beginning of it
-    #[arg(long, value_name = "UID", help_heading = WHICH, value_delimiter = ',')]
+    #[arg(long, value_name = "UID", help_heading = SELECTION_HEADING, value_delimiter = ',')]
     uid: Vec<String>,
     /// Decision. rejected includes what the CRD rejected. found means that /mutate found mistakes, and left the rejection to the CRD or /validate
-    #[arg(long, value_name = "DECISION", help_heading = WHICH, value_delimiter = ',')]
+    #[arg(long, value_name = "DECISION", help_heading = SELECTION_HEADING, value_delimiter = ',')]
     decision: Vec<Decided>,
 }
 
@@ -73,7 +73,7 @@ impl From<Decided> for Decision {
     }
 }
 
-fn time(text: &str) -> Result<Timestamp, &'static str> {
+fn parse_time(text: &str) -> Result<Timestamp, &'static str> {
     // All flags use the same current time: in `--since 2h --until 2h`, both times are equal.
     static NOW: LazyLock<Timestamp> = LazyLock::new(Timestamp::now);
     moment(text, *NOW).ok_or(
@@ -83,7 +83,7 @@ fn time(text: &str) -> Result<Timestamp, &'static str> {
 }
 
 impl Selection {
-    /// Returns the decisions that the flags name, or `usual` if they name none.
+    /// Returns the decisions that the flags name, or `usual` if `--decision` isn't given.
     pub(super) fn decisions(&self, usual: &[Decision]) -> Vec<Decision> {
         if self.decision.is_empty() {
             usual.to_vec()
@@ -95,9 +95,9 @@ impl Selection {
     /// Returns a filter for everything but the decision.
     pub(super) fn filter(&self) -> Result<Filter, Failure> {
         if let (Some(since), Some(until)) = (self.since, self.until) {
-            in_order(since, until).map_err(Failure::Usage)?;
+            check_time_order(since, until).map_err(Failure::Usage)?;
         }
-        for remark in self.rule.iter().filter_map(|rule| no_rule(rule)) {
+        for remark in self.rule.iter().filter_map(|rule| explain_unknown_rule(rule)) {
             warn(&format!("--rule: {remark}"));
         }
 
@@ -110,7 +110,7 @@ impl Selection {
             namespaces: if self.all_namespaces { Vec::new() } else { patterns(&self.namespace) },
             names: patterns(&self.name),
             users: self.user.iter().flat_map(|user| whole_and_parts(user)).map(Pattern::from).collect(),
-            warnings: rules.iter().flat_map(warnings).collect(),
+            warnings: rules.iter().flat_map(select_warnings).collect(),
             rules,
             uids: self.uid.clone(),
         })
@@ -157,8 +157,8 @@ impl Selection {
     }
 }
 
-/// Checks that records can lie between two times. The error explains why none can.
-fn in_order(since: Timestamp, until: Timestamp) -> Result<(), String> {
+/// Checks that `--since` is before `--until`, so that a record can match both.
+fn check_time_order(since: Timestamp, until: Timestamp) -> Result<(), String> {
     match since.cmp(&until) {
         Ordering::Less => Ok(()),
         Ordering::Greater => Err(format!(
@@ -166,13 +166,13 @@ fn in_order(since: Timestamp, until: Timestamp) -> Result<(), String> {
         )),
         Ordering::Equal => Err(format!(
             "--since and --until are both {since}, and --until is exclusive: no record can be both, {}",
-            later(until)
+            suggest_later_until(until)
         )),
     }
 }
 
 /// Suggests a later `--until`, which includes the given time. Midnight probably comes from a date without a time.
-fn later(until: Timestamp) -> String {
+fn suggest_later_until(until: Timestamp) -> String {
     let until = until.to_zoned(TimeZone::UTC);
     match until.date().tomorrow() {
         Ok(day) if until.time() == Time::midnight() => format!("write --until {day} for the whole day"),
@@ -180,24 +180,27 @@ fn later(until: Timestamp) -> String {
     }
 }
 
-/// Returns a value of `--user` whole, and its parts between commas. A distinguished name is one user with commas in it;
+/// Returns a value of `--user` whole, and split at commas. A distinguished name is one user that contains commas;
 /// otherwise commas separate several users.
 fn whole_and_parts(user: &str) -> Vec<&str> {
-    let parts = user.split(',').filter(|_| user.contains(','));
-    std::iter::once(user).chain(parts).collect()
+    let mut users = vec![user];
+    if user.contains(',') {
+        users.extend(user.split(','));
+    }
+    users
 }
 
 /// Returns the warnings that a pattern selects. A pattern that matches a rule selects only rules: `*` means any rule
 /// that was broken.
-fn warnings(pattern: &Pattern) -> Vec<&'static str> {
+fn select_warnings(pattern: &Pattern) -> Vec<&'static str> {
     if RULES.iter().any(|rule| pattern.takes(rule.id)) {
         return Vec::new();
     }
     WARNINGS.iter().map(|warning| warning.id).filter(|id| pattern.takes(id)).collect()
 }
 
-/// Explains why no record of this release has this rule. Returns `None` if records can have it.
-fn no_rule(rule: &str) -> Option<String> {
+/// Explains why no record of this release can have a rule. Returns `None` for a rule that records can have.
+fn explain_unknown_rule(rule: &str) -> Option<String> {
     let id = without_brackets(rule);
     if OWN.iter().any(|own| own.id == id) {
         return Some(format!("{id} is said by lint alone, of files: no record has it"));
@@ -234,8 +237,8 @@ mod tests {
 
     #[test]
     fn invalid_time_error_shows_how_to_write_one() {
-        assert!(time("2h").is_ok());
-        assert!(time("yesterday").unwrap_err().contains("2h"));
+        assert!(parse_time("2h").is_ok());
+        assert!(parse_time("yesterday").unwrap_err().contains("2h"));
     }
 
     #[test]
@@ -248,7 +251,7 @@ mod tests {
             ("even-voters", ""),
             ("syntax", "said by lint alone"),
         ] {
-            let text = no_rule(rule).unwrap_or_default();
+            let text = explain_unknown_rule(rule).unwrap_or_default();
             assert!(text.contains(remark), "{rule}: {text}");
             assert_eq!(text.is_empty(), remark.is_empty(), "{rule}: {text}");
         }
@@ -259,9 +262,9 @@ mod tests {
         for (pattern, expected) in
             [("ports", &[][..]), ("*", &[]), ("even-voters", &["even-voters"]), ("no-such", &[])]
         {
-            assert_eq!(warnings(&Pattern::from(pattern)), expected, "{pattern}");
+            assert_eq!(select_warnings(&Pattern::from(pattern)), expected, "{pattern}");
         }
-        assert_eq!(warnings(&Pattern::from("even-*")).len(), 2);
+        assert_eq!(select_warnings(&Pattern::from("even-*")).len(), 2);
     }
 
     #[test]

@@ -104,7 +104,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
         let is_by_crd =
             recorded.entry.decision == Decision::Found && by_crd.contains(&recorded.entry.time.at);
         let text = match args.output {
-            Output::Text => text(recorded, is_by_crd, style)?,
+            Output::Text => format_record(recorded, is_by_crd, style)?,
             Output::Json => String::from_utf8_lossy(recorded.line()).into_owned() + "\n",
             Output::Yaml => format!("---\n{}", document(recorded)?),
         };
@@ -138,17 +138,19 @@ fn check_unique(asked: &str, uids: &[String]) -> Result<(), Failure> {
 }
 
 /// Formats a record for people.
-fn text(recorded: &Recorded, is_by_crd: bool, style: Style) -> Result<String, Failure> {
-    let (entry, Evidence { manifest, manifest_bytes, before }) = (&recorded.entry, recorded.evidence());
-    let mut text = facts(entry, is_by_crd, recorded.describe_levels());
-    text += &block("Warnings", entry.warnings.iter().map(|warning| escaped(warning)));
-    text += &block("Stored before", before.iter().flatten().map(stored));
+fn format_record(recorded: &Recorded, is_by_crd: bool, style: Style) -> Result<String, Failure> {
+    let entry = &recorded.entry;
+    let Evidence { manifest, manifest_bytes, before } = recorded.evidence();
+
+    let mut text = format_facts(entry, is_by_crd, recorded.describe_levels());
+    text += &format_block("Warnings", entry.warnings.iter().map(|warning| escaped(warning)));
+    text += &format_block("Stored before", before.iter().flatten().map(stored));
 
     match manifest {
         Some(manifest) => {
-            text = text + "Manifest:\n" + &underlined(&yaml(&manifest)?, recorded, style) + "\n";
+            text = text + "Manifest:\n" + &underline_violations(&yaml(&manifest)?, recorded, style) + "\n";
         }
-        None => text += &block("Violations", entry.violations.iter().map(sentence)),
+        None => text += &format_block("Violations", entry.violations.iter().map(sentence)),
     }
 
     if let Some(bytes) = manifest_bytes {
@@ -165,30 +167,37 @@ fn text(recorded: &Recorded, is_by_crd: bool, style: Style) -> Result<String, Fa
     Ok(text)
 }
 
-/// Returns the manifest with its violations underlined. Lists the violations before the manifest if that can't be
-/// parsed.
-fn underlined(yaml: &str, recorded: &Recorded, style: Style) -> String {
+/// Returns the manifest with its violations underlined. If the manifest can't be parsed, lists the violations before the manifest.
+fn underline_violations(yaml: &str, recorded: &Recorded, style: Style) -> String {
     let source = Source::new("manifest", yaml);
     let file = manifest::read(source.text());
     let Some(root) = file.documents.first().map(|document| document.root(source.text())) else {
-        return block("Violations", recorded.entry.violations.iter().map(sentence)) + yaml;
+        return format_block("Violations", recorded.entry.violations.iter().map(sentence)) + yaml;
     };
 
-    let locate = |Explained { found, sentence, is_at_key }| {
-        let place = root.at_field(&found.field);
-        let place = if is_at_key { place.at_key() } else { place };
-        Finding::at_field(Level::Error, &found.rule, &found.field, sentence, place)
-    };
-    let findings: Vec<Finding> = recorded.explain_violations().into_iter().map(locate).collect();
+    let findings: Vec<Finding> = recorded
+        .explain_violations()
+        .into_iter()
+        .map(|explained| locate_violation(root, explained))
+        .collect();
     annotated(&source, &findings, style)
 }
 
-/// Formats a violation as kubectl shows it: the message ends with the rule's id.
+fn locate_violation(
+    root: manifest::Part<'_>,
+    Explained { found, sentence, is_at_key }: Explained<'_>,
+) -> Finding {
+    let place = root.at_field(&found.field);
+    let place = if is_at_key { place.at_key() } else { place };
+    Finding::at_field(Level::Error, &found.rule, &found.field, sentence, place)
+}
+
+/// Formats a violation as kubectl does: the message ends with the rule's id.
 fn sentence(Found { field, message, .. }: &Found) -> String {
     format!("{}: {}", escaped(field), escaped(message))
 }
 
-fn facts(entry: &Entry, is_by_crd: bool, levels: String) -> String {
+fn format_facts(entry: &Entry, is_by_crd: bool, levels: String) -> String {
     let code = entry.code.map(|code| format!(" (code {code})")).unwrap_or_default();
     let generation = entry.object.generation.map(|number| number.to_string()).unwrap_or_default();
     let facts = [
@@ -212,7 +221,7 @@ fn facts(entry: &Entry, is_by_crd: bool, levels: String) -> String {
     lines(given.map(|(name, value)| format!("{:<12} {}", format!("{name}:"), escaped(&value))))
 }
 
-fn block(name: &str, lines: impl Iterator<Item = String>) -> String {
+fn format_block(name: &str, lines: impl Iterator<Item = String>) -> String {
     let text = self::lines(lines.map(|line| format!("  {line}")));
     if text.is_empty() { text } else { format!("{name}:\n{text}") }
 }

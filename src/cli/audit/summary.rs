@@ -60,7 +60,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     reader.warn_of_nothing();
 
     let text = match args.output {
-        Output::Text => text(&summary, args.top, terminal_width()),
+        Output::Text => format_summary(&summary, args.top, terminal_width()),
         Output::Json => pretty_json(&object)?,
         Output::Yaml => printable_yaml(&object)?,
     };
@@ -70,7 +70,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
 /// The final decisions about requests, which are counted by default.
 pub(super) const FINAL: [Decision; 2] = [Decision::Rejected, Decision::Warned];
 
-/// Counts the records, and hands on each that is counted.
+/// Counts the selected records, and passes each counted record to `keep`.
 pub(super) fn summarize(
     reader: &mut Reader,
     selection: &Selection,
@@ -82,7 +82,7 @@ pub(super) fn summarize(
 
     while let Some(recorded) = reader.next_record()? {
         if recorded.entry.is_crd_rejection() {
-            // Its record was added as `found`.
+            // The summary has already seen this record with the decision `found`.
             summary.count(&recorded.entry);
         } else if !summary.add(&recorded.entry) {
             continue;
@@ -94,8 +94,8 @@ pub(super) fn summarize(
     Ok(summary)
 }
 
-fn text(summary: &Summary, top: usize, terminal: Option<usize>) -> String {
-    let mut text = opening(summary);
+fn format_summary(summary: &Summary, top: usize, terminal: Option<usize>) -> String {
+    let mut text = format_header(summary);
     for (title, tally) in [
         ("By rule", &summary.rules),
         ("By changed level", &summary.levels),
@@ -104,13 +104,13 @@ fn text(summary: &Summary, top: usize, terminal: Option<usize>) -> String {
         ("By object", &summary.objects),
     ] {
         let name_max = if terminal.is_some() { NAME_MAX } else { usize::MAX };
-        text += &lines(title, &ranked(tally, top, name_max), terminal);
+        text += &format_chart(title, &rank_names(tally, top, name_max), terminal);
     }
 
-    text + &over_time(&summary.times, terminal)
+    text + &format_timeline(&summary.times, terminal)
 }
 
-fn opening(summary: &Summary) -> String {
+fn format_header(summary: &Summary) -> String {
     let mut text = match (&summary.first, &summary.last) {
         (Some(first), Some(last)) => {
             format!("{}, {} to {}", counted(summary.records, "record"), first.text, last.text)
@@ -135,13 +135,13 @@ fn opening(summary: &Summary) -> String {
 }
 
 /// Returns the `top` most frequent names with their counts, and one line for all others.
-fn ranked(tally: &Tally, top: usize, name_max: usize) -> Vec<(String, u64)> {
+fn rank_names(tally: &Tally, top: usize, name_max: usize) -> Vec<(String, u64)> {
     let rows = tally.rows();
-    // Showing one more name takes no more room than a line that counts it.
+    // One more name takes no more room than the line for the others.
     let has_one_more = tally.folded() == 0 && rows.len() == top + 1;
     let top = if has_one_more { top + 1 } else { top };
     let mut lines: Vec<(String, u64)> =
-        rows.iter().take(top).map(|row| (named(&row.name, name_max), row.count)).collect();
+        rows.iter().take(top).map(|row| (format_name(&row.name, name_max), row.count)).collect();
     let more = rows.get(top..).unwrap_or_default();
 
     let others = more.iter().map(|row| row.count).sum::<u64>() + tally.folded();
@@ -153,20 +153,20 @@ fn ranked(tally: &Tally, top: usize, name_max: usize) -> Vec<(String, u64)> {
     lines
 }
 
-fn named(name: &str, most: usize) -> String {
+fn format_name(name: &str, most: usize) -> String {
     if name.is_empty() { "(none)".to_owned() } else { shortened(&escaped(name), most) }
 }
 
-fn over_time(times: &Timeline, terminal: Option<usize>) -> String {
+fn format_timeline(times: &Timeline, terminal: Option<usize>) -> String {
     let (seconds, spans) = times.at_most(SPANS_MAX);
     let title = format!("By {}", span_name(seconds));
     let minutes = |span: &Span| span.start.to_string().replace(":00Z", "Z");
     let rows: Vec<_> = spans.iter().map(|span| (minutes(span), span.count)).collect();
-    lines(&title, &rows, terminal)
+    format_chart(&title, &rows, terminal)
 }
 
 /// Formats lines of name, count and bar. Bars are shortened to fit the terminal.
-fn lines(title: &str, rows: &[(String, u64)], terminal: Option<usize>) -> String {
+fn format_chart(title: &str, rows: &[(String, u64)], terminal: Option<usize>) -> String {
     if rows.is_empty() {
         return String::new();
     }
@@ -182,14 +182,15 @@ fn lines(title: &str, rows: &[(String, u64)], terminal: Option<usize>) -> String
 
     let mut text = format!("\n{title}\n");
     for (name, count) in rows {
-        let line = format!("  {name:name_width$}  {count:>count_width$}  {}", bar(*count, most, longest));
+        let line =
+            format!("  {name:name_width$}  {count:>count_width$}  {}", draw_bar(*count, most, longest));
         let _ = writeln!(text, "{}", line.trim_end());
     }
     text
 }
 
 /// Returns a bar of blocks, in steps of an eighth. `longest` is the length of the bar for `most`.
-fn bar(count: u64, most: u64, longest: usize) -> String {
+fn draw_bar(count: u64, most: u64, longest: usize) -> String {
     const EIGHTHS: [&str; 8] = ["", "▏", "▎", "▍", "▌", "▋", "▊", "▉"];
     let whole = u128::from(most.max(1));
     let eighths = (u128::from(count) * longest as u128 * 8).div_ceil(whole);
@@ -209,9 +210,9 @@ mod tests {
             (0, 8, String::new()),
             (1, 1_000_000, "▏".into()),
         ] {
-            assert_eq!(bar(count, most, 30), expected, "{count}/{most}");
+            assert_eq!(draw_bar(count, most, 30), expected, "{count}/{most}");
         }
-        assert_eq!(bar(u64::MAX, u64::MAX, 30).chars().count(), 30);
+        assert_eq!(draw_bar(u64::MAX, u64::MAX, 30).chars().count(), 30);
     }
 
     #[test]
@@ -220,7 +221,7 @@ mod tests {
         for (terminal, widest) in
             [(None, 2 + 43 + 2 + 4 + 2 + 30), (Some(200), 83), (Some(60), 60), (Some(20), 51)]
         {
-            let text = lines("By user", &rows, terminal);
+            let text = format_chart("By user", &rows, terminal);
             assert_eq!(
                 text.lines().map(|line| line.chars().count()).max(),
                 Some(widest),
@@ -238,10 +239,10 @@ mod tests {
 
         let lines =
             [("a", 2), ("(none)", 1), ("(2 others)", 2)].map(|(name, count)| (name.to_owned(), count));
-        assert_eq!(ranked(&tally, 2, 9), lines);
+        assert_eq!(rank_names(&tally, 2, 9), lines);
 
         tally.add(&"x".repeat(60));
-        assert_eq!(ranked(&tally, 9, 9)[4].0, "xxxx…xxxx");
+        assert_eq!(rank_names(&tally, 9, 9)[4].0, "xxxx…xxxx");
     }
 
     #[test]
@@ -255,10 +256,14 @@ mod tests {
         let expected = format!(
             "\nBy hour\n  2026-11-29T16:00Z  1  {bar}\n  2026-11-29T17:00Z  0\n  2026-11-29T18:00Z  1  {bar}\n"
         );
-        assert_eq!(over_time(&times, None), expected);
+        assert_eq!(format_timeline(&times, None), expected);
 
         times.add("2027-11-29T18:00:00Z".parse().unwrap());
-        assert!(over_time(&times, None).starts_with("\nBy 28 days\n"), "{}", over_time(&times, None));
-        assert_eq!(over_time(&Timeline::default(), None), "");
+        assert!(
+            format_timeline(&times, None).starts_with("\nBy 28 days\n"),
+            "{}",
+            format_timeline(&times, None)
+        );
+        assert_eq!(format_timeline(&Timeline::default(), None), "");
     }
 }

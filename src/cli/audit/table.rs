@@ -6,18 +6,18 @@ use crate::text::{escaped, shortened};
 use crate::util::table::aligned;
 
 /// Number of rows from which the widths of the columns are computed.
-const MEASURED_MAX: usize = 500;
+const MEASURED_ROWS_MAX: usize = 500;
 
 /// Minimum width of the last column.
-const LAST_MIN: usize = 20;
+const LAST_WIDTH_MIN: usize = 20;
 
-/// Minimum width to which a column is narrowed: less text would be useless.
-const NARROWED_MIN: usize = 16;
+/// Minimum width to which a column is narrowed, because less text would be useless.
+const NARROWED_WIDTH_MIN: usize = 16;
 
 /// A column.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Column {
-    /// Its heading.
+    /// The text in the table's first line.
     pub(super) heading: &'static str,
     /// Maximum length of a cell, in characters.
     pub(super) most: usize,
@@ -30,7 +30,7 @@ pub(super) struct Column {
 impl Column {
     /// Returns a column whose cells may be cut, as long as the rest is useful.
     pub(super) const fn new(heading: &'static str, most: usize) -> Self {
-        Self { heading, most, least: NARROWED_MIN, short: str::to_owned }
+        Self { heading, most, least: NARROWED_WIDTH_MIN, short: str::to_owned }
     }
 
     /// Shortens the cells with a function if the output is a terminal.
@@ -38,16 +38,16 @@ impl Column {
         Self { short, ..self }
     }
 
-    /// Never cuts the cells, because a part of them would be useless.
+    /// Keeps the cells from being cut, because a part of a cell would be useless.
     pub(super) const fn whole(self) -> Self {
         Self { most: usize::MAX, least: usize::MAX, ..self }
     }
 }
 
-/// A row: a cell for each column but the last, and the words of the last column, of which as many are shown as fit.
+/// A row: a cell for each column but the last, and the words of the last column. Only the words that fit are shown.
 #[derive(Clone, Debug)]
 pub(super) struct Row {
-    /// The cells.
+    /// The cells of all columns but the last.
     pub(super) cells: Vec<String>,
     /// The words of the last column.
     pub(super) words: Vec<String>,
@@ -84,7 +84,7 @@ impl<W: Write> Table<W> {
         match &mut self.waiting {
             Some(waiting) => {
                 waiting.push(row);
-                if waiting.len() >= MEASURED_MAX { self.settle() } else { Ok(()) }
+                if waiting.len() >= MEASURED_ROWS_MAX { self.settle() } else { Ok(()) }
             }
             None => self.print(&row),
         }
@@ -114,7 +114,7 @@ impl<W: Write> Table<W> {
     /// Narrows the widest columns until the table fits the terminal.
     fn narrow(&mut self) {
         let Some(terminal) = self.terminal else { return };
-        while self.before_last() + LAST_MIN > terminal {
+        while self.before_last() + LAST_WIDTH_MIN > terminal {
             let fixed = self.widths.len().saturating_sub(1);
             let columns = self.widths.iter_mut().zip(&mut self.most).zip(self.columns).take(fixed);
             let may_be_cut = columns.filter(|((width, _), column)| **width > column.least);
@@ -138,10 +138,11 @@ impl<W: Write> Table<W> {
 
     fn print(&mut self, row: &Row) -> io::Result<()> {
         let before = self.before_last();
-        let room = self.terminal.map_or(usize::MAX, |terminal| terminal.saturating_sub(before).max(LAST_MIN));
+        let room =
+            self.terminal.map_or(usize::MAX, |terminal| terminal.saturating_sub(before).max(LAST_WIDTH_MIN));
         let cells = row.cells.iter().zip(&self.most).map(|(cell, most)| shortened(cell, *most));
         let mut cells: Vec<String> = cells.collect();
-        cells.push(fitting(&row.words, room));
+        cells.push(join_fitting_words(&row.words, room));
         self.print_cells(&cells)
     }
 
@@ -151,7 +152,7 @@ impl<W: Write> Table<W> {
 }
 
 /// Joins as many words as fit, and adds the number of the others. Always includes the first word.
-fn fitting(words: &[String], room: usize) -> String {
+fn join_fitting_words(words: &[String], room: usize) -> String {
     let mut text = String::new();
     for (at, word) in words.iter().enumerate() {
         let word = escaped(word);
@@ -273,10 +274,10 @@ mod tests {
             (12, "one +2"),
             (1, "one +2"),
         ] {
-            assert_eq!(fitting(&words, room), expected, "{room}");
+            assert_eq!(join_fitting_words(&words, room), expected, "{room}");
         }
 
-        assert_eq!(fitting(&[], 9), "");
+        assert_eq!(join_fitting_words(&[], 9), "");
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Says what is wrong with a file, what is missing because of that, and how to go on.
+//! Describes the damage of a file, the data that is lost, and the next step.
 
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
@@ -39,11 +39,11 @@ pub(super) const fn suspects(are_kept: bool) -> Suspects {
 #[derive(Debug, Default, clap::Args)]
 pub(super) struct WalArgs {
     /// Directory of the member's WAL, as in etcd's --wal-dir [default: member/wal in the data directory]
-    #[arg(long, value_name = "DIRECTORY", help_heading = DAMAGED, value_parser = wal_directory)]
+    #[arg(long, value_name = "DIRECTORY", help_heading = DAMAGED, value_parser = parse_wal_directory)]
     pub(super) wal_dir: Option<PathBuf>,
 }
 
-fn wal_directory(text: &str) -> Result<PathBuf, &'static str> {
+fn parse_wal_directory(text: &str) -> Result<PathBuf, &'static str> {
     let path = Path::new(text);
     path.is_dir().then(|| locate_wal(path)).ok_or("it is no directory: give the one with the .wal files")
 }
@@ -53,10 +53,14 @@ impl WalArgs {
         Witnesses::find(database, self.wal_dir.clone())
     }
 
-    /// Returns the command that saves the most.
+    /// Returns the `backup salvage` command for a source.
     pub(super) fn salvage_command(&self, source: &Path) -> String {
         let word = |path: &Path| escaped(&in_shell(&path.to_string_lossy()));
-        let flag = self.wal_dir.as_deref().map(|it| format!(" --wal-dir {}", word(it))).unwrap_or_default();
+        let flag = self
+            .wal_dir
+            .as_deref()
+            .map(|directory| format!(" --wal-dir {}", word(directory)))
+            .unwrap_or_default();
         format!("etcd-warden backup salvage {} salvaged.db{flag}", word(source))
     }
 
@@ -126,7 +130,7 @@ pub(super) fn announce_doubts(doubts: &[Doubt]) {
     }
 }
 
-/// Says that a file has nothing left.
+/// Describes a file that has no readable key.
 pub(super) fn describe_lost(file: &SnapshotFile) -> String {
     let loss = file.loss();
     let pages = describe_pages(&loss).map(|pages| format!(": {pages}")).unwrap_or_default();
@@ -136,12 +140,12 @@ pub(super) fn describe_lost(file: &SnapshotFile) -> String {
 
 pub(super) const USE_ANOTHER: &str = "Use the data directory of another member, or a backup";
 
-/// Ends a command that has read a file.
+/// Fails if the file that a command has read is damaged or in doubt.
 pub(super) fn conclude(file: Option<&SnapshotFile>) -> Result<(), Failure> {
     file.map_or(Ok(()), |file| conclude_with(&name(file), &file.loss(), &file.doubts))
 }
 
-/// Fails unless nothing speaks against a result.
+/// Fails if a loss or a doubt affects the result.
 pub(super) fn conclude_with(name: &str, loss: &Loss, doubts: &[Doubt]) -> Result<(), Failure> {
     let doubts: Vec<_> = doubts.iter().filter(|doubt| doubt.concerns_result()).collect();
     Err(Failure::Failed(match doubts.as_slice() {
@@ -168,7 +172,7 @@ pub(super) fn refuse_corrupt(file: &SnapshotFile) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Describes the first of these keys whose value seems overwritten. Each comes with the revision of its write.
+/// Describes the first key whose value seems overwritten. `keys` has each key with the revision of its write.
 pub(super) fn describe_suspect<'k>(
     file: Option<&SnapshotFile>,
     mut keys: impl Iterator<Item = (&'k [u8], i64)>,
@@ -187,7 +191,7 @@ pub(super) fn name(file: &SnapshotFile) -> String {
     escaped(&file.original.to_string_lossy())
 }
 
-fn list(items: impl ExactSizeIterator<Item = String>) -> String {
+fn join_limited(items: impl ExactSizeIterator<Item = String>) -> String {
     let more = items.len().saturating_sub(LISTED_MAX);
     let listed = items.take(LISTED_MAX).collect::<Vec<_>>().join(", ");
     if more == 0 { listed } else { format!("{listed} and {more} more") }
@@ -197,26 +201,31 @@ pub(super) fn describe_pages(loss: &Loss) -> Option<String> {
     match loss.pages.as_slice() {
         [] => None,
         [page] => Some(format!("page {page} is damaged or missing")),
-        pages => Some(format!("pages {} are damaged or missing", list(pages.iter().map(u64::to_string)))),
+        pages => {
+            Some(format!("pages {} are damaged or missing", join_limited(pages.iter().map(u64::to_string))))
+        }
     }
 }
 
-/// Lists revisions. A lost end is never among those that are only counted.
+/// Lists the missing revisions. A gap that is open at its end is always listed, however many gaps precede it.
 fn describe_gaps(gaps: &[RangeInclusive<i64>]) -> String {
-    let describe = |gap: &RangeInclusive<i64>| match (gap.start(), gap.end()) {
-        (first, last) if first == last => first.to_string(),
-        (first, last) => format!("{first} to {last}"),
-    };
     match gaps {
         [end] if *end.end() == i64::MAX => format!("{} and later", end.start()),
         [others @ .., end] if *end.end() == i64::MAX => {
             format!("{}, and at {} and later", describe_gaps(others), end.start())
         }
-        _ => list(gaps.iter().map(describe)),
+        _ => join_limited(gaps.iter().map(describe_gap)),
     }
 }
 
-/// Lists all suspect values that were kept, or the first ones that were dropped.
+fn describe_gap(gap: &RangeInclusive<i64>) -> String {
+    match (gap.start(), gap.end()) {
+        (first, last) if first == last => first.to_string(),
+        (first, last) => format!("{first} to {last}"),
+    }
+}
+
+/// Lists all suspect values if the values were kept, and only the first few if the values were dropped.
 fn describe_suspects(loss: &Loss) -> Vec<String> {
     let values =
         loss.suspects.iter().map(|(key, revision)| format!("{} at revision {revision}", printable(key)));
@@ -226,7 +235,7 @@ fn describe_suspects(loss: &Loss) -> Vec<String> {
 
     vec![format!(
         "these values look overwritten, and are left out: {}. If they may be right, add --keep-suspect",
-        list(values)
+        join_limited(values)
     )]
 }
 
@@ -234,6 +243,7 @@ pub(super) fn describe(loss: &Loss) -> Vec<String> {
     let roots = loss.is_behind_older_root.then(|| {
         "its older meta page leads to later writes: a page write was lost, or etcd's last commit was interrupted".to_owned()
     });
+
     let gaps = (!loss.gaps.is_empty()).then(|| {
         format!(
             "writes and deletions can be missing at revision {}. A key that was written then may be missing or \
@@ -247,23 +257,25 @@ pub(super) fn describe(loss: &Loss) -> Vec<String> {
          even if it was deleted later. backup get --salvage marks each key that is in doubt"
             .to_owned()
     });
+
     let parts = [
         ("lease", "leases"),
         ("authUsers", "users"),
         ("authRoles", "roles"),
         ("auth", "settings of authentication"),
     ];
-
     let parts: Vec<_> = parts
         .iter()
         .filter(|(bucket, _)| loss.lacks_end() || loss.buckets.contains(bucket))
-        .map(|it| it.1)
+        .map(|(_, name)| *name)
         .collect();
     let parts =
         (!parts.is_empty()).then(|| format!("these may be missing or outdated: {}", parts.join(", ")));
+
     let unlocated = loss.is_unlocated.then(|| {
         "its checksum is wrong, and nothing shows where the damage is: any key or value may have wrong bytes".to_owned()
     });
+
     let pages = describe_pages(loss).map(|pages| match loss.found {
         0 => pages,
         found => format!("{pages}. A search of the file has saved {}", counted(found, "change")),
@@ -276,19 +288,32 @@ pub(super) fn describe(loss: &Loss) -> Vec<String> {
         .collect()
 }
 
-/// Adds `damage` to the fields of a document, if there is any.
+/// Adds the field `damage` to a document, if anything is lost.
 pub(super) fn add_to_json(mut document: Value, loss: &Loss) -> Value {
-    if let Some(fields) = document.as_object_mut().filter(|_| !loss.is_empty()) {
-        let gap = |gap: &RangeInclusive<i64>| json!({"first": gap.start(), "last": Some(gap.end()).filter(|it| **it < i64::MAX)});
-        let suspect = |(key, revision): &(Vec<u8>, i64)| json!({"key": printable(key), "revision": revision});
-        let damage = json!({
-            "pages": loss.pages, "revisions": loss.gaps.iter().map(gap).collect::<Value>(), "foundChanges": loss.found,
-            "buckets": loss.buckets, "anyValue": loss.affects_any_value(),
-            "suspectValues": loss.suspects.iter().map(suspect).collect::<Value>(),
-        });
+    if loss.is_empty() {
+        return document;
+    }
+
+    let suspects =
+        loss.suspects.iter().map(|(key, revision)| json!({"key": printable(key), "revision": revision}));
+    let damage = json!({
+        "pages": loss.pages,
+        "revisions": loss.gaps.iter().map(gap_to_json).collect::<Value>(),
+        "foundChanges": loss.found,
+        "buckets": loss.buckets,
+        "anyValue": loss.affects_any_value(),
+        "suspectValues": suspects.collect::<Value>(),
+    });
+
+    if let Some(fields) = document.as_object_mut() {
         fields.insert("damage".to_owned(), damage);
     }
     document
+}
+
+fn gap_to_json(gap: &RangeInclusive<i64>) -> Value {
+    let last = (*gap.end() < i64::MAX).then_some(gap.end());
+    json!({"first": gap.start(), "last": last})
 }
 
 #[cfg(test)]

@@ -44,6 +44,7 @@ pub(super) async fn import(args: Args) -> Result<(), Failure> {
     let scratch = Scratch::create_in(args.scratch_dir.as_deref()).map_err(failed)?;
     let file = open_file(&args.file, &scratch, SalvageArgs::default(), &args.wal)?;
     let store = args.store.open().await?;
+
     let id =
         backup::import::import(&file, &store, &|done, all| show_bytes("uploading the snapshot", done, all))
             .await;
@@ -53,9 +54,10 @@ pub(super) async fn import(args: Args) -> Result<(), Failure> {
         ImportError::File(error) => unusable(&file.original, &error),
         other => failed(other),
     })?;
+
     let (command, words) = match &args.store.store {
         StoreName::Of(name) => {
-            let namespace = args.store.cluster.namespace().map(|it| vec!["-n".to_owned(), it.to_owned()]);
+            let namespace = args.store.cluster.namespace().map(|name| vec!["-n".to_owned(), name.to_owned()]);
             (
                 "restore",
                 [vec![name.clone()], namespace.unwrap_or_default(), args.store.cluster.flags()].concat(),

@@ -36,36 +36,39 @@ pub(super) struct Args {
 
 pub(super) async fn list(args: Args) -> Result<(), Failure> {
     let mut findings = Findings::default();
-    let result = async {
-        let catalog = Catalog::read(&args.store.open_existing().await?).await.map_err(failed)?;
-        findings = describe_all(&catalog);
-        let planned = plan(&catalog, LATEST, false).or_else(|refusal| match refusal {
-            // The backup of the present cluster works.
-            Refusal::Overshadowed { newest, .. } => {
-                findings.text = format!("{}Warning: {refusal}.\n", findings.text);
-                plan(&catalog, Moment { cluster: Some(newest.selector()), ..LATEST }, false)
-            }
-            other => Err(other),
-        });
-
-        let newest = match planned.map_err(failed)? {
-            Plan::Wal { history, fulls } => fulls.iter().map(|full| history.reach(full).1).max(),
-            Plan::Druid(chain) => Some(chain.newest().taken),
-        };
-        findings.newest = newest;
-        newest.map_or(Ok(()), |newest| args.monitor.check_age(newest))
-    };
-    let result = result.await;
+    let result = check_store(&args, &mut findings).await;
     args.monitor.print("list", findings, result)
+}
+
+/// Describes the store in `findings`. Fails if the newest state can't be recovered, or is too old.
+async fn check_store(args: &Args, findings: &mut Findings) -> Result<(), Failure> {
+    let catalog = Catalog::read(&args.store.open_existing().await?).await.map_err(failed)?;
+    *findings = describe_all(&catalog);
+
+    let planned = plan(&catalog, LATEST, false).or_else(|refusal| match refusal {
+        // The backup of the present cluster works.
+        Refusal::Overshadowed { newest, .. } => {
+            findings.text = format!("{}Warning: {refusal}.\n", findings.text);
+            plan(&catalog, Moment { cluster: Some(newest.selector()), ..LATEST }, false)
+        }
+        other => Err(other),
+    });
+
+    let newest = match planned.map_err(failed)? {
+        Plan::Wal { history, fulls } => fulls.iter().map(|full| history.reach(full).1).max(),
+        Plan::Druid(chain) => Some(chain.newest().taken),
+    };
+    findings.newest = newest;
+    newest.map_or(Ok(()), |newest| args.monitor.check_age(newest))
 }
 
 fn describe_all(catalog: &Catalog) -> Findings {
     let histories = catalog.select(None);
-    let mut text = histories.iter().map(|history| describe(history)).collect::<Vec<_>>().concat();
+    let mut text = histories.iter().map(|history| describe_timeline(history)).collect::<Vec<_>>().concat();
     let mut json = serde_json::Map::new();
-    json.insert("timelines".to_owned(), histories.iter().map(|history| to_json(history)).collect());
+    json.insert("timelines".to_owned(), histories.iter().map(|history| timeline_to_json(history)).collect());
 
-    // A snapshot whose upload was cut off before its description looks like one of etcd-druid's.
+    // A snapshot without a description, as an interrupted upload leaves it, looks like a snapshot of etcd-druid.
     let is_newest =
         |foreign: druid::Snapshot| histories.last().and_then(|own| own.end()) < Some(foreign.taken);
     if (has_deltas(catalog) || newest_foreign(catalog).is_some_and(is_newest))
@@ -96,7 +99,7 @@ fn describe_druid(chain: &druid::Chain) -> String {
 }
 
 /// Describes the backups of a timeline. Writing to a string can't fail.
-fn describe(history: &History) -> String {
+fn describe_timeline(history: &History) -> String {
     let mut text = format!("Cluster {}. Times are UTC.\n\n", shown_timeline(history.id));
     if history.is_imported() {
         text.push_str("Imported from a snapshot file, so its time is an estimate.\n\n");
@@ -116,7 +119,9 @@ fn describe(history: &History) -> String {
         let _ = writeln!(text, "  {} to {}", shown(period.from), shown(period.until));
     }
 
-    if let Some(verified) = history.timeline.verified().filter(|_| !periods.is_empty()) {
+    if !periods.is_empty()
+        && let Some(verified) = history.timeline.verified()
+    {
         let _ = writeln!(text, "\nProved to be recoverable: {}", shown(verified));
         text.push_str("  Damage since then shows only in `backup verify`.\n");
     }
@@ -134,7 +139,7 @@ fn describe(history: &History) -> String {
     text
 }
 
-fn to_json(history: &History) -> Value {
+fn timeline_to_json(history: &History) -> Value {
     let periods = history.periods().into_iter();
     let snapshots = history.timeline.fulls.iter().map(|full| {
         json!({"taken": full.taken.to_string(), "revision": full.revision, "name": full.snapshot_name()})

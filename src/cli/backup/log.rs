@@ -50,10 +50,12 @@ pub(super) struct Args {
 pub(super) async fn log(args: Args) -> Result<(), Failure> {
     let store = args.store.open_existing().await?;
     let catalog = Catalog::read(&store).await.map_err(failed)?;
+
     let within = SignedDuration::try_from(args.within).unwrap_or(SignedDuration::MAX);
     let around = args.around.unwrap_or_else(Timestamp::now);
     let from = around.saturating_sub(within).unwrap_or(Timestamp::MIN);
     let window = Period { from, until: around.saturating_add(within).unwrap_or(Timestamp::MAX) };
+
     let histories = catalog.select(args.cluster.id());
     let which =
         args.cluster.cluster.map_or_else(|| " with a WAL".to_owned(), |id| format!(" of cluster {id}"));
@@ -79,7 +81,7 @@ pub(super) async fn log(args: Args) -> Result<(), Failure> {
 
         if !found.is_empty() {
             let id = if histories.len() > 1 { history.id.to_string() } else { shown_timeline(history.id) };
-            sections.push(describe(&id, found));
+            sections.push(describe_requests(&id, found));
         }
     }
 
@@ -89,7 +91,8 @@ pub(super) async fn log(args: Args) -> Result<(), Failure> {
     );
 
     if sections.is_empty() {
-        let (from, until) = (shown(window.from), shown(window.until));
+        let from = shown(window.from);
+        let until = shown(window.until);
         let key = if args.key.is_empty() {
             String::new()
         } else {
@@ -123,7 +126,7 @@ fn warn_of_unreadable(part: &Part, error: &ReplayError) {
 }
 
 /// Describes the requests of a timeline. Writing to a string can't fail.
-fn describe(id: &str, found: BTreeMap<u64, Applied>) -> String {
+fn describe_requests(id: &str, found: BTreeMap<u64, Applied>) -> String {
     let mut text = format!("Cluster {id}\n\nINDEX      TIME (UTC)           REQUEST\n");
     let mut explained = None;
     for (index, Applied { period, request }) in found {

@@ -1,4 +1,4 @@
-//! `backup`: backs an etcd up to an object store, and recovers it. It needs no Kubernetes.
+//! `backup`: backs etcd up to an object store, and restores backups. Needs no Kubernetes.
 
 mod damage;
 mod import;
@@ -97,7 +97,7 @@ enum Command {
 
 /// Runs the subcommand.
 pub(super) fn run(args: Args) -> Result<(), Failure> {
-    // A directory that is a store gets every Secret.
+    // A store in a directory receives every Secret of the cluster, so only the owner may read new files.
     rustix::process::umask(rustix::fs::Mode::RWXG | rustix::fs::Mode::RWXO);
     match args.command {
         Command::Run(args) => run::run(*args),
@@ -132,12 +132,12 @@ struct StoreArgs {
     cluster: ClusterAccess,
 }
 
-/// What names a store.
+/// The argument that names a store.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum StoreName {
-    /// The Etcd whose backups it has.
+    /// The name of the Etcd whose backups are in the store.
     Of(String),
-    /// Its URL or path.
+    /// The store's URL or path.
     At(Location),
 }
 
@@ -182,13 +182,16 @@ impl StoreArgs {
             }
             StoreName::At(_) => None,
             // The working directory may have any file with the name of an Etcd.
-            StoreName::Of(name) => locate(name.as_ref()).filter(|_| {
-                !self.may_be_etcd() || (self.cluster.namespace().is_none() && is_recognized(name.as_ref()))
-            }),
+            StoreName::Of(name) => {
+                let file = locate(name.as_ref())?;
+                let is_meant = !self.may_be_etcd()
+                    || (self.cluster.namespace().is_none() && is_recognized(name.as_ref()));
+                is_meant.then_some(file)
+            }
         }
     }
 
-    /// Returns the snapshots and databases in the argument, if that is a directory and no store.
+    /// Returns the snapshots and databases in the directory that the argument names, unless the directory is a store.
     fn files(&self) -> Vec<PathBuf> {
         match &self.store {
             StoreName::At(Location { provider: Provider::Directory, container, .. }) => {
@@ -212,20 +215,15 @@ impl StoreArgs {
 
     /// Reads the Etcd that the argument names. A failure mentions a file of that name.
     async fn find_etcd(&self, name: &str) -> Result<(Named, Etcd), Failure> {
-        let with_hint = |failure: Failure| match failure {
-            Failure::Failed(why) if std::path::Path::new(name).exists() => {
-                Failure::Failed(format!("{why}. For the file or the directory, write ./{name}"))
-            }
-            other => other,
-        };
-
-        let named = self.cluster.connect(name).await.map_err(with_hint)?;
-        let etcd = named.etcd().await.map_err(|error| with_hint(error.into()))?;
+        let named = self.cluster.connect(name).await.map_err(|failure| add_path_hint(failure, name))?;
+        let etcd = named.etcd().await.map_err(|error| add_path_hint(error.into(), name))?;
         Ok((named, etcd))
     }
 
     async fn open(&self) -> Result<Store, Failure> {
-        if let Some(file) = self.file().filter(|_| !self.may_be_etcd()) {
+        if let Some(file) = self.file()
+            && !self.may_be_etcd()
+        {
             return Err(Failure::Usage(format!(
                 "{} is a file, and this command needs a store: backup import puts a snapshot into one",
                 file.display()
@@ -246,6 +244,16 @@ impl StoreArgs {
     }
 }
 
+/// Adds advice to the failure to find an Etcd, if a file or a directory has the Etcd's name.
+fn add_path_hint(failure: Failure, name: &str) -> Failure {
+    match failure {
+        Failure::Failed(why) if std::path::Path::new(name).exists() => {
+            Failure::Failed(format!("{why}. For the file or the directory, write ./{name}"))
+        }
+        other => other,
+    }
+}
+
 impl StoreAccess {
     /// Returns the flags for the same access in another command.
     pub(super) fn flags(&self) -> Vec<String> {
@@ -262,6 +270,7 @@ impl StoreAccess {
         let credentials = self.credentials.as_deref().map(Credentials::read).transpose()?;
         let location = Location { endpoint: self.endpoint_url.clone(), ..location.clone() };
         let mut credentials = credentials.unwrap_or_default();
+
         if let Some(path) = &self.encryption_key {
             let failed = |error: &dyn std::fmt::Display| {
                 StoreError::Credentials(format!("{}: {error}", path.display()))
@@ -281,12 +290,12 @@ fn time(text: &str) -> Result<Timestamp, &'static str> {
     )
 }
 
-/// Returns a timeline for people. Most clusters have only one.
+/// Formats the id of a timeline. Omits the number of the first timeline, since most clusters have no other.
 fn shown_timeline(id: TimelineId) -> String {
     if id.number == 1 { id.cluster.to_string() } else { id.to_string() }
 }
 
-/// Says whose backups a chain has. Without deltas, the names don't show that.
+/// Says which program has written a chain. Without deltas, the object names don't show the program.
 fn shown_origin(chain: &druid::Chain) -> &'static str {
     if chain.changes.is_empty() {
         "a snapshot without a WAL: etcd-druid's, or one whose objects in warden/ are lost"

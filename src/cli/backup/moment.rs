@@ -1,4 +1,4 @@
-//! The flags that choose a moment, or two. Each of them takes every spelling.
+//! The flags that choose one or two moments. Every flag accepts every notation of a moment.
 
 use jiff::Timestamp;
 
@@ -46,7 +46,7 @@ pub(in crate::cli) struct MomentArgs {
 
 impl MomentArgs {
     pub(in crate::cli) fn moment(&self) -> Result<Moment, Failure> {
-        let cluster = one_cluster(self.at, self.cluster.id())?;
+        let cluster = merge_cluster_ids(self.at, self.cluster.id())?;
         Ok(Moment { target: self.target().unwrap_or(Target::Latest), cluster })
     }
 
@@ -65,7 +65,7 @@ pub(super) struct IntervalArgs {
     #[command(flatten)]
     from: MomentArgs,
     /// The later moment [default for a store: latest]
-    #[arg(long, value_name = "MOMENT", value_parser = until, help_heading = MOMENT)]
+    #[arg(long, value_name = "MOMENT", value_parser = parse_until, help_heading = MOMENT)]
     to: Option<Until>,
 }
 
@@ -84,11 +84,11 @@ impl IntervalArgs {
     }
 
     pub(super) fn cluster(&self) -> Result<Option<ClusterId>, Failure> {
-        one_cluster(self.to.and_then(|until| until.0), self.from.moment()?.cluster)
+        merge_cluster_ids(self.to.and_then(|until| until.0), self.from.moment()?.cluster)
     }
 }
 
-fn one_cluster(moment: Option<Moment>, other: Option<ClusterId>) -> Result<Option<ClusterId>, Failure> {
+fn merge_cluster_ids(moment: Option<Moment>, other: Option<ClusterId>) -> Result<Option<ClusterId>, Failure> {
     match (moment.and_then(|moment| moment.cluster), other) {
         (Some(one), Some(other)) if one != other => {
             Err(usage("the flags name two clusters or timelines: name one, and only once"))
@@ -107,8 +107,11 @@ fn earlier(text: &str) -> Result<Moment, String> {
     moment(if text.trim() == "now" { "latest" } else { text })
 }
 
-fn until(text: &str) -> Result<Until, String> {
-    Some(text).filter(|text| text.trim() != "now").map(moment).transpose().map(Until)
+fn parse_until(text: &str) -> Result<Until, String> {
+    if text.trim() == "now" {
+        return Ok(Until(None));
+    }
+    moment(text).map(|moment| Until(Some(moment)))
 }
 
 #[cfg(test)]

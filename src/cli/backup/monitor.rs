@@ -1,4 +1,4 @@
-//! What `backup list` and `backup verify` give to monitoring: an exit status by age, JSON, and metrics.
+//! The output of `backup list` and `backup verify` for monitoring: an exit status by age, JSON, and metrics.
 
 use std::sync::atomic::AtomicI64;
 use std::time::Duration;
@@ -40,7 +40,7 @@ enum Output {
     Prometheus,
 }
 
-/// What a command has found, also if it fails.
+/// The findings of a command, which are printed even if the command fails.
 #[derive(Debug, Default)]
 pub(super) struct Findings {
     pub(super) text: String,
@@ -82,6 +82,7 @@ impl MonitorArgs {
             }
             Output::Prometheus => encode_metrics(command, newest, result.is_ok())?,
         };
+
         let printed = print_as_is(text.as_bytes());
         result.and(printed)
     }

@@ -1,4 +1,4 @@
-//! `backup now`: asks for a full snapshot, and waits for it.
+//! `backup now`: requests a full snapshot, and waits until the snapshot is in the store.
 
 use super::{ClusterArgs, StoreArgs, failed, shown, warn};
 use crate::backup::catalog::Catalog;
@@ -27,9 +27,11 @@ pub(super) struct Args {
 pub(super) async fn now(args: Args) -> Result<(), Failure> {
     let store = args.store.open().await?;
     let catalog = Catalog::read(&store).await.map_err(failed)?;
+
     let which = args.cluster.cluster.map(|cluster| format!(" of cluster {cluster}")).unwrap_or_default();
     let no_backup = || failed(Refusal::NoBackup { store: store.location().to_string(), which });
     let history = catalog.select(args.cluster.id()).pop().ok_or_else(no_backup)?;
+
     let request = SnapshotRequest::send(&store, history).await.map_err(failed)?;
     print_as_is(b"Waits for the full snapshot, which begins within a minute.\n")?;
 
@@ -41,14 +43,14 @@ pub(super) async fn now(args: Args) -> Result<(), Failure> {
     }
 
     let Some(new) = request.wait().await.map_err(failed)? else {
-        return Err(Failure::Failed(no_answer(history)));
+        return Err(Failure::Failed(describe_no_answer(history)));
     };
 
     let text = format!("Took a full snapshot of {} UTC, revision {}.\n", shown(new.taken), new.revision);
     print_as_is(text.as_bytes())
 }
 
-fn no_answer(history: &History) -> String {
+fn describe_no_answer(history: &History) -> String {
     let newest = history.end().map(|newest| format!(" Its newest backup was of {} UTC.", shown(newest)));
     format!(
         "no full snapshot was taken in {} minutes: does a program still back cluster {} up?{} The condition BackupReady of its \

@@ -1,4 +1,4 @@
-//! How the processes of `backup` begin and are interrupted.
+//! Starts and interrupts the processes of `backup`.
 
 use std::ffi::OsString;
 
@@ -15,10 +15,14 @@ pub(in crate::cli) fn intercept(arguments: &[OsString]) -> Option<Result<(), Fai
     if backup != "backup" {
         return None;
     }
-    if let (true, [_, program, arguments @ ..]) = (command == EXEC, rest) {
+
+    if command == EXEC
+        && let [_, program, arguments @ ..] = rest
+    {
         let error = exec(program, arguments);
         return Some(Err(Failure::Failed(format!("can't run {}: {error}", program.display()))));
     }
+
     if command != "run" || !rest.iter().any(|flag| flag == "--report") {
         return None;
     }
@@ -30,12 +34,12 @@ pub(in crate::cli) fn intercept(arguments: &[OsString]) -> Option<Result<(), Fai
     Some(run_until_done(async { supervise(arguments.get(1..).unwrap_or_default()).await.map_err(failed) }))
 }
 
-/// Runs a recovery. A signal drops it, which kills its children and deletes its files.
+/// Runs a recovery. A signal drops the future, which kills the child processes and deletes the scratch files.
 pub(super) async fn until_signal(work: impl Future<Output = Result<(), Failure>>) -> Result<(), Failure> {
     until_signal_with("nothing was created", work).await
 }
 
-/// Does the same, with other words for what an interruption leaves.
+/// Runs work until a signal arrives. `left` tells the user what the interruption has left behind.
 pub(super) async fn until_signal_with(
     left: &str,
     work: impl Future<Output = Result<(), Failure>>,
@@ -45,6 +49,7 @@ pub(super) async fn until_signal_with(
         done = Box::pin(work) => return done,
         number = signals.next() => number,
     };
+
     end_progress();
     telemetry::write(format!("error: interrupted; {left}\n").as_bytes());
     Err(Failure::Reported(128 + number))

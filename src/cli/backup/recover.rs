@@ -23,7 +23,7 @@ use crate::cli::Failure;
 use crate::cli::output::print_as_is;
 use crate::text::size;
 
-/// etcd's own default, which only suits a cluster of one on this machine.
+/// etcd's default peer URL, which only suits a single-member cluster on this machine.
 const LOCAL_PEER_URL: &str = "http://localhost:2380";
 
 /// What to recover.
@@ -83,7 +83,7 @@ pub(super) struct RestoreArgs {
     #[arg(long, value_name = "NAME", help_heading = ETCD, default_value = "default")]
     name: String,
     /// Peer URL of the member
-    #[arg(long, value_name = "URL", help_heading = ETCD, default_value = LOCAL_PEER_URL, value_parser = peer_urls)]
+    #[arg(long, value_name = "URL", help_heading = ETCD, default_value = LOCAL_PEER_URL, value_parser = parse_peer_urls)]
     initial_advertise_peer_urls: String,
     /// Keeps the revisions as they were. Clients that watched the old cluster, such as those of Kubernetes, then miss changes
     #[arg(long, help_heading = ETCD)]
@@ -104,7 +104,7 @@ pub(super) struct ExportArgs {
     file: PathBuf,
 }
 
-fn peer_urls(text: &str) -> Result<String, &'static str> {
+fn parse_peer_urls(text: &str) -> Result<String, &'static str> {
     let has_schemes = text.split(',').all(|url| url.contains("://"));
     has_schemes
         .then(|| text.to_owned())
@@ -123,15 +123,19 @@ pub(super) async fn restore(args: RestoreArgs) -> Result<(), Failure> {
 
     // On the target's file system, so that the result appears by one rename.
     let place = if exists { directory } else { parent(directory) };
-    let Some(Made { outcome, description, tools, scratch }) = args.source.recover(place).await? else {
+    let Some(RecoveredMoment { outcome, description, tools, scratch }) = args.source.recover(place).await?
+    else {
         return Ok(());
     };
 
-    let (name, urls) = (args.name, args.initial_advertise_peer_urls);
+    let name = args.name;
+    let urls = args.initial_advertise_peer_urls;
     let token = format!("restored-{:016x}", fastrand::u64(..));
     let cluster = urls.split(',').map(|url| format!("{name}={url}")).collect::<Vec<_>>().join(",");
     let mut member = Member::restored(&name, cluster, urls, token);
-    member.revision_bump = member.revision_bump.filter(|_| !args.keep_revisions);
+    if args.keep_revisions {
+        member.revision_bump = None;
+    }
 
     let made = scratch.path.join("data");
     let revision = outcome.restore(&tools, &made, &member).await.map_err(failed)?;
@@ -140,8 +144,8 @@ pub(super) async fn restore(args: RestoreArgs) -> Result<(), Failure> {
     } else {
         fs::rename(made, directory)
     };
-
     moved.and_then(|()| fs::File::open(place)?.sync_all()).map_err(|error| unwritten(directory, &error))?;
+
     let mut text = format!(
         "{}The data directory {} is ready, and starts at revision {revision}. Start etcd with it:\n  etcd --name {} \
          --data-dir {} --initial-advertise-peer-urls {} …\n",
@@ -161,14 +165,16 @@ pub(super) async fn restore(args: RestoreArgs) -> Result<(), Failure> {
 pub(super) async fn export(args: ExportArgs) -> Result<(), Failure> {
     let file = &args.file;
     must_be_new(file)?;
-    let Some(Made { outcome, description, scratch: _scratch, .. }) =
+    let Some(RecoveredMoment { outcome, description, scratch: _scratch, .. }) =
         args.source.recover(parent(file)).await?
     else {
         return Ok(());
     };
 
-    let ((_, bump), database) = (outcome.bump().map_err(failed)?, &outcome.recovered.database);
+    let (_, bump) = outcome.bump().map_err(failed)?;
+    let database = &outcome.recovered.database;
     append_checksum(database).map_err(|error| unwritten(file, &error))?;
+
     must_be_new(file)?;
     fs::rename(database, file).map_err(|error| unwritten(file, &error))?;
     print_as_is((description + &describe_bump(file, bump)).as_bytes())
@@ -199,7 +205,7 @@ fn is_empty(directory: &Path) -> bool {
     fs::read_dir(directory).is_ok_and(|mut entries| entries.all(|entry| entry.is_ok_and(is_leftover)))
 }
 
-/// Names a timeline, and says so if it isn't the newest one.
+/// Names a timeline, with a remark if the store has a newer timeline.
 fn describe_timeline(prepared: &Prepared, history: &History) -> String {
     if prepared.is_former {
         format!("{} (not the newest in the store)", history.id)
@@ -220,7 +226,7 @@ pub(super) fn describe_time(Period { from, until }: Period) -> String {
     }
 }
 
-fn describe(prepared: &Prepared, Outcome { recovered, time, .. }: &Outcome) -> String {
+fn describe_outcome(prepared: &Prepared, Outcome { recovered, time, .. }: &Outcome) -> String {
     let time = describe_time(*time);
     let origin = match &prepared.source {
         Source::Wal { history, .. } => {
@@ -245,15 +251,18 @@ pub(in crate::cli) fn describe_plan(prepared: &Prepared) -> String {
             let bound = if last.is_some() { "" } else { "at most " };
             let _ = writeln!(text, "  WAL       {bound}{} of its parts, {bytes}", parts.len());
 
-            for older in fulls.iter().skip(1).take(1) {
+            if let Some(older) = fulls.get(1) {
                 let _ = writeln!(text, "  fallback  {}", older.snapshot_name());
             }
 
-            let _ = last.map(|last| writeln!(text, "  index     {last}"));
+            if let Some(last) = last {
+                let _ = writeln!(text, "  index     {last}");
+            }
             history.reach(full).1
         }
         Source::Druid { chain, sizes, .. } => {
-            let (full, bytes) = (&chain.full, size(sizes.iter().sum()));
+            let full = &chain.full;
+            let bytes = size(sizes.iter().sum());
             let _ = writeln!(text, "  from      {}", shown_origin(chain));
             let _ = writeln!(text, "  snapshot  {}, taken {} UTC", full.name, shown(full.taken));
             let _ = writeln!(text, "  deltas    {}, {bytes}", sizes.len());
@@ -271,7 +280,7 @@ pub(in crate::cli) fn describe_plan(prepared: &Prepared) -> String {
 }
 
 /// A recovered state in its scratch directory.
-struct Made {
+struct RecoveredMoment {
     outcome: Outcome,
     description: String,
     tools: Tools,
@@ -280,7 +289,7 @@ struct Made {
 
 impl SourceArgs {
     /// Recovers the moment in a scratch directory within `place`. Returns `None` after a dry run.
-    async fn recover(&self, place: &Path) -> Result<Option<Made>, Failure> {
+    async fn recover(&self, place: &Path) -> Result<Option<RecoveredMoment>, Failure> {
         let store = self.store.open_existing().await?;
         let prepared =
             Prepared::read(&store, self.moment.moment()?, self.etcd_druid).await.map_err(failed)?;
@@ -289,9 +298,11 @@ impl SourceArgs {
             return print_as_is(describe_plan(&prepared).as_bytes()).map(|()| None);
         }
 
-        let (tools, scratch) = (self.tools.find().await?, Scratch::create(place).map_err(failed)?);
+        let tools = self.tools.find().await?;
+        let scratch = Scratch::create(place).map_err(failed)?;
         let outcome = prepared.recover(&store, &tools, &scratch.path, &show_progress).await;
         end_progress();
+
         let outcome = outcome.map_err(failed)?;
         for damage in &outcome.skipped {
             warn(&format!("{damage}; an older snapshot was used instead"));
@@ -300,6 +311,11 @@ impl SourceArgs {
             warn(V2_WARNING);
         }
 
-        Ok(Some(Made { description: describe(&prepared, &outcome), outcome, tools, scratch }))
+        Ok(Some(RecoveredMoment {
+            description: describe_outcome(&prepared, &outcome),
+            outcome,
+            tools,
+            scratch,
+        }))
     }
 }

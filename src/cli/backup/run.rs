@@ -86,13 +86,13 @@ pub(super) struct Args {
     #[arg(long, value_name = "DURATION", help_heading = KEPT, default_value = "24h", value_parser = duration)]
     full_every: Duration,
     /// Takes full snapshots at these times (UTC) instead: minute, hour, day, month, day of week
-    #[arg(long, value_name = "CRON", help_heading = KEPT, value_parser = schedule, conflicts_with = "full_every")]
+    #[arg(long, value_name = "CRON", help_heading = KEPT, value_parser = parse_schedule, conflicts_with = "full_every")]
     full_schedule: Option<Schedule>,
     /// Time between two hashes of all keys, which `backup verify` compares. 0s: only at full snapshots
     #[arg(long, value_name = "DURATION", help_heading = KEPT, default_value = "1h", value_parser = duration)]
     hash_every: Duration,
     /// Number of full snapshots to keep, or exponential: one of each hour, day and week
-    #[arg(long, value_name = "NUMBER", help_heading = KEPT, default_value = "7", value_parser = fulls)]
+    #[arg(long, value_name = "NUMBER", help_heading = KEPT, default_value = "7", value_parser = parse_fulls)]
     keep: Fulls,
     /// For how long every second stays recoverable
     #[arg(long, value_name = "DURATION", help_heading = KEPT, default_value = DEFAULT_WAL_RETENTION, value_parser = duration)]
@@ -126,11 +126,11 @@ struct PodArgs {
     pod_uid: Option<String>,
 }
 
-fn schedule(text: &str) -> Result<Schedule, &'static str> {
+fn parse_schedule(text: &str) -> Result<Schedule, &'static str> {
     Schedule::read(text).ok_or("write five fields of cron, such as \"0 2 * * *\" for every night at two")
 }
 
-fn fulls(text: &str) -> Result<Fulls, String> {
+fn parse_fulls(text: &str) -> Result<Fulls, String> {
     match text {
         "exponential" => Ok(Fulls::Exponential),
         number => number.parse().map(Fulls::Newest).map_err(|_| "write a number, or exponential".to_owned()),
@@ -150,16 +150,16 @@ async fn back_up(args: Args) -> Result<(), Failure> {
 
     let pod = args.pod.own();
     if pod.is_none() {
-        // A person sees at once what is wrong. In a pod it is reported, since a container that ends would take the member
-        // out of service.
+        // Outside a pod, wrong flags fail the command at once. In a pod, the fault is only reported, since a container that exits would take the member out of service.
         args.location().map_err(usage)?;
         args.check_member(&connect().map_err(failed)?).await?;
     }
 
     let mut session = Session::default();
+    let fault_is_notice = session.notice_flag();
     let reports = async {
         match pod {
-            Some(pod) => report::run(pod, state.subscribe()).await,
+            Some(pod) => report::report_changes(pod, state.subscribe(), |_| fault_is_notice.get()).await,
             None => std::future::pending().await,
         }
     };
@@ -176,13 +176,16 @@ impl PodArgs {
         if !self.report {
             return None;
         }
-        let (name, namespace) = (self.pod_name.clone()?, self.pod_namespace.clone()?);
-        Some(OwnPod { name, namespace, uid: self.pod_uid.clone()? })
+        Some(OwnPod {
+            name: self.pod_name.clone()?,
+            namespace: self.pod_namespace.clone()?,
+            uid: self.pod_uid.clone()?,
+        })
     }
 }
 
 impl Args {
-    /// Connects with the credentials as they are now.
+    /// Connects to the member and the store, with credentials that are freshly read.
     fn backup(&self, state: &watch::Sender<State>) -> Result<Backup, ShipError> {
         let signed = |time: Duration| SignedDuration::try_from(time).unwrap_or(SignedDuration::MAX);
         let every = FullsDue::Every(signed(self.full_every));
@@ -197,7 +200,7 @@ impl Args {
             store: self.access.open(&self.location()?)?,
             period: Some(self.period).filter(|period| !period.is_zero()),
             fulls: self.full_schedule.map_or(every, FullsDue::At),
-            retention: Some(retention).filter(|_| !self.keep_all),
+            retention: (!self.keep_all).then_some(retention),
             hash_every: Some(self.hash_every).filter(|every| !every.is_zero()),
             ends_with_member: self.pod.report,
             pod: self.pod.own().map(|OwnPod { namespace, name, .. }| PodName { namespace, name }),
@@ -223,7 +226,7 @@ impl Args {
         Ok(Some(User::with_password(name, without_line_end(&text))))
     }
 
-    /// Fails if the flags don't fit a member that answers. One that doesn't may still be starting.
+    /// Fails if the flags don't fit the member. A member that doesn't answer may still be starting, and only causes a warning.
     async fn check_member(&self, backup: &Backup) -> Result<(), Failure> {
         let has_tls = self.endpoint.starts_with("https:");
         if has_tls && self.cacert.is_none() && !self.insecure_skip_tls_verify {
@@ -231,6 +234,7 @@ impl Args {
                 "for a member with TLS, give --cacert, and --cert and --key if it demands a client certificate",
             ));
         }
+
         if let Err(fault) = backup.endpoint.status().await {
             let tls = if has_tls {
                 ""
@@ -240,6 +244,7 @@ impl Args {
             tracing::warn!("the member doesn't answer: {fault}{tls}");
             return Ok(());
         }
+
         if backup.period.is_some() && wal::read_in(&backup.wal).map_err(failed)?.is_none() {
             return Err(Failure::Usage(format!(
                 "there is no WAL in {}: give the member's --data-dir, and its --wal-dir if it has one",
@@ -250,7 +255,7 @@ impl Args {
         Ok(())
     }
 
-    /// Parses the store's URL. If clap did that, an invalid one would end a pod's container.
+    /// Parses the store's URL. If clap parsed the URL, an invalid value would make a pod's container exit.
     fn location(&self) -> Result<Location, StoreError> {
         let location = &self.location;
         location
@@ -259,16 +264,16 @@ impl Args {
     }
 
     fn files(&self) -> Result<Files, ShipError> {
-        let read = |path: &Option<PathBuf>| match path {
-            Some(path) => {
-                std::fs::read(path).map_err(|cause| ShipError::Certificate { path: path.clone(), cause })
-            }
-            None => Ok(Vec::new()),
-        };
         Ok(Files {
-            ca: read(&self.cacert)?,
-            certificate: read(&self.cert)?,
-            key: Zeroizing::new(read(&self.key)?),
+            ca: read_pem(self.cacert.as_ref())?,
+            certificate: read_pem(self.cert.as_ref())?,
+            key: Zeroizing::new(read_pem(self.key.as_ref())?),
         })
     }
+}
+
+/// Reads a certificate or a key. Returns no bytes if the flag isn't given.
+fn read_pem(path: Option<&PathBuf>) -> Result<Vec<u8>, ShipError> {
+    let Some(path) = path else { return Ok(Vec::new()) };
+    std::fs::read(path).map_err(|cause| ShipError::Certificate { path: path.clone(), cause })
 }

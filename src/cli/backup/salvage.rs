@@ -56,6 +56,7 @@ pub(super) struct Args {
 pub(super) async fn salvage(args: Args) -> Result<(), Failure> {
     let source = find_file(&args.source)?;
     must_be_new(&args.file)?;
+
     let witnesses = args.wal.witnesses(&source);
     if witnesses.contain(parent(&args.file)) {
         return Err(Failure::Usage(format!(
@@ -63,6 +64,7 @@ pub(super) async fn salvage(args: Args) -> Result<(), Failure> {
             args.file.display()
         )));
     }
+
     let scratch = Scratch::create(parent(&args.file)).map_err(failed)?;
     let suspects = suspects(args.keep_suspect);
     let given = match SnapshotFile::salvage(&source, &scratch.path, suspects) {
@@ -71,12 +73,14 @@ pub(super) async fn salvage(args: Args) -> Result<(), Failure> {
         }
         opened => opened.map(Arc::new).map_err(|error| escaped(&error.to_string())),
     };
+
     let bases = find_bases(given.clone().ok(), &witnesses, &scratch.path, suspects).map_err(failed)?;
     let tools = if bases.iter().any(|base| base.wal().is_some()) {
         Some(args.find_tools(&bases).await?)
     } else {
         None
     };
+
     let rescue = Rescue {
         bases: &bases,
         tools: tools.as_ref().and_then(|found| found.as_ref().ok()),
@@ -86,6 +90,7 @@ pub(super) async fn salvage(args: Args) -> Result<(), Failure> {
     };
     let rescued = rescue.run().await;
     end_progress();
+
     let without_etcd = tools.as_ref().and_then(|found| found.as_ref().err());
     let Some(rescued) = rescued.map_err(failed)? else {
         announce_doubts(&doubts_without_database(&bases));
@@ -107,17 +112,19 @@ pub(super) async fn salvage(args: Args) -> Result<(), Failure> {
         }
         _ => {}
     }
+
     warn_of_losses(&rescued, &bases);
     let concluded = conclude_with(&escaped(&source.to_string_lossy()), &rescued.loss, &rescued.doubts);
     if let (Some(why), Err(_)) = (without_etcd, &concluded) {
         warn(&format!("the WAL wasn't replayed, because {why}"));
     }
+
     print_as_is((describe_result(&rescued, &source) + &describe_bump(&args.file, bump)).as_bytes())?;
     concluded
 }
 
 impl Args {
-    /// The inner error says why there is no replay. Only programs that the person has named must work.
+    /// Finds etcd and etcdutl. Fails only if `--etcd-dir` names unusable programs. Otherwise, the inner error says why the WAL isn't replayed.
     async fn find_tools(&self, bases: &[Base]) -> Result<Result<Tools, Failure>, Failure> {
         let found = self.tools.find().await.and_then(|tools| match needed_minor(bases) {
             Some(needed) if tools.release.minor < needed => Err(Failure::Failed(format!(
@@ -130,7 +137,7 @@ impl Args {
     }
 }
 
-/// Turns the database into the snapshot `file`. Returns what etcdutl must add to its revision.
+/// Turns the database into the snapshot `file`. Returns the value for etcdutl's `--bump-revision`.
 async fn save(rescued: &Rescued<'_>, file: &Path) -> Result<u64, Failure> {
     let last_change = database::last_change(&rescued.database).map_err(failed)?;
     let path = rescued.database.clone();
@@ -152,7 +159,7 @@ fn describe_base(base: &Base) -> String {
     }
 }
 
-/// Writing to a string can't fail.
+/// Describes the saved snapshot. Writing to a string can't fail.
 fn describe_result(rescued: &Rescued<'_>, source: &Path) -> String {
     let mut text = format!("Saved revision {}.\n", rescued.revision);
     let base = describe_base(rescued.base);
@@ -215,11 +222,11 @@ fn warn_of_losses(rescued: &Rescued<'_>, bases: &[Base]) {
     if let Some(used) = &rescued.base.file
         && !rescued.base.is_exact()
     {
-        let is_other = |base: &&Base| {
-            base.file.as_ref().map_or_else(|| base.wal().is_some(), |it| it.original != used.original)
-        };
-        let exact =
-            bases.iter().filter(is_other).filter(|base| base.is_exact()).max_by_key(|base| base.end());
+        let others = bases.iter().filter(|base| match &base.file {
+            Some(file) => file.original != used.original,
+            None => base.wal().is_some(),
+        });
+        let exact = others.filter(|base| base.is_exact()).max_by_key(|base| base.end());
         if let Some(exact) = exact.filter(|exact| exact.end() < rescued.base.end()) {
             warn(&format!(
                 "starting from {} gives exact data, but only up to entry {} of {}: for that, salvage a copy of the directory without {}",

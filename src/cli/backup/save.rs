@@ -45,6 +45,7 @@ pub(super) struct Args {
 pub(super) async fn save(Args { name, file, member, cluster }: Args) -> Result<(), Failure> {
     must_be_new(&file)?;
     let scratch = Scratch::create(parent(&file)).map_err(failed)?;
+
     let named = cluster.connect(&name).await?;
     let (snapshot, member) =
         fetch((&cluster, &named, &named.etcd().await?), member.as_deref(), &scratch).await?;
@@ -53,6 +54,7 @@ pub(super) async fn save(Args { name, file, member, cluster }: Args) -> Result<(
 
     let moved = fs::rename(&snapshot.database, &file).and_then(|()| File::open(parent(&file))?.sync_all());
     moved.map_err(|error| unwritten(&file, &error))?;
+
     let text = format!(
         "Saved revision {} of {member} in {}, {}.\n",
         snapshot.position.revision,
@@ -62,7 +64,7 @@ pub(super) async fn save(Args { name, file, member, cluster }: Args) -> Result<(
     print_as_is(text.as_bytes())
 }
 
-/// Downloads the snapshot of a member, by default of the one that has applied most. Returns its name, too.
+/// Downloads the snapshot of a member, by default of the member with the highest applied index. Also returns the member's name.
 pub(super) async fn fetch(
     (cluster, named, etcd): (&ClusterAccess, &Named, &Etcd),
     member: Option<&str>,
@@ -70,11 +72,12 @@ pub(super) async fn fetch(
 ) -> Result<(SnapshotFile, String), Failure> {
     let chosen = etcdctl::ordinal(etcd, member)?;
     let clients = as_root(named, etcd).await?;
+
     let ordinals = (0..etcdctl::count_members(etcd)).filter(|ordinal| member.is_none() || *ordinal == chosen);
     let answers = join_all(ordinals.map(async |ordinal| {
         let tunnel = Tunnel::open(cluster.kubectl(), named, etcd, ordinal, &clients)
             .await
-            .map_err(|it| it.to_string())?;
+            .map_err(|error| error.to_string())?;
         let name = etcd.member(ordinal);
 
         match tunnel.endpoint.status().await {

@@ -39,7 +39,7 @@ pub(super) struct KeysSource {
     wal: WalArgs,
 }
 
-/// Describes the first argument of such a command.
+/// Sets the help of the `SOURCE` argument, for a command that reads keys.
 pub(super) fn describe_source(argument: clap::Arg) -> clap::Arg {
     if argument.get_id() != "store" {
         return argument;
@@ -47,7 +47,7 @@ pub(super) fn describe_source(argument: clap::Arg) -> clap::Arg {
     argument.value_name("SOURCE").help("A snapshot file, a data directory, the name of an Etcd, or a store such as s3://bucket/path or ./backups")
 }
 
-/// What has the keys.
+/// The place that keys are read from.
 pub(super) enum Source {
     Store(Store),
     File(Box<SnapshotFile>),
@@ -64,7 +64,7 @@ impl KeysSource {
         Scratch::create_in(self.scratch_dir.as_deref()).map_err(failed)
     }
 
-    /// Returns the name of the Etcd, if the argument is one.
+    /// Returns the argument if it is the name of an Etcd.
     pub(super) fn etcd(&self) -> Option<&str> {
         let StoreName::Of(name) = &self.store.store else { return None };
         let is_file_name = Path::new(name).extension().is_some();
@@ -95,7 +95,7 @@ impl KeysSource {
             {
                 open(container.as_ref())
             }
-            _ if let files @ [_, ..] = self.store.files().as_slice() => open(choose(files)?),
+            _ if let files @ [_, ..] = self.store.files().as_slice() => open(choose_only_file(files)?),
             _ => {
                 self.refuse_flags_for_files(damage)?;
                 self.store.open().await.map(Source::Store)
@@ -117,17 +117,19 @@ impl KeysSource {
     }
 }
 
-/// Returns the database that a path stands for. That of a member may be lost.
+/// Returns the path of the database that an argument stands for. In a data directory, that file may be missing.
 pub(super) fn find_file(path: &Path) -> Result<PathBuf, Failure> {
     let path = if path == "-" { Path::new(STDIN) } else { path };
     match locate(path).or_else(|| locate_lost(path)) {
         Some(file) => Ok(file),
-        None if let files @ [_, ..] = search_files(path).as_slice() => choose(files).map(Path::to_owned),
+        None if let files @ [_, ..] = search_files(path).as_slice() => {
+            choose_only_file(files).map(Path::to_owned)
+        }
         None => Err(Failure::Failed(describe_missing(path))),
     }
 }
 
-/// Opens a database, holds it against its member's other files, and warns of all that is wrong.
+/// Opens a database, checks the database against the member's other files, and warns of all damage.
 pub(super) fn open_file(
     path: &Path,
     scratch: &Scratch,
@@ -161,12 +163,12 @@ pub(super) fn open_file(
     Ok(file)
 }
 
-/// Returns the snapshots and databases in a directory, unless it has a store.
+/// Returns the snapshots and databases in a directory, unless the directory has a store.
 pub(super) fn search_files(directory: &Path) -> Vec<PathBuf> {
     search(directory, &[OWN, "v2"])
 }
 
-fn choose(files: &[PathBuf]) -> Result<&Path, Failure> {
+fn choose_only_file(files: &[PathBuf]) -> Result<&Path, Failure> {
     let [file] = files else {
         return Err(Failure::Failed(format!("that directory has {}: give one of them", list_files(files))));
     };
@@ -174,7 +176,7 @@ fn choose(files: &[PathBuf]) -> Result<&Path, Failure> {
     Ok(file)
 }
 
-/// Names files for a shell. Those with a date in their name end with the newest.
+/// Lists files, quoted for a shell. Of many files it lists the last, which are the newest if the names have dates.
 pub(super) fn list_files(files: &[PathBuf]) -> String {
     const LISTED_MAX: usize = 10;
     let (first, last) = files.split_at(files.len().saturating_sub(LISTED_MAX));

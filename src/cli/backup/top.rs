@@ -93,15 +93,15 @@ enum Column {
     Writes,
 }
 
-/// What was read.
-struct Found {
+/// The usage that was read from a database.
+struct DatabaseUsage {
     tally: Tally,
     revisions: Revisions,
-    /// Size of the database in bytes, unless it is a replay's.
+    /// Size of the database in bytes. `None` if the database comes from a replay.
     size: Option<u64>,
-    /// The time in which writes were counted.
+    /// The period in which writes were counted.
     period: Option<Period>,
-    /// The file, if the person has named one.
+    /// The snapshot file, if the user has named one.
     file: Option<Box<SnapshotFile>>,
 }
 
@@ -148,7 +148,7 @@ impl Args {
         Grouping { by_kind, by_namespace, by_plane, depth: self.depth.map_or(1, NonZero::get) }
     }
 
-    async fn read(&self, scratch: &Scratch) -> Result<Found, Failure> {
+    async fn read(&self, scratch: &Scratch) -> Result<DatabaseUsage, Failure> {
         let newest = Moment { target: Target::Latest, cluster: self.cluster.id() };
         let access = &self.source.store.cluster;
         if let Some(name) = self.source.etcd() {
@@ -166,6 +166,7 @@ impl Args {
 
             return Ok(found);
         }
+
         if access.namespace().is_some() {
             return Err(usage("--namespace is that of an Etcd: to see namespaces, write --by namespace"));
         }
@@ -173,7 +174,7 @@ impl Args {
         let store = match self.source.open(scratch, self.damage).await? {
             Source::File(file) => {
                 let found = self.tally(&*file, Some(file.size)).map_err(failed_in(&file))?;
-                return Ok(Found { file: Some(file), ..found });
+                return Ok(DatabaseUsage { file: Some(file), ..found });
             }
             Source::Store(store) => store,
         };
@@ -188,15 +189,19 @@ impl Args {
         Ok(found)
     }
 
-    fn tally(&self, database: &(impl Changes + ?Sized), size: Option<u64>) -> Result<Found, KeysError> {
+    fn tally(
+        &self,
+        database: &(impl Changes + ?Sized),
+        size: Option<u64>,
+    ) -> Result<DatabaseUsage, KeysError> {
         let (tally, revisions) =
             Tally::read(database, self.prefix.as_deref().unwrap_or_default().as_bytes())?;
-        Ok(Found { tally, revisions, size, period: None, file: None })
+        Ok(DatabaseUsage { tally, revisions, size, period: None, file: None })
     }
 
     async fn count_writes(
         &self,
-        found: &mut Found,
+        found: &mut DatabaseUsage,
         store: &Store,
         prepared: &Prepared,
     ) -> Result<(), Failure> {
@@ -207,6 +212,7 @@ impl Args {
         let until = history.end().unwrap_or_default();
         let since = until.checked_sub(self.since).unwrap_or(Timestamp::MIN);
         visit_writes(store, history, since, |key| found.tally.add_write(key)).await.map_err(failed)?;
+
         let first =
             history.periods().iter().find(|period| period.until >= since).map_or(since, |period| period.from);
         found.period = Some(Period { from: since.max(first), until });
@@ -214,7 +220,7 @@ impl Args {
     }
 }
 
-fn sum(groups: &[(Group<'_>, Usage)]) -> Usage {
+fn sum_usage(groups: &[(Group<'_>, Usage)]) -> Usage {
     let mut sum = Usage::default();
     for (_, usage) in groups {
         sum += *usage;
@@ -222,32 +228,46 @@ fn sum(groups: &[(Group<'_>, Usage)]) -> Usage {
     sum
 }
 
-impl Found {
+impl DatabaseUsage {
     fn to_json(&self, groups: &[(Group<'_>, Usage)]) -> Value {
-        let item = |(group, usage): &(Group<'_>, Usage)| {
-            let mut item = json!({});
-            // A merge leaves the fields out that are null.
-            json_patch::merge(
-                &mut item,
-                &json!({
-                    "prefix": group.prefix.map(printable), "prefixBase64": group.prefix.map(|it| BASE64_STANDARD.encode(it)),
-                    "controlPlane": group.plane.map(ToString::to_string),
-                    "kind": group.kind, "namespace": group.namespace, "writes": self.period.map(|_| usage.writes),
-                    "keys": usage.keys, "liveBytes": usage.live_bytes, "historyBytes": usage.history_bytes,
-                }),
-            );
-            item
-        };
+        let total = self.group_to_json(&Group::default(), &sum_usage(groups));
+        let groups: Value = groups.iter().map(|(group, usage)| self.group_to_json(group, usage)).collect();
+        let writes = self.period.map(
+            |Period { from, until }| json!({"from": format!("{from:.0}"), "until": format!("{until:.0}")}),
+        );
+
         json!({
-            "revision": self.revisions.last, "compactedRevision": self.revisions.compacted, "databaseBytes": self.size,
-            "writes": self.period.map(|it| json!({"from": format!("{:.0}", it.from), "until": format!("{:.0}", it.until)})),
-            "total": item(&(Group::default(), sum(groups))), "groups": groups.iter().map(item).collect::<Value>(),
+            "revision": self.revisions.last,
+            "compactedRevision": self.revisions.compacted,
+            "databaseBytes": self.size,
+            "writes": writes,
+            "total": total,
+            "groups": groups,
         })
     }
 
+    fn group_to_json(&self, group: &Group<'_>, usage: &Usage) -> Value {
+        let fields = json!({
+            "prefix": group.prefix.map(printable),
+            "prefixBase64": group.prefix.map(|prefix| BASE64_STANDARD.encode(prefix)),
+            "controlPlane": group.plane.map(ToString::to_string),
+            "kind": group.kind,
+            "namespace": group.namespace,
+            "writes": self.period.map(|_| usage.writes),
+            "keys": usage.keys,
+            "liveBytes": usage.live_bytes,
+            "historyBytes": usage.history_bytes,
+        });
+
+        // A merge omits the fields that are null.
+        let mut item = json!({});
+        json_patch::merge(&mut item, &fields);
+        item
+    }
+
     fn print(&self, groups: &[(Group<'_>, Usage)], args: &Args) -> Result<(), Failure> {
-        let (first, rest) =
-            groups.split_at_checked(args.limit).filter(|_| args.limit > 0).unwrap_or((groups, &[]));
+        let shown_rows = if args.limit == 0 { groups.len() } else { args.limit.min(groups.len()) };
+        let (first, rest) = groups.split_at(shown_rows);
         let rows = first.iter().map(|(group, usage)| {
             [
                 usage.keys.to_string(),
@@ -274,11 +294,11 @@ impl Found {
             print_line(&format!(
                 "{} more rows have {}: --limit 0 shows them.",
                 rest.len(),
-                size(Column::Size.value(&sum(rest)))
+                size(Column::Size.value(&sum_usage(rest)))
             ))?;
         }
 
-        let total = sum(groups);
+        let total = sum_usage(groups);
         print_line(&format!(
             "At revision {}: {} keys with {}, and {} of history, which a compaction removes.",
             self.revisions.last,
@@ -287,7 +307,9 @@ impl Found {
             size(total.history_bytes)
         ))?;
 
-        if let Some(file) = self.size.filter(|_| args.prefix.is_none()) {
+        if args.prefix.is_none()
+            && let Some(file) = self.size
+        {
             print_line(&format!(
                 "The database has {}, with its free space, which a defragmentation returns.",
                 size(file)

@@ -1,4 +1,4 @@
-//! `backup verify`: recovers everything that `backup list` offers, and compares it with what the cluster contained.
+//! `backup verify`: recovers everything that `backup list` offers, and compares the keys with the cluster's hashes.
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -66,12 +66,14 @@ pub(super) async fn verify(args: Args) -> Result<(), Failure> {
 
 impl Args {
     async fn verify(&self, findings: &mut Findings) -> Result<(), Failure> {
-        let (tools, store) = (self.tools.find().await?, self.store.open_existing().await?);
+        let tools = self.tools.find().await?;
+        let store = self.store.open_existing().await?;
         let scratch = Scratch::create(&self.scratch_dir).map_err(failed)?;
+
         let mut catalog = Catalog::read(&store).await.map_err(failed)?;
         let mut result = self.verify_catalog((&store, &tools, &scratch.path), &catalog, findings).await;
         if result.as_ref().is_err_and(RecoveryError::is_not_found) {
-            // It may have expired meanwhile. If it was lost, the plan or the listing shows that now.
+            // The object may have expired meanwhile. If the object was lost, a new listing or its plan shows the loss.
             catalog = Catalog::read(&store).await.map_err(failed)?;
             *findings = Findings::default();
             result = self.verify_catalog((&store, &tools, &scratch.path), &catalog, findings).await;
@@ -96,7 +98,8 @@ impl Args {
     ) -> Result<Option<String>, RecoveryError> {
         let moment = Moment { target: Target::Latest, cluster: self.cluster.id() };
         let newest = plan(catalog, moment, false)?;
-        let (mut proof, mut timelines) = (None, Vec::new());
+        let mut proof = None;
+        let mut timelines = Vec::new();
         let mut warnings = Vec::new();
         for history in catalog.select(moment.cluster) {
             warnings.extend(
@@ -114,8 +117,8 @@ impl Args {
             let recovery =
                 Recovery { store, cluster: history.directory(), tools, scratch, progress: &show_progress };
             let verified = Verified::verify(&recovery, history, fulls).await?;
-            findings.text.push_str(&describe(history, fulls.len(), &verified));
-            timelines.push(to_json(history, fulls.len(), &verified));
+            findings.text.push_str(&describe_timeline(history, fulls.len(), &verified));
+            timelines.push(timeline_to_json(history, fulls.len(), &verified));
 
             if is_newest {
                 warnings.extend(verified.lacks_v2.then(|| V2_WARNING.to_owned()));
@@ -159,7 +162,7 @@ impl Args {
 }
 
 /// Describes what was verified of a timeline. Writing to a string can't fail.
-fn describe(history: &History, snapshots: usize, verified: &Verified) -> String {
+fn describe_timeline(history: &History, snapshots: usize, verified: &Verified) -> String {
     if history.is_imported() {
         return format!("Cluster {}: restored the imported snapshot.\n", shown_timeline(history.id));
     }
@@ -184,7 +187,8 @@ fn describe(history: &History, snapshots: usize, verified: &Verified) -> String 
     };
 
     for gap in &verified.unmarked {
-        let (from, until) = (shown(gap.from), shown(gap.until));
+        let from = shown(gap.from);
+        let until = shown(gap.until);
         let _ =
             writeln!(text, "  From {from} to {until} it has no times: recover with --before or --revision.");
     }
@@ -200,7 +204,7 @@ fn describe_newest(until: Timestamp, revision: i64, is_compared: bool) -> String
     format!("The newest backup, of {} UTC, can be recovered: revision {revision}.\n{limit}", shown(until))
 }
 
-fn to_json(history: &History, snapshots: usize, verified: &Verified) -> Value {
+fn timeline_to_json(history: &History, snapshots: usize, verified: &Verified) -> Value {
     json!({
         "cluster": history.id.cluster,
         "timeline": history.id.number,

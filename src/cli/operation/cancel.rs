@@ -1,4 +1,4 @@
-//! `cancel`: takes the request for an operation back, which is its `EtcdOpsTask` or its annotation.
+//! `cancel`: withdraws the request for an operation, which is an `EtcdOpsTask` or an annotation.
 
 use super::WaitArgs;
 use super::watch::watch;
@@ -22,7 +22,7 @@ pub(super) async fn cancel(etcd: &EtcdArgs, which: Option<&str>, wait: &WaitArgs
         ))));
     }
 
-    let operation = choose(&etcd, which)?;
+    let operation = choose_operation(&etcd, which)?;
     let title = escaped(&operation.title());
     let too_late = |why: String| Failure::Failed(format!("{title} can't be cancelled: {}", escaped(&why)));
     if wait.no_wait || !awaits_effect(operation) {
@@ -49,19 +49,12 @@ pub(super) async fn cancel(etcd: &EtcdArgs, which: Option<&str>, wait: &WaitArgs
 }
 
 /// Finds the one operation that a person means.
-fn choose<'a>(etcd: &'a Etcd, which: Option<&str>) -> Result<&'a Operation, Failure> {
+fn choose_operation<'a>(etcd: &'a Etcd, which: Option<&str>) -> Result<&'a Operation, Failure> {
     let active = || etcd.status.operations.iter().filter(|operation| operation.is_active());
-    let is_meant = |operation: &&Operation| {
-        which.is_none_or(|which| {
-            // The command is `replace-member`, and the type `replaceMember`.
-            operation.task.as_deref() == Some(which)
-                || operation.id == which
-                || operation.kind.eq_ignore_ascii_case(&which.replace('-', ""))
-        })
-    };
-
     let titles = escaped(&active().map(Operation::title).collect::<Vec<_>>().join(", "));
-    match active().filter(is_meant).collect::<Vec<_>>()[..] {
+
+    let meant = active().filter(|operation| which.is_none_or(|name| is_called(operation, name)));
+    match meant.collect::<Vec<_>>()[..] {
         [only] => Ok(only),
         [] if titles.is_empty() => {
             Err(Failure::Failed(format!("no operation of {} is queued or running", etcd.name)))
@@ -70,4 +63,12 @@ fn choose<'a>(etcd: &'a Etcd, which: Option<&str>) -> Result<&'a Operation, Fail
             "name one of these operations, by its type or by what is in brackets: {titles}"
         ))),
     }
+}
+
+/// Whether `name` is an operation's task, id or type.
+fn is_called(operation: &Operation, name: &str) -> bool {
+    // The command is `replace-member`, and the type `replaceMember`.
+    operation.task.as_deref() == Some(name)
+        || operation.id == name
+        || operation.kind.eq_ignore_ascii_case(&name.replace('-', ""))
 }

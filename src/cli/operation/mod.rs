@@ -1,4 +1,4 @@
-//! The commands that request an operation, and `cancel`. The controller carries it out, so they can end at any time.
+//! The commands that request an operation, and `cancel`. The controller carries an operation out, so a command can exit at any time.
 
 mod cancel;
 mod print;
@@ -281,6 +281,7 @@ pub(super) fn run(command: Command) -> Result<(), Failure> {
             return run_until_done(cancel::cancel(&etcd, operation.as_deref(), &wait));
         }
     };
+
     run_until_done(async {
         let (named, etcd) = common.connect().await?;
         submit::submit(&named, &etcd, &common, &Request::new(kind, parameters)).await
@@ -302,12 +303,20 @@ async fn replace_with_volume(flags: &Confirmed, member: &str) -> Result<(), Fail
     }
 
     let claim = claim_name(&etcd, &etcd.pod_name(etcd.ordinal(member).unwrap_or_default()));
-    let down: Vec<&str> =
-        etcd.status.members.iter().filter(|it| it.status != "Ready").map(|it| it.name.as_str()).collect();
-    let slip = down.first().filter(|_| !down.contains(&member));
-    let slip = slip.map(|other| {
-        format!("Check the name: {member} is ready, and {} isn't.\n", crate::text::escaped(other))
-    });
+    let down: Vec<&str> = etcd
+        .status
+        .members
+        .iter()
+        .filter(|other| other.status != "Ready")
+        .map(|other| other.name.as_str())
+        .collect();
+    let slip = match down.first() {
+        Some(other) if !down.contains(&member) => {
+            Some(format!("Check the name: {member} is ready, and {} isn't.\n", crate::text::escaped(other)))
+        }
+        _ => None,
+    };
+
     let warning = format!(
         "{}The PVC {}/{claim} is deleted with all that it contains, once {member} is out of the cluster.\n",
         slip.unwrap_or_default(),

@@ -1,4 +1,4 @@
-//! What the commands print: steps for a person, and a result for programs.
+//! The output of the operation commands: steps for a person, and a result for programs.
 
 use std::time::{Duration, Instant};
 
@@ -15,11 +15,11 @@ use crate::text::escaped;
 /// The state of a request that was only checked.
 pub(super) const DRY_RUN: &str = "DryRun";
 
-/// A message that passes sooner is about the controller's bookkeeping, or about a pod that is just starting.
-const LASTING: Duration = Duration::from_secs(5);
+/// How long a message must last to be printed. A shorter-lived message is about the controller's bookkeeping, or about a pod that is just starting.
+const MESSAGE_LASTING_MIN: Duration = Duration::from_secs(5);
 
 impl WaitArgs {
-    /// Prints text for a person. Standard output belongs to the result, if that is for a program.
+    /// Prints text for a person. With JSON or YAML, standard output is reserved for the result, and the text goes to standard error.
     pub(super) fn say(&self, text: &str) -> Result<(), Failure> {
         if self.output == Output::Text {
             return print_as_is(text.as_bytes());
@@ -28,7 +28,7 @@ impl WaitArgs {
         Ok(())
     }
 
-    /// Prints the result, if it is for a program.
+    /// Prints the result as JSON or YAML. Prints nothing for text output.
     pub(super) fn conclude(
         &self,
         named: &Named,
@@ -45,7 +45,7 @@ impl WaitArgs {
 #[derive(Default)]
 pub(super) struct Steps {
     printed: String,
-    /// The present message, and when it was first seen.
+    /// The present message, and when the message was first seen.
     seen: Option<(String, Instant)>,
 }
 
@@ -54,7 +54,7 @@ impl Steps {
     pub(super) fn line(&mut self, message: &str, begins_step: bool, now: Instant) -> String {
         self.seen.take_if(|(seen, _)| seen != message);
         let (_, since) = self.seen.get_or_insert_with(|| (message.to_owned(), now));
-        let matters = begins_step || now.duration_since(*since) >= LASTING;
+        let matters = begins_step || now.duration_since(*since) >= MESSAGE_LASTING_MIN;
         if !matters || message.is_empty() || self.printed == message {
             return String::new();
         }

@@ -1,4 +1,4 @@
-//! `restore`: checks that the store has a moment, and requests a new cluster that begins with it.
+//! `restore`: checks that the store has a moment, and requests a new cluster that is restored from that moment.
 
 use serde_json::json;
 
@@ -31,16 +31,13 @@ pub(in crate::cli) struct Args {
 
 pub(super) async fn restore(args: Args) -> Result<(), Failure> {
     let (named, etcd) = args.confirmed.common.connect().await?;
-    let of = |moment: Moment| {
-        Request::new("restore", with_member(json!({"moment": moment.to_string()}), args.member.as_deref()))
-    };
     let mut moment = args.moment.moment()?;
-    super::submit::admit(&etcd, &of(Moment { target: Wanted::Latest, ..moment }))?;
+    super::submit::admit(&etcd, &args.request(Moment { target: Wanted::Latest, ..moment }))?;
 
-    let prepared = if args.unchecked { None } else { check(&named, &etcd, moment).await? };
+    let prepared = if args.unchecked { None } else { check_backup(&named, &etcd, moment).await? };
     let history = prepared.as_ref().and_then(Prepared::history);
     if let Wanted::Before(_) | Wanted::Revision(_) = moment.target {
-        // A recovered cluster counts its own, so that the number alone would soon mean another one.
+        // A restored cluster has its own indices and revisions, so the number alone would soon mean another moment.
         moment.cluster = moment.cluster.or_else(|| history.map(|history| history.id.directory()));
         if moment.cluster.is_none() {
             return Err(usage(
@@ -56,14 +53,20 @@ pub(super) async fn restore(args: Args) -> Result<(), Failure> {
         "Etcd {}/{} goes back to {}{newest}.\n- What was written later is not in the new cluster.\n{STOPS}{}",
         named.namespace,
         named.name,
-        shown(moment),
+        describe_moment(moment),
         prepared.as_ref().map_or_else(|| unseen.to_owned(), describe_plan)
     );
-    request(&named, &etcd, &args.confirmed, &of(moment), &warning).await
+    request(&named, &etcd, &args.confirmed, &args.request(moment), &warning).await
 }
 
-/// Checks that the store of an Etcd has the backup. Returns the plan, if the store can be seen from here.
-async fn check(named: &Named, etcd: &Etcd, moment: Moment) -> Result<Option<Prepared>, Failure> {
+impl Args {
+    fn request(&self, moment: Moment) -> Request {
+        Request::new("restore", with_member(json!({"moment": moment.to_string()}), self.member.as_deref()))
+    }
+}
+
+/// Checks that the store of an Etcd has the backup. Returns the plan, or `None` if the store is a directory on the nodes.
+async fn check_backup(named: &Named, etcd: &Etcd, moment: Moment) -> Result<Option<Prepared>, Failure> {
     let Some(store) = named.store(etcd).await? else { return Ok(None) };
     let checked = async {
         let prepared = Prepared::read(&store, moment, false).await?;
@@ -76,8 +79,8 @@ async fn check(named: &Named, etcd: &Etcd, moment: Moment) -> Result<Option<Prep
     })?;
 
     let runs = etcd.spec.etcd.image.as_deref().and_then(Minor::of_image);
-    match prepared.least_minor(&store).await.zip(runs) {
-        Some((written, runs)) if runs < written => Err(Failure::Failed(format!(
+    match (prepared.least_minor(&store).await, runs) {
+        (Some(written), Some(runs)) if runs < written => Err(Failure::Failed(format!(
             "that backup is of etcd {written}, and etcd {runs} can't replay it. Nothing was changed.\nName an image of etcd \
              {written} in spec.etcd.image, restore, and then downgrade again"
         ))),
@@ -85,7 +88,7 @@ async fn check(named: &Named, etcd: &Etcd, moment: Moment) -> Result<Option<Prep
     }
 }
 
-fn shown(moment: Moment) -> String {
+fn describe_moment(moment: Moment) -> String {
     match moment.target {
         Wanted::Latest => "the newest backup".to_owned(),
         Wanted::Time(time) => format!("{time:.0}"),

@@ -16,11 +16,12 @@ use crate::text::escaped;
 /// Checks what the controller would reject at once. Returns what would happen.
 pub(super) fn admit(etcd: &Etcd, request: &Request) -> Result<String, Failure> {
     if !etcd.has_finalizer() {
-        let (name, namespace) = (&etcd.name, &etcd.namespace);
+        let Etcd { name, namespace, .. } = etcd;
         return Err(Failure::Failed(format!(
             "{name} isn't run by etcd-warden's controller, which carries operations out: see etcd-warden status {name} -n {namespace}"
         )));
     }
+
     request.admit(etcd).map_err(|fault| {
         let message = escaped(&fault.message);
         if fault.code == NO_MEMBER { Failure::Usage(message) } else { Failure::Failed(message) }
@@ -42,10 +43,10 @@ async fn check_preflight(named: &Named, etcd: &Etcd, request: &Request) -> Resul
     }
 }
 
-async fn store(named: &Named, request: &Request, dry_run: bool) -> Result<Submitted, Failure> {
+async fn store_request(named: &Named, request: &Request, dry_run: bool) -> Result<Submitted, Failure> {
     match create_task(named, request, dry_run).await {
         Ok(task) => Ok(Submitted::Task(Box::new(task))),
-        // A user may have no permission for tasks, and etcd-druid's definition of them has only snapshots.
+        // A user may have no permission for tasks, and etcd-druid's CRD for tasks only knows snapshots.
         Err(error) if error.is_final() => match annotation_of(&request.kind) {
             Some(annotation) => Ok(annotate(named, request, annotation, dry_run).await?),
             None if error.is_not_found() => {
@@ -68,7 +69,7 @@ pub(super) async fn submit_confirmed(
 ) -> Result<(), Failure> {
     admit(etcd, request)?;
     // A dry run shows whether the API server would accept the request.
-    store(named, request, true).await?;
+    store_request(named, request, true).await?;
     flags.common.wait.say(warning)?;
 
     if !flags.yes && !flags.common.dry_run {
@@ -88,10 +89,6 @@ pub(super) async fn submit(
 ) -> Result<(), Failure> {
     let effect = admit(etcd, request)?;
     let wait = &common.wait;
-    let end = |title: &str, task: Option<&str>, (state, message): (State, String)| {
-        wait.conclude(named, task, state.name(), &message)?;
-        if state == State::Succeeded { Ok(()) } else { Err(Failure::Failed(format!("{title}: {message}"))) }
-    };
 
     let submitted = match earlier_request(named, request).await? {
         Some(Earlier::Operation(first)) => {
@@ -102,7 +99,7 @@ pub(super) async fn submit(
             }
 
             let ended = watch(named, etcd, |operation| operation.id == first.id, None, wait).await?;
-            return end(&title, first.task.as_deref(), ended);
+            return conclude_ended(named, wait, &title, first.task.as_deref(), ended);
         }
         Some(Earlier::Task(task)) => {
             let first = Submitted::Task(task);
@@ -110,10 +107,10 @@ pub(super) async fn submit(
             first
         }
         None => {
-            let submitted = store(named, request, common.dry_run).await?;
+            let submitted = store_request(named, request, common.dry_run).await?;
             if common.dry_run {
                 check_preflight(named, etcd, request).await?;
-                wait.say(&dry_run(etcd, request, &effect))?;
+                wait.say(&describe_dry_run(etcd, request, &effect))?;
                 return wait.conclude(named, None, DRY_RUN, &effect);
             }
 
@@ -127,14 +124,26 @@ pub(super) async fn submit(
     }
 
     let ended = watch(named, etcd, |operation| submitted.is(operation), Some(&submitted), wait).await?;
-    end(&submitted.to_string(), submitted.task(), ended)
+    conclude_ended(named, wait, &submitted.to_string(), submitted.task(), ended)
 }
 
-fn dry_run(etcd: &Etcd, request: &Request, effect: &str) -> String {
+/// Prints the result of an operation that has ended. Fails unless the operation has succeeded.
+fn conclude_ended(
+    named: &Named,
+    wait: &super::WaitArgs,
+    title: &str,
+    task: Option<&str>,
+    (state, message): (State, String),
+) -> Result<(), Failure> {
+    wait.conclude(named, task, state.name(), &message)?;
+    if state == State::Succeeded { Ok(()) } else { Err(Failure::Failed(format!("{title}: {message}"))) }
+}
+
+fn describe_dry_run(etcd: &Etcd, request: &Request, effect: &str) -> String {
     let active = etcd.status.operations.iter().filter(|operation| operation.is_active());
     let ahead = active.map(|operation| format!("before it: {}: {}", operation.title(), operation.message));
 
-    // A recovery doesn't wait for the members that it is about.
+    // `recover` doesn't wait for unready members, since unready members are its reason.
     let unready = etcd
         .status
         .condition("AllMembersReady")

@@ -1,4 +1,4 @@
-//! `recover`, `revert` and `discard`, and what they share with `restore`: they say what is given up, and ask.
+//! `recover`, `revert` and `discard`, and the code that these share with `restore`. Each command says which data is given up, and asks for confirmation.
 
 use std::collections::BTreeSet;
 
@@ -25,7 +25,7 @@ pub(super) const STOPS: &str = "\
 - The present data stays in the members' volumes, until you discard it.
 ";
 
-const EMPTY: &str = "its volume is empty";
+const EMPTY_VOLUME: &str = "its volume is empty";
 
 pub(super) fn with_member(mut parameters: Value, member: Option<&str>) -> Value {
     if let (Some(fields), Some(member)) = (parameters.as_object_mut(), member) {
@@ -34,7 +34,7 @@ pub(super) fn with_member(mut parameters: Value, member: Option<&str>) -> Value 
     parameters
 }
 
-/// Requests the operation after a confirmation, and says how to take it back.
+/// Requests the operation after a confirmation, and prints how to revert the operation.
 pub(super) async fn request(
     named: &Named,
     etcd: &Etcd,
@@ -42,11 +42,15 @@ pub(super) async fn request(
     request: &Request,
     warning: &str,
 ) -> Result<(), Failure> {
-    // A dry run doesn't reach the controller, which refuses this.
+    // The controller refuses this case, but a dry run doesn't reach the controller.
     if flags.common.dry_run
-        && let Some(deleted) = etcd.status.conditions.iter().find(|it| it.reason == "ClaimDeleted")
+        && let Some(deleted) =
+            etcd.status.conditions.iter().find(|condition| condition.reason == "ClaimDeleted")
     {
-        return Err(failure_of(&[format!("the cluster can't be replaced, since {}", deleted.message)]));
+        return Err(failure_from_lines(&[format!(
+            "the cluster can't be replaced, since {}",
+            deleted.message
+        )]));
     }
 
     submit_confirmed(named, etcd, flags, request, warning).await?;
@@ -58,7 +62,7 @@ pub(super) async fn request(
     let Some(former) = status.former_clusters.pop() else { return Ok(()) };
     let which = format!("{} {} -n {}", named.name, escaped(&former.id), named.namespace);
 
-    // After a recovery, too few members have the former data to compare them.
+    // After a recovery, too few members have the former data for a comparison, so the advice names the member.
     let recovery =
         status.operations.iter().rfind(|operation| operation.kind == "recover" && request.kind == "recover");
     let from = recovery
@@ -75,13 +79,15 @@ pub(super) async fn recover(flags: &Confirmed, from: Option<&str>) -> Result<(),
     let (named, etcd) = flags.common.connect().await?;
     let recovery = Request::new("recover", with_member(json!({}), from));
     admit(&etcd, &recovery)?;
+
     let mut lines = vec![format!("Etcd {}/{} has no quorum. This is left:", named.namespace, named.name)];
     let mut lost_nodes = BTreeSet::new();
     let mut may_have_data = false;
 
     let pods = etcd.spec.replicas.max(etcd.pods_of_known_members());
     for ordinal in 0..pods {
-        let (member, pod) = (etcd.member(ordinal), named.pod(&etcd.pod_name(ordinal)).await?);
+        let member = etcd.member(ordinal);
+        let pod = named.pod(&etcd.pod_name(ordinal)).await?;
         let lost = pod.as_ref().and_then(|pod| lost_node(pod, jiff::Timestamp::now()));
         let report = pod.as_ref().and_then(|pod| Report::read(pod.annotations().get(MEMBER_REPORT)?).ok());
         let is_empty = lost.is_none() && report.as_ref().is_some_and(|report| report.volume == Volume::Empty);
@@ -89,14 +95,14 @@ pub(super) async fn recover(flags: &Confirmed, from: Option<&str>) -> Result<(),
 
         if from == Some(&member) && is_empty {
             return Err(Failure::Failed(format!(
-                "{member} has no readable data, since {EMPTY}: leave --from out"
+                "{member} has no readable data, since {EMPTY_VOLUME}: leave --from out"
             )));
         }
 
         let has = match lost {
             Some(node) => format!("its node {node} doesn't answer"),
             None if pod.is_none() => "has no pod".to_owned(),
-            None => survivor(report),
+            None => describe_member_data(report),
         };
         lines.push(format!("  {member}: {has}"));
         lost_nodes.extend(lost.map(str::to_owned));
@@ -109,16 +115,16 @@ pub(super) async fn recover(flags: &Confirmed, from: Option<&str>) -> Result<(),
             "Once the node has that taint, its pods end within about a minute. Then run this command again."
                 .to_owned(),
         );
-        return Err(failure_of(&lines));
+        return Err(failure_from_lines(&lines));
     }
 
-    lines.push(format!("  the backup: {}", backup(&named, &etcd).await));
+    lines.push(format!("  the backup: {}", describe_backup(&named, &etcd).await));
     if !may_have_data {
         lines.push(
             "No member has data to recover from. For the other ways, run etcd-warden explain docs/recover.md"
                 .to_owned(),
         );
-        return Err(failure_of(&lines));
+        return Err(failure_from_lines(&lines));
     }
 
     lines.push(format!("It goes on with the data of {}.", from.unwrap_or("the member with the newest log")));
@@ -130,15 +136,15 @@ pub(super) async fn recover(flags: &Confirmed, from: Option<&str>) -> Result<(),
     request(&named, &etcd, flags, &recovery, &warning).await
 }
 
-fn failure_of(lines: &[String]) -> Failure {
+fn failure_from_lines(lines: &[String]) -> Failure {
     Failure::Failed(lines.iter().map(|line| escaped(line)).collect::<Vec<_>>().join("\n"))
 }
 
-/// Says what a member has, by its last report.
-fn survivor(report: Option<Report>) -> String {
+/// Describes a member's data, according to the member's last report.
+fn describe_member_data(report: Option<Report>) -> String {
     match report.map(|report| (report.volume, report.committed)) {
         None => "has not reported".to_owned(),
-        Some((Volume::Empty, _)) => EMPTY.to_owned(),
+        Some((Volume::Empty, _)) => EMPTY_VOLUME.to_owned(),
         Some((Volume::Unreadable(why), _)) => format!("its data can't be read: {why}"),
         Some((Volume::Data { cluster, .. }, Some(index))) => {
             format!("data of cluster {cluster}, up to entry {index} or later")
@@ -147,8 +153,8 @@ fn survivor(report: Option<Report>) -> String {
     }
 }
 
-/// Says how far the backup goes. A recovery doesn't depend on it.
-async fn backup(named: &Named, etcd: &Etcd) -> String {
+/// Describes how far the backup goes. `recover` doesn't depend on the backup.
+async fn describe_backup(named: &Named, etcd: &Etcd) -> String {
     if backup_store(etcd).is_err() {
         return "there is none".to_owned();
     }
@@ -182,7 +188,7 @@ pub(super) async fn revert(
     from: Option<&str>,
 ) -> Result<(), Failure> {
     let (named, etcd) = flags.common.connect().await?;
-    let FormerCluster { id, ended_at, .. } = former(&etcd, cluster)?;
+    let FormerCluster { id, ended_at, .. } = find_former_cluster(&etcd, cluster)?;
     let warning = format!(
         "Etcd {}/{} returns to the data of cluster {id}, as it was at {}.\n\
          - What was written since then is not in the new cluster.\n{STOPS}",
@@ -204,7 +210,7 @@ pub(super) async fn discard(flags: &Confirmed, cluster: Option<ClusterId>) -> Re
         return submit_confirmed(&named, &etcd, flags, &Request::new("discard", json!({})), &warning).await;
     }
 
-    let FormerCluster { id, ended_at, .. } = former(&etcd, cluster)?;
+    let FormerCluster { id, ended_at, .. } = find_former_cluster(&etcd, cluster)?;
     let warning = format!(
         "The data of cluster {id}, which ran until {}, is deleted from the volumes of {}/{}. Its backups stay.\n",
         escaped(ended_at),
@@ -214,8 +220,8 @@ pub(super) async fn discard(flags: &Confirmed, cluster: Option<ClusterId>) -> Re
     submit_confirmed(&named, &etcd, flags, &Request::new("discard", json!({"cluster": id})), &warning).await
 }
 
-/// Returns the former cluster with this id, or the only one.
-fn former(etcd: &Etcd, cluster: Option<ClusterId>) -> Result<&FormerCluster, Failure> {
+/// Returns the former cluster with this id or, without an id, the only former cluster.
+fn find_former_cluster(etcd: &Etcd, cluster: Option<ClusterId>) -> Result<&FormerCluster, Failure> {
     let kept: Vec<&FormerCluster> =
         etcd.status.former_clusters.iter().filter(|former| !former.discarded).collect();
     if kept.is_empty() {

@@ -1,4 +1,4 @@
-//! `takeover` and `hand-back`. They check what the controller can't see, write an annotation, and watch.
+//! `takeover` and `hand-back`. Both check what the controller can't see, write an annotation, and follow the progress.
 
 use std::time::{Duration, Instant};
 
@@ -20,7 +20,7 @@ use crate::remote::operations::patch;
 use crate::remote::takeover::{checks_of_cluster, release_secrets, survey, webhook};
 use crate::text::escaped;
 
-const STEPS: [&str; 7] = [
+const TAKEOVER_STEPS: [&str; 7] = [
     "the cluster's id is recorded, so that no other cluster can be formed",
     "Services, budget and configuration serve old and new pods",
     "etcd-druid's StatefulSet is deleted, and its pods stay",
@@ -30,7 +30,7 @@ const STEPS: [&str; 7] = [
     "backups go on in the same prefix, with a full snapshot. etcd-druid's snapshots stay until you delete them",
 ];
 
-const STEPS_BACK: [&str; 4] = [
+const HAND_BACK_STEPS: [&str; 4] = [
     "Services and budget serve old and new pods",
     "the StatefulSet is deleted, and its pods stay",
     "pods, volumes and objects get etcd-druid's label, and spec.etcd.image is as before",
@@ -42,12 +42,12 @@ pub(super) async fn take_over(common: &Common, image: Option<String>) -> Result<
     let name = &etcd.name;
     let (change, steps): (Value, &[&str]) = match State::from_etcd(&etcd) {
         Some(State::ManagedByDruid | State::ChecksFailed) => {
-            (check(common, &named, &etcd, image).await?, &STEPS)
+            (check_takeover(common, &named, &etcd, image).await?, &TAKEOVER_STEPS)
         }
         Some(State::HandingBack) => {
             return Err(Failure::Failed(format!("{name} is being handed back: wait until that has ended")));
         }
-        // An interrupted command goes on, and a way back that waits is withdrawn.
+        // An interrupted command continues, and a waiting hand-back is withdrawn.
         Some(State::InProgress | State::Complete | State::HandBackWaits) => {
             common.wait.say(&format!("the takeover of {name} has begun already\n"))?;
             (json!({"metadata": {"annotations": {HAND_BACK: null}}}), &[])
@@ -62,29 +62,35 @@ pub(super) async fn take_over(common: &Common, image: Option<String>) -> Result<
         }
     };
 
-    if !request(common, &named, &change, steps).await? {
+    if !store_request(common, &named, &change, steps).await? {
         return Ok(());
     }
 
     let is_done =
         |etcd: &Etcd| State::from_etcd(etcd) == Some(State::Complete) && etcd.status.ready == Some(true);
-    let etcd = follow(&named, &common.wait, is_done).await?;
+    let etcd = follow_condition(&named, &common.wait, is_done).await?;
     release_secrets(&named, &etcd).await?;
     common.wait.say(&format!("{name} is taken over. Write the same spec.etcd.image into your manifest\n"))?;
     common.wait.conclude(&named, None, operation::State::Succeeded.name(), "taken over")
 }
 
 /// Prints every check. Returns the patch that requests the takeover.
-async fn check(common: &Common, named: &Named, etcd: &Etcd, image: Option<String>) -> Result<Value, Failure> {
+async fn check_takeover(
+    common: &Common,
+    named: &Named,
+    etcd: &Etcd,
+    image: Option<String>,
+) -> Result<Value, Failure> {
     let survey = survey(|| common.etcd.cluster.kubectl(), named, etcd).await;
     let found = survey.as_ref().ok();
     let plain = etcd.spec.etcd.image.clone().filter(|image| Minor::of_image(image).is_some());
     let former = image_for_druid(etcd).or_else(|| etcd.annotations.get(FORMER_IMAGE).cloned());
 
-    // Without an answer of the cluster, these stand in, so that the other checks still say something.
+    // If the cluster doesn't answer, placeholders for release and id let the other checks run.
     let release = found.and_then(Survey::release).unwrap_or(Release::new(3, 5, 0));
-    let (image, cluster) =
-        (image.or(plain).unwrap_or_else(|| image_for(release)), found.map(|found| found.cluster.to_string()));
+    let image = image.or(plain).unwrap_or_else(|| image_for(release));
+    let cluster = found.map(|found| found.cluster.to_string());
+
     let mut wanted = etcd.clone();
     wanted.spec.etcd.image = Some(image.clone());
     wanted.annotations.insert(TAKEOVER.to_owned(), cluster.clone().unwrap_or_else(|| "1".to_owned()));
@@ -100,7 +106,7 @@ async fn check(common: &Common, named: &Named, etcd: &Etcd, image: Option<String
     }
 
     checks.push(("every member answers", survey.as_ref().err().map(ToString::to_string)));
-    if let Some((found, config)) = found.zip(preview.config) {
+    if let (Some(found), Some(config)) = (found, preview.config) {
         checks.extend(checks_of_cluster(found, &config, &image));
     }
 
@@ -114,17 +120,18 @@ async fn check(common: &Common, named: &Named, etcd: &Etcd, image: Option<String
     }
 
     print_checks(common, &checks)?;
+
     let members = if etcd.spec.replicas < 3 {
         ". With fewer than three members, it is away while a pod is replaced"
     } else {
         ""
     };
-
     let backups = if etcd.spec.backup.store.is_none() {
         ". It has no backups: run etcdctl snapshot save first"
     } else {
         ""
     };
+
     common.wait.say(&escaped(&format!(
         "cluster {} gets the image {image}{members}{backups}",
         cluster.as_deref().unwrap_or_default()
@@ -137,7 +144,7 @@ async fn check(common: &Common, named: &Named, etcd: &Etcd, image: Option<String
     }))
 }
 
-/// Returns `spec.etcd.image`, unless it is one of plain etcd.
+/// Returns `spec.etcd.image`, unless that is an image of plain etcd.
 fn image_for_druid(etcd: &Etcd) -> Option<String> {
     etcd.spec.etcd.image.clone().filter(|image| Minor::of_image(image).is_none())
 }
@@ -156,8 +163,13 @@ fn print_checks(common: &Common, checks: &[Check]) -> Result<(), Failure> {
     Err(failed("a check has failed, and nothing was changed"))
 }
 
-/// Stores a request. Returns whether to wait for its end.
-async fn request(common: &Common, named: &Named, change: &Value, steps: &[&str]) -> Result<bool, Failure> {
+/// Stores a request. Returns whether the command should wait for the result.
+async fn store_request(
+    common: &Common,
+    named: &Named,
+    change: &Value,
+    steps: &[&str],
+) -> Result<bool, Failure> {
     patch(named, change, common.dry_run).await?;
     if common.dry_run {
         let steps = steps.iter().zip(1..).map(|(step, number)| format!("{number}. {step}\n"));
@@ -175,11 +187,18 @@ async fn request(common: &Common, named: &Named, change: &Value, steps: &[&str])
 }
 
 /// Prints the condition's messages until the Etcd is as wanted.
-async fn follow(named: &Named, wait: &WaitArgs, is_done: impl Fn(&Etcd) -> bool) -> Result<Etcd, Failure> {
-    /// A state that refuses may be from before the request. Another replica of the controller takes over in less.
-    const REFUSED: Duration = Duration::from_mins(1);
+async fn follow_condition(
+    named: &Named,
+    wait: &WaitArgs,
+    is_done: impl Fn(&Etcd) -> bool,
+) -> Result<Etcd, Failure> {
+    /// How long a refusal must last to count, since the state may be from before the request. A failover of the controller takes less time.
+    const REFUSAL_TIMEOUT: Duration = Duration::from_mins(1);
 
-    let (began, mut at_work, mut steps) = (Instant::now(), Instant::now(), Steps::default());
+    let began = Instant::now();
+    let mut at_work = Instant::now();
+    let mut steps = Steps::default();
+
     loop {
         sleep(Duration::from_millis(500)).await;
         let etcd = named.etcd().await?;
@@ -192,7 +211,7 @@ async fn follow(named: &Named, wait: &WaitArgs, is_done: impl Fn(&Etcd) -> bool)
         match State::from_etcd(&etcd) {
             Some(State::InProgress | State::HandingBack) => at_work = Instant::now(),
             Some(State::Complete) if !is_requested => at_work = Instant::now(),
-            _ if at_work.elapsed() > REFUSED => {
+            _ if at_work.elapsed() > REFUSAL_TIMEOUT => {
                 return Err(Failure::Failed(escaped(&format!(
                     "the controller doesn't begin, and the request stays stored: {message}"
                 ))));
@@ -212,7 +231,7 @@ async fn follow(named: &Named, wait: &WaitArgs, is_done: impl Fn(&Etcd) -> bool)
 
 pub(super) async fn hand_back(common: &Common, image: Option<String>) -> Result<(), Failure> {
     let (named, etcd) = common.connect().await?;
-    let (name, namespace) = (&etcd.name, &etcd.namespace);
+    let Etcd { name, namespace, .. } = &etcd;
     if matches!(
         State::from_etcd(&etcd),
         None | Some(State::InProgress | State::Complete | State::HandBackWaits)
@@ -230,7 +249,7 @@ pub(super) async fn hand_back(common: &Common, image: Option<String>) -> Result<
     }
 
     let change = json!({"metadata": {"uid": etcd.uid, "annotations": {HAND_BACK: "true", TAKEOVER: null}}});
-    if !request(common, &named, &change, &STEPS_BACK).await? {
+    if !store_request(common, &named, &change, &HAND_BACK_STEPS).await? {
         return common.wait.say(if common.dry_run {
             ""
         } else {
@@ -239,14 +258,16 @@ pub(super) async fn hand_back(common: &Common, image: Option<String>) -> Result<
     }
 
     let etcd =
-        follow(&named, &common.wait, |etcd| State::from_etcd(etcd) == Some(State::ManagedByDruid)).await?;
+        follow_condition(&named, &common.wait, |etcd| State::from_etcd(etcd) == Some(State::ManagedByDruid))
+            .await?;
 
-    // Until now, the controller would have rolled it out.
+    // Before the hand-back was complete, the controller would have rolled this image out.
     let former = etcd.annotations.get(FORMER_IMAGE).cloned();
     let image = image.or(former).or_else(|| image_for_druid(&etcd));
     let change =
         json!({"metadata": {"annotations": {FORMER_IMAGE: null}}, "spec": {"etcd": {"image": image}}});
     patch(&named, &change, false).await?;
+
     common.wait.say(&format!(
             "{name} is handed back, and nothing creates its pods again until you go on: start etcd-druid, and run\n  kubectl annotate \
              etcd {name} -n {namespace} druid.gardener.cloud/operation=reconcile\n"

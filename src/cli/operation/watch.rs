@@ -15,22 +15,25 @@ use crate::remote::{Named, RemoteError};
 use crate::text::escaped;
 
 /// Time between two reads of the Etcd.
-const EVERY: Duration = Duration::from_secs(1);
-/// After this time without a record, no controller works on the request. Another replica takes over in less.
-const UNRECORDED: Duration = Duration::from_mins(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// After this time without a record in the status, no controller works on the request. A failover of the controller takes less time.
+const UNRECORDED_TIMEOUT: Duration = Duration::from_mins(2);
 
-/// Prints the progress of an operation until it ends. Returns its state and its result.
+/// Prints the progress of an operation until the operation ends. Returns the final state and message.
 pub(super) async fn watch(
     named: &Named,
     etcd: &Etcd,
-    is_it: impl Fn(&Operation) -> bool,
+    is_watched: impl Fn(&Operation) -> bool,
     submitted: Option<&Submitted>,
     wait: &WaitArgs,
 ) -> Result<(State, String), Failure> {
-    let (began, mut seen, mut progress) = (Instant::now(), Instant::now(), Progress::default());
+    let began = Instant::now();
+    let mut seen = Instant::now();
+    let mut progress = PrintedProgress::default();
     let commands = format!("{} -n {}", named.name, named.namespace);
+
     loop {
-        sleep(wait.timeout.map_or(EVERY, |timeout| timeout.min(EVERY))).await;
+        sleep(wait.timeout.map_or(POLL_INTERVAL, |timeout| timeout.min(POLL_INTERVAL))).await;
         match named.find().await {
             // The operation goes on meanwhile.
             Err(error) if !error.is_final() => {
@@ -42,7 +45,7 @@ pub(super) async fn watch(
                 let found = found.filter(|found| found.metadata.uid.as_ref() == Some(&etcd.uid));
                 let found = found.ok_or_else(|| named.missing())?;
                 let now = Etcd::read(&found).map_err(RemoteError::from)?;
-                let end = match now.status.operations.iter().find(|operation| is_it(operation)) {
+                let end = match now.status.operations.iter().find(|operation| is_watched(operation)) {
                     Some(operation) => {
                         seen = Instant::now();
                         progress.print(operation, wait)?
@@ -56,7 +59,7 @@ pub(super) async fn watch(
             }
         }
 
-        if seen.elapsed() > UNRECORDED {
+        if seen.elapsed() > UNRECORDED_TIMEOUT {
             return Err(Failure::Failed(format!(
                 "no controller has taken the request, which stays stored: see etcd-warden status {commands}"
             )));
@@ -70,17 +73,17 @@ pub(super) async fn watch(
     }
 }
 
-/// What was printed so far.
+/// The progress that was printed so far.
 #[derive(Default)]
-struct Progress {
+struct PrintedProgress {
     results: usize,
     stage: Option<Stage>,
     member: Option<String>,
     steps: Steps,
 }
 
-impl Progress {
-    /// Prints what is new. Returns the end of the operation, once it has one.
+impl PrintedProgress {
+    /// Prints new results and steps. Returns the final state and message once the operation has ended.
     fn print(&mut self, operation: &Operation, wait: &WaitArgs) -> Result<Option<(State, String)>, Failure> {
         let results: Vec<String> =
             operation.results.iter().map(|result| format!("{}: {}", result.member, result.message)).collect();
@@ -99,8 +102,8 @@ impl Progress {
                 .map(|()| None);
         }
 
-        let (state, message) =
-            (State::read(&operation.state).unwrap_or(State::Failed), escaped(&operation.message));
+        let state = State::read(&operation.state).unwrap_or(State::Failed);
+        let message = escaped(&operation.message);
         if state == State::Succeeded && !results.contains(&operation.message) {
             wait.say(&format!("{message}\n"))?;
         }

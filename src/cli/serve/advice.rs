@@ -14,7 +14,7 @@ use crate::rules::{Finding, Findings, Level, Levels, Setting, WARNINGS, WITHOUT_
 use crate::stored_etcds::{Etcds, Metrics};
 use crate::text::phrase::{Action, Suggestion};
 
-/// Its retention is valid in no mode. The rules can say so only when the mode is valid.
+/// A fixture whose retention is valid in no mode. The rules can say so only when the mode is valid.
 const HAS_A_HIDDEN_MISTAKE: &str = "enums/rejected-compaction-mode-and-retention-unchecked.json";
 
 /// A server with the flags of a folder of fixtures.
@@ -49,7 +49,7 @@ impl Server {
 fn visit_fixtures(mut visit: impl FnMut(&mut Server, &str, &Value)) {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures");
     let entries = |folder: &Path| -> BTreeSet<_> {
-        fs::read_dir(folder).unwrap().map(|it| it.unwrap().path()).collect()
+        fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect()
     };
     for folder in entries(&root).iter().filter(|path| path.is_dir()) {
         let mut server = Server::from_folder(folder);
@@ -78,12 +78,12 @@ fn steps(field: &str) -> Vec<&str> {
     steps
 }
 
-/// Returns a part of a value, and creates it if it is a missing field.
+/// Returns a child of a value, and creates a missing field.
 fn child<'v>(parent: &'v mut Value, step: &str) -> &'v mut Value {
     if parent.is_array() { &mut parent[step.parse::<usize>().unwrap()] } else { &mut parent[step] }
 }
 
-/// Does what a suggestion says. Its words are read as kubectl reads YAML.
+/// Applies a suggestion to a review. `words` is parsed as kubectl parses YAML.
 fn follow(review: &Value, finding: &Finding, suggestion: &Suggestion, words: &str) -> Value {
     let mut review = review.clone();
     let object = if review["request"]["operation"] == "DELETE" { "oldObject" } else { "object" };
@@ -139,7 +139,7 @@ fn following_a_fix_removes_its_finding_without_a_new_error() {
         }
 
         for finding in &before.all {
-            // One of all allowed values is enough, since most of them need other fields to match.
+            // One working choice is enough, since most allowed values need other fields to match.
             let mut choices = Vec::new();
             for (suggestion, words) in finding.fix.suggestions() {
                 let after = server.find(&follow(review, finding, suggestion, words)).unwrap();
@@ -186,8 +186,11 @@ fn every_error_has_its_fix_even_if_it_is_a_raised_warning() {
         let with_raised_warnings = server.find(review).unwrap_or_default();
         server.settings.levels = levels;
 
-        for error in
-            as_configured.all.iter().chain(&with_raised_warnings.all).filter(|it| it.level == Level::Reject)
+        for error in as_configured
+            .all
+            .iter()
+            .chain(&with_raised_warnings.all)
+            .filter(|finding| finding.level == Level::Reject)
         {
             let fix = error.describe_fix().unwrap_or_default();
             assert!(fix.starts_with(char::is_lowercase), "{name}: {}", error.message());

@@ -1,4 +1,4 @@
-//! Finds the objects whose return would do harm, whatever else is written.
+//! Finds the objects whose restoration would do harm, whatever else is written.
 
 use super::needs::{Cluster, scoped, storage};
 use super::{Later, Step};
@@ -12,10 +12,10 @@ use crate::backup::keys::place::ControlPlane;
 use crate::backup::keys::state::{Keys, Version};
 use crate::text::{escaped, in_shell, printable};
 
-/// Controllers write to the specs of these, and the API server forbids taking that back.
+/// Controllers write to the specs of these resources, and the API server forbids reverting such a write.
 const NEVER_REVERTED: [&str; 7] = ["pods", "jobs", "csinodes", NODES, VOLUMES, CLAIMS, DEFINITIONS];
 
-const RESTART: &str = "restart kube-controller-manager, and add --controllers-restarted";
+const RESTART_ADVICE: &str = "restart kube-controller-manager, and add --controllers-restarted";
 
 /// The earlier moment is too late: a namespace, a CRD or a workspace had already lost objects.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -26,7 +26,7 @@ const RESTART: &str = "restart kube-controller-manager, and add --controllers-re
 pub(crate) struct TooLate {
     what: &'static str,
     name: String,
-    /// The revision at which the deletion began, unless that is compacted.
+    /// The revision at which the deletion began. `None` if that revision is compacted.
     began: Option<i64>,
 }
 
@@ -46,7 +46,7 @@ impl TooLate {
     }
 }
 
-/// Objects that were gone at the earlier moment wouldn't be in the plan, and nothing would show that.
+/// Fails if a selected namespace was already being deleted at the earlier moment. The objects that were gone by then would be missing from the plan unnoticed.
 pub(super) fn check_moment(from: &Keys, filter: &Filter) -> Result<(), TooLate> {
     from.values()
         .filter(|version| filter.takes_plane_of(version.object.as_deref()))
@@ -73,7 +73,7 @@ impl Cluster<'_> {
         rules.iter().find_map(|rule| rule(self, step, object)).map(|why| escaped(&why))
     }
 
-    /// Every other rule looks at the objects of its control plane.
+    /// Refuses an object without a control plane, since every other rule looks at the objects of the same control plane.
     #[allow(clippy::unused_self, reason = "it is a row of the table")]
     fn unknown_place(&self, _: &Step<'_>, object: &Object) -> Option<String> {
         object.plane.is_none().then(|| {
@@ -122,7 +122,7 @@ impl Cluster<'_> {
         }
 
         let api = object.api_version();
-        // Kubernetes stores these two as v1beta1 long after it has stopped serving that.
+        // Kubernetes stores these two resources as v1beta1 long after it has stopped serving v1beta1.
         let is_stable = [DEFINITIONS, API_SERVICES].contains(&&*object.resource)
             || !(version.contains("alpha") || version.contains("beta"));
         let is_known = is_stable || self.options.api_versions.contains(&api) || self.is_in_use(object, &api);
@@ -140,7 +140,7 @@ impl Cluster<'_> {
             (&live.uid, &live.version, live.is_json) == (&object.uid, &object.version, object.is_json)
         });
         let why = match object.resource.as_str() {
-            // They have neither a status nor a generation.
+            // Secrets and `ConfigMaps` have neither a status nor a generation.
             "secrets" | "configmaps" if is_alike || object.uid.is_none() => return None,
             resource if NEVER_REVERTED.contains(&resource) => "the API server must check such a change",
             _ if !is_alike || object.uid.is_none() => {
@@ -160,8 +160,14 @@ impl Cluster<'_> {
                     return Some(unknown());
                 };
 
-                let address = addresses.iter().find(|it| used.contains(it)).map(|it| format!("address {it}"));
-                let port = node_ports.iter().find(|it| open.contains(it)).map(|it| format!("node port {it}"));
+                let address = addresses
+                    .iter()
+                    .find(|address| used.contains(address))
+                    .map(|address| format!("address {address}"));
+                let port = node_ports
+                    .iter()
+                    .find(|port| open.contains(port))
+                    .map(|port| format!("node port {port}"));
                 let taken = address.or(port)?;
                 Some(format!("the Service {}/{} has its {taken} now", other.namespace, other.name))
             }),
@@ -216,32 +222,41 @@ impl Cluster<'_> {
         ))
     }
 
-    /// The garbage collector remembers the UIDs of deleted owners until it restarts. It acts on that whenever it examines a dependent:
-    /// one that it hasn't deleted yet, one that loses another owner, and an owner of a kind that it doesn't watch yet.
+    /// The garbage collector remembers the UIDs of deleted owners until it restarts. That memory applies whenever the collector
+    /// examines a dependent: a dependent that isn't deleted yet, a dependent that loses another owner, and an owner of a kind
+    /// that the collector doesn't watch yet.
     fn remembered_deletion(&self, step: &Step<'_>, object: &Object) -> Option<String> {
-        let uid = object.uid.as_deref().filter(|_| !self.options.controllers_restarted)?;
-        if let Some(dependent) =
-            self.live_dependents.get(&scoped(object, uid)).filter(|_| step.change.was_deleted())
+        if self.options.controllers_restarted {
+            return None;
+        }
+
+        let uid = object.uid.as_deref()?;
+        if step.change.was_deleted()
+            && let Some(dependent) = self.live_dependents.get(&scoped(object, uid))
         {
             return Some(format!(
-                "the garbage collector is about to delete {}, which it owns: run this again afterwards, or {RESTART}",
+                "the garbage collector is about to delete {}, which it owns: run this again afterwards, or {RESTART_ADVICE}",
                 printable(dependent)
             ));
         }
 
-        let was_deleted = |key: &[u8]| {
-            let [then, now] =
-                [self.states.from, self.states.live].map(|keys| keys.get(key).map(|it| it.create_revision));
-            then.is_some() && then != now
-        };
         let is_unwatched = self.former_owners.contains(&scoped(object, uid))
-            && object.definition().is_some_and(|key| was_deleted(&key));
-        let owner =
-            object.owners.iter().find(|owner| self.owner_key(object, owner).is_some_and(was_deleted))?;
+            && object.definition().is_some_and(|key| self.was_deleted(&key));
+        let owner = object
+            .owners
+            .iter()
+            .find(|owner| self.owner_key(object, owner).is_some_and(|key| self.was_deleted(key)))?;
 
         (object.owners.len() > 1 || is_unwatched).then(|| format!(
-            "the garbage collector remembers its owner, the {} {}, as deleted, and could delete it too: {RESTART}",
+            "the garbage collector remembers its owner, the {} {}, as deleted, and could delete it too: {RESTART_ADVICE}",
             owner.kind, owner.name
         ))
+    }
+
+    /// Whether a key of the earlier moment was deleted since, even if the key was created again.
+    fn was_deleted(&self, key: &[u8]) -> bool {
+        let then = self.states.from.get(key).map(|version| version.create_revision);
+        let now = self.states.live.get(key).map(|version| version.create_revision);
+        then.is_some() && then != now
     }
 }

@@ -1,16 +1,6 @@
 //! Decides what an undo writes, and in which order.
 //!
-//! The rules are about what Kubernetes' controllers would do next. They look only within an object's control plane, and
-//! refuse an object without one.
-//!
-//! | file | decides |
-//! |---|---|
-//! | `values` | which version of a deleted key returns |
-//! | `skipped` | which keys are left to expire, or to Kubernetes |
-//! | `harm` | which objects would do harm by themselves |
-//! | `unreadable` | which writes would rely on what a damaged file has lost |
-//! | `needs` | which other objects an object can't be without |
-//! | `order` | the order of the writes |
+//! The rules are about what Kubernetes' controllers would do next. The rules look only within an object's control plane, and refuse an object without a control plane.
 
 mod harm;
 mod needs;
@@ -32,7 +22,7 @@ use super::object::Object;
 use super::state::{Keys, Version};
 use super::trail::Trail;
 
-/// What is undone, next to deletions.
+/// What an undo reverts, in addition to deletions.
 #[derive(Clone, Debug, Default)]
 #[allow(clippy::struct_excessive_bools, reason = "they are flags")]
 pub(crate) struct Options {
@@ -40,13 +30,13 @@ pub(crate) struct Options {
     pub(crate) created: bool,
     /// Whether keys are written that expire, or that a controller creates again.
     pub(crate) transient: bool,
-    /// Whether a deleted key gets its last value, rather than that of the earlier moment.
+    /// Whether a deleted key gets its last value, rather than the value of the earlier moment.
     pub(crate) last_values: bool,
     /// Whether kube-controller-manager has restarted since the deletion, or is stopped.
     pub(crate) controllers_restarted: bool,
-    /// Names of encryption keys that the API server has, although no value shows that.
+    /// Names of encryption keys that the API server has, although no stored value uses these keys.
     pub(crate) encryption_keys: Vec<String>,
-    /// API versions that the API server can read, although no value shows that.
+    /// API versions that the API server can read, although no stored value uses these versions.
     pub(crate) api_versions: Vec<String>,
 }
 
@@ -65,17 +55,17 @@ impl Options {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Verdict {
     Write,
-    /// It is undone already.
+    /// The change is undone already.
     Done,
-    /// It is skipped, since it expires or Kubernetes maintains it.
+    /// The key is skipped, since the key expires or is maintained by Kubernetes.
     LeftOut(&'static str),
     /// The key has a newer write.
     Conflict(String),
-    /// Writing it would do harm, or wouldn't last.
+    /// The write would do harm, or wouldn't last.
     Refused(String),
 }
 
-/// One change, and what becomes of it.
+/// One change, with its verdict.
 #[derive(Clone, Debug)]
 pub(crate) struct Step<'k> {
     pub(crate) change: Change<'k>,
@@ -95,18 +85,18 @@ pub(crate) struct Plan<'k> {
     pub(crate) steps: Vec<Step<'k>>,
     /// Number of selected changes that the options don't ask for.
     pub(crate) kept: usize,
-    /// The selected keys that were created after the earlier moment and then deleted, unless they are among the steps.
+    /// The selected keys that were created after the earlier moment and then deleted, and that have no step.
     pub(crate) omitted: Vec<&'k [u8]>,
 }
 
-/// What a plan follows from.
+/// The inputs of a plan.
 #[derive(Clone, Copy)]
 pub(crate) struct States<'k> {
     /// The earlier moment, after [`choose_values`].
     pub(crate) from: &'k Keys,
     pub(crate) to: &'k Keys,
     pub(crate) live: &'k Keys,
-    /// What happened between `from` and `to`, as far as that is known.
+    /// The known history between `from` and `to`.
     pub(crate) trail: &'k Trail,
 }
 
@@ -114,11 +104,13 @@ pub(crate) struct States<'k> {
 pub(crate) fn plan<'k>(states: States<'k>, filter: &Filter, options: &Options) -> Result<Plan<'k>, TooLate> {
     let States { from, to, live, trail: Trail { deleted, replaced, loss, start, .. } } = states;
     harm::check_moment(from, filter)?;
+
     let (mut changes, kept): (Vec<_>, Vec<_>) = filter.compare(from, to).into_iter().partition(|change| {
         change.was_deleted()
             || change.is_being_deleted()
             || if change.before.is_some() { options.changed } else { options.created }
     });
+
     let further: BTreeSet<_> = changes
         .iter()
         .filter(|change| change.before.is_some())
@@ -137,7 +129,7 @@ pub(crate) fn plan<'k>(states: States<'k>, filter: &Filter, options: &Options) -
             verdict: Verdict::Write,
             later: Later::from_change(&change, deleted),
             was_replaced: replaced.contains(change.key),
-            may_be_outdated: change.before.is_some_and(|it| loss.may_be_outdated(it.mod_revision, *start)),
+            may_be_outdated: change.before.is_some_and(|old| loss.may_be_outdated(old.mod_revision, *start)),
             needs: Vec::new(),
         };
 
@@ -153,6 +145,7 @@ pub(crate) fn plan<'k>(states: States<'k>, filter: &Filter, options: &Options) -
         }
         steps.insert(change.key, step);
     }
+
     while let unmet @ [_, ..] = cluster.unmet(&steps).as_slice() {
         for (key, verdict) in unmet {
             if let Some(step) = steps.get_mut(&**key) {
@@ -160,23 +153,28 @@ pub(crate) fn plan<'k>(states: States<'k>, filter: &Filter, options: &Options) -
             }
         }
     }
-    let is_omitted = |(key, last): &(&Vec<u8>, &Version)| {
-        [from, to, live].iter().all(|keys| !keys.contains_key(*key))
-            && filter.takes(key, last)
-            && !last.object.as_deref().is_some_and(is_replaceable)
-            && cluster.left_out(&Change { key, before: Some(last), after: None }).is_none()
-    };
-    let omitted = deleted.iter().filter(is_omitted).map(|(key, _)| key.as_slice()).collect();
+
+    let omitted = deleted.iter().filter(|(key, last)| is_omitted(&cluster, filter, key, last));
+    let omitted = omitted.map(|(key, _)| key.as_slice()).collect();
     Ok(Plan { steps: order::sorted(steps), kept: kept.len(), omitted })
 }
 
+/// Whether a deleted key is selected and worth restoring, but is in none of the states.
+fn is_omitted(cluster: &Cluster<'_>, filter: &Filter, key: &[u8], last: &Version) -> bool {
+    let States { from, to, live, .. } = cluster.states;
+    [from, to, live].iter().all(|keys| !keys.contains_key(key))
+        && filter.takes(key, last)
+        && !last.object.as_deref().is_some_and(is_replaceable)
+        && cluster.left_out(&Change { key, before: Some(last), after: None }).is_none()
+}
+
 impl<'k> Step<'k> {
-    /// Returns the object that it writes.
+    /// Returns the object that the step writes.
     fn object(&self) -> Option<&'k Object> {
         self.change.before?.restorable().object.as_deref()
     }
 
-    /// Returns the key of the owner that is going to adopt its object.
+    /// Returns the key of the owner that is going to adopt the step's object.
     pub(super) fn adopter(&self) -> Option<&[u8]> {
         self.needs.iter().find(|need| matches!(need.role, Role::Adopter(_))).map(|need| &*need.key)
     }
@@ -194,20 +192,24 @@ impl<'k> Step<'k> {
         }
     }
 
-    /// Whether it restores a `CronJob` that may have run since, and would repeat that run.
+    /// Whether the step restores a `CronJob` that may have run since, and would repeat that run.
     pub(super) fn skips_missed_runs(&self) -> bool {
         self.later != Later::Nothing
-            && self.object().is_some_and(|it| it.resource == "cronjobs" && it.uid.is_some())
+            && self.object().is_some_and(|object| object.resource == "cronjobs" && object.uid.is_some())
     }
 
-    /// Whether it writes an older value than the last one, and that matters.
+    /// Whether the step writes an older value than the last value, for an object that no controller replaces.
     pub(crate) fn is_outdated(&self) -> bool {
         matches!(self.later, Later::Written(_)) && !self.object().is_some_and(is_replaceable)
     }
 
-    /// Says what a person wouldn't expect of its write.
+    /// Returns the remarks about the step's write that a person wouldn't expect.
     pub(crate) fn notes(&self) -> Vec<String> {
-        let Some(old) = self.change.before.filter(|_| self.change.was_deleted()) else { return Vec::new() };
+        let Some(old) = self.change.before else { return Vec::new() };
+        if !self.change.was_deleted() {
+            return Vec::new();
+        }
+
         let written = match self.later {
             Later::Written(revision) if self.is_outdated() => Some(format!(
                 "was written at revision {revision}, before its deletion: --last-values restores that value"
@@ -245,10 +247,10 @@ impl<'k> Step<'k> {
             .collect()
     }
 
-    /// Decides by its key alone.
+    /// Returns the verdict that follows from the step's own key, regardless of other objects.
     fn judge_key(&self, live: Option<&Version>, options: &Options) -> Verdict {
         let change = &self.change;
-        let is_as_after = live.zip(change.after).is_some_and(|(live, after)| live.is_still(after));
+        let is_as_after = matches!((live, change.after), (Some(live), Some(after)) if live.is_still(after));
         let newer =
             |live: &Version| Verdict::Conflict(format!("was written at revision {}", live.mod_revision));
         let refused = |why: &str| Verdict::Refused(why.to_owned());
@@ -270,7 +272,7 @@ impl<'k> Step<'k> {
                 if live.is_terminating()
                     && change
                         .object()
-                        .is_some_and(|it| [NAMESPACES, CLAIMS, VOLUMES].contains(&&*it.resource)) =>
+                        .is_some_and(|object| [NAMESPACES, CLAIMS, VOLUMES].contains(&&*object.resource)) =>
             {
                 refused(
                     "is being deleted: run this again when it is gone. To keep a disk, first give its PV the reclaim policy Retain",
@@ -279,7 +281,7 @@ impl<'k> Step<'k> {
             Some(live) if live.is_terminating() => {
                 refused("is being deleted: run this again when it is gone")
             }
-            // Its controller has written to it since an earlier run.
+            // An earlier run has restored the object, and the object's controller has written since.
             Some(live) if change.was_deleted() && old.uid().is_some() && live.uid() == old.uid() => {
                 Verdict::Done
             }
@@ -301,7 +303,7 @@ impl<'k> Plan<'k> {
         self.steps.iter().filter(|step| step.verdict == Verdict::Write)
     }
 
-    /// Says what its writes can't bring back.
+    /// Says what the plan's writes can't bring back.
     pub(crate) fn limits(&self) -> Vec<&'static str> {
         let objects = || self.writes().filter_map(Step::object);
         let limits = [

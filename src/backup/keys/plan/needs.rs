@@ -1,4 +1,4 @@
-//! Finds the objects that an object can't be without, and checks that each is there or is written.
+//! Finds the objects that an object depends on, and checks that each dependency exists or is written.
 
 use std::collections::{HashMap, HashSet};
 use std::ops::Range;
@@ -16,7 +16,7 @@ use crate::text::printable;
 
 pub(super) const DERIVED: &str = "its controller maintains it";
 
-/// Whether an object returns, although Kubernetes would create an equivalent one.
+/// Whether Kubernetes would create an equivalent of an object, if an undo didn't restore the object.
 pub(super) fn is_replaceable(object: &Object) -> bool {
     match object.resource.as_str() {
         REPLICA_SETS | "controllerrevisions" => object.controller().is_some(),
@@ -28,7 +28,7 @@ pub(super) fn is_replaceable(object: &Object) -> bool {
 pub(super) const RETAIN: &str =
     "Kubernetes could delete its disk. To keep that, create the PV yourself with the reclaim policy Retain";
 
-/// The kinds whose controllers become the owner of existing objects, each with the resource of those.
+/// The kinds whose controllers adopt existing objects, each with the resource of the adopted objects.
 const ADOPTIONS: [(&str, &str); 4] = [
     ("Deployment", REPLICA_SETS),
     ("StatefulSet", "controllerrevisions"),
@@ -36,7 +36,7 @@ const ADOPTIONS: [(&str, &str); 4] = [
     ("DaemonSet", "controllerrevisions"),
 ];
 
-/// A key that an object can't be without.
+/// A key that an object depends on.
 #[derive(Clone, Debug)]
 pub(in crate::backup::keys) struct Need {
     pub(in crate::backup::keys) key: Vec<u8>,
@@ -46,18 +46,17 @@ pub(in crate::backup::keys) struct Need {
 /// What a needed key is to an object.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::backup::keys) enum Role {
-    /// Its namespace, CRD, node, Service, workspace or `APIBinding`, or a PVC of a StatefulSet. Any of that name will do.
+    /// The object's namespace, CRD, node, Service, workspace or `APIBinding`, or a PVC of a StatefulSet. Any object of that name will do.
     Place,
     /// An owner, with its UID.
     Owner(String),
-    /// An owner that is written later, and then adopts it. If that came first, its controller would begin without its rollout's
-    /// history, or with empty PVCs.
+    /// An owner that is written later, and then adopts the object. If the owner came first, its controller would begin without the rollout history, or with empty PVCs.
     Adopter(String),
     /// The `IPAddress` of a Service.
     Address,
     /// The PVC of a PV, with its UID.
     Claim(String),
-    /// The PV of a PVC. It is written later.
+    /// The PV of a PVC. The PV is written after the PVC.
     Volume,
 }
 
@@ -83,9 +82,9 @@ pub(super) struct Cluster<'k> {
     opaque: HashMap<Scoped<'k>, Vec<(&'k [u8], &'k Object)>>,
     /// The key of kcp's `APIBinding` for a resource, at the earlier moment or now.
     bindings: HashMap<Scoped<'k>, &'k [u8]>,
-    /// For each [`storage`] of the running cluster, the encryption keys and the API versions of its objects.
+    /// For each [`storage`] of the running cluster, the encryption keys and the API versions that are in use.
     pub(super) formats: HashMap<(Option<&'k str>, &'k str), HashSet<String>>,
-    /// For the UID of an owner, one of its present dependents that no controller would replace.
+    /// For the UID of an owner, the key of a present dependent that no controller would replace.
     pub(super) live_dependents: HashMap<Scoped<'k>, &'k [u8]>,
     /// The UIDs that had dependents at the earlier moment.
     pub(super) former_owners: HashSet<Scoped<'k>>,
@@ -95,16 +94,20 @@ fn objects(keys: &Keys) -> impl Iterator<Item = (&[u8], &Object)> {
     keys.iter().filter_map(|(key, version)| Some((key.as_slice(), version.object.as_deref()?)))
 }
 
-/// Returns the keys that return with an object, although the filter doesn't select them.
+/// Returns the keys that are restored together with an object, even if the filter doesn't select these keys.
 pub(super) fn companions(object: &Object, filter: &Filter) -> Vec<Vec<u8>> {
     let has_own_endpoints = matches!(object.details, Details::Service { has_selector: false, .. });
     // With only a part of its objects, a CRD would seem complete.
     let takes_whole_kind = filter.namespaces.is_empty() && filter.prefix.is_empty();
-    let further = [
-        has_own_endpoints.then(|| object.namesake(ENDPOINTS)),
-        object.definition().filter(|_| takes_whole_kind),
-    ];
-    bound_keys(object).into_iter().chain(further.into_iter().flatten()).collect()
+
+    let mut keys = bound_keys(object);
+    if has_own_endpoints {
+        keys.push(object.namesake(ENDPOINTS));
+    }
+    if takes_whole_kind {
+        keys.extend(object.definition());
+    }
+    keys
 }
 
 /// Returns the keys of a Service's addresses, or of a PVC's PV.
@@ -129,7 +132,7 @@ impl<'k> Cluster<'k> {
             formats: HashMap::new(),
             live_dependents: HashMap::new(),
             former_owners: objects(states.from)
-                .flat_map(|(_, it)| it.owners.iter().map(|owner| scoped(it, &owner.uid)))
+                .flat_map(|(_, object)| object.owners.iter().map(|owner| scoped(object, &owner.uid)))
                 .collect(),
         };
 
@@ -144,7 +147,10 @@ impl<'k> Cluster<'k> {
         }
 
         for (key, object) in objects(states.live) {
-            let format = object.encryption.as_ref().map_or_else(|| object.api_version(), |it| it.key.clone());
+            let format = object
+                .encryption
+                .as_ref()
+                .map_or_else(|| object.api_version(), |encryption| encryption.key.clone());
             cluster.formats.entry(storage(object)).or_default().insert(format);
             let is_derived =
                 matches!(object.details, Details::Pod { .. } | Details::Derived) || is_replaceable(object);
@@ -171,18 +177,18 @@ impl<'k> Cluster<'k> {
         found.filter_map(|(key, version)| Some((key.as_slice(), version.object.as_deref()?)))
     }
 
-    /// Returns the key of an owner, if it existed at the earlier moment or exists now.
+    /// Returns the key of an owner that existed at the earlier moment or exists now.
     pub(super) fn owner_key(&self, object: &Object, owner: &Owner) -> Option<&'k [u8]> {
-        let is_it =
-            |it: &Object| it.is_called(&owner.kind) && ["", &object.namespace].contains(&&*it.namespace);
-        let by_name = || {
-            self.opaque
-                .get(&scoped(object, &owner.name))?
-                .iter()
-                .find(|(_, it)| is_it(it))
-                .map(|(key, _)| *key)
-        };
-        self.by_uid.get(&scoped(object, &owner.uid)).copied().or_else(by_name)
+        if let Some(key) = self.by_uid.get(&scoped(object, &owner.uid)) {
+            return Some(key);
+        }
+
+        // An opaque object shows no UID, so its name, kind and namespace must do.
+        let namesakes = self.opaque.get(&scoped(object, &owner.name))?;
+        let (key, _) = namesakes.iter().find(|(_, other)| {
+            other.is_called(&owner.kind) && ["", &object.namespace].contains(&&*other.namespace)
+        })?;
+        Some(key)
     }
 
     /// Returns an owner in the running cluster.
@@ -201,14 +207,18 @@ impl<'k> Cluster<'k> {
 
     pub(super) fn needs(&self, object: &Object) -> Vec<Need> {
         let exists = |key: &Vec<u8>| self.states.from.contains_key(key) || self.states.live.contains_key(key);
-        let places = [object.key_of(NAMESPACES, &object.namespace)].into_iter().chain(object.definition());
-        let places = places.chain((object.resource == ENDPOINTS).then(|| object.namesake(SERVICES)));
-        let workspace = object.plane.iter().filter(|_| object.resource != LOGICAL_CLUSTERS);
-        let places = places.chain(workspace.filter_map(ControlPlane::logical_cluster));
-        let places =
-            places.chain(self.bindings.get(&scoped(object, &object.resource)).map(|key| key.to_vec()));
 
-        let mut needs: Vec<_> = places.filter(exists).map(|key| (key, Role::Place)).collect();
+        let mut places = vec![object.key_of(NAMESPACES, &object.namespace)];
+        places.extend(object.definition());
+        if object.resource == ENDPOINTS {
+            places.push(object.namesake(SERVICES));
+        }
+        if object.resource != LOGICAL_CLUSTERS {
+            places.extend(object.plane.as_ref().and_then(ControlPlane::logical_cluster));
+        }
+        places.extend(self.bindings.get(&scoped(object, &object.resource)).map(|key| key.to_vec()));
+
+        let mut needs: Vec<_> = places.into_iter().filter(exists).map(|key| (key, Role::Place)).collect();
         for owner in &object.owners {
             let is_adopted = object.owners.len() == 1
                 && ADOPTIONS.contains(&(&owner.kind, &object.resource))
@@ -216,7 +226,7 @@ impl<'k> Cluster<'k> {
                 && self
                     .owner_key(object, owner)
                     .and_then(|key| self.states.from.get(key)?.object.as_deref())
-                    .is_some_and(|it| it.custom().is_none());
+                    .is_some_and(|owner| owner.custom().is_none());
             let role = if is_adopted { Role::Adopter } else { Role::Owner };
             needs.extend(self.owner_key(object, owner).map(|key| (key.to_vec(), role(owner.uid.clone()))));
         }
@@ -246,14 +256,14 @@ impl<'k> Cluster<'k> {
         needs.into_iter().map(|(key, role)| Need { key, role }).collect()
     }
 
-    /// Returns the PVCs that a StatefulSet would replace by empty ones, except those that can only be written after it.
+    /// Returns the PVCs that a StatefulSet would replace by empty PVCs, except the PVCs that can only be written after the StatefulSet.
     fn former_claims(&self, set: &Object, template: &str, ordinals: &Range<u64>) -> Vec<Vec<u8>> {
         let prefix = set.key_of(CLAIMS, &format!("{}/{template}-{}-", set.namespace, set.name));
         let found = self
             .states
             .from
             .range(prefix.clone()..)
-            .map_while(|(key, it)| Some((key, key.strip_prefix(&*prefix)?, it)));
+            .map_while(|(key, version)| Some((key, key.strip_prefix(&*prefix)?, version)));
 
         let used = found.filter_map(|(key, ordinal, version)| {
             let owners = &version.restorable().object.as_ref()?.owners;
@@ -264,18 +274,19 @@ impl<'k> Cluster<'k> {
         used.collect()
     }
 
-    /// Returns the writes that lack what they need, each with its verdict.
+    /// Returns the writes that lack a dependency, each with its verdict.
     pub(super) fn unmet(&self, steps: &Steps<'_>) -> Vec<(Vec<u8>, Verdict)> {
         let writes = || steps.values().filter(|step| step.verdict == Verdict::Write);
         let needed: HashSet<&[u8]> = writes().flat_map(|step| &step.needs).map(|need| &*need.key).collect();
         let unmet = writes().filter_map(|step| {
-            let (key, object) = (step.change.key, step.object()?);
+            let key = step.change.key;
+            let object = step.object()?;
             if object.resource == ADDRESSES && !needed.contains(key) {
                 return Some((key.to_vec(), Verdict::LeftOut(DERIVED)));
             }
 
             let (need, what) =
-                step.needs.iter().find_map(|need| Some((need, self.lack(object, need, steps)?)))?;
+                step.needs.iter().find_map(|need| Some((need, self.describe_lack(object, need, steps)?)))?;
             let advice = if matches!(need.role, Role::Claim(_)) {
                 format!(". Without it, {RETAIN}")
             } else {
@@ -288,8 +299,14 @@ impl<'k> Cluster<'k> {
     }
 
     /// Says what is wrong with a needed key.
-    fn lack(&self, object: &Object, Need { key, role }: &Need, steps: &Steps<'_>) -> Option<&'static str> {
-        let (old, written) = (self.states.from.get(key), written(steps, key));
+    fn describe_lack(
+        &self,
+        object: &Object,
+        Need { key, role }: &Need,
+        steps: &Steps<'_>,
+    ) -> Option<&'static str> {
+        let old = self.states.from.get(key);
+        let written = written(steps, key);
         let other = match (written, self.states.live.get(key)) {
             (Some(written), _) => written,
             (None, Some(live)) if self.is_doomed(live, steps) => {
@@ -305,7 +322,7 @@ impl<'k> Cluster<'k> {
             (Role::Owner(uid) | Role::Adopter(uid), _)
                 if written.map_or_else(
                     || self.live_with_uid(key, uid).is_none(),
-                    |it| it.uid().is_some_and(|own| own != uid),
+                    |version| version.uid().is_some_and(|own| own != uid),
                 ) =>
             {
                 Some("has a new UID, so the garbage collector would delete this")

@@ -1,32 +1,22 @@
-//! Orders the writes. Each follows what it needs, or a controller would delete it.
+//! Orders the writes. Each object follows its dependencies, or a controller would delete the object.
 //!
-//! The exception is a namespace, which comes last unless it owns something. Until it exists, no controller can create a namesake of
-//! an object that is still to come, such as the `ServiceAccount` `default` or a Deployment's `ReplicaSet`.
+//! The exception is a namespace, which comes last unless the namespace owns an object. Until the namespace exists, no controller can create a namesake of an object that is still to come, such as the `ServiceAccount` `default` or a Deployment's `ReplicaSet`.
 
 use std::collections::{HashMap, HashSet};
 
 use super::{Role, Step, Steps};
 use crate::backup::keys::names::{ADDRESSES, CLAIMS, NAMESPACES, VOLUMES};
 
-/// Owners may form a cycle.
+/// Maximum length of a chain of dependencies. A limit is needed, since owners may form a cycle.
 const DEPTH_MAX: usize = 16;
 
 pub(super) fn sorted(steps: Steps<'_>) -> Vec<Step<'_>> {
     let needs = || steps.values().flat_map(|step| step.needs.iter().map(move |need| (step.change.key, need)));
     let owners: HashSet<&[u8]> =
         needs().filter(|(_, need)| matches!(need.role, Role::Owner(_))).map(|(_, need)| &*need.key).collect();
-    let first = |step: &Step<'_>| match step.object().map_or("", |object| &object.resource) {
-        NAMESPACES if !owners.contains(step.change.key) => None,
-        // An encrypted token doesn't show its account.
-        "serviceaccounts" => Some(0),
-        // Workloads and operators would create empty ones.
-        CLAIMS | ADDRESSES | "secrets" | "configmaps" => Some(1),
-        VOLUMES => Some(2),
-        _ => Some(3),
-    };
 
     let mut ranks: HashMap<&[u8], usize> =
-        steps.iter().filter_map(|(key, step)| Some((*key, first(step)?))).collect();
+        steps.iter().filter_map(|(key, step)| Some((*key, initial_rank(step, &owners)?))).collect();
     for _ in 0..DEPTH_MAX {
         for (key, need) in needs().filter(|(_, need)| need.role != Role::Volume) {
             let (earlier, later) =
@@ -38,13 +28,16 @@ pub(super) fn sorted(steps: Steps<'_>) -> Vec<Step<'_>> {
         }
     }
 
-    // An address comes just before its Service, and a PV just after its PVC: alone, a controller would act on either.
+    // An address comes just before its Service, and a PV just after its PVC, because a controller would act on either object alone.
     let mut neighbours: HashMap<Vec<u8>, (&[u8], i8)> = HashMap::new();
     for (key, need) in needs() {
         match need.role {
             Role::Address => neighbours.insert(need.key.clone(), (key, -1)),
             Role::Volume
-                if steps.get(&*need.key).and_then(Step::object).is_some_and(|it| it.owners.is_empty()) =>
+                if steps
+                    .get(&*need.key)
+                    .and_then(Step::object)
+                    .is_some_and(|volume| volume.owners.is_empty()) =>
             {
                 neighbours.insert(need.key.clone(), (key, 1))
             }
@@ -58,4 +51,17 @@ pub(super) fn sorted(steps: Steps<'_>) -> Vec<Step<'_>> {
         (ranks.get(key).copied().unwrap_or(usize::MAX), key, side)
     });
     steps
+}
+
+/// Returns the rank of a write before its dependencies count. `None` means last.
+fn initial_rank(step: &Step<'_>, owners: &HashSet<&[u8]>) -> Option<usize> {
+    match step.object().map_or("", |object| &object.resource) {
+        NAMESPACES if !owners.contains(step.change.key) => None,
+        // An encrypted token doesn't show its account.
+        "serviceaccounts" => Some(0),
+        // Workloads and operators would create empty objects in their place.
+        CLAIMS | ADDRESSES | "secrets" | "configmaps" => Some(1),
+        VOLUMES => Some(2),
+        _ => Some(3),
+    }
 }

@@ -1,4 +1,4 @@
-//! Decides which keys are left to expire, or to Kubernetes. Its controllers rely on being the only writer of what they derive.
+//! Decides which keys are left to expire, or to Kubernetes. Kubernetes' controllers rely on being the only writer of derived objects.
 
 use super::needs::{Cluster, DERIVED};
 use crate::backup::keys::details::Details;
@@ -7,7 +7,7 @@ use crate::backup::keys::names::{ENDPOINTS, REPLICA_SETS, SERVICES};
 use crate::backup::keys::object::Object;
 use crate::backup::keys::state::Version;
 
-/// Returns what an object of a resource is, if it is written all the time.
+/// Names the objects of a resource for a message, if such objects are written all the time.
 pub(super) fn short_lived(resource: &str) -> Option<&'static str> {
     match resource {
         "events" => Some("an Event"),
@@ -17,7 +17,7 @@ pub(super) fn short_lived(resource: &str) -> Option<&'static str> {
 }
 
 impl Cluster<'_> {
-    /// Returns why a change isn't undone, if that is no failure.
+    /// Returns why a change is skipped. A skipped change is no failure.
     pub(super) fn left_out(&self, change: &Change<'_>) -> Option<&'static str> {
         let version = change.before.map(Version::restorable).or(change.after)?;
         let object = version.object.as_deref();
@@ -31,7 +31,8 @@ impl Cluster<'_> {
             return transient;
         }
 
-        let is_status = change.before.zip(change.after).is_some_and(|(old, new)| old.has_intent_of(new));
+        let is_status =
+            matches!((change.before, change.after), (Some(old), Some(new)) if old.has_intent_of(new));
         if self.is_derived(change, object?) {
             Some(DERIVED)
         } else {
@@ -51,7 +52,7 @@ impl Cluster<'_> {
                 services
                     .any(|service| !matches!(service.details(), Details::Service { has_selector: false, .. }))
             }
-            // They are a history of rollouts, which returns only together with its controller.
+            // These objects are a history of rollouts, which is restored only together with its controller.
             REPLICA_SETS | "controllerrevisions" => object.controller().is_some_and(|controller| {
                 !change.was_deleted() || self.live_owner(object, controller).is_some()
             }),

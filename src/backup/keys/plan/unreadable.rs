@@ -8,9 +8,13 @@ use crate::backup::keys::object::Object;
 use crate::text::{escaped, printable};
 
 impl Cluster<'_> {
-    /// Returns why a step must not be written. Its needs are known.
+    /// Returns why a step must not be written. `step.needs` must be filled in.
     pub(super) fn unreadable(&self, step: &Step<'_>) -> Option<String> {
-        let loss = Some(&self.states.trail.loss).filter(|loss| !loss.is_empty())?;
+        let loss = &self.states.trail.loss;
+        if loss.is_empty() {
+            return None;
+        }
+
         if step.change.before.is_none() {
             let why = "may have been in the lost end of the file: if it is new, delete it with etcdctl";
             return loss.lacks_end().then(|| why.to_owned());
@@ -38,18 +42,26 @@ impl Cluster<'_> {
         let namespace = (!object.namespace.is_empty()).then(|| object.key_of(NAMESPACES, &object.namespace));
 
         // A kind of an aggregated API server has no CRD.
-        let definition =
-            object.definition().filter(|_| self.live_objects(object, &object.resource, "").next().is_none());
-        let needs = step.needs.iter().map(|need| need.key.clone());
+        let definition = match object.definition() {
+            Some(key) if self.live_objects(object, &object.resource, "").next().is_none() => Some(key),
+            _ => None,
+        };
 
-        needs.chain(namespace).chain(definition).find(is_missing).or_else(|| {
-            let Details::Set { templates, ordinals, .. } = &object.details else { return None };
-            let claim = |template, ordinal| {
-                object.key_of(CLAIMS, &format!("{}/{template}-{}-{ordinal}", object.namespace, object.name))
-            };
-            let mut claims =
-                templates.iter().flat_map(|it| ordinals.clone().map(move |ordinal| claim(it, ordinal)));
-            claims.find(is_missing).filter(|_| step.change.was_deleted())
-        })
+        let needs = step.needs.iter().map(|need| need.key.clone());
+        if let Some(key) = needs.chain(namespace).chain(definition).find(is_missing) {
+            return Some(key);
+        }
+
+        let Details::Set { templates, ordinals, .. } = &object.details else { return None };
+        if !step.change.was_deleted() {
+            return None;
+        }
+
+        let claims = templates.iter().flat_map(|template| {
+            ordinals
+                .clone()
+                .map(move |ordinal| format!("{}/{template}-{}-{ordinal}", object.namespace, object.name))
+        });
+        claims.map(|claim| object.key_of(CLAIMS, &claim)).find(is_missing)
     }
 }

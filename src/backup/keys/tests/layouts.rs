@@ -15,7 +15,7 @@ type Stored = (Vec<u8>, Version);
 const IDENTITY: &str = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
 
 /// `what` is `API_VERSION KIND [NAMESPACE/]NAME`, and also the object's UID.
-fn with(key: &str, what: &str, more: &Value) -> Stored {
+fn stored_object_with(key: &str, what: &str, more: &Value) -> Stored {
     let [api, kind, path] = what.split(' ').collect::<Vec<_>>()[..] else { panic!("{what}") };
     let (namespace, name) = path.split_once('/').unwrap_or(("", path));
     let mut value = json!({"apiVersion": api, "kind": kind, "metadata": {"namespace": namespace, "name": name, "uid": what}});
@@ -23,8 +23,8 @@ fn with(key: &str, what: &str, more: &Value) -> Stored {
     pair(key, value.to_string().as_bytes(), 2)
 }
 
-fn at(key: &str, what: &str) -> Stored {
-    with(key, what, &json!({}))
+fn stored_object(key: &str, what: &str) -> Stored {
+    stored_object_with(key, what, &json!({}))
 }
 
 fn sealed(key: &str) -> Stored {
@@ -77,7 +77,11 @@ fn any_prefix_and_any_name_is_read_encrypted_or_not() {
                 let stored = objects.map(|(resource, api, kind, path)| {
                     let key = format!("{prefix}/{resource}/{path}");
                     let is_sealed = encrypted == "all" || encrypted.contains(kind);
-                    if is_sealed { sealed(&key) } else { at(&key, &format!("{api} {kind} {path}")) }
+                    if is_sealed {
+                        sealed(&key)
+                    } else {
+                        stored_object(&key, &format!("{api} {kind} {path}"))
+                    }
                 });
                 assert_eq!(read(&stored), expected, "{word}, encrypted: {encrypted}");
             }
@@ -100,10 +104,13 @@ fn prefix_inside_another_is_a_control_plane_of_its_own() {
 fn volume_needs_the_claim_of_its_own_control_plane() {
     let claim = "v1 PersistentVolumeClaim shop/data";
     let spec = json!({"spec": {"claimRef": {"namespace": "shop", "name": "data", "uid": claim}}});
-    let [own, other] =
-        ["a", "b"].map(|it| at(&format!("/registry/{it}/persistentvolumeclaims/shop/data"), claim));
-    let from =
-        [with("/registry/a/persistentvolumes/disk", "v1 PersistentVolume disk", &spec), own, other.clone()];
+    let [own, other] = ["a", "b"]
+        .map(|it| stored_object(&format!("/registry/{it}/persistentvolumeclaims/shop/data"), claim));
+    let from = [
+        stored_object_with("/registry/a/persistentvolumes/disk", "v1 PersistentVolume disk", &spec),
+        own,
+        other.clone(),
+    ];
     let lines = undo(&from, &[other], &kind("pv"));
     assert!(lines[0].contains("Kubernetes could delete its disk"), "{lines:?}");
 }
@@ -114,13 +121,13 @@ fn copy_of_a_cluster_lends_no_owner_key_or_deletion() {
     let reference = json!({"metadata": {"ownerReferences": [{"uid": owner}]}});
     let ending = json!({"metadata": {"deletionTimestamp": "2026-12-20T10:00:00Z"}});
     let other = [
-        with("/b/namespaces/shop", "v1 Namespace shop", &ending),
-        at("/b/configmaps/shop/owner", owner),
+        stored_object_with("/b/namespaces/shop", "v1 Namespace shop", &ending),
+        stored_object("/b/configmaps/shop/owner", owner),
         sealed("/b/secrets/shop/a"),
     ];
 
     let own = [
-        with("/a/configmaps/shop/child", "v1 ConfigMap shop/child", &reference),
+        stored_object_with("/a/configmaps/shop/child", "v1 ConfigMap shop/child", &reference),
         sealed("/a/secrets/shop/a"),
     ];
     let filter = Filter { planes: vec!["a/".to_owned()], ..shop() };
@@ -133,10 +140,10 @@ fn copy_of_a_cluster_lends_no_owner_key_or_deletion() {
 #[test]
 fn openshift_is_one_control_plane_with_two_prefixes() {
     let from = [
-        at("/kubernetes.io/namespaces/shop", "v1 Namespace shop"),
-        at("/openshift.io/routes/shop/web", "route.openshift.io/v1 Route shop/web"),
-        at("/openshift.io/useridentities/jane", "user.openshift.io/v1 Identity jane"),
-        at("/openshift.io/oauth/clients/console", "oauth.openshift.io/v1 OAuthClient console"),
+        stored_object("/kubernetes.io/namespaces/shop", "v1 Namespace shop"),
+        stored_object("/openshift.io/routes/shop/web", "route.openshift.io/v1 Route shop/web"),
+        stored_object("/openshift.io/useridentities/jane", "user.openshift.io/v1 Identity jane"),
+        stored_object("/openshift.io/oauth/clients/console", "oauth.openshift.io/v1 OAuthClient console"),
         sealed("/openshift.io/oauth/accesstokens/sha256~a"),
         sealed("/openshift.io/routes/shop/api"),
     ];
@@ -153,9 +160,9 @@ fn openshift_is_one_control_plane_with_two_prefixes() {
 
 #[test]
 fn aggregated_server_belongs_to_the_cluster_that_names_it() {
-    let shoot = at("/garden/core.example/shoots/shop/a", "core.example/v1 Shoot shop/a");
-    let [a, b] = ["a", "b"].map(|it| at(&format!("/{it}/namespaces/shop"), "v1 Namespace shop"));
-    let service = with(
+    let shoot = stored_object("/garden/core.example/shoots/shop/a", "core.example/v1 Shoot shop/a");
+    let [a, b] = ["a", "b"].map(|it| stored_object(&format!("/{it}/namespaces/shop"), "v1 Namespace shop"));
+    let service = stored_object_with(
         "/b/apiregistration.k8s.io/apiservices/v1.core.example",
         "apiregistration.k8s.io/v1 APIService v1.core.example",
         &json!({"spec": {"service": {"name": "garden"}}}),
@@ -170,20 +177,24 @@ fn workspace(name: &str) -> [Stored; 8] {
     let binding = json!({"status": {"boundResources": [{"group": "b.example", "resource": "gadgets"}]}});
     let key = |resource: &str, path: &str| format!("{resource}/{name}/{path}");
     [
-        at(
+        stored_object(
             &key("core.kcp.io/logicalclusters/customresources", "cluster"),
             "core.kcp.io/v1 LogicalCluster cluster",
         ),
-        at(&key("core/namespaces", "shop"), "v1 Namespace shop"),
-        with(&key("apis.kcp.io/apibindings/customresources", "b"), "apis.kcp.io/v1 APIBinding b", &binding),
-        with(
+        stored_object(&key("core/namespaces", "shop"), "v1 Namespace shop"),
+        stored_object_with(
+            &key("apis.kcp.io/apibindings/customresources", "b"),
+            "apis.kcp.io/v1 APIBinding b",
+            &binding,
+        ),
+        stored_object_with(
             &key("apiextensions.k8s.io/customresourcedefinitions", "widgets.a.example"),
             "apiextensions.k8s.io/v1 CustomResourceDefinition widgets.a.example",
             &json!({"spec": {"versions": [{"name": "v1"}]}}),
         ),
-        at(&key("a.example/widgets/customresources", "shop/a"), "a.example/v1 Widget shop/a"),
-        at(&key(&format!("b.example/gadgets/{IDENTITY}"), "shop/a"), "b.example/v1 Gadget shop/a"),
-        at(&key("core/configmaps", "shop/web"), "v1 ConfigMap shop/web"),
+        stored_object(&key("a.example/widgets/customresources", "shop/a"), "a.example/v1 Widget shop/a"),
+        stored_object(&key(&format!("b.example/gadgets/{IDENTITY}"), "shop/a"), "b.example/v1 Gadget shop/a"),
+        stored_object(&key("core/configmaps", "shop/web"), "v1 ConfigMap shop/web"),
         sealed(&key("core/secrets", "shop/web")),
     ]
 }
@@ -217,13 +228,13 @@ fn each_workspace_of_kcp_is_a_control_plane() {
 
 #[test]
 fn object_in_an_unknown_place_is_named_and_refused() {
-    let namespace = at("namespaces/shop", "v1 Namespace shop");
+    let namespace = stored_object("namespaces/shop", "v1 Namespace shop");
     for stray in [
-        at("configmaps/extra/shop/web", "v1 ConfigMap shop/web"),
-        at("configmaps/other/web", "v1 ConfigMap shop/web"),
-        at("secrets/shop/web", "v1 ConfigMap shop/web"),
-        at("a.example/widgets/extra/shop/web", "a.example/v1 Widget shop/web"),
-        at("/cache/17", "v1 ConfigMap shop/web"),
+        stored_object("configmaps/extra/shop/web", "v1 ConfigMap shop/web"),
+        stored_object("configmaps/other/web", "v1 ConfigMap shop/web"),
+        stored_object("secrets/shop/web", "v1 ConfigMap shop/web"),
+        stored_object("a.example/widgets/extra/shop/web", "a.example/v1 Widget shop/web"),
+        stored_object("/cache/17", "v1 ConfigMap shop/web"),
         sealed("/elsewhere/things/shop/web"),
     ] {
         let lines = undo(&[namespace.clone(), stray], std::slice::from_ref(&namespace), &shop());
@@ -234,8 +245,12 @@ fn object_in_an_unknown_place_is_named_and_refused() {
 
 #[test]
 fn applications_copy_of_an_object_is_an_ordinary_key() {
-    assert_eq!(undo(&[at("/cache/17", "v1 Pod shop/web")], &[], &Filter::default()), ["/cache/17"]);
-    let [old, new] = [1, 2].map(|status| with("/cache/17", "v1 Pod shop/web", &json!({"status": status})));
+    assert_eq!(
+        undo(&[stored_object("/cache/17", "v1 Pod shop/web")], &[], &Filter::default()),
+        ["/cache/17"]
+    );
+    let [old, new] =
+        [1, 2].map(|status| stored_object_with("/cache/17", "v1 Pod shop/web", &json!({"status": status})));
     assert!(!old.1.has_intent_of(&new.1));
     let by_prefix = Filter { prefix: b"/cache/".to_vec(), ..Filter::default() };
     assert_eq!(by_prefix.scope(&Keys::from([old])), b"/cache/");
@@ -244,8 +259,11 @@ fn applications_copy_of_an_object_is_an_ordinary_key() {
 
 #[test]
 fn custom_resource_is_not_called_like_a_built_in_one() {
-    let from =
-        [at("namespaces/shop", "v1 Namespace shop"), sealed("a.example/nodes/a"), sealed("secrets/shop/a")];
+    let from = [
+        stored_object("namespaces/shop", "v1 Namespace shop"),
+        sealed("a.example/nodes/a"),
+        sealed("secrets/shop/a"),
+    ];
     let count = |word| undo(&from, &from[..1], &kind(word)).len();
     assert_eq!(["nodes.a.example", "nodes", "Node", "secrets.a.example"].map(count), [1, 0, 0, 0]);
 }
@@ -271,7 +289,10 @@ fn name_of_an_encryption_key_may_have_colons() {
 #[test]
 fn alpha_version_needs_a_survivor_or_the_flag() {
     let workload = |name: &str, version: &str| {
-        at(&format!("workloads/shop/{name}"), &format!("scheduling.k8s.io/{version} Workload shop/{name}"))
+        stored_object(
+            &format!("workloads/shop/{name}"),
+            &format!("scheduling.k8s.io/{version} Workload shop/{name}"),
+        )
     };
     let from = [workload("a", "v1alpha2")];
 

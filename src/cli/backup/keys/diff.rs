@@ -3,14 +3,14 @@
 use std::fmt::Write as _;
 use std::path::PathBuf;
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::print::{keyed, kind, print_document, print_line, print_table, version_json};
-use super::read::{Read, Seen};
-use super::{Common, OUTPUT, Opened, RunningArgs};
+use super::read::{MomentKeys, Read};
+use super::{Common, OUTPUT, OpenedSource, RunningArgs};
 use crate::backup::keys::continuity;
-use crate::backup::keys::filter::Filter;
-use crate::backup::keys::state::{Reader, Version};
+use crate::backup::keys::filter::{Change, Filter};
+use crate::backup::keys::state::{Reader, Values};
 use crate::backup::moment::Moment;
 use crate::backup::timeline::Target;
 use crate::cli::backup::damage::{SalvageArgs, WalArgs, conclude, describe_suspect, verify};
@@ -62,29 +62,28 @@ pub(in crate::cli::backup) async fn diff(args: Args) -> Result<(), Failure> {
     conclude(other.as_ref())
 }
 
-async fn print_changes(args: &Args, opened: &Opened, other: Option<&SnapshotFile>) -> Result<(), Failure> {
-    let (filter, values) = (args.common.filter(), &opened.values);
+async fn print_changes(
+    args: &Args,
+    opened: &OpenedSource,
+    other: Option<&SnapshotFile>,
+) -> Result<(), Failure> {
+    let filter = args.common.filter();
+    let values = &opened.values;
     let mut read = args.read(opened, other, &filter).await?;
     let filter = read.resolve(&filter, None)?;
-    let (earlier, later) = (&read.earlier, read.later.as_ref().unwrap_or(&read.earlier));
+
+    let earlier = &read.earlier;
+    let later = read.later.as_ref().unwrap_or(earlier);
     let changes = filter.compare(&earlier.state.keys, &later.state.keys);
 
-    let written = changes.iter().filter_map(|it| Some((it.key, it.before?.mod_revision)));
+    let written = changes.iter().filter_map(|change| Some((change.key, change.before?.mod_revision)));
     if let Some(suspect) = describe_suspect(opened.source.file(), written) {
         warn(&suspect);
     }
 
     if args.common.output != Output::Text {
-        let side = |version: Option<&Version>| {
-            version.map(|version| version_json(version, args.values.then_some(values))).transpose()
-        };
-        let items = changes.iter().map(|it| {
-            Ok(keyed(
-                it.key,
-                json!({"change": it.word(), "before": side(it.before)?, "after": side(it.after)?}),
-            ))
-        });
-
+        let shown_values = args.values.then_some(values);
+        let items = changes.iter().map(|change| change_to_json(change, shown_values));
         return print_document(
             args.common.output,
             &json!({"from": earlier.to_json(), "to": later.to_json()}),
@@ -92,11 +91,16 @@ async fn print_changes(args: &Args, opened: &Opened, other: Option<&SnapshotFile
         );
     }
 
-    let rows =
-        changes.iter().map(|it| [it.word().to_owned(), kind(it.before.or(it.after)), printable(it.key)]);
+    let rows = changes.iter().map(|change| {
+        [change.word().to_owned(), kind(change.before.or(change.after)), printable(change.key)]
+    });
     print_table(["CHANGE", "KIND", "KEY"], rows, |at| {
         let mut text = String::new();
-        let Some(change) = changes.get(at).filter(|_| args.values) else { return Ok(text) };
+        if !args.values {
+            return Ok(text);
+        }
+
+        let Some(change) = changes.get(at) else { return Ok(text) };
         for (sign, version) in [('-', change.before), ('+', change.after)] {
             let Some(version) = version else { continue };
             let _ = writeln!(text, "  {sign} {}", printable(&values.get(version).map_err(failed)?));
@@ -104,29 +108,36 @@ async fn print_changes(args: &Args, opened: &Opened, other: Option<&SnapshotFile
         Ok(text)
     })?;
 
-    let deleted = changes.iter().filter(|it| it.after.is_none()).count();
-    let created = changes.iter().filter(|it| it.before.is_none()).count();
+    let deleted = changes.iter().filter(|change| change.after.is_none()).count();
+    let created = changes.iter().filter(|change| change.before.is_none()).count();
     let modified = changes.len() - deleted - created;
     print_line(&format!(
         "{deleted} deleted, {modified} changed and {created} created, from {earlier} to {later}."
     ))
 }
 
+fn change_to_json(change: &Change<'_>, values: Option<&Values>) -> Result<Value, Failure> {
+    let before = change.before.map(|version| version_json(version, values)).transpose()?;
+    let after = change.after.map(|version| version_json(version, values)).transpose()?;
+    Ok(keyed(change.key, json!({"change": change.word(), "before": before, "after": after})))
+}
+
 impl Args {
     async fn read(
         &self,
-        opened: &Opened,
+        opened: &OpenedSource,
         other: Option<&SnapshotFile>,
         filter: &Filter,
     ) -> Result<Read, Failure> {
-        let Opened { source, values, scratch } = opened;
+        let OpenedSource { source, values, scratch } = opened;
         let reader = Reader {
             values,
             reads: &|key| filter.needs(key),
             keeps: &|key, _| self.values && key.starts_with(&filter.prefix),
         };
 
-        let (from, to) = (opened.earlier(self.interval.earlier())?, self.interval.later());
+        let from = opened.earlier(self.interval.earlier())?;
+        let to = self.interval.later();
         let file = match source {
             Source::File(file) => file,
             Source::Store(_) if self.other.is_some() || self.running.etcd.is_some() => {
@@ -136,11 +147,15 @@ impl Args {
             Source::Store(store) => {
                 let cluster = self.interval.cluster()?;
                 let moment = |target| prepare(store, Moment { target, cluster });
-                let (from, to) = (moment(from).await?, moment(to.unwrap_or(Target::Latest)).await?);
+                let from = moment(from).await?;
+                let to = moment(to.unwrap_or(Target::Latest)).await?;
                 let read =
                     Read::from_store((&self.common, store, scratch), (&from, Some(&to)), reader, false)
                         .await?;
-                if let Some(later) = read.later.as_ref().filter(|_| to.target == Target::Latest) {
+
+                if to.target == Target::Latest
+                    && let Some(later) = &read.later
+                {
                     warn(&format!(
                         "the backup ends at {later}. Later writes may not be uploaded yet; backup undo --dry-run sees them"
                     ));
@@ -151,12 +166,14 @@ impl Args {
         };
 
         [&**file].into_iter().chain(other).try_for_each(verify)?;
-        let mut read = Read::from_file(file, (from, to.filter(|_| other.is_none())), reader, false)?;
+        let to_in_file = if other.is_some() { None } else { to };
+        let mut read = Read::from_file(file, (from, to_in_file), reader, false)?;
         let later = match (other, to) {
             (None, Some(_)) => return Ok(read),
             (Some(other), _) => {
-                let later = Seen::in_file(other, to.unwrap_or(Target::Latest), reader)?;
-                let written = later.state.keys.iter().map(|(key, it)| (key.as_slice(), it.mod_revision));
+                let later = MomentKeys::in_file(other, to.unwrap_or(Target::Latest), reader)?;
+                let written =
+                    later.state.keys.iter().map(|(key, version)| (key.as_slice(), version.mod_revision));
                 if let Some(suspect) = describe_suspect(Some(other), written) {
                     warn(&suspect);
                 }
@@ -164,7 +181,7 @@ impl Args {
             }
             (None, None) => {
                 let (running, _tunnel) = self.running.connect(&self.common.source).await?;
-                Seen::in_cluster(&running, &filter.prefix, reader).await?
+                MomentKeys::in_cluster(&running, &filter.prefix, reader).await?
             }
         };
 

@@ -8,7 +8,7 @@ use serde_json::json;
 
 use super::print::{count_keys, keyed, kind, print_document, print_line, print_table, version_json};
 use super::read::Read;
-use super::{Common, OUTPUT, Opened};
+use super::{Common, OUTPUT, OpenedSource};
 use crate::backup::keys::filter::Filter;
 use crate::backup::keys::state::{Reader, Values, Version};
 use crate::cli::Failure;
@@ -51,7 +51,9 @@ pub(in crate::cli::backup) struct Args {
 pub(in crate::cli::backup) async fn get(args: Args) -> Result<(), Failure> {
     let filter = Filter { key: args.key.clone().map(OsString::into_vec), ..args.common.filter() };
     let opened = args.common.open(None, args.damage).await?;
-    let (Opened { source, values, scratch }, target) = (&opened, args.moment.moment()?.target);
+    let OpenedSource { source, values, scratch } = &opened;
+    let target = args.moment.moment()?.target;
+
     let needs_values = args.values || args.raw;
     let reader = Reader {
         values,
@@ -72,12 +74,13 @@ pub(in crate::cli::backup) async fn get(args: Args) -> Result<(), Failure> {
         }
     };
 
-    let filter =
-        read.resolve(&filter, None).map_err(|it| opened.or_earlier(it, target, &filter, "--revision "))?;
+    let filter = read
+        .resolve(&filter, None)
+        .map_err(|failure| opened.or_earlier(failure, target, &filter, "--revision "))?;
     let found: Vec<_> =
         read.earlier.state.keys.iter().filter(|(key, version)| filter.takes(key, version)).collect();
     let written = found.iter().map(|(key, version)| (key.as_slice(), version.mod_revision));
-    print(&args, &found, &read, values)?;
+    print_keys(&args, &found, &read, values)?;
 
     if let Some(suspect) = describe_suspect(source.file(), written) {
         return Err(Failure::Failed(suspect));
@@ -85,15 +88,23 @@ pub(in crate::cli::backup) async fn get(args: Args) -> Result<(), Failure> {
     conclude(source.file())
 }
 
-fn print(args: &Args, found: &[(&Vec<u8>, &Version)], read: &Read, values: &Values) -> Result<(), Failure> {
+fn print_keys(
+    args: &Args,
+    found: &[(&Vec<u8>, &Version)],
+    read: &Read,
+    values: &Values,
+) -> Result<(), Failure> {
     let state = &read.earlier.state;
-    if let Some((key, version)) = found.first().filter(|_| args.raw) {
+    if args.raw
+        && let Some((key, version)) = found.first()
+    {
         if state.may_be_outdated(version) {
             warn(&format!("{} may be outdated", printable(key)));
         }
         let value = values.get(version).map_err(failed)?;
         return if stdout().is_terminal() { print_line(&printable(&value)) } else { print_as_is(&value) };
     }
+
     if args.common.output != Output::Text {
         let items = found.iter().map(|(key, version)| {
             let mut item = keyed(key, version_json(version, args.values.then_some(values))?);
@@ -111,11 +122,11 @@ fn print(args: &Args, found: &[(&Vec<u8>, &Version)], read: &Read, values: &Valu
         let size = size(version.size as u64);
         [version.mod_revision.to_string(), size, kind(Some(version)), note.to_owned(), printable(key)]
     });
-    print_table(["REVISION", "SIZE", "KIND", "NOTE", "KEY"], rows, |at| {
-        match found.get(at).filter(|_| args.values) {
-            Some((_, version)) => Ok(format!("  {}\n", printable(&values.get(version).map_err(failed)?))),
-            None => Ok(String::new()),
+    print_table(["REVISION", "SIZE", "KIND", "NOTE", "KEY"], rows, |at| match found.get(at) {
+        Some((_, version)) if args.values => {
+            Ok(format!("  {}\n", printable(&values.get(version).map_err(failed)?)))
         }
+        _ => Ok(String::new()),
     })?;
     print_line(&format!("{} at {}.", count_keys(found.len()), read.earlier))
 }

@@ -1,6 +1,6 @@
 //! Names the earlier revision at which a file still has the keys that a person looks for.
 
-use super::Opened;
+use super::OpenedSource;
 use super::print::count_keys;
 use crate::backup::keys::deletions::Deletions;
 use crate::backup::keys::filter::Filter;
@@ -8,12 +8,19 @@ use crate::backup::keys::state::Reader;
 use crate::backup::timeline::Target;
 use crate::cli::Failure;
 
-impl Opened {
-    /// Says when selected keys were deleted, if the source is a file that is read at its end. `flag` precedes the revision.
+impl OpenedSource {
+    /// Says when the selected keys were deleted, if the source is a file that is read at its last revision. `flag` precedes the revision in the advice.
     pub(super) fn describe_deletions(&self, moment: Target, filter: &Filter, flag: &str) -> Option<String> {
-        let file = self.source.file().filter(|_| moment == Target::Latest)?;
+        let file = self.source.file()?;
+        if moment != Target::Latest {
+            return None;
+        }
+
         let reader = Reader { values: &self.values, reads: &|key| filter.needs(key), keeps: &|_, _| false };
-        let Deletions { keys, first, last } = Deletions::find(reader, file, filter).ok()??;
+        let Ok(Some(Deletions { keys, first, last })) = Deletions::find(reader, file, filter) else {
+            return None;
+        };
+
         let when =
             if first == last { format!("revision {first}") } else { format!("revisions {first} to {last}") };
         let verb = if keys == 1 { "was" } else { "were" };
@@ -25,7 +32,7 @@ impl Opened {
         ))
     }
 
-    /// Replaces the failure to find any key, if an earlier revision has some.
+    /// Replaces the failure to find a key by advice, if an earlier revision has selected keys.
     pub(super) fn or_earlier(
         &self,
         failure: Failure,

@@ -1,4 +1,4 @@
-//! `backup get`, `backup diff` and `backup undo`: the flags that they share.
+//! The flags that `backup get`, `backup diff` and `backup undo` share.
 
 pub(super) mod diff;
 pub(super) mod get;
@@ -51,14 +51,14 @@ struct Common {
     output: Output,
 }
 
-/// A source, and the files for reading it.
-struct Opened {
+/// A source of keys, with the scratch files that a command needs to read the source.
+struct OpenedSource {
     source: Source,
     values: Values,
     scratch: Scratch,
 }
 
-impl Opened {
+impl OpenedSource {
     /// Returns the earlier moment. Only a file has a default.
     fn earlier(&self, from: Option<Target>) -> Result<Target, Failure> {
         match (from, &self.source) {
@@ -72,10 +72,14 @@ impl Opened {
 }
 
 impl Common {
-    async fn open(&self, running: Option<&RunningArgs>, damage: SalvageArgs) -> Result<Opened, Failure> {
+    async fn open(
+        &self,
+        running: Option<&RunningArgs>,
+        damage: SalvageArgs,
+    ) -> Result<OpenedSource, Failure> {
         let names_etcd =
             self.source.etcd().is_some() || running.is_some_and(|running| running.etcd.is_some());
-        if let Some(namespace) = self.source.store.cluster.namespace().filter(|_| !names_etcd) {
+        if !names_etcd && let Some(namespace) = self.source.store.cluster.namespace() {
             return Err(Failure::Usage(format!(
                 "--namespace is that of an Etcd, and this command names none: to select Kubernetes objects, write --in-namespace {namespace}{}",
                 if running.is_some() { ". If the running cluster is an Etcd, add --etcd NAME" } else { "" }
@@ -84,7 +88,7 @@ impl Common {
 
         let scratch = self.source.scratch()?;
         let values = Values::create(&scratch.path.join("values")).map_err(failed)?;
-        Ok(Opened { source: self.source.open(&scratch, damage).await?, values, scratch })
+        Ok(OpenedSource { source: self.source.open(&scratch, damage).await?, values, scratch })
     }
 
     fn filter(&self) -> Filter {
@@ -107,9 +111,13 @@ struct RunningArgs {
 }
 
 impl RunningArgs {
-    /// Returns the name of the Etcd, if the running cluster is one.
+    /// Returns the name of the Etcd that is the running cluster, or `None` if flags name the endpoints.
     fn name<'a>(&'a self, source: &'a KeysSource) -> Option<&'a str> {
-        self.etcd.as_deref().or_else(|| source.etcd().filter(|_| !self.access.names_endpoints()))
+        match &self.etcd {
+            Some(name) => Some(name),
+            None if self.access.names_endpoints() => None,
+            None => source.etcd(),
+        }
     }
 
     async fn connect(&self, source: &KeysSource) -> Result<(Running, Option<Tunnel>), Failure> {
@@ -124,7 +132,8 @@ impl RunningArgs {
                     .await?;
             (vec![tunnel.endpoint.clone()], Some(tunnel))
         } else {
-            let (dialler, urls) = (self.access.dialler()?, self.access.urls().await?);
+            let dialler = self.access.dialler()?;
+            let urls = self.access.urls().await?;
             (urls.iter().map(|url| dialler.dial(url)).collect::<Result<_, _>>().map_err(failed)?, None)
         };
 

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::print::{count_keys, keyed, kind, print_document, print_line, print_table};
-use super::read::{Read, Seen};
+use super::read::{MomentKeys, Read};
 use crate::backup::keys::plan::{Later, Plan, Step, Verdict};
 use crate::cli::Failure;
 use crate::cli::backup::damage::add_to_json;
@@ -11,12 +11,13 @@ use crate::cli::format::Output;
 use crate::member::ClusterId;
 use crate::text::printable;
 
-const OMITTED: &str =
+const OMITTED_REASON: &str =
     "was created after that moment, and then deleted: --last-values or a later moment restores it";
-const UNREADABLE: &str = "is in a lost part of the file, and was deleted since: --last-values restores it";
+const UNREADABLE_REASON: &str =
+    "is in a lost part of the file, and was deleted since: --last-values restores it";
 
-/// Returns what becomes of a key, and why.
-fn outcome<'s>(step: &'s Step<'_>) -> (&'static str, &'s str) {
+/// Returns the action for a key, and the reason.
+fn describe_action<'s>(step: &'s Step<'_>) -> (&'static str, &'s str) {
     match (&step.verdict, step.change.before, step.change.after) {
         (Verdict::Write, _, None) => ("restore", ""),
         (Verdict::Write, None, _) => ("delete", ""),
@@ -31,7 +32,7 @@ fn outcome<'s>(step: &'s Step<'_>) -> (&'static str, &'s str) {
 fn print_steps(steps: &[&Step<'_>], omitted: &[(&[u8], &str)]) -> Result<(), Failure> {
     let rows = steps.iter().map(|step| {
         [
-            outcome(step).0.to_owned(),
+            describe_action(step).0.to_owned(),
             kind(step.change.before.or(step.change.after)),
             printable(step.change.key),
         ]
@@ -41,7 +42,7 @@ fn print_steps(steps: &[&Step<'_>], omitted: &[(&[u8], &str)]) -> Result<(), Fai
     print_table(["ACTION", "KIND", "KEY"], rows.chain(further), |at| {
         let lines = match steps.get(at) {
             Some(step) if step.verdict == Verdict::Write => step.notes(),
-            Some(step) => vec![outcome(step).1.to_owned()],
+            Some(step) => vec![describe_action(step).1.to_owned()],
             None => omitted.get(at - steps.len()).map(|(_, why)| (*why).to_owned()).into_iter().collect(),
         };
         Ok(lines.iter().flat_map(|line| ["  ", line, "\n"]).collect())
@@ -49,16 +50,18 @@ fn print_steps(steps: &[&Step<'_>], omitted: &[(&[u8], &str)]) -> Result<(), Fai
 }
 
 pub(super) fn print_plan(plan: &Plan<'_>, read: &Read, running: ClusterId) -> Result<(), Failure> {
-    let to = read.later.as_ref().map_or_else(|| "now".to_owned(), Seen::to_string);
+    let to = read.later.as_ref().map_or_else(|| "now".to_owned(), MomentKeys::to_string);
     print_line(&format!("Cluster {running}, from {} to {to}.\n", read.earlier))?;
+
     let writes: Vec<_> = plan.writes().collect();
     let failing: Vec<_> = plan.steps.iter().filter(|step| step.has_failed()).collect();
-    let existed = |key: &[u8]| {
-        read.trail.deleted.get(key).is_some_and(|last| last.create_revision <= read.earlier.state.revision)
-    };
-    let omitted: Vec<_> =
-        plan.omitted.iter().map(|&key| (key, if existed(key) { UNREADABLE } else { OMITTED })).collect();
+    let omitted: Vec<_> = plan
+        .omitted
+        .iter()
+        .map(|&key| (key, if existed_earlier(read, key) { UNREADABLE_REASON } else { OMITTED_REASON }))
+        .collect();
     print_steps(&[&writes[..], &failing].concat(), &omitted)?;
+
     print_line(&format!(
         "{} to write, {} in conflict or refused, {} undone already.",
         count_keys(writes.len()),
@@ -90,7 +93,7 @@ pub(super) fn print_plan(plan: &Plan<'_>, read: &Read, running: ClusterId) -> Re
         ))?;
     }
 
-    let created = plan.omitted.iter().filter(|key| !existed(key)).count();
+    let created = plan.omitted.iter().filter(|key| !existed_earlier(read, key)).count();
     let outdated = writes.iter().filter(|step| step.is_outdated()).count() + created;
     if outdated > 0 {
         print_line(&format!(
@@ -116,11 +119,17 @@ pub(super) fn print_plan(plan: &Plan<'_>, read: &Read, running: ClusterId) -> Re
     plan.limits().into_iter().try_for_each(print_line)
 }
 
+/// Whether a deleted key already existed at the earlier moment.
+fn existed_earlier(read: &Read, key: &[u8]) -> bool {
+    read.trail.deleted.get(key).is_some_and(|last| last.create_revision <= read.earlier.state.revision)
+}
+
 pub(super) fn print_result(plan: &Plan<'_>, planned: &[Verdict]) -> Result<(), Failure> {
     let tried = plan.steps.iter().zip(planned).filter(|(_, planned)| **planned == Verdict::Write);
     let (done, mut failing): (Vec<_>, Vec<_>) =
         tried.map(|(step, _)| step).partition(|step| step.verdict == Verdict::Done);
     failing.retain(|step| step.verdict != Verdict::Write);
+
     print_line("")?;
     print_steps(&failing, &[])?;
     print_line(&format!("Wrote {}.", count_keys(done.len())))
@@ -133,11 +142,12 @@ pub(super) fn print_plan_json(
     read: &Read,
 ) -> Result<(), Failure> {
     let head = json!({
-        "from": read.earlier.to_json(), "to": read.later.as_ref().map(Seen::to_json), "kept": plan.kept,
+        "from": read.earlier.to_json(), "to": read.later.as_ref().map(MomentKeys::to_json), "kept": plan.kept,
         "historyComplete": !read.trail.has_gap, "omitted": plan.omitted.iter().map(|key| keyed(key, json!({}))).collect::<Vec<_>>(),
     });
+
     let items = plan.steps.iter().zip(planned).map(|(step, planned)| {
-        let (action, reason) = outcome(step);
+        let (action, reason) = describe_action(step);
         let is_written = *planned == Verdict::Write && step.verdict == Verdict::Done;
         Ok(keyed(
             step.change.key,

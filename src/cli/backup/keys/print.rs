@@ -22,7 +22,7 @@ pub(super) fn version_json(version: &Version, values: Option<&Values>) -> Result
     let object = version.object.as_ref().map(|object| {
         json!({
             "kind": object.kind, "namespace": object.namespace, "name": object.name, "uid": object.uid,
-            "terminating": object.is_terminating, "encryptionKey": object.encryption.as_ref().map(|it| &it.key),
+            "terminating": object.is_terminating, "encryptionKey": object.encryption.as_ref().map(|encryption| &encryption.key),
             "controlPlane": object.plane.as_ref().map(ToString::to_string),
         })
     });
@@ -33,7 +33,7 @@ pub(super) fn version_json(version: &Version, values: Option<&Values>) -> Result
     Ok(json)
 }
 
-/// Adds a key to the fields of its item.
+/// Adds `key` and `keyBase64` to the fields of an item.
 pub(super) fn keyed(key: &[u8], mut fields: Value) -> Value {
     json_patch::merge(&mut fields, &json!({"key": printable(key), "keyBase64": BASE64_STANDARD.encode(key)}));
     fields
@@ -46,7 +46,7 @@ pub(super) fn kind(version: Option<&Version>) -> String {
         .unwrap_or_default()
 }
 
-/// Prints an object with these fields and with `keys`, of which only one item is in memory at a time.
+/// Prints an object with the fields of `head`, and with the items as `keys`. Only one item is in memory at a time.
 pub(super) fn print_document(
     output: Output,
     head: &Value,
@@ -65,14 +65,14 @@ pub(super) fn print_document(
     print_all([Ok(head)].into_iter().chain(items).chain([Ok("\n]}\n".to_owned())]))
 }
 
-/// Prints texts until standard output is closed, which does not stop an undo.
+/// Prints texts until standard output is closed. A closed output is no failure, so that an undo continues.
 fn print_all(mut texts: impl Iterator<Item = Result<String, Failure>>) -> Result<(), Failure> {
     let mut out = BufWriter::new(stdout().lock());
     let printed = texts.try_for_each(|text| written(out.write_all(text?.as_bytes())));
     ignore_closed_output(printed.and_then(|()| written(out.flush())))
 }
 
-/// Prints a table without its empty columns. `below` returns the text that follows a row, by its number.
+/// Prints a table without its empty columns. `below` gets the index of a row, and returns the text that follows the row.
 pub(in crate::cli::backup) fn print_table<const N: usize>(
     headings: [&str; N],
     rows: impl Iterator<Item = [String; N]>,
@@ -81,11 +81,9 @@ pub(in crate::cli::backup) fn print_table<const N: usize>(
     let rows: Vec<[String; N]> = rows.collect();
     let is_used: [bool; N] =
         std::array::from_fn(|at| rows.iter().any(|row| row.get(at).is_some_and(|cell| !cell.is_empty())));
-    let used = |row: [String; N]| {
-        row.into_iter().zip(is_used).filter_map(|(cell, is_used)| is_used.then_some(cell)).collect()
-    };
 
-    let all: Vec<Vec<String>> = [headings.map(str::to_owned)].into_iter().chain(rows).map(used).collect();
+    let all = [headings.map(str::to_owned)].into_iter().chain(rows);
+    let all: Vec<Vec<String>> = all.map(|row| keep_used_cells(row, is_used)).collect();
     if all.len() == 1 {
         return Ok(());
     }
@@ -95,6 +93,10 @@ pub(in crate::cli::backup) fn print_table<const N: usize>(
         Ok(format!("{line}\n{}", at.checked_sub(1).map(&below).transpose()?.unwrap_or_default()))
     }))?;
     print_as_is(b"\n")
+}
+
+fn keep_used_cells<const N: usize>(row: [String; N], is_used: [bool; N]) -> Vec<String> {
+    row.into_iter().zip(is_used).filter_map(|(cell, is_used)| is_used.then_some(cell)).collect()
 }
 
 pub(in crate::cli::backup) fn print_line(line: &str) -> Result<(), Failure> {

@@ -30,7 +30,7 @@ use crate::data_dir::snapshot::SnapshotFile;
 use crate::text::{escaped, in_shell, quoted};
 
 /// The keys of a moment.
-pub(super) struct Seen {
+pub(super) struct MomentKeys {
     pub(super) state: State,
     origin: Origin,
 }
@@ -41,7 +41,7 @@ enum Origin {
     Named(String),
 }
 
-impl Seen {
+impl MomentKeys {
     pub(super) fn in_file(file: &SnapshotFile, target: Target, reader: Reader<'_>) -> Result<Self, Failure> {
         let revision = match target {
             Target::Latest => None,
@@ -82,7 +82,7 @@ impl Seen {
     }
 }
 
-impl fmt::Display for Seen {
+impl fmt::Display for MomentKeys {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.origin {
             Origin::Store(time) => {
@@ -95,14 +95,14 @@ impl fmt::Display for Seen {
 
 /// The keys of one or two moments.
 pub(super) struct Read {
-    pub(super) earlier: Seen,
-    pub(super) later: Option<Seen>,
-    /// What became of the earlier keys, if they were followed.
+    pub(super) earlier: MomentKeys,
+    pub(super) later: Option<MomentKeys>,
+    /// The later history of the earlier keys. Empty unless the keys were followed.
     pub(super) trail: Trail,
 }
 
 impl Read {
-    /// Recovers the moments. With `follows`, it follows the keys up to the later one, or to the end of the backup.
+    /// Recovers the moments from a store. With `follows`, follows the keys up to the later moment, or to the end of the backup.
     pub(super) async fn from_store(
         (common, store, scratch): (&Common, &Store, &Scratch),
         moments: (&Prepared, Option<&Prepared>),
@@ -111,6 +111,7 @@ impl Read {
     ) -> Result<Self, Failure> {
         let tools = common.source.tools.find().await?;
         let visitor = Visitor { store, tools: &tools, scratch: &scratch.path, progress: &show_progress };
+
         let trail: Mutex<Option<Trail>> = Mutex::default();
         let lock = || trail.lock().unwrap_or_else(PoisonError::into_inner);
         let harvest: Harvest<'_> = &|database| match lock().as_mut() {
@@ -129,23 +130,24 @@ impl Read {
 
         let found = visitor.visit(moments, &mut read, follows.then_some(harvest)).await;
         end_progress();
+
         let (earlier, later) = found.map_err(failed)?;
         Ok(Self {
-            earlier: Seen::in_store(earlier),
-            later: later.map(Seen::in_store),
+            earlier: MomentKeys::in_store(earlier),
+            later: later.map(MomentKeys::in_store),
             trail: lock().take().unwrap_or_default(),
         })
     }
 
-    /// Does the same with a file.
+    /// Reads the moments from a file. With `follows`, follows the keys up to the later moment, or to the end of the file.
     pub(super) fn from_file(
         file: &SnapshotFile,
         (from, to): (Target, Option<Target>),
         reader: Reader<'_>,
         follows: bool,
     ) -> Result<Self, Failure> {
-        let earlier = Seen::in_file(file, from, reader)?;
-        let later = to.map(|to| Seen::in_file(file, to, reader)).transpose()?;
+        let earlier = MomentKeys::in_file(file, from, reader)?;
+        let later = to.map(|to| MomentKeys::in_file(file, to, reader)).transpose()?;
         let until = later.as_ref().map(|later| later.state.revision);
         if until.is_some_and(|until| until < earlier.state.revision) {
             return Err(failed(RecoveryError::Reversed));
@@ -162,13 +164,13 @@ impl Read {
     fn states(&self) -> Vec<&Keys> {
         [&self.earlier.state.keys, &self.trail.deleted]
             .into_iter()
-            .chain(self.later.as_ref().map(|it| &it.state.keys))
+            .chain(self.later.as_ref().map(|later| &later.state.keys))
             .collect()
     }
 
-    /// Places the objects, also those of the running cluster. Returns a filter that knows the names of custom resources, and selects something.
+    /// Assigns all objects to their control planes, including the objects in `live`. Returns a filter that knows the names of custom resources. Fails if the filter selects nothing.
     pub(super) fn resolve(&mut self, filter: &Filter, live: Option<&mut Keys>) -> Result<Filter, Failure> {
-        let later = self.later.as_mut().map(|it| &mut it.state.keys);
+        let later = self.later.as_mut().map(|later| &mut later.state.keys);
         let states = [Some(&mut self.earlier.state.keys), Some(&mut self.trail.deleted), later, live];
         Layout::apply(&mut states.into_iter().flatten().collect::<Vec<_>>(), filter.is_about_objects());
         self.check_planes(filter)?;
@@ -185,56 +187,52 @@ impl Read {
             let remedy = if planes.is_empty() {
                 "leave it out".to_owned()
             } else {
-                format!("choose {}", list(&planes))
+                format!("choose {}", list_planes(&planes))
             };
             Err(Failure::Failed(format!("no --control-plane {} at {}: {remedy}", quoted(word), self.earlier)))
         })
     }
 
-    /// Returns the filter for the only control plane in which it selects objects.
+    /// Limits a filter to the one control plane that has selected objects. Fails if there are several.
     pub(super) fn confine(&self, mut filter: Filter) -> Result<Filter, Failure> {
         let planes = filter.find_planes(&self.states());
         if planes.len() > 1 {
             return Err(Failure::Failed(format!(
                 "the selection fits {} control planes: add --control-plane with {}, or with all. Nothing was written",
                 planes.len(),
-                list(&planes)
+                list_planes(&planes)
             )));
         }
 
-        // Other keys stay selected.
+        // A filter that also selects keys other than Kubernetes objects must keep selecting these keys.
         if filter.is_about_objects() {
             filter.planes = planes.iter().map(ToString::to_string).collect();
         }
         Ok(filter)
     }
 
-    /// Fails if a filter, or one of its words, selects nothing. A misspelt one would look like a cluster without changes.
+    /// Fails if a filter, or one of its kinds or namespaces, selects nothing. A misspelt word would look like a cluster without changes.
     fn check_selection(&self, filter: &Filter) -> Result<(), Failure> {
-        let is_empty = |filter: &Filter| {
-            let filter = filter.clone().resolve(&self.states());
-            !self.states().into_iter().flatten().any(|(key, version)| filter.takes(key, version))
-        };
         let planes = Filter { planes: filter.planes.clone(), ..Filter::default() };
         let kinds = filter
             .kinds
             .iter()
             .map(|word| ("kind", word, Filter { kinds: vec![word.clone()], ..planes.clone() }));
-
         let namespaces = filter
             .namespaces
             .iter()
             .map(|word| ("namespace", word, Filter { namespaces: vec![word.clone()], ..planes.clone() }));
+
         let has_filter = !filter.prefix.is_empty() || filter.is_about_objects();
-        let (what, remedy) = match kinds.chain(namespaces).find(|(.., filter)| is_empty(filter)) {
+        let (what, remedy) = match kinds.chain(namespaces).find(|(.., filter)| self.selects_nothing(filter)) {
             Some((what, word, _)) => (
                 format!("object of the {what} {}", quoted(word)),
                 "backup get without a filter lists all keys",
             ),
-            None if filter.key.is_some() && is_empty(filter) => {
+            None if filter.key.is_some() && self.selects_nothing(filter) => {
                 ("such key".to_owned(), "--prefix selects keys by their beginning")
             }
-            None if has_filter && is_empty(filter) => {
+            None if has_filter && self.selects_nothing(filter) => {
                 ("such key".to_owned(), "backup get without a filter lists all keys")
             }
             None => return Ok(()),
@@ -249,12 +247,18 @@ impl Read {
             format!("no {what} in what could be read at {}: it may be in a lost part. {remedy}", self.earlier)
         }))
     }
+
+    fn selects_nothing(&self, filter: &Filter) -> bool {
+        let filter = filter.clone().resolve(&self.states());
+        !self.states().into_iter().flatten().any(|(key, version)| filter.takes(key, version))
+    }
 }
 
-/// Names control planes as `--control-plane` takes them.
-fn list(planes: &BTreeSet<&ControlPlane>) -> String {
+/// Lists control planes in the form that `--control-plane` accepts.
+fn list_planes(planes: &BTreeSet<&ControlPlane>) -> String {
     const SHOWN_MAX: usize = 10;
-    let names: Vec<_> = planes.iter().take(SHOWN_MAX).map(|it| escaped(&in_shell(&it.to_string()))).collect();
+    let names: Vec<_> =
+        planes.iter().take(SHOWN_MAX).map(|plane| escaped(&in_shell(&plane.to_string()))).collect();
     let more = if planes.len() > SHOWN_MAX { " or another that top --by control-plane lists" } else { "" };
     format!("{}{more}", names.join(" or "))
 }

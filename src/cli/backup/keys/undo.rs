@@ -7,8 +7,8 @@ use jiff::Timestamp;
 
 use super::plan::{print_plan, print_plan_json, print_result};
 use super::print::{count_keys, print_line};
-use super::read::{Read, Seen};
-use super::{Common, Opened, RunningArgs};
+use super::read::{MomentKeys, Read};
+use super::{Common, OpenedSource, RunningArgs};
 use crate::backup::error::RecoveryError;
 use crate::backup::keys::continuity::{Discontinuity, complete};
 use crate::backup::keys::live::Running;
@@ -33,8 +33,8 @@ use crate::text::{escaped, in_shell, printable};
 
 const WHAT: &str = "What to undo (default: deletions)";
 const WRITING: &str = "Writing";
-/// What precedes an earlier revision of a file.
-const FROM: &str = "--from revision:";
+/// The flag that precedes an earlier revision of a file in advice.
+const FROM_REVISION_FLAG: &str = "--from revision:";
 
 /// The flags of `backup undo`.
 #[derive(Debug, clap::Args)]
@@ -101,10 +101,13 @@ pub(in crate::cli::backup) async fn undo(args: Args) -> Result<(), Failure> {
     if is_json && !args.yes && !args.dry_run {
         return Err(usage("--output json and yaml can't ask: add --dry-run or --yes"));
     }
+
     let opened = args.common.open(Some(&args.running), args.damage).await?;
     let from = opened.earlier(args.interval.earlier())?;
     let (running, _tunnel) = args.running.connect(&args.common.source).await?;
-    let (filter, options) = (args.common.filter(), args.options());
+
+    let filter = args.common.filter();
+    let options = args.options();
     let reader = Reader {
         values: &opened.values,
         reads: &|_| true,
@@ -113,22 +116,26 @@ pub(in crate::cli::backup) async fn undo(args: Args) -> Result<(), Failure> {
     let mut read = args.read_backup(&opened, from, &running, reader).await?;
     let State { keys: mut live, revision, .. } =
         args.read_cluster(&mut read, &opened, &running, reader).await?;
-    let asked =
-        read.resolve(&filter, Some(&mut live)).map_err(|it| opened.or_earlier(it, from, &filter, FROM))?;
+
+    let asked = read
+        .resolve(&filter, Some(&mut live))
+        .map_err(|failure| opened.or_earlier(failure, from, &filter, FROM_REVISION_FLAG))?;
     let filter =
         if args.common.control_plane.is_empty() { read.confine(asked.clone())? } else { asked.clone() };
+
     choose_values(&mut read.earlier.state.keys, &read.trail.deleted, &options);
     let to = read.later.as_ref().map_or(&live, |later| &later.state.keys);
     let states = States { from: &read.earlier.state.keys, to, live: &live, trail: &read.trail };
     let mut plan = plan(states, &filter, &options).map_err(failed)?;
     let planned: Vec<Verdict> = plan.steps.iter().map(|step| step.verdict.clone()).collect();
     check_values(&plan, &opened)?;
+
     if !is_json {
         print_plan(&plan, &read, running.cluster)?;
     }
     if plan.steps.is_empty() {
-        // They can be in a control plane in which nothing selected is left.
-        match opened.describe_deletions(from, &asked, FROM) {
+        // The deleted keys can be in a control plane that has no selected key left.
+        match opened.describe_deletions(from, &asked, FROM_REVISION_FLAG) {
             Some(deletions) if is_json => warn(&deletions),
             Some(deletions) => print_line(&format!("{deletions}."))?,
             None if is_json => {}
@@ -153,9 +160,11 @@ pub(in crate::cli::backup) async fn undo(args: Args) -> Result<(), Failure> {
             print_result(&plan, &planned)?;
         }
     }
+
     if is_json {
         print_plan_json(args.common.output, &plan, &planned, &read)?;
     }
+
     stopped.map_err(|error| args.describe_stop(&error, revision))?;
     match plan.steps.iter().filter(|step| step.has_failed()).count() {
         0 => conclude(opened.source.file()),
@@ -166,8 +175,8 @@ pub(in crate::cli::backup) async fn undo(args: Args) -> Result<(), Failure> {
     }
 }
 
-/// Fails if a value that would be written seems overwritten. One such object can fail every list of its kind.
-fn check_values(plan: &Plan<'_>, opened: &Opened) -> Result<(), Failure> {
+/// Fails if a value that the plan writes seems overwritten. One corrupt object can fail every list request for its kind.
+fn check_values(plan: &Plan<'_>, opened: &OpenedSource) -> Result<(), Failure> {
     let written = plan.writes().filter_map(|step| Some((step.change.key, step.change.before?.mod_revision)));
     describe_suspect(opened.source.file(), written).map_or(Ok(()), |suspect| {
         Err(Failure::Failed(format!("{suspect}. backup get --raw prints them. Nothing was written")))
@@ -183,8 +192,13 @@ impl Args {
 
         let remedy = match self.running.name(&self.common.source) {
             Some(name) => {
-                let namespace =
-                    self.common.source.store.cluster.namespace().map(|it| format!(" -n {}", in_shell(it)));
+                let namespace = self
+                    .common
+                    .source
+                    .store
+                    .cluster
+                    .namespace()
+                    .map(|namespace| format!(" -n {}", in_shell(namespace)));
                 let etcd = in_shell(name) + &namespace.unwrap_or_default();
                 format!(
                     "etcd-warden backup save {etcd} full.db, etcd-warden compact {etcd} and etcd-warden defragment {etcd}"
@@ -216,7 +230,7 @@ impl Args {
 
     async fn read_backup(
         &self,
-        opened: &Opened,
+        opened: &OpenedSource,
         from: Target,
         running: &Running,
         reader: Reader<'_>,
@@ -242,7 +256,7 @@ impl Args {
         Read::from_store((&self.common, store, &opened.scratch), (&from, to.as_ref()), reader, true).await
     }
 
-    /// Finds a moment. If several clusters have it, it is that of the running one.
+    /// Plans the recovery of a moment. If several clusters have the moment, chooses the running cluster.
     async fn prepare(&self, store: &Store, target: Target, running: &Running) -> Result<Prepared, Failure> {
         let moment = Moment { target, cluster: self.interval.cluster()? };
         let prepared = match Prepared::read(store, moment, false).await {
@@ -259,17 +273,19 @@ impl Args {
         Ok(prepared)
     }
 
-    /// Returns the keys of the running cluster, if it continues the backup. The trail gets its latest changes.
+    /// Returns the keys of the running cluster, and adds the cluster's latest changes to the trail. Fails unless the cluster continues the backup.
     async fn read_cluster(
         &self,
         read: &mut Read,
-        opened: &Opened,
+        opened: &OpenedSource,
         running: &Running,
         reader: Reader<'_>,
     ) -> Result<State, Failure> {
         let filter = self.common.filter();
         let prefix = filter.scope(&read.earlier.state.keys);
-        let live = Seen::in_cluster(running, prefix, Reader { keeps: &|_, _| false, ..reader }).await?.state;
+        let live =
+            MomentKeys::in_cluster(running, prefix, Reader { keeps: &|_, _| false, ..reader }).await?.state;
+
         let moments = (&read.earlier.state, read.later.as_ref().map(|later| &later.state));
         match running.check_history(moments, &mut read.trail, (&live, prefix)).await {
             Err(Discontinuity::Unproven) if self.unchecked => {}
@@ -278,14 +294,19 @@ impl Args {
                     failed(error),
                     opened.earlier(self.interval.earlier())?,
                     &filter,
-                    FROM,
+                    FROM_REVISION_FLAG,
                 ));
             }
             Err(error @ Discontinuity::Other(_)) => {
-                let keys = read.earlier.state.keys.iter().map(|(key, it)| (key.as_slice(), it.mod_revision));
+                let keys = read
+                    .earlier
+                    .state
+                    .keys
+                    .iter()
+                    .map(|(key, version)| (key.as_slice(), version.mod_revision));
                 let suspect = describe_suspect(opened.source.file(), keys);
                 return Err(failed(
-                    suspect.map_or_else(|| error.to_string(), |it| format!("{error}. Also, {it}")),
+                    suspect.map_or_else(|| error.to_string(), |suspect| format!("{error}. Also, {suspect}")),
                 ));
             }
             checked => checked.map_err(failed)?,
@@ -303,7 +324,9 @@ impl Args {
             complete(&mut later.state, &live.keys);
         }
 
-        if let Some(key) = unreadable.first().filter(|_| self.changed) {
+        if self.changed
+            && let Some(key) = unreadable.first()
+        {
             let count = count_keys(unreadable.len());
             warn(&format!(
                 "the earlier values of {count} are lost, such as {}: they stay as they are",
@@ -323,6 +346,7 @@ impl Args {
                 path.display()
             ))
         })?;
+
         crate::telemetry::write(format!("Replaced values are saved in {}.\n", path.display()).as_bytes());
         Ok(file)
     }
