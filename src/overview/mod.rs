@@ -12,6 +12,7 @@
 
 mod compat;
 mod members;
+mod message_compat;
 mod outage;
 pub(crate) mod row;
 mod summary;

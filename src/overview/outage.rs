@@ -3,7 +3,10 @@
 use textwrap::{Options, WordSeparator, WordSplitter};
 
 use super::members::{Member, Of};
-use super::summary::{Summary, without_hint};
+use super::message_compat::{
+    NextStep, names_spec_field, quotes_member, split_off_step, without_hint, without_pod_name,
+};
+use super::summary::Summary;
 use super::text::{
     Ages, DISASTERS, Line, Mark, clean, errors, join_parts, line, operation, since, titled, votes,
 };
@@ -20,11 +23,6 @@ struct Cause {
     members: Vec<String>,
     reason: Option<WaitReason>,
     text: String,
-}
-
-struct NextStep {
-    purpose: String,
-    command: String,
 }
 
 impl Summary {
@@ -86,22 +84,11 @@ impl Summary {
             }
         }
 
-        if let Some(obstacle) = self.obstacle() {
-            let is_of_member = |member: &Member| {
-                member
-                    .waiting
-                    .as_ref()
-                    .is_some_and(|waiting| obstacle.contains(&format!("[{:?}]", waiting.why)))
-                    || member
-                        .trouble
-                        .as_ref()
-                        .is_some_and(|trouble| obstacle.contains(trouble.trim_end_matches('.')))
-            };
-            if !self.members.iter().any(is_of_member)
-                && causes.iter().all(|cause| !obstacle.contains(&cause.text))
-            {
-                causes.insert(0, Cause::of_cluster(obstacle));
-            }
+        if let Some(obstacle) = self.obstacle()
+            && !self.members.iter().any(|member| quotes_member(obstacle, member))
+            && causes.iter().all(|cause| !obstacle.contains(&cause.text))
+        {
+            causes.insert(0, Cause::of_cluster(obstacle));
         }
 
         if causes.is_empty() {
@@ -113,7 +100,7 @@ impl Summary {
     fn cause_of(&self, member: &Member) -> Option<Cause> {
         let name = &member.name;
         let text = match (&member.trouble, &member.waiting) {
-            (_, Some(waiting)) => waiting.message.replace(&format!("the PVC of pod {name} "), "its PVC "),
+            (_, Some(waiting)) => without_pod_name(&waiting.message, name),
             (Some(trouble), None) => {
                 let trouble = trouble.strip_prefix(name).unwrap_or(trouble).trim_start();
                 // Only an event says why a volume or a Secret can't be mounted.
@@ -155,7 +142,7 @@ impl Summary {
         {
             return NextStep { purpose: advice.action.clone(), command: advice.command.clone() };
         }
-        if causes.iter().any(|cause| cause.text.contains(" spec.")) {
+        if causes.iter().any(|cause| names_spec_field(&cause.text)) {
             let command = format!("kubectl edit etcd {} -n {namespace}", self.name);
             return NextStep { purpose: "correct the field that is named above".to_owned(), command };
         }
@@ -202,16 +189,6 @@ impl Cause {
         let reason = self.reason.map(|reason| format!(" [{reason:?}]")).unwrap_or_default();
         clean(&format!("{}{reason}: {text}", self.members.join(", ")))
     }
-}
-
-/// Splits a message whose last sentence is `PURPOSE: COMMAND`. Agents of all releases write their remedies so.
-fn split_off_step(message: &str) -> Option<(&str, NextStep)> {
-    let (before, last) = message.rsplit_once(". ")?;
-    let (purpose, command) = last.rsplit_once(": ")?;
-    let command = command.split(" [").next()?;
-    let is_command = ["etcd-warden ", "kubectl "].iter().any(|program| command.starts_with(program));
-    (is_command && !command.contains([',', ';', '(']))
-        .then(|| (before, NextStep { purpose: purpose.to_owned(), command: command.to_owned() }))
 }
 
 /// Breaks a line at spaces. Of more than `most` lines, those in the middle are left out: a remedy comes last.

@@ -4,7 +4,7 @@ use kube::ResourceExt as _;
 use kube::core::DynamicObject;
 use serde::Serialize;
 
-use super::summary::without_hint;
+use super::message_compat::without_hint;
 use super::text::{Line, Mark};
 use crate::controller::Etcd;
 use crate::etcd::{LastError, OwnedCondition};

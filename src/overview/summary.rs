@@ -6,8 +6,9 @@ use k8s_openapi::api::events::v1::Event as KubernetesEvent;
 use serde::Serialize;
 
 use super::members::{self, Member, Votes};
+use super::message_compat::without_hint;
 use crate::controller::observe::Pod;
-use crate::controller::{self, Etcd, SEE_STATUS};
+use crate::controller::{self, Etcd};
 use crate::etcd::{Autoscaled, FormerCluster, LastError, Operation, OwnedCondition, Recommendation, Upgrade};
 
 /// The condition that only repeats what the lines of the members show.
@@ -139,11 +140,6 @@ pub(super) fn problems(conditions: &[OwnedCondition]) -> impl Iterator<Item = Ow
         message: without_hint(&condition.message).to_owned(),
         ..condition.clone()
     })
-}
-
-/// Removes the hint that leads people here.
-pub(super) fn without_hint(message: &str) -> &str {
-    message.split(SEE_STATUS).next().unwrap_or(message).trim_end_matches([';', ' '])
 }
 
 /// Returns the recommendations in the status. A controller of an earlier release writes none: then those that the reports show.

@@ -48,12 +48,16 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
 
     match observed.requested_comparison() {
         Some(Comparison { verdict: Verdict::NoHash, message, .. }) if !held.is_empty() => {
+            draft.stalling_verdict = Some(Verdict::NoHash);
             Progress::Stalled(format!(
                 "{message}. {SEE_PAGE}#nothing-was-compared. Or check the data yourself, and let the source leave: {}",
                 command_to_allow(observed, &held)
             ))
         }
-        _ if let Some(difference) = difference => Progress::Stalled(difference),
+        _ if let Some(difference) = difference => {
+            draft.stalling_verdict = Some(Verdict::Different);
+            Progress::Stalled(difference)
+        }
         Some(Comparison { message, .. }) => Progress::Waits(format!(
             "{comparing} again: {message}. {SEE_PAGE}, also for {ALLOW_SOURCE_REMOVAL}"
         )),

@@ -92,24 +92,33 @@ impl Derived {
         equal.max_by_key(|it| it.groups.first().map(Vec::len))
     }
 
-    /// Says which members differ. Only a comparison that finds them equal ends a difference.
+    /// Says which members differ. A difference in the status stands until a comparison finds the members equal.
     pub(in crate::controller) fn difference(&self) -> Option<String> {
-        let latest = self.latest_comparison().or_else(|| self.requested_difference());
-        let needs_hash = self.has_difference_in_hashes();
-        match latest {
-            Some(Comparison { verdict: Verdict::Different, message, .. }) => {
-                let check = if needs_hash {
-                    format!(" Only {COMPARE}={ALLOW_PAUSE} checks that again.")
-                } else {
-                    String::new()
-                };
-                Some(format!(
-                    "{message}.{check} A source member leaves only if {ALLOW_SOURCE_REMOVAL} names it. {SEE_PAGE}"
-                ))
-            }
-            Some(comparison) if self.ends_difference(comparison) => None,
-            _ => self.recorded_difference().cloned(),
+        if let Some(reported) = self.reported_difference() {
+            return Some(reported);
         }
+        if self.latest_comparison().is_some_and(|comparison| self.ends_difference(comparison)) {
+            return None;
+        }
+        self.recorded_difference().cloned()
+    }
+
+    /// Says which members differ according to a comparison that a pod still reports.
+    pub(in crate::controller) fn reported_difference(&self) -> Option<String> {
+        let Comparison { verdict, message, .. } =
+            self.latest_comparison().or_else(|| self.requested_difference())?;
+        if *verdict != Verdict::Different {
+            return None;
+        }
+
+        let check = if self.has_difference_in_hashes() {
+            format!(" Only {COMPARE}={ALLOW_PAUSE} checks that again.")
+        } else {
+            String::new()
+        };
+        Some(format!(
+            "{message}.{check} A source member leaves only if {ALLOW_SOURCE_REMOVAL} names it. {SEE_PAGE}"
+        ))
     }
 
     /// A learner compares only the healthy voters, and the one that differs may be down.

@@ -20,6 +20,7 @@ use super::observe::deadline::Waits;
 use super::observe::{Derived, Inputs};
 use super::problem::Problem;
 use crate::etcd::OwnedStatus;
+use crate::member::comparison::Verdict;
 
 pub(super) use draft::Draft;
 use gate::Gate;
@@ -48,6 +49,8 @@ pub(super) struct Plan {
     pub(super) may_delete_pod: bool,
     /// The ids of the operations that wait for a person.
     pub(super) stalled_operations: Vec<String>,
+    /// Why the mechanism `Comparison` is stalled, if the cause is the result of a comparison.
+    pub(super) stalling_verdict: Option<Verdict>,
     pub(super) waits: Waits,
     /// Explains a wait that has passed its deadline.
     pub(super) overdue: Option<String>,

@@ -9,6 +9,7 @@
 use jiff::{SignedDuration, Timestamp};
 use serde::Deserialize;
 
+use super::compat::minor_in_snapshot_result;
 use super::kind::{Entry, Fault, Kind, NOT_READY, Next, SHARED, available_pods, end_with, follow_task};
 use crate::controller::change::image::{DOWNGRADE, downgrade_target};
 use crate::controller::change::snapshot_first::{awaited_snapshot, snapshot_task};
@@ -99,12 +100,10 @@ impl Kind for Downgrade {
 
 /// Returns the minor that an operation goes back to. The spec may have changed again.
 fn recorded_minor(operation: &Operation) -> Option<Minor> {
-    if let Some(minor) = operation.parameter(MINOR) {
-        return Minor::of_version(&minor);
+    match operation.parameter(MINOR) {
+        Some(minor) => Minor::of_version(&minor),
+        None => minor_in_snapshot_result(operation),
     }
-    // An earlier release kept the minor only as the last word of a result.
-    let result = operation.results_of(Stage::Snapshot).next()?;
-    Minor::of_version(result.message.rsplit(' ').next()?)
 }
 
 /// Waits for the snapshot that precedes each change of the minor. Unlike an update, a downgrade doesn't go on without it.

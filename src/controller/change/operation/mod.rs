@@ -14,6 +14,7 @@
 
 mod authenticate;
 mod compact;
+mod compat;
 mod defragment;
 mod discard;
 mod downgrade;

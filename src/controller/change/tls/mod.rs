@@ -4,6 +4,7 @@
 //! At the middle level, a member has certificates and still listens without TLS. The members' ConfigMap stores the level.
 //! The file `port` decides the next step of one port.
 
+mod compat;
 mod port;
 
 use crate::controller::etcd::Etcd;
@@ -18,8 +19,7 @@ use crate::etcd::desired::Port;
 use crate::member::Authentication;
 use port::Switch;
 
-/// How the condition `Supported` names a reference that an earlier release has ignored. Those releases stored it nowhere else.
-pub(in crate::controller) const DORMANT: &str = "spec.etcd.authSecretRef: ";
+pub(in crate::controller) use compat::DORMANT;
 
 /// Gives the target its next protection.
 pub(super) fn shape(observed: &mut Derived) -> Security {
@@ -107,9 +107,8 @@ impl Security {
     fn from_observed(observed: &Derived) -> Self {
         let etcd = &observed.etcd;
         let stored = observed.target.frozen.as_ref().map(|frozen| &frozen.protection);
-        let supported = etcd.status.condition("Supported");
-        let was_dormant = stored.is_some_and(|stored| stored.is_dormant)
-            || supported.is_some_and(|condition| condition.message.contains(DORMANT));
+        let was_dormant =
+            stored.is_some_and(|stored| stored.is_dormant) || compat::reports_dormant_reference(&etcd.status);
         let is_dormant = was_dormant
             && etcd.spec.security.authentication.is_none()
             && etcd.spec.etcd.auth_secret_ref.is_some();

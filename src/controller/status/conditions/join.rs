@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use super::compat::{OF_THE_OTHERS, UNCOMPARED, uncompared_members, without_uncompared_members};
 use super::reason::Reason;
 use super::{Finding, finding};
 use crate::controller::observe::membership::has_only_own_members;
@@ -9,9 +10,6 @@ use crate::controller::observe::{Join, Observed};
 use crate::controller::plan::Plan;
 use crate::etcd::{MEMBERS_AGREE, SOURCES_LEFT};
 use crate::member::comparison::Verdict;
-
-const UNCOMPARED: &str = " was down for five minutes, and wasn't compared";
-const OF_THE_OTHERS: &str = ". The others: ";
 
 /// `True` only on proof, and after the cluster is recorded. It stays so once the record of the join exists.
 pub(super) fn bootstrapped(observed: &Observed, _: &Plan) -> Option<Finding> {
@@ -42,8 +40,10 @@ pub(super) fn members_agree(observed: &Observed, _: &Plan) -> Option<Finding> {
         let reason =
             if observed.has_difference_in_hashes() { Reason::HashesDiffer } else { Reason::DataDiffers };
         let Some(uncompared) = uncompared else { return Some(finding(reason, difference)) };
-        // A difference that only the last status has begins with those members already.
-        let difference = difference.rsplit(OF_THE_OTHERS).next().unwrap_or_default();
+
+        let reported = observed.reported_difference();
+        // The stored message begins with the uncompared members already.
+        let difference = reported.as_deref().unwrap_or_else(|| without_uncompared_members(&difference));
         return Some(finding(reason, format!("{uncompared}{OF_THE_OTHERS}{difference}")));
     }
     let before = observed.etcd.status.condition(MEMBERS_AGREE);
@@ -70,16 +70,14 @@ pub(super) fn members_agree(observed: &Observed, _: &Plan) -> Option<Finding> {
 
 /// Names the members that leave or have left as dead. No later comparison says anything about them.
 fn explain_uncompared(observed: &Observed) -> Option<String> {
-    let mut sentences = BTreeSet::new();
+    let mut names = observed.dead_sources();
     if let Some(before) = observed.etcd.status.condition(MEMBERS_AGREE)
         && !observed.has_all_sources()
     {
-        let uncompared = before.message.split(OF_THE_OTHERS).next().unwrap_or_default();
-        sentences.extend(uncompared.split("; ").filter(|it| it.ends_with(UNCOMPARED)).map(str::to_owned));
+        names.extend(uncompared_members(&before.message));
     }
 
-    let dead = observed.dead_sources().into_iter();
-    sentences.extend(dead.map(|name| format!("{name}{UNCOMPARED}")));
+    let sentences: BTreeSet<String> = names.iter().map(|name| format!("{name}{UNCOMPARED}")).collect();
     sentences.into_iter().reduce(|all, sentence| format!("{all}; {sentence}"))
 }
 

@@ -3,6 +3,7 @@
 
 mod autoscaling;
 mod backup;
+mod compat;
 mod health;
 mod join;
 mod progress;

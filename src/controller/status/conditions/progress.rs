@@ -1,6 +1,7 @@
 //! The conditions about changes. They follow from how far the mechanisms are.
 #![allow(clippy::unnecessary_wraps, reason = "the checks are rows of one table")]
 
+use super::compat::quotes_learner_with_difference;
 use super::reason::Reason;
 use super::{Finding, STALLED, finding, stopped};
 use crate::controller::observe::deadline::PATIENCE;
@@ -9,7 +10,6 @@ use crate::controller::observe::{CORRUPT, Derived, NOSPACE, Observed};
 use crate::controller::plan::{DeletionStage, Mechanism, Plan, Progress, check_other_votes};
 use crate::controller::status::Phase;
 use crate::controller::status::phase::{departure, updates};
-use crate::member::comparison::SEE_PAGE;
 
 pub(super) fn all_members_updated(observed: &Observed, plan: &Plan) -> Option<Finding> {
     if observed.stateful_set().is_none() {
@@ -54,8 +54,7 @@ pub(super) fn stalled(observed: &Derived, plan: &Plan) -> Finding {
         && !observed.etcd.is_terminating
         && observed.target.pods > 0
     {
-        let other = stall_messages(plan).find(|why| !why.contains(SEE_PAGE));
-        let also = other.map(|why| format!(". Also, {why}")).unwrap_or_default();
+        let also = find_unrelated_stall(plan).map(|why| format!(". Also, {why}")).unwrap_or_default();
         return finding(Reason::MembersDisagree, difference + &also);
     }
 
@@ -78,6 +77,18 @@ pub(super) fn stalled(observed: &Derived, plan: &Plan) -> Finding {
         Some(why) => finding(Reason::DeadlineExceeded, why),
         None => finding(Reason::NotStalled, "nothing hinders the controller"),
     }
+}
+
+/// Returns the message of the first stall that doesn't merely repeat the result of a comparison.
+fn find_unrelated_stall(plan: &Plan) -> Option<&str> {
+    for (mechanism, progress) in plan.open() {
+        let Progress::Stalled(why) = progress else { continue };
+        let is_verdict = mechanism == Mechanism::Comparison && plan.stalling_verdict.is_some();
+        if !is_verdict && !quotes_learner_with_difference(why) {
+            return Some(why);
+        }
+    }
+    None
 }
 
 fn stall_messages(plan: &Plan) -> impl Iterator<Item = &str> {

@@ -5,6 +5,7 @@ use jiff::Timestamp;
 
 use super::{ANSWER, NO_DATA, Origin, SPLIT, Successor, size};
 use crate::controller::change::operation::Fault;
+use crate::controller::change::operation::compat::last_entry_in_result;
 use crate::controller::change::operation::kind::{
     Entry, MEMBER_FAILED, NOT_READY, Next, follow_task, why_no_voter,
 };
@@ -215,7 +216,7 @@ fn newest<'a>(
 fn member_with_newest_log(operation: &Operation, cluster: ClusterId, needed: usize) -> Result<&str, Fault> {
     let logs = operation
         .results_of(Stage::Inspect)
-        .filter_map(|result| Some((result.message.parse().ok()?, &result.member)));
+        .filter_map(|result| Some((last_entry_in_result(result)?, &result.member)));
     let logs: Vec<(LastEntry, &String)> = logs.collect();
     let Some(&(_, member)) = logs.iter().min_by_key(|(last, member)| (std::cmp::Reverse(*last), *member))
     else {
