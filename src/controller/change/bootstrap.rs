@@ -126,10 +126,12 @@ fn decide<'a>(observed: &'a Observed, config: &Config) -> BootstrapPlan<'a> {
         Err(why) => return BootstrapPlan::Waits(vec![why]),
     };
 
-    let mut pods: Vec<&Pod> = match ready_to_bootstrap(observed) {
-        Ok(pods) => pods,
-        Err(waits) => return BootstrapPlan::Waits(waits),
-    };
+    let waits = explain_unready_members(observed);
+    if !waits.is_empty() {
+        return BootstrapPlan::Waits(waits);
+    }
+
+    let mut pods: Vec<&Pod> = observed.pods.iter().filter(|pod| pod.ordinal < observed.target.pods).collect();
     let members = initial_members(config, restore.as_ref());
     pods.truncate(usize::try_from(members).unwrap_or(usize::MAX));
 
@@ -235,10 +237,10 @@ fn is_idle(report: &Report) -> bool {
     report.volume == Volume::Empty && has_no_id && !report.left && report.waiting.is_some()
 }
 
-/// Returns every pod if each has an empty volume and waits for the permit: such an agent runs no etcd. Otherwise says who
-/// isn't ready.
-fn ready_to_bootstrap(observed: &Observed) -> Result<Vec<&Pod>, Vec<String>> {
-    let waits = observed.waits(|pod| {
+/// Says which members aren't ready for a bootstrap. A member is ready if its volume is empty and its agent waits for the
+/// permit: such an agent runs no etcd.
+fn explain_unready_members(observed: &Observed) -> Vec<String> {
+    observed.waits(|pod| {
         if !awaits_permit(pod) {
             Some(why_not_ready(pod))
         } else if pod.claim.is_none() {
@@ -246,9 +248,7 @@ fn ready_to_bootstrap(observed: &Observed) -> Result<Vec<&Pod>, Vec<String>> {
         } else {
             None
         }
-    });
-    let wanted = |pod: &&Pod| pod.ordinal < observed.target.pods;
-    if waits.is_empty() { Ok(observed.pods.iter().filter(wanted).collect()) } else { Err(waits) }
+    })
 }
 
 /// Explains why a bootstrap can't reach a quorum any more: which claims were replaced while it ran, and what to do. A permit

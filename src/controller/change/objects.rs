@@ -30,7 +30,7 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     if let Err(problem) = &observed.rendered {
         plan.lack(Need::Configuration, Some(&problem.message));
     }
-    let held = observed.explain_terminating_set();
+    let held = observed.check_set_stays().err().map(|refusal| refusal.to_string());
     if held.is_some() {
         plan.lack(Need::Template, None);
     }
@@ -80,13 +80,13 @@ fn need_of(observed: &Observed, write: &Write) -> Option<Need> {
     (!is_cosmetic || !Safeguard::NeededWritesOnly.is_on()).then_some(need)
 }
 
-/// Renders the StatefulSet with the spec's template for claims.
-pub(super) fn renewed_set(observed: &Observed) -> Result<Option<Value>, String> {
+/// Renders the StatefulSet with the spec's PVC template. The error says what the renewal waits for.
+pub(super) fn renewed_set(observed: &Observed) -> Result<Option<Value>, Progress> {
     if let Some(why) = &observed.refusal {
-        return Err(why.clone());
+        return Err(Progress::Waits(why.clone()));
     }
     let all = render(observed, &Target { storage: None, storage_class: None, ..observed.target.clone() });
-    all.map(take_set).map_err(|problem| problem.message)
+    all.map(take_set).map_err(|problem| Progress::Waits(problem.message))
 }
 
 /// Renders the StatefulSet without replicas.
@@ -105,7 +105,7 @@ fn take_set(all: Vec<Rendered>) -> Option<Value> {
 /// Nothing can be rendered while the members' present configuration can't be read.
 pub(super) fn render(observed: &Derived, target: &Target) -> Result<Vec<Rendered>, Problem> {
     if let Some(fault) = &observed.unreadable_config {
-        return Err(Problem::new(ProblemCode::ConfigMap, fault.clone()));
+        return Err(Problem::new(ProblemCode::ConfigMap, fault.to_string()));
     }
     if observed.lacks_account
         && let Some(account) = &observed.etcd.spec.service_account_name

@@ -34,7 +34,7 @@ pub(super) fn next(observed: &Observed) -> Progress {
         Some((_, progress)) => progress,
         None if observed.pods.iter().any(|pod| pod.ordinal >= wanted) => match observed.check_nodes() {
             Ok(()) => Progress::Working(format!("there are {present} pods, of which {wanted} stay")),
-            Err(why) => Progress::Stalled(why),
+            Err(why) => Progress::stalled(&why),
         },
         None => Progress::Done,
     }

@@ -31,7 +31,7 @@ pub(super) fn shape(observed: &Derived, rendered: &mut Vec<Rendered>) -> Option<
     }
 
     let template = at(&wanted.object, "spec.template").clone();
-    let refusal = observed.check_template(&template).err();
+    let refusal = observed.check_template(&template).err().map(|refusal| refusal.to_string());
     if refusal.is_some() {
         keep_template(observed, rendered, |_, _| {});
     }

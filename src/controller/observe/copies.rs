@@ -22,9 +22,30 @@ pub(in crate::controller) enum Loss<'a> {
     Source(&'a str),
 }
 
+/// Why a step could lose data.
+#[derive(Debug, thiserror::Error)]
+pub(in crate::controller) enum DataRisk {
+    #[error(
+        "the StatefulSet {set} would delete the PVCs by its {RETENTION}: exempt it from whatever sets that field"
+    )]
+    RetentionPolicy { set: String },
+    #[error(
+        "the PVC {claim} would be deleted with its owner: kubectl patch pvc {claim} -n {namespace} -p '{REMOVE_OWNERS}'"
+    )]
+    OwnedClaim { claim: String, namespace: String },
+    /// PVCs of this Etcd are deleted. The text is that of [`Derived::explain_deleted_claims`].
+    #[error("{0}")]
+    DeletedClaims(String),
+    #[error("the Etcd {etcd}, of the same cluster, has deleted PVCs under {}: see its condition DataVolumesReady", .members.join(", "))]
+    DeletedClaimsOfOthers { etcd: String, members: Vec<String> },
+}
+
+/// The patch that removes all owner references of an object.
+const REMOVE_OWNERS: &str = r#"{"metadata":{"ownerReferences":null}}"#;
+
 impl Derived {
     /// Checks that the data outlasts a step. The error names the endangered volumes, and what saves them.
-    pub(in crate::controller) fn check_copies(&self, loss: Loss<'_>) -> Result<(), String> {
+    pub(in crate::controller) fn check_copies(&self, loss: Loss<'_>) -> Result<(), DataRisk> {
         if matches!(loss, Loss::AllPods | Loss::Cluster) {
             self.check_retention()?;
         }
@@ -42,14 +63,14 @@ impl Derived {
         }
 
         // Without a deleted PVC, a voter that is down still has its data. The gate decides by votes then.
-        match self.explain_deleted_claims().or_else(|| self.explain_claims_of_others()) {
-            Some(why) => Err(why),
-            None => Ok(()),
+        if let Some(why) = self.explain_deleted_claims() {
+            return Err(DataRisk::DeletedClaims(why));
         }
+        self.check_claims_of_others()
     }
 
     /// Checks that Kubernetes keeps the PVCs when the StatefulSet is scaled down or deleted.
-    pub(in crate::controller) fn check_retention(&self) -> Result<(), String> {
+    pub(in crate::controller) fn check_retention(&self) -> Result<(), DataRisk> {
         let Some(set) = self.stateful_set() else { return Ok(()) };
         let policy = at(at(&set.object, "spec"), RETENTION);
         let deletes = at(policy, "whenScaled") == "Delete" || at(policy, "whenDeleted") == "Delete";
@@ -57,19 +78,13 @@ impl Derived {
             return self.check_owners();
         }
 
-        Err(format!(
-            "the StatefulSet {} would delete the PVCs by its {RETENTION}: exempt it from whatever sets that field",
-            set.name
-        ))
+        Err(DataRisk::RetentionPolicy { set: set.name.clone() })
     }
 
     /// Kubernetes takes back what an earlier policy has written only for the PVCs that have a pod.
-    fn check_owners(&self) -> Result<(), String> {
+    fn check_owners(&self) -> Result<(), DataRisk> {
         let Some(claim) = self.claims.values().find(|claim| claim.has_owner) else { return Ok(()) };
-        Err(format!(
-            "the PVC {0} would be deleted with its owner: kubectl patch pvc {0} -n {1} -p '{2}'",
-            claim.name, self.etcd.namespace, r#"{"metadata":{"ownerReferences":null}}"#
-        ))
+        Err(DataRisk::OwnedClaim { claim: claim.name.clone(), namespace: self.etcd.namespace.clone() })
     }
 
     /// Lists the pods that alone keep a deleted PVC with a member's data.
@@ -155,12 +170,13 @@ impl Derived {
         Some(format!("{fact}. {step} -n {}", self.etcd.namespace))
     }
 
-    fn explain_claims_of_others(&self) -> Option<String> {
-        let related = self.related_etcds.iter().find(|related| !related.endangered.is_empty())?;
-        Some(format!(
-            "the Etcd {}, of the same cluster, has deleted PVCs under {}: see its condition DataVolumesReady",
-            related.etcd,
-            related.endangered.join(", ")
-        ))
+    fn check_claims_of_others(&self) -> Result<(), DataRisk> {
+        let Some(related) = self.related_etcds.iter().find(|related| !related.endangered.is_empty()) else {
+            return Ok(());
+        };
+        Err(DataRisk::DeletedClaimsOfOthers {
+            etcd: related.etcd.clone(),
+            members: related.endangered.clone(),
+        })
     }
 }

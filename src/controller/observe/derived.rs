@@ -25,15 +25,36 @@ use crate::member::{ClusterId, ClusterRecord, Config, MemberId, Starts, Volume};
 pub(in crate::controller) struct Derived {
     inputs: Inputs,
     /// The recorded cluster: none before there is one, and an error if the record can't be read.
-    pub(in crate::controller) record: Option<Result<ClusterRecord, String>>,
+    pub(in crate::controller) record: Option<Result<ClusterRecord, RecordError>>,
     /// Whether a succeeding cluster has just been recorded, so that nothing counts which is known about members.
     pub(in crate::controller) is_new: bool,
     /// Whether there are, or were, members of this Etcd.
     pub(in crate::controller) has_members: bool,
     /// Why the members' present configuration can't be read. Whatever is rendered without it could move peer URLs of
     /// running members.
-    pub(in crate::controller) unreadable_config: Option<String>,
+    pub(in crate::controller) unreadable_config: Option<UnreadableConfig>,
     pub(in crate::controller) target: Target,
+}
+
+/// Why the record of the cluster can't be used.
+#[derive(Clone, Debug, thiserror::Error)]
+pub(in crate::controller) enum RecordError {
+    #[error("it isn't this Etcd's; it is that of an earlier Etcd of this name")]
+    Namesake,
+    #[error("it isn't this Etcd's; if it can be lost: kubectl delete configmap {name} -n {namespace}")]
+    Foreign { name: String, namespace: String },
+    #[error("{0}")]
+    Invalid(String),
+}
+
+/// The members' ConfigMap can't be parsed.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error(
+    "ConfigMap {name} can't be read ({cause}), and it says how the members are registered: no object is changed. If a later release wrote it, use that one"
+)]
+pub(in crate::controller) struct UnreadableConfig {
+    name: String,
+    cause: String,
 }
 
 impl Deref for Derived {
@@ -172,19 +193,20 @@ fn former_accounts(inputs: &Inputs) -> Vec<String> {
 }
 
 /// Reads what is recorded of the cluster.
-fn read_record(inputs: &Inputs) -> Option<Result<ClusterRecord, String>> {
-    let found = inputs.cluster_record()?;
-    if !inputs.owns(found) {
-        let remedy = if was_created_for(&found.object, &inputs.etcd) {
-            "it is that of an earlier Etcd of this name".to_owned()
-        } else {
-            format!("if it can be lost: kubectl delete configmap {} -n {}", found.name, inputs.etcd.namespace)
-        };
-        return Some(Err(format!("it isn't this Etcd's; {remedy}")));
+fn read_record(inputs: &Inputs) -> Option<Result<ClusterRecord, RecordError>> {
+    let record = inputs.cluster_record()?;
+    if !inputs.owns(record) {
+        if was_created_for(&record.object, &inputs.etcd) {
+            return Some(Err(RecordError::Namesake));
+        }
+        return Some(Err(RecordError::Foreign {
+            name: record.name.clone(),
+            namespace: inputs.etcd.namespace.clone(),
+        }));
     }
 
-    let data = found.object.get("data").cloned().and_then(|data| serde_json::from_value(data).ok());
-    Some(ClusterRecord::read(data.as_ref()))
+    let data = record.object.get("data").cloned().and_then(|data| serde_json::from_value(data).ok());
+    Some(ClusterRecord::read(data.as_ref()).map_err(RecordError::Invalid))
 }
 
 /// Whether the status, or a pod's volume, shows a member.
@@ -195,22 +217,15 @@ fn shows_members(inputs: &Inputs) -> bool {
 }
 
 /// Reads what members are registered with, from the configuration that they have.
-fn read_frozen(inputs: &Inputs) -> Result<Option<Frozen>, String> {
+fn read_frozen(inputs: &Inputs) -> Result<Option<Frozen>, UnreadableConfig> {
     let name = Config::name(&inputs.etcd.name);
     let set = inputs.stateful_set().map(|set| &set.object);
     let Some(config) = inputs.own_object(Kind::ConfigMap, &name) else { return Ok(None) };
 
-    let read = || {
-        let starts = config.object.get("data").and_then(|data| data.get(Starts::KEY)?.as_str());
-        crate::member::format::refuse_later(starts.unwrap_or_default())?;
-        Frozen::of(&config.object, set)
-    };
-    read().map(Some).map_err(|fault| {
-        format!(
-            "ConfigMap {name} can't be read ({fault}), and it says how the members are registered: no object is changed. If \
-             a later release wrote it, use that one"
-        )
-    })
+    let unreadable = |cause| UnreadableConfig { name: name.clone(), cause };
+    let starts = config.object.get("data").and_then(|data| data.get(Starts::KEY)?.as_str());
+    crate::member::format::refuse_later(starts.unwrap_or_default()).map_err(unreadable)?;
+    Frozen::of(&config.object, set).map(Some).map_err(unreadable)
 }
 
 /// Merges the starts that the configuration holds with those that are reported now.

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::claim::Claim;
 use super::deadline::Waits;
-use super::node::{Blame, Placement, how_to_fence};
+use super::node::{Blame, LostNodes, Placement};
 use super::object::LiveObject;
 use super::pod::Pod;
 use super::quota::Trial;
@@ -160,9 +160,10 @@ impl Inputs {
     }
 
     /// Checks that all pods can end. One on a lost node never does, and its etcd could still run.
-    pub(in crate::controller) fn check_nodes(&self) -> Result<(), String> {
-        let nodes: BTreeSet<&str> = self.pods.iter().filter_map(|pod| self.lost_node(pod)).collect();
-        if nodes.is_empty() { Ok(()) } else { Err(how_to_fence(nodes)) }
+    pub(in crate::controller) fn check_nodes(&self) -> Result<(), LostNodes> {
+        let nodes: BTreeSet<String> =
+            self.pods.iter().filter_map(|pod| self.lost_node(pod)).map(str::to_owned).collect();
+        if nodes.is_empty() { Ok(()) } else { Err(LostNodes { nodes }) }
     }
 
     /// Whether a pod is on a lost node, or finds no node for the volume that it has.

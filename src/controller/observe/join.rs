@@ -21,6 +21,15 @@ pub(in crate::controller) enum Join {
     },
 }
 
+/// Why a join isn't complete although all members vote.
+#[derive(Debug, thiserror::Error)]
+enum IncompleteJoin {
+    #[error("the members don't report one cluster")]
+    NoCommonCluster,
+    #[error("the cluster's list of members, as it was last seen, has not: {}", .missing.join(", "))]
+    UnlistedMembers { missing: Vec<String> },
+}
+
 impl Derived {
     /// Returns how far the join is, where the spec names a source cluster.
     pub(in crate::controller) fn join(&self) -> Option<Join> {
@@ -38,7 +47,7 @@ impl Derived {
         {
             match joined_cluster(&reports, source) {
                 Ok(cluster) => return Some(Join::Complete(cluster)),
-                Err(missing) => why.push(missing),
+                Err(incomplete) => why.push(incomplete.to_string()),
             }
         }
 
@@ -59,10 +68,10 @@ fn why_not_joined(pod: &Pod) -> Option<String> {
 
 /// Returns the cluster if every report names the same one, and one list of it has all own members as voters and all source
 /// members.
-fn joined_cluster(reports: &[&Report], source: &OwnedBootstrap) -> Result<ClusterId, String> {
+fn joined_cluster(reports: &[&Report], source: &OwnedBootstrap) -> Result<ClusterId, IncompleteJoin> {
     let clusters: BTreeSet<ClusterId> = reports.iter().flat_map(|report| clusters(report)).collect();
     let [cluster] = Vec::from_iter(clusters)[..] else {
-        return Err("the members don't report one cluster".to_owned());
+        return Err(IncompleteJoin::NoCommonCluster);
     };
 
     let mut missing = Vec::new();
@@ -72,7 +81,7 @@ fn joined_cluster(reports: &[&Report], source: &OwnedBootstrap) -> Result<Cluste
             return Ok(cluster);
         }
     }
-    Err(format!("the cluster's list of members, as it was last seen, has not: {}", missing.join(", ")))
+    Err(IncompleteJoin::UnlistedMembers { missing })
 }
 
 /// Lists the clusters that a report names: one, if all is well.

@@ -1,5 +1,7 @@
 //! Whether the node of a pod is lost. The pod shows that, so the controller needs no permission for nodes.
 
+use std::collections::BTreeSet;
+
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::{Pod as KubernetesPod, PodCondition};
 
@@ -81,6 +83,13 @@ impl Blame {
 /// The advice for a pod whose spec may be all that keeps it from its volume.
 pub(in crate::controller) const CHECK_REQUESTS: &str = "Its volume may be intact: first lower the memory or CPU request in \
     spec.etcd.resources, or check spec.schedulingConstraints. If its node is lost, see docs/lost-nodes.md";
+
+/// Nodes that don't answer, and whose pods can't end until a person fences the nodes.
+#[derive(Debug, thiserror::Error)]
+#[error("{}", how_to_fence(.nodes.iter().map(String::as_str)))]
+pub(in crate::controller) struct LostNodes {
+    pub(super) nodes: BTreeSet<String>,
+}
 
 /// Says how the pods of lost nodes are removed.
 pub(crate) fn how_to_fence<'a>(nodes: impl IntoIterator<Item = &'a str>) -> String {

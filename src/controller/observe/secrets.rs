@@ -24,6 +24,51 @@ use crate::text::{hexadecimal, sha256};
 pub(in crate::controller) const CERTIFICATE: &str = "tls.crt";
 pub(in crate::controller) const KEY: &str = "tls.key";
 
+/// Why the members can't use a Secret.
+#[derive(Clone, Debug, thiserror::Error)]
+pub(in crate::controller) enum SecretError {
+    #[error("the Secrets can't be read")]
+    Unreadable,
+    #[error("the Secret {secret} doesn't exist")]
+    Missing { secret: String },
+    #[error("the Secret {secret} has no key {key}")]
+    MissingKey { secret: String, key: String },
+    #[error("the Secret {secret} has a certificate that no CA in the Secret {ca} has signed")]
+    Untrusted { secret: String, ca: String },
+    #[error("the Secret {secret} {flaw}")]
+    Certificate { secret: String, flaw: Flaw },
+    #[error(
+        "the Secret {secret} has a wildcard certificate that etcd rejects from a peer: add the name of each pod, such as {host}"
+    )]
+    Wildcard { secret: String, host: String },
+    #[error("the Secret {secret} {flaw}, the host in the bindings: add that name")]
+    BindingHost { secret: String, flaw: Flaw },
+    #[error(
+        "members wouldn't trust each other while they change over: add the CA of the Secret {secret} to the Secret {ca} first, or switch TLS off in between"
+    )]
+    NoMutualTrust { secret: String, ca: String },
+    #[error("peers with automatic TLS and peers with a CA reject each other: switch TLS off in between")]
+    MixedWithAutomaticTls,
+    #[error("the Secret {secret} has another username than {ROOT}: correct it, or remove that key")]
+    OtherUsername { secret: String },
+    /// The users in the spec are invalid.
+    #[error("{0}")]
+    Users(String),
+    /// A password is missing or invalid.
+    #[error("{0}")]
+    Password(String),
+}
+
+impl SecretError {
+    fn from_flaw(secret: &str, names: &SecretNames, flaw: Flaw) -> Self {
+        let secret = secret.to_owned();
+        match flaw {
+            Flaw::Untrusted => Self::Untrusted { secret, ca: names.ca.clone() },
+            flaw => Self::Certificate { secret, flaw },
+        }
+    }
+}
+
 /// Names the Secrets that a decision depends on. `present` is what the pods have.
 pub(in crate::controller) fn secret_names(etcd: &Etcd, present: Option<&Protection>) -> BTreeSet<String> {
     let desired = etcd.desired();
@@ -97,16 +142,17 @@ impl<'a> Secrets<'a> {
         self.all.iter().find(|secret| secret.name == name)
     }
 
-    fn existing(self, name: &str) -> Result<&'a Secret, String> {
-        self.find(name).ok_or_else(|| format!("the Secret {name} doesn't exist"))
+    fn existing(self, name: &str) -> Result<&'a Secret, SecretError> {
+        self.find(name).ok_or_else(|| SecretError::Missing { secret: name.to_owned() })
     }
 
-    fn value(self, name: &str, key: &str) -> Result<&'a [u8], String> {
-        self.existing(name)?.get(key).ok_or_else(|| format!("the Secret {name} has no key {key}"))
+    fn value(self, name: &str, key: &str) -> Result<&'a [u8], SecretError> {
+        let value = self.existing(name)?.get(key);
+        value.ok_or_else(|| SecretError::MissingKey { secret: name.to_owned(), key: key.to_owned() })
     }
 
     /// Returns the certificate in a Secret, with the CAs of a port.
-    fn pair(self, name: &str, trusted: &SecretNames) -> Result<Pair<'a>, String> {
+    fn pair(self, name: &str, trusted: &SecretNames) -> Result<Pair<'a>, SecretError> {
         let authorities = self.value(&trusted.ca, &trusted.ca_key)?;
         Ok(Pair { certificate: self.value(name, CERTIFICATE)?, key: self.value(name, KEY)?, authorities })
     }
@@ -117,15 +163,7 @@ impl<'a> Secrets<'a> {
         port: Port,
         names: &SecretNames,
         config: &Config,
-    ) -> Result<(), String> {
-        let explained = |name: &str, flaw: Flaw| match flaw {
-            Flaw::Untrusted => format!(
-                "the Secret {name} has a certificate that no CA in the Secret {} has signed",
-                names.ca
-            ),
-            flaw => format!("the Secret {name} {flaw}"),
-        };
-
+    ) -> Result<(), SecretError> {
         let server = self.pair(&names.server, names)?;
         let now = self.inputs.now;
         for ordinal in 0..config.replicas.max(1) {
@@ -135,35 +173,32 @@ impl<'a> Secrets<'a> {
                 }
                 Port::Clients => vec![config.host(ordinal)],
             };
-            server.check_server(&hosts, now).map_err(|flaw| explained(&names.server, flaw))?;
+            server
+                .check_server(&hosts, now)
+                .map_err(|flaw| SecretError::from_flaw(&names.server, names, flaw))?;
         }
 
         let has_peers = config.replicas > 1 || self.inputs.etcd.sources() > 0;
         let verifies_names = port == Port::Peers && has_peers && !names.skips_san_verification;
         if verifies_names && matches_no_pod(&server.hosts(), &config.host(0)) {
-            return Err(format!(
-                "the Secret {} has a wildcard certificate that etcd rejects from a peer: add the name of each pod, such as {}",
-                names.server,
-                config.host(0)
-            ));
+            return Err(SecretError::Wildcard { secret: names.server.clone(), host: config.host(0) });
         }
 
         let client = names.client.as_ref().unwrap_or(&names.server);
-        self.pair(client, names)?.check_client(now).map_err(|flaw| explained(client, flaw))
+        self.pair(client, names)?
+            .check_client(now)
+            .map_err(|flaw| SecretError::from_flaw(client, names, flaw))
     }
 
     /// Says why applications with a binding would reject the certificate of the client port, although the members can use it.
-    pub(in crate::controller) fn rejected_by_bindings(self, clients: &Side) -> Option<String> {
+    pub(in crate::controller) fn rejected_by_bindings(self, clients: &Side) -> Option<SecretError> {
         let Inputs { etcd, now, .. } = self.inputs;
         let names = clients.secrets()?;
         if etcd.status.binding.is_some()
             && let Ok(server) = self.pair(&names.server, names)
             && let Err(flaw @ Flaw::OtherNames(_)) = server.check_server(&[binding_host(etcd)], *now)
         {
-            return Some(format!(
-                "the Secret {} {flaw}, the host in the bindings: add that name",
-                names.server
-            ));
+            return Some(SecretError::BindingHost { secret: names.server.clone(), flaw });
         }
 
         None
@@ -188,15 +223,14 @@ impl<'a> Secrets<'a> {
         self,
         one: &SecretNames,
         other: &SecretNames,
-    ) -> Result<(), String> {
+    ) -> Result<(), SecretError> {
         for (own, trusted) in [(one, other), (other, one)] {
             let Ok(pair) = self.pair(&own.server, trusted) else { continue };
             if pair.check_client(self.inputs.now) == Err(Flaw::Untrusted) {
-                return Err(format!(
-                    "members wouldn't trust each other while they change over: add the CA of the Secret {} to the Secret {} \
-                     first, or switch TLS off in between",
-                    own.server, trusted.ca
-                ));
+                return Err(SecretError::NoMutualTrust {
+                    secret: own.server.clone(),
+                    ca: trusted.ca.clone(),
+                });
             }
         }
         Ok(())
@@ -219,21 +253,22 @@ impl<'a> Secrets<'a> {
     }
 
     /// Returns a text that changes with the key that signs tokens.
-    pub(in crate::controller) fn revision_of_token_key(self) -> Result<String, String> {
+    pub(in crate::controller) fn revision_of_token_key(self) -> Result<String, SecretError> {
         self.keyed(&[b"key"])
     }
 
     /// Returns a text that changes with the users and their passwords. Without the key that signs tokens, it reveals nothing about them.
-    pub(in crate::controller) fn revision_of_passwords(self, root: &PasswordRef) -> Result<String, String> {
+    pub(in crate::controller) fn revision_of_passwords(
+        self,
+        root: &PasswordRef,
+    ) -> Result<String, SecretError> {
         let user = without_line_end(self.existing(&root.secret)?.text("username"));
         if !user.is_empty() && user != ROOT {
-            return Err(format!(
-                "the Secret {} has another username than {ROOT}: correct it, or remove that key",
-                root.secret
-            ));
+            return Err(SecretError::OtherUsername { secret: root.secret.clone() });
         }
 
-        let Users { application, declared, .. } = wanted_users(&self.inputs.etcd, root)?;
+        let Users { application, declared, .. } =
+            wanted_users(&self.inputs.etcd, root).map_err(SecretError::Users)?;
         let mut revision =
             self.keyed(&[self.password(root)?.as_bytes(), b"\n", self.password(&application)?.as_bytes()])?;
         for user in &declared {
@@ -243,11 +278,11 @@ impl<'a> Secrets<'a> {
         Ok(revision)
     }
 
-    fn password(self, place: &PasswordRef) -> Result<Zeroizing<String>, String> {
-        place.read(self.existing(&place.secret)?.get(&place.key))
+    fn password(self, place: &PasswordRef) -> Result<Zeroizing<String>, SecretError> {
+        place.read(self.existing(&place.secret)?.get(&place.key)).map_err(SecretError::Password)
     }
 
-    fn keyed(self, parts: &[&[u8]]) -> Result<String, String> {
+    fn keyed(self, parts: &[&[u8]]) -> Result<String, SecretError> {
         let key = hmac::Key::new(
             hmac::HMAC_SHA256,
             self.value(&OwnSecret::TokenKey.name(&self.inputs.etcd.name), TOKEN_KEY)?,

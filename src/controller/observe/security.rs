@@ -1,5 +1,6 @@
 //! How far the members are with TLS and authentication, and what their pods get next.
 
+use super::secrets::SecretError;
 use crate::controller::render::protection::{Level, Protection, Side};
 use crate::etcd::annotations::CLIENT_CA_OVERLAP;
 use crate::etcd::desired::{Certificates, Port};
@@ -26,7 +27,7 @@ pub(in crate::controller) struct Security {
     /// Whether no pod may start yet: a Secret is yet to be created, or the source to enable authentication.
     pub(in crate::controller) is_pending: bool,
     /// Identifies the cluster and the wanted passwords, or says why they can't be used. `None` if none are wanted, or known.
-    pub(in crate::controller) passwords: Option<Result<String, String>>,
+    pub(in crate::controller) passwords: Option<Result<String, SecretError>>,
     /// What all voters report that know it.
     pub(in crate::controller) authentication: Option<Authentication>,
     /// The latest result of logging in with the wanted passwords.

@@ -66,6 +66,26 @@ pub(in crate::controller) fn references(value: &Value) -> Vec<Reference<'_>> {
     all
 }
 
+/// Why a pod couldn't be created or started.
+#[derive(Debug, thiserror::Error)]
+pub(in crate::controller) enum PodRefusal {
+    #[error("the StatefulSet {name} is being deleted, and is created again once it is gone. If that lasts, remove its finalizers: {}", .finalizers.join(", "))]
+    TerminatingSet { name: String, finalizers: Vec<String> },
+    /// The dry run has failed, or the pod refers to a Secret, a ConfigMap or a key that is missing.
+    #[error("{0}")]
+    FailedTrial(String),
+    #[error("the ResourceQuota {quota} lacks {lack} of {resource}: raise it, or request less")]
+    OverQuota { quota: String, resource: String, lack: String },
+}
+
+/// A pod must stay, because its successor couldn't start.
+#[derive(Debug, thiserror::Error)]
+#[error("{pod} isn't deleted, since it wouldn't return: {refusal}")]
+pub(in crate::controller) struct NoSuccessor {
+    pod: String,
+    refusal: PodRefusal,
+}
+
 impl Inputs {
     /// Lists the pods as the API server has them.
     pub(in crate::controller) fn whole_pods(&self) -> Vec<&Value> {
@@ -73,36 +93,31 @@ impl Inputs {
     }
 
     /// Checks that the present template can give a member its next pod, once the one with this name is gone.
-    pub(in crate::controller) fn check_successor(&self, pod: &str) -> Result<(), String> {
-        if let Some(why) = self.explain_terminating_set() {
-            return Err(why);
-        }
+    pub(in crate::controller) fn check_successor(&self, pod: &str) -> Result<(), PodRefusal> {
+        self.check_set_stays()?;
         let Some(template) = self.template() else { return Ok(()) };
         let gone: Vec<&Value> = self.pods.iter().filter(|it| it.name == pod).map(|it| &*it.whole).collect();
         self.check_pods(template, &gone, 1, &Demand::default())
     }
 
-    /// Says that the StatefulSet is being deleted, if it is. It creates no pods then, and can't be replaced yet.
-    pub(in crate::controller) fn explain_terminating_set(&self) -> Option<String> {
-        let set = self.stateful_set().filter(|set| set.is_terminating)?;
-        let finalizers: Vec<&str> =
-            items_of(at(&set.object, "metadata.finalizers")).iter().filter_map(Value::as_str).collect();
-        Some(format!(
-            "the StatefulSet {} is being deleted, and is created again once it is gone. If that lasts, remove its finalizers: {}",
-            set.name,
-            finalizers.join(", ")
-        ))
+    /// Checks that the StatefulSet isn't being deleted. A terminating StatefulSet creates no pods, and can't be replaced yet.
+    pub(in crate::controller) fn check_set_stays(&self) -> Result<(), PodRefusal> {
+        let Some(set) = self.stateful_set().filter(|set| set.is_terminating) else { return Ok(()) };
+        let finalizers = items_of(at(&set.object, "metadata.finalizers")).iter().filter_map(Value::as_str);
+        Err(PodRefusal::TerminatingSet {
+            name: set.name.clone(),
+            finalizers: finalizers.map(str::to_owned).collect(),
+        })
     }
 
-    /// Does the same for a pod that is about to be deleted.
-    pub(in crate::controller) fn check_deletion(&self, pod: &str) -> Result<(), String> {
-        self.check_successor(pod)
-            .map_err(|why| format!("{pod} isn't deleted, since it wouldn't return: {why}"))
+    /// Checks that a pod which is about to be deleted can have a successor.
+    pub(in crate::controller) fn check_deletion(&self, pod: &str) -> Result<(), NoSuccessor> {
+        self.check_successor(pod).map_err(|refusal| NoSuccessor { pod: pod.to_owned(), refusal })
     }
 
     /// Checks that all members can get pods of another template. A quota that is exceeded already is no reason to keep one that
     /// takes as much.
-    pub(in crate::controller) fn check_template(&self, template: &Value) -> Result<(), String> {
+    pub(in crate::controller) fn check_template(&self, template: &Value) -> Result<(), PodRefusal> {
         let present = self.template().map(|present| self.estimate(present)).unwrap_or_default();
         let count = self.pods.len().max(self.etcd.status.members.len());
         self.check_pods(template, &self.whole_pods(), count, &present)
@@ -114,14 +129,14 @@ impl Inputs {
         gone: &[&Value],
         count: usize,
         granted: &Demand,
-    ) -> Result<(), String> {
+    ) -> Result<(), PodRefusal> {
         if !Safeguard::TrySuccessor.is_on() {
             return Ok(());
         }
 
         let tried = self.trials.iter().find(|(tried, _)| tried == template);
         let Some((_, trial)) = tried else { return Ok(()) };
-        let verdict = trial.as_ref().map_err(String::clone)?;
+        let verdict = trial.as_ref().map_err(|why| PodRefusal::FailedTrial(why.clone()))?;
         let (known, rooms) = match verdict {
             Verdict::Admitted(pod) => (Demand::from_pod(pod), rooms(&self.quotas, pod, gone)),
             Verdict::Unknown => (Demand::default(), self.expected_rooms(template, gone)),
@@ -139,9 +154,7 @@ impl Inputs {
             if needed > free && (is_new || demand.get(&resource) > granted.get(&resource)) {
                 let lack = needed - free;
                 let lack = if lack.is_multiple_of(1000) { quantity(lack / 1000) } else { format!("{lack}m") };
-                return Err(format!(
-                    "the ResourceQuota {quota} lacks {lack} of {resource}: raise it, or request less"
-                ));
+                return Err(PodRefusal::OverQuota { quota: quota.to_owned(), resource, lack });
             }
         }
 

@@ -64,7 +64,7 @@ pub(super) fn setback<'i>(inputs: &'i Inputs, proposal: &Proposal) -> Option<&'i
 }
 
 /// Checks that the voters of others are a quorum without this Etcd's.
-pub(in crate::controller) fn check_other_votes(observed: &Derived) -> Result<(), String> {
+pub(in crate::controller) fn check_other_votes(observed: &Derived) -> Result<(), Progress> {
     let Some(Voters { available: remaining, all }) = count_other_voters(observed) else { return Ok(()) };
     if remaining >= quorum(all) || !Safeguard::CountOtherVoters.is_on() {
         return Ok(());
@@ -77,11 +77,11 @@ pub(in crate::controller) fn check_other_votes(observed: &Derived) -> Result<(),
         format!("set spec.replicas to {}", observed.target.pods)
     };
 
-    Err(format!(
+    Err(Progress::Stalled(format!(
         "the other {remaining} of {all} voters would be no quorum: {remedy}, or let the cluster stop: kubectl annotate \
          etcd {} -n {} {ALLOW_QUORUM_LOSS}=true",
         etcd.name, etcd.namespace
-    ))
+    )))
 }
 
 /// Knows who is absent in a cluster.
@@ -225,7 +225,7 @@ impl<'g> Gate<'g> {
     /// Checks that the cluster can bear a proposal now, and that nothing which it needs keeps failing.
     pub(super) fn check(&self, proposal: &Proposal) -> Result<(), Progress> {
         if let Some(loss) = proposal.write.loss() {
-            self.observed.check_copies(loss).map_err(Progress::Stalled)?;
+            self.observed.check_copies(loss).map_err(|risk| Progress::stalled(&risk))?;
         }
 
         let now = self.observed.now;
@@ -237,14 +237,11 @@ impl<'g> Gate<'g> {
         }
 
         if proposal.cost == Cost::AllVoters {
-            check_other_votes(self.observed).map_err(Progress::Stalled)?;
+            check_other_votes(self.observed)?;
         }
 
-        // The controller can't repair a voter of others.
-        let wait =
-            if unhealthy_others(self.observed).is_empty() { Progress::Waits } else { Progress::Stalled };
-        self.check_absences(proposal).map_err(wait)?;
-        self.check_voters(proposal).map_err(Progress::Stalled)?;
+        self.check_absences(proposal)?;
+        self.check_voters(proposal)?;
 
         if let Some(unmet) = self.unmet(proposal)
             && unmet.is_stalled()
@@ -255,21 +252,25 @@ impl<'g> Gate<'g> {
         if let Some(pod) = &proposal.replaces
             && !self.unmet.contains_key(&Need::Template)
         {
-            self.observed.check_deletion(pod).map_err(Progress::Stalled)?;
+            self.observed.check_deletion(pod).map_err(|error| Progress::stalled(&error))?;
         }
         Ok(())
     }
 
-    /// The error names an absent member.
-    fn check_absences(&self, proposal: &Proposal) -> Result<(), String> {
+    /// Checks that a proposal needn't wait for a succession, or for an absent member.
+    fn check_absences(&self, proposal: &Proposal) -> Result<(), Progress> {
+        // The controller can't repair a voter of another owner.
+        let wait =
+            if unhealthy_others(self.observed).is_empty() { Progress::Waits } else { Progress::Stalled };
+
         if let Some(succession) = self.observed.succession()
             && succession.is_exclusive()
             && proposal.priority != Priority::Succession
         {
-            return Err(format!("{} comes first", succession.operation.title()));
+            return Err(wait(format!("{} comes first", succession.operation.title())));
         }
         match self.absences.iter().find(|absence| self.must_wait_for(proposal, absence)) {
-            Some(absence) => Err(absence.why.clone()),
+            Some(absence) => Err(wait(absence.why.clone())),
             None => Ok(()),
         }
     }
@@ -312,7 +313,7 @@ impl<'g> Gate<'g> {
     }
 
     /// A member that is stopped for good stays a voter until the others have agreed on its removal.
-    fn check_voters(&self, proposal: &Proposal) -> Result<(), String> {
+    fn check_voters(&self, proposal: &Proposal) -> Result<(), Progress> {
         let Write::StopSource(member, _) = &proposal.write else { return Ok(()) };
         let Voters { available: remaining, all } =
             count_voters(self.observed, Some(member)).unwrap_or_default();
@@ -320,9 +321,9 @@ impl<'g> Gate<'g> {
             return Ok(());
         }
 
-        Err(format!(
+        Err(Progress::Stalled(format!(
             "{remaining} of {all} voters would be no quorum: raise spec.replicas until {member} has left"
-        ))
+        )))
     }
 
     /// Returns the hold that the budget should have, given the proposal that is next.

@@ -60,6 +60,11 @@ pub(in crate::controller) enum Progress {
 }
 
 impl Progress {
+    /// Returns a stall with the cause as its message.
+    pub(in crate::controller) fn stalled(cause: &impl std::fmt::Display) -> Self {
+        Self::Stalled(cause.to_string())
+    }
+
     /// Returns `None` if it is done.
     pub(in crate::controller) fn message(&self) -> Option<&str> {
         match self {

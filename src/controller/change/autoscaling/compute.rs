@@ -124,7 +124,7 @@ fn refusal(observed: &Observed) -> Option<String> {
     }
 
     let missing = observed.etcd.pod_name(observed.missing_pod()?);
-    observed.check_successor(&missing).err()
+    observed.check_successor(&missing).err().map(|refusal| refusal.to_string())
 }
 
 pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Vec<Limit> {

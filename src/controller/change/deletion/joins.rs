@@ -25,7 +25,7 @@ pub(super) fn stop_joins(observed: &Observed) -> Option<DeletionPlan> {
     match writes_for(observed, is_wanted) {
         Ok(writes) if writes.is_empty() => {}
         Ok(writes) => return Some(DeletionPlan::StopJoins(writes)),
-        Err(problem) => return Some(DeletionPlan::Waits(problem)),
+        Err(problem) => return Some(DeletionPlan::Waits(problem.message)),
     }
 
     let Some(unaware) = running.iter().find(|pod| may_add_itself(pod)) else {

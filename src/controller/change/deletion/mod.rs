@@ -17,6 +17,7 @@ use super::template::KEPT;
 use crate::controller::kind::Kind;
 use crate::controller::observe::{LiveObject, Observed, RelatedEtcd, replacement};
 use crate::controller::plan::{DeletionStage, Plan, Progress, Write};
+use crate::controller::problem::Problem;
 use crate::controller::render::Rendered;
 use crate::etcd::{ALLOW_DELETION, DEFINITION};
 use giving_up::{advise_to_give_up_if, give_up_after_a_while, may_be_given_up};
@@ -97,7 +98,7 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     if stage == DeletionStage::ObjectsGo
         && let Err(why) = observed.check_nodes()
     {
-        return Progress::Stalled(why);
+        return Progress::stalled(&why);
     }
     if waits { Progress::Stalled(message) } else { Progress::Working(message) }
 }
@@ -189,11 +190,11 @@ fn create_pods(observed: &Observed) -> Option<DeletionPlan> {
 }
 
 /// Returns the steps that apply the selected objects, or the first problem with them.
-fn writes_for(observed: &Observed, is_selected: impl Fn(&Rendered) -> bool) -> Result<Vec<Write>, String> {
+fn writes_for(observed: &Observed, is_selected: impl Fn(&Rendered) -> bool) -> Result<Vec<Write>, Problem> {
     let mut problems = Vec::new();
     let writes = objects::apply(observed, is_selected, &mut problems);
     match problems.into_iter().next() {
-        Some(problem) => Err(problem.message),
+        Some(problem) => Err(problem),
         None => Ok(writes),
     }
 }
@@ -237,7 +238,7 @@ fn delete_objects(observed: &Observed) -> DeletionPlan {
         && sets.iter().any(|set| !set.is_terminating)
     {
         let writes = writes_for(observed, |object| object.kind == Kind::StatefulSet);
-        return DeletionPlan::RetainClaims(why, writes.unwrap_or_default());
+        return DeletionPlan::RetainClaims(why.to_string(), writes.unwrap_or_default());
     }
     if !sets.is_empty() {
         return delete(sets, "its pods");

@@ -66,7 +66,7 @@ pub(in crate::controller) fn pending_authentication(observed: &Observed) -> Opti
 
 pub(in crate::controller::change) fn authentication(observed: &Observed) -> Progress {
     if let Some(Err(why)) = &observed.security.passwords {
-        return Progress::Stalled(why.clone());
+        return Progress::stalled(why);
     }
     if pending_authentication(observed).is_none() || observed.target.pods == 0 {
         return Progress::Done;
@@ -107,7 +107,7 @@ impl Kind for SyncAuthentication {
             None => (DISABLED, Action::DisableAuthentication),
             Some(wanted) => match &security.passwords {
                 Some(Ok(revision)) => (revision.as_str(), action_to_enable(observed, &wanted.root, revision)),
-                Some(Err(why)) => return failed(why),
+                Some(Err(why)) => return failed(&why.to_string()),
                 None => return Next::Waits("there is no cluster yet".to_owned()),
             },
         };

@@ -175,7 +175,7 @@ fn renew(observed: &Observed, stay: impl Fn(String) -> Entry) -> Option<Next> {
             let write = Some(Write::OrphanPods { uid: set.uid.clone(), successor });
             Next::Enter(stay("the StatefulSet is renewed, without a restart".to_owned()), write)
         }
-        Err(why) => Next::Waits(why),
+        Err(wait) => wait.into(),
     })
 }
 

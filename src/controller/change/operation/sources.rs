@@ -197,16 +197,25 @@ fn authentication(observed: &Observed) -> Option<Requested> {
     Some(Requested::new(Source::Spec, id, Request::new(authenticate::NAME, json!({})), observed.now))
 }
 
-/// Reads the time in an annotation with a request.
-fn request_time(etcd: &Etcd, annotation: &str) -> Option<Result<Timestamp, String>> {
+/// Why the request in an annotation can't be read.
+#[derive(Debug, thiserror::Error)]
+enum AnnotationError {
+    #[error("the annotation {annotation} has {text:?}, which is no time such as 2026-12-20T18:00:00Z")]
+    NoTime { annotation: &'static str, text: String },
+    #[error(
+        "the annotation {LEAD} has {text:?}, which is no member with a time, such as \"{etcd}-0 2026-12-20T18:00:00Z\""
+    )]
+    NoMemberWithTime { text: String, etcd: String },
+}
+
+/// Reads the time in an annotation that requests an operation.
+fn request_time(etcd: &Etcd, annotation: &'static str) -> Option<Result<Timestamp, AnnotationError>> {
     let text = etcd.annotations.get(annotation)?;
-    Some(text.parse().map_err(|_| {
-        format!("the annotation {annotation} has {text:?}, which is no time such as 2026-12-20T18:00:00Z")
-    }))
+    Some(text.parse().map_err(|_| AnnotationError::NoTime { annotation, text: text.clone() }))
 }
 
 /// Returns the member that is to lead, and when that was requested.
-fn lead_requested(etcd: &Etcd) -> Option<Result<(String, Timestamp), String>> {
+fn lead_requested(etcd: &Etcd) -> Option<Result<(String, Timestamp), AnnotationError>> {
     let text = etcd.annotations.get(LEAD)?;
     if let Some((member, time)) = text.split_once(' ')
         && etcd.ordinal(member).is_some_and(|ordinal| ordinal < etcd.spec.replicas)
@@ -215,10 +224,7 @@ fn lead_requested(etcd: &Etcd) -> Option<Result<(String, Timestamp), String>> {
         return Some(Ok((member.to_owned(), time)));
     }
 
-    Some(Err(format!(
-        "the annotation {LEAD} has {text:?}, which is no member with a time, such as \"{}-0 2026-12-20T18:00:00Z\"",
-        etcd.name
-    )))
+    Some(Err(AnnotationError::NoMemberWithTime { text: text.clone(), etcd: etcd.name.clone() }))
 }
 
 /// Lists requests in annotations that can't be read. One that a member was to lead is done with once that member has left.
@@ -232,5 +238,6 @@ pub(in crate::controller) fn unusable_requests(
         .and_then(|member| etcd.ordinal(member))
         .is_some_and(|ordinal| departed.contains_key(&etcd.pod_name(ordinal)));
     let lead = if has_left { None } else { lead_requested(etcd).and_then(Result::err) };
-    times.filter_map(Result::err).chain(lead)
+
+    times.filter_map(Result::err).chain(lead).map(|error| error.to_string())
 }

@@ -6,7 +6,7 @@ use super::{Takeover, has_agent, is_ready};
 use crate::controller::kind::Kind;
 use crate::controller::observe::secrets::Secrets;
 use crate::controller::render::protection::Protection;
-use crate::controller::render::{Destination, Target, claim_template, config};
+use crate::controller::render::{Destination, RenderError, Target, claim_template, config};
 use crate::etcd::annotations::PREFIX;
 use crate::etcd::desired::{CONTAINER, Port};
 use crate::etcd::raw::{at, items_of};
@@ -26,8 +26,8 @@ fn unless(holds: bool, fault: &str) -> Option<String> {
 
 impl Takeover<'_> {
     /// Returns the configuration that the agents will have.
-    pub(super) fn config(self) -> Result<Config, String> {
-        config(self.etcd, &Target::from_etcd(self.etcd)).map_err(|error| error.to_string())
+    pub(super) fn config(self) -> Result<Config, RenderError> {
+        config(self.etcd, &Target::from_etcd(self.etcd))
     }
 
     /// Checks what the API server shows of a takeover.
@@ -129,7 +129,7 @@ impl Takeover<'_> {
         } else if let Some(field) = self.etcd.unknown.first() {
             return Some(format!("{field} isn't known to this version: remove it"));
         } else {
-            return self.config().err();
+            return self.config().err().map(|error| error.to_string());
         };
         Some(fault.to_owned())
     }
@@ -138,9 +138,11 @@ impl Takeover<'_> {
         let secrets = Secrets::from_inputs(self.observed)?;
         let wanted = Protection::wanted(self.etcd);
         let config = self.config().ok()?;
-        Port::ALL
+
+        let error = Port::ALL
             .into_iter()
-            .find_map(|port| secrets.check(port, wanted.side(port).secrets()?, &config).err())
+            .find_map(|port| secrets.check(port, wanted.side(port).secrets()?, &config).err())?;
+        Some(error.to_string())
     }
 
     fn no_backup(self) -> Option<String> {

@@ -8,7 +8,7 @@ mod compat;
 mod port;
 
 use crate::controller::etcd::Etcd;
-use crate::controller::observe::secrets::Secrets;
+use crate::controller::observe::secrets::{SecretError, Secrets};
 use crate::controller::observe::security::Security;
 use crate::controller::observe::{Derived, Observed, Pod};
 use crate::controller::plan::Progress;
@@ -194,7 +194,7 @@ impl Security {
     }
 
     fn next_credentials(&mut self, observed: &Derived) {
-        let secrets = Secrets::from_inputs(observed).ok_or_else(|| "the Secrets can't be read".to_owned());
+        let secrets = Secrets::from_inputs(observed).ok_or(SecretError::Unreadable);
         let key = secrets.clone().and_then(Secrets::revision_of_token_key);
         let Some(Credentials { root, .. }) = self.wanted.authentication.clone() else {
             // Agents need the key until authentication is known to be disabled.

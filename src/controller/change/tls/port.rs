@@ -5,7 +5,7 @@ use std::cmp::Ordering;
 use crate::controller::change::client_ca;
 use crate::controller::observe::Derived;
 use crate::controller::observe::membership::has_lost_quorum;
-use crate::controller::observe::secrets::Secrets;
+use crate::controller::observe::secrets::{SecretError, Secrets};
 use crate::controller::observe::security::Security;
 use crate::controller::render::protection::{Level, Side};
 use crate::etcd::desired::{Certificates, Port};
@@ -36,14 +36,14 @@ pub(super) struct Switch<'a> {
 }
 
 impl Switch<'_> {
-    fn check(&self, side: &Side) -> Result<(), String> {
+    fn check(&self, side: &Side) -> Result<(), SecretError> {
         let Some(names) = side.secrets() else { return Ok(()) };
         let Some((secrets, config)) = self.secrets else { return Ok(()) };
         secrets.check(self.port, names, config)
     }
 
     /// Checks that the port can go from its present certificates to the wanted ones.
-    fn check_changeover(&self, present: &Side, wanted: &Side) -> Result<(), String> {
+    fn check_changeover(&self, present: &Side, wanted: &Side) -> Result<(), SecretError> {
         if present.certificates == wanted.certificates {
             return Ok(());
         }
@@ -54,7 +54,7 @@ impl Switch<'_> {
     }
 
     /// Checks that bindings which work keep working.
-    fn check_bindings(&self, present: &Side, wanted: &Side) -> Result<(), String> {
+    fn check_bindings(&self, present: &Side, wanted: &Side) -> Result<(), SecretError> {
         let Some((secrets, _)) = self.secrets else { return Ok(()) };
         let Some(why) = secrets.rejected_by_bindings(wanted) else { return Ok(()) };
         let work_now = self.check(present).is_ok() && secrets.rejected_by_bindings(present).is_none();
@@ -63,23 +63,21 @@ impl Switch<'_> {
 
     /// Checks that peers accept each other while they change over. Those whose present Secrets don't work, or aren't used by all
     /// yet, have nothing to lose.
-    fn check_mutual_trust(&self, present: &Side, wanted: &Side) -> Result<(), String> {
+    fn check_mutual_trust(&self, present: &Side, wanted: &Side) -> Result<(), SecretError> {
         let has_both = present.certificates.is_some() && wanted.certificates.is_some();
         let is_broken = || self.check(present).is_err() || has_lost_quorum(self.observed);
         if !has_both || present.shared_scheme() == Scheme::Http || is_broken() {
             return Ok(());
         }
 
-        let mixed =
-            "peers with automatic TLS and peers with a CA reject each other: switch TLS off in between";
-        let present = present.secrets().ok_or(mixed)?;
-        let wanted = wanted.secrets().ok_or(mixed)?;
+        let present = present.secrets().ok_or(SecretError::MixedWithAutomaticTls)?;
+        let wanted = wanted.secrets().ok_or(SecretError::MixedWithAutomaticTls)?;
         let Some((secrets, _)) = self.secrets else { return Ok(()) };
         secrets.check_mutual(present, wanted)
     }
 
     /// Checks that a member could start again with its present certificates.
-    fn check_restart(&self, side: &Side) -> Result<(), String> {
+    fn check_restart(&self, side: &Side) -> Result<(), SecretError> {
         self.check(&as_verified_by_etcd(side))
     }
 
@@ -115,7 +113,7 @@ impl Security {
         let mut side = self.next.side(port).clone();
         let is_issued = etcd.desired().issuer(port).is_some();
         let valid = if is_issued && switch.secrets.is_none() {
-            Err("the Secrets can't be read".to_owned())
+            Err(SecretError::Unreadable)
         } else {
             switch.check(&wanted)
         };
@@ -168,9 +166,9 @@ impl Security {
             side.revision = revision;
         }
         if self.hazard.is_none() && (!has_wanted || usable.is_err()) {
-            self.hazard = switch.check_restart(&side).err();
+            self.hazard = switch.check_restart(&side).err().map(|error| error.to_string());
         }
-        self.faults.extend(usable.err());
+        self.faults.extend(usable.err().map(|error| error.to_string()));
         side
     }
 

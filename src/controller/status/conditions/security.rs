@@ -93,7 +93,7 @@ fn rejected_certificate(observed: &Observed) -> Option<String> {
     let clients = &observed.security.next.clients;
     if let Some(secrets) = Secrets::from_inputs(observed) {
         if let Some(why) = secrets.rejected_by_bindings(clients) {
-            return Some(why);
+            return Some(why.to_string());
         }
         if let Some(why) = secrets.rejected_from_gateway(clients) {
             return Some(why);
@@ -122,7 +122,7 @@ pub(super) fn authentication_ready(observed: &Observed, plan: &Plan) -> Option<F
             None if plan.is_open(Mechanism::Secrets) => {
                 finding(Reason::Changing, "the passwords are being generated")
             }
-            None => finding(Reason::InvalidSecret, flaw),
+            None => finding(Reason::InvalidSecret, flaw.to_string()),
         });
     }
 

@@ -35,7 +35,7 @@ pub(super) fn switch(observed: &Observed, operation: &Operation) -> Next {
 
     match observed.check_nodes() {
         Ok(()) => Next::Waits("all members stop".to_owned()),
-        Err(why) => Next::Stalled(why),
+        Err(why) => Next::Stalled(why.to_string()),
     }
 }
 
