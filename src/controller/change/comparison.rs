@@ -11,7 +11,7 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
     let held = observed.held_sources();
     let difference = observed.difference();
 
-    // Dead members leave first, and can't be compared.
+    // Source members that are down leave first, and can't be compared.
     let is_leaving = draft.is_open(Mechanism::SourceStop) || draft.is_open(Mechanism::Departure);
     let is_wished = observed.wished_comparison().is_some() && observed.latest_comparison().is_none();
     let is_needed = !held.is_empty() || difference.is_some() || is_wished;

@@ -1,5 +1,5 @@
 //! Members that leave a cluster which goes on: those that aren't wanted any more, and those of the source cluster that the spec
-//! no longer lists. They go one at a time, the dead ones first, and the leader last.
+//! no longer lists. They go one at a time: members that are down first, and the leader last.
 
 use std::cmp::Reverse;
 
@@ -78,7 +78,7 @@ pub(super) fn is_evicting(observed: &Observed, evictions: &[Eviction], member: M
         || leaving.any(|ordinal| observed.member_id(ordinal) == Some(member))
 }
 
-/// Lists the members that have to leave and can't do so themselves, the dead ones first. `None` while that isn't known.
+/// Lists the members that have to leave and can't remove themselves, members that are down first. `None` if the configuration can't be rendered.
 pub(super) fn evictions(observed: &Observed) -> Option<Vec<Eviction>> {
     let config = &observed.next_config()?;
     let own = (observed.target.members..observed.target.pods)
@@ -139,9 +139,9 @@ fn evict(observed: &Observed, draft: &mut Draft, evictions: &[Eviction]) -> Prog
         return Progress::Waits(format!("no member that remains can remove {}", request.name));
     };
 
-    // The removal of a dead member needs none of the dead ones, and they come first.
-    let dead = evictions.iter().take_while(|eviction| eviction.is_down);
-    let mut excused: Vec<String> = dead.map(|dead| dead.request.name.clone()).collect();
+    // Members that are down come first, and their removal needs no vote from each other.
+    let down = evictions.iter().take_while(|eviction| eviction.is_down);
+    let mut excused: Vec<String> = down.map(|eviction| eviction.request.name.clone()).collect();
 
     // etcd may refuse a member's return until the source member is removed.
     if observed.is_retired_and_down(&request.name) && has_quorum(observed) {

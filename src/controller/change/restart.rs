@@ -32,7 +32,8 @@ pub(super) fn check_replaceable(observed: &Observed) -> Result<(), Progress> {
 pub(super) fn next_pod<'a>(observed: &Observed, pods: &[&'a Pod]) -> Result<&'a Pod, Progress> {
     // A pod on a lost node would never end.
     let pods = || pods.iter().copied().filter(|pod| observed.lost_node(pod).is_none());
-    if let Some(pod) = pods().find(|pod| is_no_member(observed, pod) || is_down(observed, pod)) {
+    if let Some(pod) = pods().find(|pod| is_no_member(observed, pod) || can_restart_at_no_cost(observed, pod))
+    {
         return Ok(pod);
     }
     if let Some(pod) = pods().rfind(|pod| needs_repair(observed, pod)) {
@@ -60,7 +61,7 @@ pub(super) fn next_pod<'a>(observed: &Observed, pods: &[&'a Pod]) -> Result<&'a 
 
 /// Proposes to restart or resize a pod. `priority` applies if its member is healthy.
 pub(super) fn propose(observed: &Derived, pod: &Pod, write: Write, priority: Priority) -> Proposal {
-    if is_no_member(observed, pod) || is_down(observed, pod) {
+    if is_no_member(observed, pod) || can_restart_at_no_cost(observed, pod) {
         return Proposal::new(write, Cost::Nothing, Priority::Repair);
     }
     if needs_repair(observed, pod) {
@@ -80,9 +81,9 @@ fn is_cut_off(observed: &Derived, pod: &Pod) -> bool {
     let Some(report) = pod.report() else { return false };
     let links = observed.broken_links();
     let mut unhealthy = report.members.iter().filter(|member| member.unhealthy);
-    let sees_dead_voter = unhealthy.any(|member| links.iter().all(|link| link.to != member.name));
+    let sees_unhealthy_voter = unhealthy.any(|member| links.iter().all(|link| link.to != member.name));
     let is_isolated =
-        report.members.len() > 2 && !sees_dead_voter && observed.is_in_every_broken_link(&report.name);
+        report.members.len() > 2 && !sees_unhealthy_voter && observed.is_in_every_broken_link(&report.name);
     is_isolated || reaches_no_other(observed, pod)
 }
 
@@ -104,7 +105,7 @@ fn reaches_no_other(observed: &Derived, pod: &Pod) -> bool {
 }
 
 /// Whether a pod doesn't run; or runs no etcd, and the present spec isn't to blame; or has no quorum to lose.
-pub(super) fn is_down(observed: &Derived, pod: &Pod) -> bool {
+pub(super) fn can_restart_at_no_cost(observed: &Derived, pod: &Pod) -> bool {
     // A pod that is as the spec wants it, and isn't ready, may show that the spec is wrong.
     let is_unready = |pod: &Pod| {
         observed.is_current(pod)

@@ -49,7 +49,7 @@ impl Inputs {
                 return None;
             }
             Some(_) => unreached.or_else(|| from.stamp.unhealthy_since.get(&to.id))?,
-            // A voter of others that is unhealthy counts as dead.
+            // An unhealthy voter of another owner counts as down, which is no broken link.
             None => unreached?,
         };
 

@@ -75,14 +75,14 @@ pub(in crate::controller) fn unhealthy_others(observed: &Derived) -> BTreeMap<Me
     others.map(|member| (member.id, member.name.clone())).collect()
 }
 
-/// Whether no member of this Etcd that has a quorum finds a member healthy, and there is such an observer.
+/// Whether a member is down: at least one member of this Etcd has a quorum, and no such observer finds the member healthy.
 /// A member that is only busy still answers at its peer port.
 pub(in crate::controller) fn is_down(observed: &Derived, id: MemberId) -> bool {
     seen_in_cluster(observed).next().is_some()
         && seen_in_cluster(observed).flatten().all(|member| member.id != id || member.unhealthy)
 }
 
-/// Whether every such observer has found a member down for longer than a machine needs to restart.
+/// Whether a member is dead: every observer has found the member down for longer than a machine needs to restart.
 pub(in crate::controller) fn is_dead(observed: &Derived, id: MemberId) -> bool {
     const RESTARTS_WITHIN: SignedDuration = SignedDuration::from_mins(5);
 

@@ -378,8 +378,8 @@ impl<'g> Gate<'g> {
     /// Whether a wanted member has been down for a short time only.
     fn expects_return(&self) -> bool {
         let observed = self.observed;
-        let mut down =
-            (0..observed.target.members).filter(|ordinal| observed.pod(*ordinal).is_none_or(is_down));
+        let mut down = (0..observed.target.members)
+            .filter(|ordinal| observed.pod(*ordinal).is_none_or(is_unready_voter));
         down.any(|ordinal| self.has_recently_changed(&observed.etcd.member(ordinal)))
     }
 
@@ -405,7 +405,7 @@ impl<'g> Gate<'g> {
     }
 }
 
-fn is_down(pod: &Pod) -> bool {
+fn is_unready_voter(pod: &Pod) -> bool {
     let may_vote = pod.is_voter() || pod.serves_without_report();
     pod.is_terminating || !pod.is_ready || !may_vote
 }

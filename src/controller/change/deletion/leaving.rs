@@ -4,7 +4,7 @@ use super::giving_up::{advice_to_give_up, may_be_given_up};
 use super::joins::{stop_joins, unrecorded_member};
 use super::{DeletionPlan, create_pods, is_combined, stays, writes_for};
 use crate::controller::change::departure::{Blocked, next_to_leave, propose_removal, stranded};
-use crate::controller::change::restart::{is_down, needs_repair, propose};
+use crate::controller::change::restart::{can_restart_at_no_cost, needs_repair, propose};
 use crate::controller::kind::Kind;
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Cost, Plan, Priority, Proposal, Write};
@@ -93,7 +93,7 @@ fn repair_pods(observed: &Observed, plan: &mut Plan, staying: &[&Pod]) -> Option
         return None;
     }
 
-    let is_stuck = |pod: &&Pod| is_down(observed, pod) || needs_repair(observed, pod);
+    let is_stuck = |pod: &&Pod| can_restart_at_no_cost(observed, pod) || needs_repair(observed, pod);
     let listed = staying.iter().copied().filter(|pod| !pod.is_terminating && observed.lists(pod));
     let mut stuck = listed.filter(is_stuck).peekable();
     stuck.peek()?;

@@ -299,7 +299,7 @@ impl ReplaceMember {
             stage.deletes = Some(claim.uid.clone());
         }
 
-        // The removal of a dead voter costs no vote. No member could join while a second dead one stays.
+        // The removal of a voter that is down costs no vote. No member could join while a second voter is down.
         let is_lost =
             own.is_some_and(|pod| observed.is_broken(pod)) && has_quorum(observed) && is_down(observed, id);
         let proposal = Proposal {

@@ -41,8 +41,8 @@ pub(super) fn ready(observed: &Observed, plan: &Plan) -> Option<Finding> {
 
     Some(if ready > 0 {
         let all = observed.target.pods;
-        let dead = dead_voters(observed);
-        finding(Reason::Quorate, format!("{ready} of {all} members answer linearizable reads{dead}"))
+        let unhealthy = describe_unhealthy_others(observed);
+        finding(Reason::Quorate, format!("{ready} of {all} members answer linearizable reads{unhealthy}"))
     } else if !observed.has_members {
         finding(Reason::NoMembersInStatus, no_cluster_yet(plan))
     } else if observed.etcd.is_terminating {
@@ -61,17 +61,17 @@ pub(super) fn ready(observed: &Observed, plan: &Plan) -> Option<Finding> {
 }
 
 /// Names voters of others that don't answer: the cluster survives fewer further failures with them.
-fn dead_voters(observed: &Observed) -> String {
-    let dead: Vec<String> =
+fn describe_unhealthy_others(observed: &Observed) -> String {
+    let unhealthy: Vec<String> =
         unhealthy_others(observed).iter().map(|(id, name)| format!("{name} ({id})")).collect();
-    if dead.is_empty() {
+    if unhealthy.is_empty() {
         return String::new();
     }
 
     format!(
         "; voters of others that don't answer: {}. Each counts against the quorum: if its data is gone for good, remove it: \
          etcdctl member remove ID",
-        dead.join(", ")
+        unhealthy.join(", ")
     )
 }
 
