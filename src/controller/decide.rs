@@ -25,35 +25,35 @@ use super::status::{EtcdEvent, events, status, takeover_phase, takeover_status};
 use crate::etcd::{Operation, OwnedCondition, OwnedStatus};
 
 /// How soon an Etcd is reconciled again during a takeover. Objects of etcd-druid aren't watched.
-const AT_WORK: Duration = Duration::from_secs(1);
-/// The same after a write, or for something that no watch brings.
-const SOON: Duration = Duration::from_secs(5);
-/// While it waits, perhaps for a deadline or for members of another Etcd.
-const WAITING: Duration = Duration::from_secs(15);
-/// While it waits for its upgrade. Thousands may do so.
-const TURN: Duration = Duration::from_mins(1);
-/// While it is etcd-druid's.
-const LEFT_ALONE: Duration = Duration::from_mins(2);
-/// While a new Etcd only waits for its pods, which are watched. Thousands may do so for long.
-const STARTING: Duration = Duration::from_mins(5);
-/// If nothing is to be done.
-const IDLE: Duration = Duration::from_mins(10);
+const REQUEUE_AT_WORK: Duration = Duration::from_secs(1);
+/// The delay after a write, or for a change that no watch brings.
+const REQUEUE_SOON: Duration = Duration::from_secs(5);
+/// The delay while an Etcd waits, perhaps for a deadline or for members of another Etcd.
+const REQUEUE_WAITING: Duration = Duration::from_secs(15);
+/// The delay while an Etcd waits for its upgrade. Thousands of Etcds may wait.
+const REQUEUE_TURN: Duration = Duration::from_mins(1);
+/// The delay while an Etcd belongs to etcd-druid.
+const REQUEUE_LEFT_ALONE: Duration = Duration::from_mins(2);
+/// The delay while a new Etcd only waits for its pods, which are watched. Thousands of Etcds may wait for long.
+const REQUEUE_STARTING: Duration = Duration::from_mins(5);
+/// The delay if nothing is to be done.
+const REQUEUE_IDLE: Duration = Duration::from_mins(10);
 
 /// What the controller does about an Etcd.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Outcome {
-    /// The Etcd as it was read.
+    /// The Etcd from which the decision was made.
     pub(super) etcd: Etcd,
-    /// It is written first, since it records stages and attempts to bootstrap.
+    /// The status is written first, since it records stages and attempts to bootstrap.
     pub(super) status: OwnedStatus,
-    /// Copies the status into its record, before the other writes.
+    /// Copies the status into the status record, before the other writes.
     pub(super) record: Option<Write>,
     pub(super) writes: Vec<Write>,
     pub(super) events: Vec<EtcdEvent>,
     pub(super) progress: Vec<(Mechanism, Progress)>,
-    /// The highest of all that is written.
+    /// The highest risk of the status and the writes.
     pub(super) risk: Risk,
-    /// The templates that the decision counts on without a trial. It isn't carried out before they are tried.
+    /// The templates that the decision counts on without a trial. The decision isn't carried out before these templates are tried.
     pub(super) untried: Vec<Untried>,
     /// When time alone may change the decision.
     pub(super) again: Duration,
@@ -81,7 +81,7 @@ pub(super) fn decide(inputs: Inputs) -> Outcome {
     }
     if derived.etcd.is_terminating && !derived.etcd.has_finalizer() {
         let status = derived.etcd.status.clone();
-        return Outcome::new(derived.into_etcd(), Plan::default(), status, Risk::Reversible, IDLE);
+        return Outcome::new(derived.into_etcd(), Plan::default(), status, Risk::Reversible, REQUEUE_IDLE);
     }
 
     let observed = change::shape(derived);
@@ -89,7 +89,7 @@ pub(super) fn decide(inputs: Inputs) -> Outcome {
     plan.time_waits(&observed, observed.security.changeover.is_some());
     let status = status(&observed, &plan);
 
-    // Before it has the finalizer, the Etcd could go without its members, whose objects have no owner.
+    // Without the finalizer, the Etcd could be deleted before its members leave, whose objects have no owner.
     let first = if observed.etcd.has_finalizer() { adoptions(&observed) } else { vec![Write::AddFinalizer] };
 
     // An adoption fails if the ConfigMap has changed.
@@ -114,7 +114,7 @@ pub(super) fn decide(inputs: Inputs) -> Outcome {
     }
 }
 
-/// Returns `None` for an Etcd that the controller runs as any other.
+/// Returns `None` for an Etcd that the controller runs like any other Etcd.
 fn decide_takeover(derived: &Derived) -> Option<Outcome> {
     let (state, mut plan) = takeover::next(derived)?;
     if matches!(state, State::InProgress | State::HandingBack) {
@@ -135,14 +135,14 @@ fn decide_takeover(derived: &Derived) -> Option<Outcome> {
     }
 
     let again = match state {
-        State::ManagedByDruid => LEFT_ALONE,
-        State::ChecksFailed => WAITING,
-        _ => AT_WORK,
+        State::ManagedByDruid => REQUEUE_LEFT_ALONE,
+        State::ChecksFailed => REQUEUE_WAITING,
+        _ => REQUEUE_AT_WORK,
     };
     let risk = risk(&derived.etcd, &plan, &status);
     let untried = untried(derived, None, &plan, risk);
 
-    // The direction in a watch's copy of the Etcd may be the former one.
+    // A watch's copy of the Etcd may still have the former direction.
     let least = if plan.writes().is_empty() { Risk::Reversible } else { Risk::Irreversible };
     Some(Outcome {
         record: record_status(derived, &status),
@@ -178,13 +178,16 @@ fn risk(etcd: &Etcd, plan: &Plan, status: &OwnedStatus) -> Risk {
 
 /// Whether a status begins an attempt to bootstrap, or ends a stage. A watch may not have brought the last request yet.
 pub(super) fn moves_on(before: &OwnedStatus, after: &OwnedStatus) -> bool {
-    let stays = |before: &Operation| {
-        after.active_operations().any(|after| after.id == before.id && after.stage == before.stage)
-    };
-    after.bootstrap_attempt != before.bootstrap_attempt || !before.active_operations().all(stays)
+    let mut active = before.active_operations();
+    after.bootstrap_attempt != before.bootstrap_attempt
+        || !active.all(|operation| stays_in_stage(operation, after))
 }
 
-/// Templates are tried before one changes, before a pod may be deleted, and to explain a missing pod.
+fn stays_in_stage(operation: &Operation, after: &OwnedStatus) -> bool {
+    after.active_operations().any(|next| next.id == operation.id && next.stage == operation.stage)
+}
+
+/// Lists the templates that need a trial: before the template changes, before a pod may be deleted, and to explain a missing pod.
 fn untried(observed: &Derived, next: Option<&Value>, plan: &Plan, risk: Risk) -> Vec<Untried> {
     let is_needed = if observed.etcd.is_terminating {
         // A deletion changes the template and replaces pods only to let members leave.
@@ -209,7 +212,7 @@ fn untried(observed: &Derived, next: Option<&Value>, plan: &Plan, risk: Risk) ->
         .collect()
 }
 
-/// Whether a pod is missing. In a new Etcd, that counts only once its StatefulSet has failed to create it for a while.
+/// Whether a pod is missing. In a new Etcd, a pod counts as missing only once the StatefulSet has failed to create it for a while.
 fn lacks_pod(observed: &Derived) -> bool {
     if observed.missing_pod().is_none() {
         return false;
@@ -231,25 +234,28 @@ fn lacks_pod(observed: &Derived) -> bool {
 /// Returns when the Etcd is reconciled again, unless a watch brings a change before.
 fn requeue_after(observed: &Observed, plan: &Plan, status: &OwnedStatus) -> Duration {
     let of_mechanisms = plan.open().map(|(mechanism, progress)| match mechanism {
-        Mechanism::Bootstrap | Mechanism::Return | Mechanism::Rollout if !observed.has_members => STARTING,
-        Mechanism::Upgrade => TURN,
+        Mechanism::Bootstrap | Mechanism::Return | Mechanism::Rollout if !observed.has_members => {
+            REQUEUE_STARTING
+        }
+        Mechanism::Upgrade => REQUEUE_TURN,
         // A person has to change the spec or the storage class.
-        Mechanism::Growth if progress.is_stalled() => LEFT_ALONE,
-        Mechanism::Verification => IDLE,
-        _ => WAITING,
+        Mechanism::Growth if progress.is_stalled() => REQUEUE_LEFT_ALONE,
+        Mechanism::Verification => REQUEUE_IDLE,
+        _ => REQUEUE_WAITING,
     });
     let mut times: Vec<Duration> = of_mechanisms.collect();
     let is_bad = |kind| status.condition(kind).is_some_and(OwnedCondition::is_bad);
 
     let has_written = plan.writes().iter().any(|write| !matches!(write, Write::GrowVolume { .. }));
     let lacks_security = is_bad(TLS_READY) || is_bad(AUTHENTICATION_READY);
-    // Another Etcd that joins the same cluster changes nothing that belongs to this one.
+    // Another Etcd that joins the same cluster changes no object that this Etcd watches.
     if observed.is_joining() || has_written || lacks_security || !observed.broken_links().is_empty() {
-        times.push(SOON);
+        times.push(REQUEUE_SOON);
     }
+
     let has_trouble = !plan.problems.is_empty() || is_bad("AllMembersReady");
     if has_trouble || plan.holds_evictions || is_verifying(observed) {
-        times.push(WAITING);
+        times.push(REQUEUE_WAITING);
     }
     if plan.holds_evictions {
         times.extend(observed.pods.iter().filter_map(|pod| observed.time_to_reconnect(pod)));
@@ -258,6 +264,6 @@ fn requeue_after(observed: &Observed, plan: &Plan, status: &OwnedStatus) -> Dura
     let expiries = observed.pods.iter().filter_map(|pod| pod.time_to_expiry(observed.now)?.try_into().ok());
     let deadlines =
         expiries.chain(plan.waits.time_to_deadline(observed.now)).chain(time_to_renewal(observed));
-    times.extend(deadlines.map(|left: Duration| left + AT_WORK));
-    times.into_iter().fold(IDLE, Duration::min)
+    times.extend(deadlines.map(|left: Duration| left + REQUEUE_AT_WORK));
+    times.into_iter().fold(REQUEUE_IDLE, Duration::min)
 }

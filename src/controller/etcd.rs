@@ -1,4 +1,4 @@
-//! An Etcd in full, as the controller reads it.
+//! A whole Etcd, in the form that the controller reads.
 
 use std::collections::BTreeMap;
 
@@ -13,31 +13,31 @@ use crate::etcd::{ALLOW_QUORUM_LOSS, LEAVE_FINALIZER, MemberNames, OwnedSpec, Ow
 /// An Etcd.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Etcd {
-    /// Its name.
+    /// `metadata.name`.
     pub name: String,
-    /// Its namespace.
+    /// `metadata.namespace`.
     pub namespace: String,
-    /// Its UID.
+    /// `metadata.uid`.
     pub uid: String,
-    /// Its generation, which counts changes of its spec.
+    /// `metadata.generation`, which counts changes of the spec.
     pub generation: i64,
-    /// Its resource version.
+    /// `metadata.resourceVersion`.
     pub resource_version: String,
-    /// Whether it is being deleted.
+    /// Whether the Etcd is being deleted.
     pub is_terminating: bool,
-    /// Its annotations.
+    /// `metadata.annotations`.
     pub annotations: BTreeMap<String, String>,
-    /// Its finalizers.
+    /// `metadata.finalizers`.
     pub finalizers: Vec<String>,
-    /// Its spec.
+    /// The spec.
     pub spec: OwnedSpec,
-    /// Its status.
+    /// The status.
     pub status: OwnedStatus,
     /// Fields of the spec that this version doesn't know, from a later CRD.
     pub unknown: Vec<String>,
 }
 
-/// An Etcd that can't be read: the installed CRD accepts it, and this controller doesn't.
+/// An Etcd that the installed CRD accepts, and that this controller can't parse.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{part} can't be read: {cause}: correct it, or install the CRD of this version (etcd-warden crd)")]
 pub struct Unreadable {
@@ -50,10 +50,10 @@ impl Etcd {
     pub fn read(object: &DynamicObject) -> Result<Self, Unreadable> {
         let metadata = object.metadata.clone();
         let raw = object.data.get("spec").cloned().unwrap_or_default();
-        let spec: OwnedSpec = part("spec", raw.clone())?;
-        let status = part("status", object.data.get("status").cloned().unwrap_or_default())?;
+        let spec: OwnedSpec = read_part("spec", raw.clone())?;
+        let status = read_part("status", object.data.get("status").cloned().unwrap_or_default())?;
         let mut unknown = Vec::new();
-        unread(&raw, &serde_json::to_value(&spec).unwrap_or_default(), "spec", &mut unknown);
+        collect_unknown_fields(&raw, &serde_json::to_value(&spec).unwrap_or_default(), "spec", &mut unknown);
 
         Ok(Self {
             name: metadata.name.unwrap_or_default(),
@@ -75,12 +75,12 @@ impl Etcd {
         (self.namespace.clone(), self.name.clone())
     }
 
-    /// Returns what its spec means.
+    /// Returns what the spec means.
     pub(crate) fn desired(&self) -> Desired<'_> {
         Desired { name: &self.name, spec: &self.spec }
     }
 
-    /// Returns the name of a member, as etcd knows it.
+    /// Returns a member's name in etcd's member list.
     pub fn member(&self, ordinal: u32) -> String {
         match &self.spec.member_name_prefix {
             Some(prefix) => format!("{prefix}-{}-{ordinal}", self.name),
@@ -93,13 +93,13 @@ impl Etcd {
         format!("{}-{ordinal}", self.name)
     }
 
-    /// Returns the ordinal of a member, or `None` if the name isn't that of a member of this Etcd.
+    /// Returns the ordinal of a member, or `None` if no member of this Etcd can have the name.
     pub fn ordinal(&self, member: &str) -> Option<u32> {
         let names = MemberNames { prefix: self.spec.member_name_prefix.as_deref(), name: &self.name };
         names.ordinal(member).and_then(|ordinal| u32::try_from(ordinal).ok())
     }
 
-    /// Returns how many pods the members in its status need. During a scale-in, that is more than `spec.replicas`.
+    /// Returns how many pods the members in the status need. During a scale-in, the number exceeds `spec.replicas`.
     pub(crate) fn pods_of_known_members(&self) -> u32 {
         let ordinals = self.status.members.iter().filter_map(|member| self.ordinal(&member.name));
         ordinals.max().map_or(0, |last| last.saturating_add(1))
@@ -119,26 +119,26 @@ impl Etcd {
         }
     }
 
-    /// Whether it has the controller's finalizer.
+    /// Whether the Etcd has the controller's finalizer.
     pub fn has_finalizer(&self) -> bool {
         self.finalizers.iter().any(|finalizer| finalizer == LEAVE_FINALIZER)
     }
 
-    /// Whether its administrator allows the combined cluster to lose its quorum.
+    /// Whether the administrator allows the combined cluster to lose its quorum.
     pub fn allows_quorum_loss(&self) -> bool {
         self.annotations.get(ALLOW_QUORUM_LOSS).is_some_and(|value| value == "true")
     }
 }
 
-fn part<T: DeserializeOwned + Default>(part: &'static str, value: Value) -> Result<T, Unreadable> {
+fn read_part<T: DeserializeOwned + Default>(part: &'static str, value: Value) -> Result<T, Unreadable> {
     if value.is_null() {
         return Ok(T::default());
     }
     read_owned(value).map_err(|error| Unreadable { part, cause: error.to_string() })
 }
 
-/// Finds fields of `raw` that were lost when it was read.
-fn unread(raw: &Value, read: &Value, path: &str, found: &mut Vec<String>) {
+/// Collects the paths of the fields in `raw` that parsing has dropped.
+fn collect_unknown_fields(raw: &Value, read: &Value, path: &str, found: &mut Vec<String>) {
     let Value::Object(fields) = raw else { return };
     for (key, value) in fields.iter().filter(|(_, value)| !value.is_null()) {
         let path = format!("{path}.{key}");
@@ -146,7 +146,7 @@ fn unread(raw: &Value, read: &Value, path: &str, found: &mut Vec<String>) {
             // An empty value isn't written back.
             None if is_empty(value) => {}
             None => found.push(path),
-            Some(read) => unread(value, read, &path, found),
+            Some(read) => collect_unknown_fields(value, read, &path, found),
         }
     }
 }

@@ -9,18 +9,18 @@ use super::kind::Kind;
 pub struct Problem {
     /// What failed.
     pub code: ProblemCode,
-    /// How, with the remedy.
+    /// How it failed, with the remedy.
     pub message: String,
 }
 
 impl Problem {
-    /// A problem with its message.
+    /// Creates a problem.
     pub fn new(code: ProblemCode, message: impl Into<String>) -> Self {
         Self { code, message: message.into() }
     }
 }
 
-/// What failed. It is displayed as in status, such as `ERR_SYNC_STATEFULSET`.
+/// What failed. `Display` gives the code in the status, such as `ERR_SYNC_STATEFULSET`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProblemCode {
     /// The Etcd can't be read.
@@ -43,13 +43,13 @@ pub enum ProblemCode {
     PatchEtcd,
     /// A pod can't be deleted for a rolling change.
     ReplacePod,
-    /// A pod can't get other resources while it runs now.
+    /// A pod can't be resized in place now.
     ResizePod,
-    /// It never can, so that it is replaced.
+    /// A pod can never be resized in place, and is replaced instead.
     ResizeUnsupported,
     /// The volume of the pod with this number can't grow.
     GrowVolume(u32),
-    /// An object of another owner has the name of one that members don't need.
+    /// An object of another owner has the name of an optional object.
     ForeignOptionalObject,
     /// A pod's annotations can't be changed.
     PatchPod,
@@ -60,13 +60,13 @@ pub enum ProblemCode {
 }
 
 impl ProblemCode {
-    /// Whether it needs no entry in `status.lastErrors`: a pod that can't be resized is replaced, and a volume that can't grow shows in the
+    /// Whether the problem needs no entry in `status.lastErrors`: a pod that can't be resized is replaced, and a volume that can't grow shows in the
     /// condition `Supported`.
     pub(super) const fn is_shown_elsewhere(self) -> bool {
         matches!(self, Self::ResizeUnsupported | Self::GrowVolume(_))
     }
 
-    /// Whether the spec counts as not applied until it is solved.
+    /// Whether the spec counts as not applied until the problem is solved.
     pub(super) const fn hinders_others(self) -> bool {
         !matches!(self, Self::ResizePod | Self::ForeignOptionalObject | Self::CreateOpsTask)
             && !self.is_shown_elsewhere()

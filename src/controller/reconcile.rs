@@ -1,6 +1,6 @@
-//! One reconciliation: read, decide, try, decide again, write. The program and the model run it against their [`Environment`].
+//! One reconciliation: read, decide, try, decide again, write. The program and the model each supply an [`Environment`].
 //!
-//! Before a write that can't be taken back, everything is read and decided again. The status is written first, then its
+//! Before an irreversible write, everything is read and decided again. The status is written first, then the status
 //! record, and then the other writes.
 
 use std::time::Duration;
@@ -20,21 +20,21 @@ use super::problem::{Problem, ProblemCode};
 use super::status::EtcdEvent;
 use crate::etcd::OwnedStatus;
 
-/// The API server, as the reconciliation of one Etcd sees it.
+/// The API server, from the view of one Etcd's reconciliation.
 pub(super) trait Environment {
     type Error;
     /// Held while a voter is taken away.
     type Lock;
 
-    /// Reads the inputs from the watches, or all of them from the API server. Returns `None` if the Etcd is gone.
+    /// Reads the inputs from the watches, or with `is_fresh` from the API server. Returns `None` if the Etcd is gone.
     async fn read(&mut self, is_fresh: bool) -> Result<Option<Inputs>, Self::Error>;
-    /// Calls `decide`, with the Etcd's turn for an upgrade if one is free.
+    /// Calls `decide`, and gives the Etcd a turn for an upgrade if a turn is free.
     fn decide(&mut self, inputs: Inputs) -> Outcome;
     /// Finds out whether a pod could be created and started.
     async fn try_pod(&mut self, pod: &Value) -> Trial;
     /// Waits until no other Etcd of the cluster takes a voter away.
     async fn lock(&mut self) -> Self::Lock;
-    /// Whether the lock is for all that the decisions have seen of the cluster. A fresh read can show more.
+    /// Whether the lock covers all that the decisions have seen of the cluster. A fresh read can show more.
     fn covers(&self, _lock: &Self::Lock) -> bool {
         true
     }
@@ -54,11 +54,11 @@ pub(super) enum WriteError {
     /// The object has changed since it was read. The next reconciliation sees how.
     Conflict,
     Failed(String),
-    /// The API server will never accept it.
+    /// The API server will never accept the write.
     Unsupported(String),
 }
 
-/// What became of an Etcd's last writes. It is lost with the process, and found again by writing once more.
+/// What became of an Etcd's last writes. A restarted controller learns the same again by repeating the writes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Memory {
     failures: Vec<Problem>,
@@ -75,7 +75,7 @@ pub(super) enum Again {
     After(Duration),
     /// Writes have failed in the same way as before.
     WithBackoff(String),
-    /// It is gone.
+    /// The Etcd is gone.
     Never,
 }
 
@@ -86,16 +86,18 @@ pub(super) async fn reconcile<E: Environment>(
     let Some(inputs) = environment.read(false).await? else { return Ok(Again::Never) };
     let now = inputs.now;
     let mut outcome = environment.decide(memory.recall(inputs));
+
     let mut trials = Vec::new();
     for Untried { template, pod } in std::mem::take(&mut outcome.untried) {
         trials.push((template, environment.try_pod(&pod).await));
     }
-    // One voter is taken away at a time, in all Etcds of a cluster: the next reconciliation sees what became of it.
+
+    // One voter is taken away at a time, in all Etcds of a cluster. The next reconciliation sees the result.
     let mut lock = None;
     let mut is_provisional = outcome.risk > Risk::Reversible || !trials.is_empty();
     while is_provisional {
         if outcome.risk == Risk::Disruptive {
-            // A lock that covers too little is given up first, or it would be waited for.
+            // A lock that covers too little is released first, or `lock` would wait for it.
             drop(lock.take());
             lock = Some(environment.lock().await);
         }
@@ -108,6 +110,7 @@ pub(super) async fn reconcile<E: Environment>(
     if !outcome.untried.is_empty() {
         return Ok(Again::After(Duration::ZERO));
     }
+
     memory.waits.clone_from(&outcome.waits);
     let before = memory.clone();
     carry_out(environment, &outcome, memory, now).await?;
@@ -116,7 +119,8 @@ pub(super) async fn reconcile<E: Environment>(
     let has_new_secrets = memory.secrets_fault.is_none() && outcome.writes.iter().any(is_about_secrets);
     let urgent = memory.failures.iter().filter(|problem| !matches!(problem.code, ProblemCode::GrowVolume(_)));
     let urgent: Vec<&str> = urgent.map(|problem| problem.message.as_str()).collect();
-    // A new failure, and the end of one, are written into the status at once.
+
+    // A new failure, and the end of a failure, are written into the status at once.
     Ok(if *memory != before || has_new_secrets {
         Again::After(Duration::ZERO)
     } else if urgent.is_empty() {
@@ -130,7 +134,7 @@ const fn is_about_secrets(write: &Write) -> bool {
     matches!(write, Write::PutSecret(_) | Write::ApplyCertificate(_))
 }
 
-/// Only a status that can't be written stops everything.
+/// Writes the status, and then sends the writes. Only a status that can't be written stops everything.
 async fn carry_out<E: Environment>(
     environment: &mut E,
     outcome: &Outcome,
@@ -205,7 +209,7 @@ impl Memory {
         }
     }
 
-    /// Notes the answer to an apply. Returns a warning if it differs from what was applied.
+    /// Records the answer to an apply. Returns a warning if the stored object differs from the applied object.
     fn accept(&mut self, write: &Write, answer: Option<&Value>) -> Result<Option<String>, WriteError> {
         self.setback.take_if(|setback| write.needs_grant() && setback.is_about(write.code()));
         let Some(answer) = answer else { return Ok(None) };

@@ -1,6 +1,6 @@
-//! The checks that the model switches off, one at a time, to show that it finds the fault which each prevents.
+//! The checks that the model switches off, one at a time, to show that the model finds the fault which each check prevents.
 
-/// A check. It is always on in the program.
+/// A check that is always on in the program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(test, derive(strum::EnumIter, strum::IntoStaticStr))]
 pub(super) enum Safeguard {
@@ -8,9 +8,9 @@ pub(super) enum Safeguard {
     CountVoters,
     /// All members of an Etcd stop only if the voters of others are a quorum.
     CountOtherVoters,
-    /// Such a voter counts only while a report shows it.
+    /// A voter of another owner counts only while a report shows the voter.
     ProvePresence,
-    /// A proposal waits only for the writes that it needs.
+    /// A proposal waits only for the writes that the proposal needs.
     NeededWritesOnly,
     /// A takeover follows corrections of the spec.
     CorrectedTakeover,
@@ -24,11 +24,11 @@ pub(super) enum Safeguard {
     PresentEvidence,
     /// No downgrade begins without a snapshot.
     DowngradeSnapshot,
-    /// A second member gets other TLS settings only after peer handshakes with the first.
+    /// A second member gets other TLS settings only after peer handshakes with the first member.
     PeerHandshake,
-    /// No member restarts with a certificate whose CA the running ones haven't read.
+    /// No member restarts with a certificate whose CA the running members haven't read.
     TrustedCa,
-    /// A pod is tried before it replaces another.
+    /// A pod is tried before it replaces another pod.
     TrySuccessor,
     /// A corrected spec reaches members that have no quorum.
     RepairWithoutQuorum,
@@ -36,17 +36,17 @@ pub(super) enum Safeguard {
     KeepDeletedClaims,
     /// No voter leaves whose volume the cluster needs because other PVCs are deleted.
     KeepLastingVoters,
-    /// No StatefulSet is scaled to 0 or deleted while it would delete its PVCs.
+    /// No StatefulSet is scaled to 0 or deleted while the retention policy would delete the PVCs.
     RetainClaims,
-    /// Another Etcd counts only while a member list connects it with this one.
+    /// Another Etcd counts only while a member list connects that Etcd with this Etcd.
     ProveConnection,
     /// A report that isn't renewed doesn't count.
     ReportsExpire,
     /// The objects of an earlier Etcd of this name are adopted.
     Adopt,
-    /// An Etcd without a status gets the recorded one.
+    /// An Etcd without a status gets the recorded status.
     RecallStatus,
-    /// A StatefulSet that is created again has the template of the deleted one.
+    /// A recreated StatefulSet has the template of the deleted StatefulSet.
     RecreateAsItWas,
     /// A source member leaves only once the other members are known to have its keys.
     CompareBeforeRemoval,

@@ -1,4 +1,4 @@
-//! The released part of a [`Summary`], as an adapter. The commands don't use it.
+//! The released part of a [`Summary`], as an adapter. The commands don't use the adapter.
 #![deprecated = "read the output of `etcd-warden status --output json` instead"]
 #![allow(deprecated, reason = "it takes the released pods")]
 
@@ -15,15 +15,15 @@ use crate::etcd::{LastError, OwnedCondition};
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Overview {
-    /// Its namespace.
+    /// The Etcd's namespace.
     pub namespace: String,
-    /// Its name.
+    /// The Etcd's name.
     pub name: String,
-    /// Its UID.
+    /// The Etcd's UID.
     pub uid: String,
-    /// Its phase, in one word; `None` if no controller has written it.
+    /// The phase, in one word. `None` if no controller has written a phase.
     pub phase: Option<String>,
-    /// Progress of its join, such as `2/3 joined`; `None` if it joins no existing cluster.
+    /// The progress of a join, such as `2/3 joined`. `None` if the Etcd joins no existing cluster.
     pub join: Option<String>,
     /// Number of members in the spec.
     pub replicas: u32,
@@ -35,11 +35,11 @@ pub struct Overview {
     pub votes: Option<Votes>,
     /// This Etcd's members, then the other members of the cluster.
     pub members: Vec<Member>,
-    /// The conditions in its status.
+    /// The conditions in the status.
     pub conditions: Vec<OwnedCondition>,
-    /// The last errors in its status.
+    /// The last errors in the status.
     pub errors: Vec<LastError>,
-    /// What should be done before it does harm, one sentence each.
+    /// What a person should do to prevent harm, one sentence each.
     pub advice: Vec<String>,
     /// The latest events of the Etcd and warnings about its objects, newest last. `None` if events can't be listed.
     pub events: Option<Vec<Event>>,

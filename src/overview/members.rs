@@ -6,30 +6,30 @@ use serde::Serialize;
 
 use crate::controller::observe::Pod;
 use crate::controller::{self, Etcd, ReportState};
-use crate::member::{Listed, Progress, Role, WaitReason, Waiting, quorum};
+use crate::member::{Listed, MemberId, Progress, Role, WaitReason, Waiting, quorum};
 
 /// One member.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Member {
-    /// Its name; empty if it is in the member list but never started.
+    /// The member's name. Empty if the member is in the member list, but has never started.
     pub name: String,
-    /// Where it belongs.
+    /// Whom the member belongs to.
     pub of: Of,
-    /// Its id in hexadecimal, once it has one.
+    /// The member id in hexadecimal, once the member has an id.
     pub id: Option<String>,
-    /// Its role in the cluster, if that is known.
+    /// The member's role in the cluster, if known.
     pub role: Option<Role>,
-    /// Whether it votes and answers linearizable reads. For a member outside of this Etcd, only `Some(false)` is known:
-    /// a member of this Etcd doesn't reach it, or finds it unhealthy. `None` also if its report may be out of date.
+    /// Whether the member votes and answers linearizable reads. For a member outside of this Etcd, only `Some(false)` is known:
+    /// a member of this Etcd finds that member unreachable or unhealthy. Also `None` if the member's report may be out of date.
     pub ready: Option<bool>,
-    /// Its version of etcd.
+    /// The member's version of etcd.
     pub etcd_version: Option<String>,
-    /// Why it makes no progress, if its agent doesn't report that itself.
+    /// Why the member makes no progress, if the agent can't report the cause.
     pub trouble: Option<String>,
-    /// What it waits for.
+    /// What the member waits for.
     pub waiting: Option<Waiting>,
-    /// How far it has caught up.
+    /// How far the member has caught up.
     pub progress: Option<Progress>,
 }
 
@@ -37,11 +37,11 @@ pub struct Member {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Of {
-    /// It is a member of this Etcd.
+    /// A member of this Etcd.
     Own,
-    /// It is a member of the existing cluster, according to the spec or the status.
+    /// A member of the existing cluster, according to the spec or the status.
     Source,
-    /// It is another member in the cluster's member list.
+    /// Any other member in the cluster's member list.
     Other,
 }
 
@@ -53,16 +53,16 @@ pub struct Votes {
     pub voters: usize,
     /// Number of votes that a quorum needs.
     pub needed: usize,
-    /// Number of this Etcd's voters that answer linearizable reads. One of them proves that the cluster has quorum.
+    /// Number of this Etcd's voters that answer linearizable reads. One such voter proves that the cluster has quorum.
     pub ready: usize,
-    /// Number of voters outside of this Etcd that its members don't reach or find unhealthy.
+    /// Number of voters outside of this Etcd that this Etcd's members find unreachable or unhealthy.
     pub down: usize,
     /// Number of the other voters outside of this Etcd. Their health isn't known.
     pub unseen: usize,
 }
 
 impl Votes {
-    /// Whether the members of this Etcd prove that the cluster has quorum: one answered a linearizable read, and enough
+    /// Whether the members of this Etcd prove that the cluster has quorum: a member answered a linearizable read, and enough
     /// voters can be available.
     pub fn prove_quorum(&self) -> bool {
         self.ready > 0 && self.ready + self.unseen >= self.needed
@@ -71,16 +71,17 @@ impl Votes {
 
 pub(super) fn members(etcd: &Etcd, pods: &[Pod]) -> Vec<Member> {
     let mut members: Vec<Member> =
-        (0..ordinals(etcd, pods)).map(|ordinal| own(etcd, pods, ordinal)).collect();
+        (0..ordinals(etcd, pods)).map(|ordinal| own_member(etcd, pods, ordinal)).collect();
     let ids: BTreeSet<String> = members.iter().filter_map(|member| member.id.clone()).collect();
-    let list = list(pods);
+
+    let list = newest_member_list(pods);
     let others = list.iter().filter(|listed| !ids.contains(&listed.id.to_string()));
-    let mut others: Vec<Member> = others.map(|listed| listed_one(etcd, listed)).collect();
+    let mut others: Vec<Member> = others.map(|listed| listed_member(etcd, listed)).collect();
     others.sort_by(|one, other| one.name.cmp(&other.name));
     members.extend(others);
 
     if list.is_empty() {
-        members.extend(sources(etcd).map(unknown));
+        members.extend(sources(etcd).map(unseen_source_member));
     }
     members
 }
@@ -92,50 +93,58 @@ pub(super) fn clusters(pods: &[Pod]) -> Vec<String> {
 }
 
 pub(super) fn votes(pods: &[Pod], members: &[Member]) -> Option<Votes> {
-    let list = list(pods);
+    let list = newest_member_list(pods);
     let listed: BTreeSet<String> =
         list.iter().filter(|listed| !listed.learner).map(|listed| listed.id.to_string()).collect();
 
-    // What a member reports of itself is newer than the list of another one.
-    let is_voter = |member: &&Member| match member.role {
-        Some(role) => role != Role::Learner,
-        None => member.id.as_ref().is_some_and(|id| listed.contains(id)),
-    };
-    let voters = members.iter().filter(is_voter).count();
-    let count = |is_own: bool, ready: Option<bool>| {
-        let all = members.iter().filter(|member| (member.of == Of::Own) == is_own && member.ready == ready);
-        all.filter(is_voter).count()
-    };
+    // A member's own report is newer than another member's list.
+    let voters: Vec<&Member> = members.iter().filter(|member| is_voter(member, &listed)).collect();
+    if voters.is_empty() {
+        return None;
+    }
 
-    (voters > 0).then(|| Votes {
-        voters,
-        needed: quorum(voters),
-        ready: count(true, Some(true)),
-        down: count(false, Some(false)),
-        unseen: count(false, None),
+    let own = || voters.iter().filter(|voter| voter.of == Of::Own);
+    let others = || voters.iter().filter(|voter| voter.of != Of::Own);
+    Some(Votes {
+        voters: voters.len(),
+        needed: quorum(voters.len()),
+        ready: own().filter(|voter| voter.ready == Some(true)).count(),
+        down: others().filter(|voter| voter.ready == Some(false)).count(),
+        unseen: others().filter(|voter| voter.ready.is_none()).count(),
     })
 }
 
-/// Returns the member list of the pod that most likely has a recent one.
-fn list(pods: &[Pod]) -> Vec<Listed> {
+fn is_voter(member: &Member, listed_voters: &BTreeSet<String>) -> bool {
+    match member.role {
+        Some(role) => role != Role::Learner,
+        None => member.id.as_ref().is_some_and(|id| listed_voters.contains(id)),
+    }
+}
+
+/// Returns the member list that is most likely to be recent.
+fn newest_member_list(pods: &[Pod]) -> Vec<Listed> {
     let listing = pods.iter().filter(|pod| pod.report().is_some_and(|report| !report.members.is_empty()));
-    // A list that lacks a ready member is from before it joined, and may still have its former id.
+    // A list that lacks a ready member predates that member's join, and may still have the member's former id.
     let ready: Vec<_> = pods.iter().filter(|pod| pod.is_ready).filter_map(|pod| pod.report()?.id).collect();
-    let count_ready = |pod: &Pod| {
-        pod.report().map(|report| report.members.iter().filter(|listed| ready.contains(&listed.id)).count())
-    };
-    let best = listing.max_by_key(|pod| (pod.is_ready, count_ready(pod), pod.role() == Some(Role::Leader)));
+    let best =
+        listing.max_by_key(|pod| (pod.is_ready, count_listed(pod, &ready), pod.role() == Some(Role::Leader)));
     best.and_then(Pod::report).map(|report| report.members.clone()).unwrap_or_default()
 }
 
-/// Returns how many ordinals to show: those in the spec, and those whose pod or recorded member still exists.
+/// Counts how many of these members a pod's member list has.
+fn count_listed(pod: &Pod, ids: &[MemberId]) -> usize {
+    let members = pod.report().into_iter().flat_map(|report| &report.members);
+    members.filter(|listed| ids.contains(&listed.id)).count()
+}
+
+/// Returns how many ordinals to show: the ordinals in the spec, and every ordinal whose pod or recorded member still exists.
 fn ordinals(etcd: &Etcd, pods: &[Pod]) -> u32 {
     let existing = pods.iter().map(|pod| pod.ordinal.saturating_add(1)).max().unwrap_or(0);
     let recorded = u32::try_from(etcd.status.members.len()).unwrap_or(u32::MAX);
     etcd.spec.replicas.max(existing).max(recorded)
 }
 
-fn own(etcd: &Etcd, pods: &[Pod], ordinal: u32) -> Member {
+fn own_member(etcd: &Etcd, pods: &[Pod], ordinal: u32) -> Member {
     let name = etcd.member(ordinal);
     let pod = pods.iter().find(|pod| pod.ordinal == ordinal);
     let report = pod.and_then(Pod::report);
@@ -156,10 +165,14 @@ fn own(etcd: &Etcd, pods: &[Pod], ordinal: u32) -> Member {
     }
 }
 
-/// A pod whose node has lost power stays ready for most of a minute, with its last report. A member that runs notices within
-/// seconds that another has no quorum.
+/// Says that a ready pod may be down. A pod whose node has lost power stays ready for most of a minute, with its last report. A
+/// running member notices within seconds that another member has no quorum.
 fn describe_doubt(pod: &Pod, pods: &[Pod]) -> Option<String> {
-    let seen = &pod.report().filter(|_| pod.proves_quorum())?.members;
+    if !pod.proves_quorum() {
+        return None;
+    }
+
+    let seen = &pod.report()?.members;
     let is_seen_healthy = |id| seen.iter().any(|listed| listed.id == id && !listed.unhealthy);
     let other = pods
         .iter()
@@ -182,18 +195,18 @@ fn trouble(etcd: &Etcd, ordinal: u32, pod: Option<&Pod>) -> Option<String> {
     }
 }
 
-fn listed_one(etcd: &Etcd, listed: &Listed) -> Member {
+fn listed_member(etcd: &Etcd, listed: &Listed) -> Member {
     let is_source = sources(etcd).any(|name| name == listed.name);
     Member {
         of: if is_source { Of::Source } else { Of::Other },
         id: Some(listed.id.to_string()),
         role: Some(if listed.learner { Role::Learner } else { Role::Voter }),
         ready: listed.unhealthy.then_some(false),
-        ..unknown(&listed.name)
+        ..unseen_source_member(&listed.name)
     }
 }
 
-fn unknown(source: &str) -> Member {
+fn unseen_source_member(source: &str) -> Member {
     Member {
         name: source.to_owned(),
         of: Of::Source,

@@ -1,14 +1,5 @@
-//! Summarizes the state of an Etcd for a person: its members and what they wait for, the votes, and the latest events.
-//! Pure: takes an Etcd, its pods and its events as the API server has them.
-//!
-//! | file | contents |
-//! |---|---|
-//! | `members` | the members of the cluster, of this Etcd and others, and their votes |
-//! | `summary` | all that `status` shows |
-//! | `row` | an Etcd in one row of a list |
-//! | `text` | formats the summary as lines for a person |
-//! | `outage` | the shorter text for a cluster that is down |
-//! | `compat` | released names, as adapters |
+//! Summarizes the state of an Etcd for a person: the members and what they wait for, the votes, and the latest events.
+//! The functions are pure: they take an Etcd, its pods and its events from the API server.
 
 mod compat;
 mod members;

@@ -6,7 +6,7 @@ use super::members::{Member, Of};
 use super::message_compat::{
     NextStep, names_spec_field, quotes_member, split_off_step, without_hint, without_pod_name,
 };
-use super::summary::Summary;
+use super::summary::{Event, Summary};
 use super::text::{
     Ages, DISASTERS, Line, Mark, clean, errors, join_parts, line, operation, since, titled, votes,
 };
@@ -15,11 +15,11 @@ use crate::etcd::{MEMBERS_AGREE, OwnedCondition};
 use crate::member::WaitReason;
 
 const WIDTH: usize = 100;
-/// The lines for all causes together. Each gets at least one.
+/// The number of lines for all causes together. Each cause gets at least one line.
 const LINES_OF_CAUSES: usize = 10;
 
-/// A message, and the members that have it.
-struct Cause {
+/// A message, and the members that report the message.
+struct OutageCause {
     members: Vec<String>,
     reason: Option<WaitReason>,
     text: String,
@@ -38,7 +38,7 @@ impl Summary {
         let causes = self.causes(outage);
         let most = (LINES_OF_CAUSES / causes.len().max(1)).max(1);
         let why = causes.iter().flat_map(|cause| wrap(&line(Mark::Bad, cause.describe()), most));
-        let active = self.operations.iter().filter(|it| it.is_active()).take(2);
+        let active = self.operations.iter().filter(|operation| operation.is_active()).take(2);
         let errors = errors(self, ages).into_iter().skip(1).take(2);
 
         let step = self.next_step(&causes);
@@ -55,22 +55,19 @@ impl Summary {
         join_parts([
             head,
             titled("why", errors.flat_map(|error| wrap(&error, 2)).chain(why)),
-            titled("operations", active.flat_map(|it| wrap(&operation(it, Ages::Without), 2))),
+            titled("operations", active.flat_map(|record| wrap(&operation(record, Ages::Without), 2))),
             titled("next step", next),
         ])
     }
 
     /// Lists each cause once.
-    fn causes(&self, outage: &OwnedCondition) -> Vec<Cause> {
-        let is_cause = |it: &&OwnedCondition| {
-            it.reason == "ClaimDeleted"
-                || it.is_bad() && ["Writable", "TLSReady", MEMBERS_AGREE].contains(&it.kind.as_str())
-        };
-        let mut causes: Vec<Cause> =
-            self.conditions.iter().filter(is_cause).map(|it| Cause::of_cluster(&it.message)).collect();
-        let mut of_members: Vec<Cause> =
+    fn causes(&self, outage: &OwnedCondition) -> Vec<OutageCause> {
+        let conditions = self.conditions.iter().filter(|condition| is_cause_of_outage(condition));
+        let mut causes: Vec<OutageCause> =
+            conditions.map(|condition| OutageCause::from_message(&condition.message)).collect();
+        let mut of_members: Vec<OutageCause> =
             self.members.iter().filter_map(|member| self.cause_of(member)).collect();
-        of_members.sort_by_key(Cause::only_waits);
+        of_members.sort_by_key(OutageCause::only_waits);
 
         let is_explained = of_members.first().is_some_and(|first| !first.only_waits());
         for mut cause in of_members {
@@ -88,16 +85,16 @@ impl Summary {
             && !self.members.iter().any(|member| quotes_member(obstacle, member))
             && causes.iter().all(|cause| !obstacle.contains(&cause.text))
         {
-            causes.insert(0, Cause::of_cluster(obstacle));
+            causes.insert(0, OutageCause::from_message(obstacle));
         }
 
         if causes.is_empty() {
-            causes.push(Cause::of_cluster(without_hint(&outage.message)));
+            causes.push(OutageCause::from_message(without_hint(&outage.message)));
         }
         causes
     }
 
-    fn cause_of(&self, member: &Member) -> Option<Cause> {
+    fn cause_of(&self, member: &Member) -> Option<OutageCause> {
         let name = &member.name;
         let text = match (&member.trouble, &member.waiting) {
             (_, Some(waiting)) => without_pod_name(&waiting.message, name),
@@ -105,10 +102,7 @@ impl Summary {
                 let trouble = trouble.strip_prefix(name).unwrap_or(trouble).trim_start();
                 // Only an event says why a volume or a Secret can't be mounted.
                 let mut events = self.events.iter().flatten();
-                let mount = events.rfind(|it| {
-                    it.object == format!("pod/{name}")
-                        && ["FailedMount", "FailedAttachVolume"].contains(&it.reason.as_str())
-                });
+                let mount = events.rfind(|event| is_failed_mount(event, name));
                 mount.map_or_else(|| trouble.to_owned(), |event| format!("{trouble}: {}", event.message))
             }
             (None, None) if member.ready == Some(false) => "doesn't answer".to_owned(),
@@ -118,7 +112,7 @@ impl Summary {
             (None, None) => return None,
         };
 
-        Some(Cause {
+        Some(OutageCause {
             members: vec![name.clone()],
             reason: member.waiting.as_ref().map(|waiting| waiting.why),
             text,
@@ -127,18 +121,20 @@ impl Summary {
 
     /// Returns what hinders the controller, apart from an alarm.
     fn obstacle(&self) -> Option<&str> {
-        let stalled = self.conditions.iter().find(|it| it.kind == "Stalled")?;
+        let stalled = self.conditions.iter().find(|condition| condition.kind == "Stalled")?;
         (stalled.status != "False" && stalled.reason != "NotWritable").then(|| without_hint(&stalled.message))
     }
 
-    fn next_step(&self, causes: &[Cause]) -> NextStep {
+    fn next_step(&self, causes: &[OutageCause]) -> NextStep {
         let namespace = &self.namespace;
         let mut messages = self.obstacle().into_iter().chain(causes.iter().map(|cause| cause.text.as_str()));
         if let Some((_, step)) = messages.find_map(split_off_step) {
             return step;
         }
-        if let Some(advice) =
-            self.recommendations.iter().find(|it| ["QuorumLost", "NodeLost"].contains(&it.kind.as_str()))
+        if let Some(advice) = self
+            .recommendations
+            .iter()
+            .find(|advice| ["QuorumLost", "NodeLost"].contains(&advice.kind.as_str()))
         {
             return NextStep { purpose: advice.action.clone(), command: advice.command.clone() };
         }
@@ -157,14 +153,14 @@ impl Summary {
 
     /// Returns the section of the manual with all steps.
     fn page(&self, outage: &OwnedCondition) -> Option<String> {
-        let steps_for = |reason: &str| explanations().find(|it| it.id == reason)?.steps;
+        let steps_for = |reason: &str| explanations().find(|explanation| explanation.id == reason)?.steps;
         // The steps for any other outage may end the pod that keeps the volume.
-        if let Some(deleted) = self.conditions.iter().find(|it| it.reason == "ClaimDeleted") {
+        if let Some(deleted) = self.conditions.iter().find(|condition| condition.reason == "ClaimDeleted") {
             return steps_for(&deleted.reason);
         }
 
         let disaster =
-            DISASTERS.iter().find(|(kind, _)| self.recommendations.iter().any(|it| it.kind == *kind));
+            DISASTERS.iter().find(|(kind, _)| self.recommendations.iter().any(|advice| advice.kind == *kind));
         match disaster {
             Some((_, page)) => Some((*page).to_owned()),
             None => steps_for(&outage.reason),
@@ -172,8 +168,8 @@ impl Summary {
     }
 }
 
-impl Cause {
-    fn of_cluster(text: &str) -> Self {
+impl OutageCause {
+    fn from_message(text: &str) -> Self {
         Self { members: Vec::new(), reason: None, text: text.to_owned() }
     }
 
@@ -191,7 +187,17 @@ impl Cause {
     }
 }
 
-/// Breaks a line at spaces. Of more than `most` lines, those in the middle are left out: a remedy comes last.
+fn is_cause_of_outage(condition: &OwnedCondition) -> bool {
+    let can_stop_cluster = ["Writable", "TLSReady", MEMBERS_AGREE].contains(&condition.kind.as_str());
+    condition.reason == "ClaimDeleted" || (can_stop_cluster && condition.is_bad())
+}
+
+fn is_failed_mount(event: &Event, pod: &str) -> bool {
+    event.object == format!("pod/{pod}")
+        && ["FailedMount", "FailedAttachVolume"].contains(&event.reason.as_str())
+}
+
+/// Breaks a line at spaces. Of more than `most` lines, the middle lines are left out, since a remedy comes last.
 fn wrap(long: &Line, most: usize) -> Vec<Line> {
     let options = Options::new(WIDTH - 2)
         .initial_indent("  ")

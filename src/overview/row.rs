@@ -1,4 +1,4 @@
-//! Says in one row of a list how an Etcd is, by its status alone.
+//! Summarizes an Etcd in one row of a list, by the status alone.
 
 use kube::ResourceExt as _;
 use kube::core::DynamicObject;
@@ -20,7 +20,7 @@ const PROBLEM_MAX: usize = 200;
 pub(crate) enum Level {
     Down,
     Degraded,
-    /// No controller has said how it is now.
+    /// No controller has reported the Etcd's present state.
     Unknown,
     Changing,
     Healthy,
@@ -33,7 +33,7 @@ pub(crate) struct Row {
     name: String,
     pub(crate) level: Level,
     phase: String,
-    /// Ready members of the wanted ones, such as `2/3`.
+    /// Ready and wanted members, such as `2/3`.
     ready: String,
     problem: String,
 }
@@ -60,10 +60,13 @@ impl Row {
         let outage = ["Ready", "Writable"].into_iter().filter_map(|kind| status.condition(kind)).find(is_bad);
 
         // An error says more than that the controller is at work.
-        let is_telling = |it: &&OwnedCondition| it.kind != "Reconciling" || status.last_errors.is_empty();
+        let is_telling =
+            |condition: &&OwnedCondition| condition.kind != "Reconciling" || status.last_errors.is_empty();
         let bad = outage.or_else(|| status.conditions.iter().filter(is_telling).find(is_bad));
-        let problem = bad.map(|it| format!("{}: {}", it.kind, without_hint(&it.message)));
+        let problem =
+            bad.map(|condition| format!("{}: {}", condition.kind, without_hint(&condition.message)));
         let problem = problem.or_else(|| status.last_errors.first().map(|error| error.description.clone()));
+
         let is_current = status.observed_generation == Some(etcd.generation);
         let is_hindered = !status.last_errors.is_empty() || status.is_true("Stalled");
         let level = match phase.as_str() {
@@ -81,6 +84,7 @@ impl Row {
         };
 
         let ready = status.members.iter().filter(|member| member.status == "Ready").count();
+        let problem = if level == Level::Hibernated { None } else { problem };
         Self {
             namespace: etcd.namespace.clone(),
             name: etcd.name.clone(),
@@ -90,7 +94,7 @@ impl Row {
                 _ => phase,
             },
             ready: format!("{ready}/{}", etcd.spec.replicas),
-            problem: abridge(&problem.filter(|_| level != Level::Hibernated).unwrap_or_default()),
+            problem: abridge(&problem.unwrap_or_default()),
         }
     }
 }
@@ -100,14 +104,16 @@ pub(crate) fn ranked(
     rows: impl IntoIterator<Item = Row>,
     absence: impl Fn(&str) -> Option<LastError>,
 ) -> Vec<Row> {
-    let doubt = |row: Row| match absence(&row.namespace) {
-        Some(absence) if row.level > Level::Unknown => {
-            Row { level: Level::Unknown, problem: absence.description, ..row }
+    let mut rows: Vec<Row> = rows.into_iter().collect();
+    for row in &mut rows {
+        if let Some(absence) = absence(&row.namespace)
+            && row.level > Level::Unknown
+        {
+            row.level = Level::Unknown;
+            row.problem = absence.description;
         }
-        _ => row,
-    };
+    }
 
-    let mut rows: Vec<Row> = rows.into_iter().map(doubt).collect();
     rows.sort_by_key(|row| row.level);
     rows
 }

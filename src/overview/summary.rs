@@ -12,11 +12,11 @@ use crate::controller::{self, Etcd};
 use crate::etcd::{Autoscaled, FormerCluster, LastError, Operation, OwnedCondition, Recommendation, Upgrade};
 
 /// The condition that only repeats what the lines of the members show.
-const OF_MEMBERS: &str = "AllMembersReady";
-/// The one of its reasons that those lines don't show.
+const ALL_MEMBERS_READY: &str = "AllMembersReady";
+/// The only reason of that condition which the members' lines don't show.
 pub(super) const PARTITIONED: &str = "MembersPartitioned";
 
-/// Maximum number of events that are shown: the latest ones.
+/// How many of the latest events are shown.
 const EVENTS_MAX: usize = 10;
 
 /// The state of an Etcd. The field names are the format of `status --output json`.
@@ -26,9 +26,9 @@ pub(crate) struct Summary {
     pub(crate) namespace: String,
     pub(crate) name: String,
     pub(crate) uid: String,
-    /// Its phase, in one word; `None` if no controller has written it.
+    /// The phase, in one word. `None` if no controller has written a phase.
     pub(crate) phase: Option<String>,
-    /// Progress of its join, such as `2/3 joined`; `None` if it joins no existing cluster.
+    /// The progress of a join, such as `2/3 joined`. `None` if the Etcd joins no existing cluster.
     pub(crate) join: Option<String>,
     /// Number of members in the spec.
     pub(crate) replicas: u32,
@@ -40,23 +40,23 @@ pub(crate) struct Summary {
     pub(crate) votes: Option<Votes>,
     /// This Etcd's members, then the other members of the cluster.
     pub(crate) members: Vec<Member>,
-    /// The conditions in its status.
+    /// The conditions in the status.
     pub(crate) conditions: Vec<OwnedCondition>,
-    /// The last errors in its status.
+    /// The last errors in the status.
     pub(crate) errors: Vec<LastError>,
-    /// What should be done before it does harm, one sentence each.
+    /// What a person should do to prevent harm, one sentence each.
     pub(crate) advice: Vec<String>,
     /// The latest events of the Etcd and warnings about its objects, newest last. `None` if events can't be listed.
     pub(crate) events: Option<Vec<Event>>,
-    /// How many more voters the cluster can lose, if all that aren't seen are healthy. `None` unless it has a quorum.
+    /// How many more voters the cluster can lose, if all unseen voters are healthy. `None` unless the cluster has a quorum.
     pub(crate) may_fail: Option<usize>,
-    /// The conditions that aren't as they should be.
+    /// The conditions that show a problem.
     pub(crate) problems: Vec<OwnedCondition>,
-    /// The operations in its status.
+    /// The operations in the status.
     pub(crate) operations: Vec<Operation>,
     /// The former clusters whose data is kept.
     pub(crate) former_clusters: Vec<FormerCluster>,
-    /// The advice in parts, with its commands.
+    /// The advice in parts, with the commands.
     pub(crate) recommendations: Vec<Recommendation>,
     /// The values that autoscaling has put in force.
     pub(crate) autoscaling: Option<Autoscaled>,
@@ -71,9 +71,9 @@ pub(crate) struct Summary {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Event {
-    /// When it was last seen, RFC 3339 in UTC.
+    /// When the event was last seen, in RFC 3339 and UTC.
     pub time: String,
-    /// The object that it is about, as kubectl names it, such as `pod/main-0`.
+    /// The object that the event is about, in kubectl's notation, such as `pod/main-0`.
     pub object: String,
     /// `Normal` or `Warning`.
     #[serde(rename = "type")]
@@ -82,16 +82,19 @@ pub struct Event {
     pub reason: String,
     /// The message for a person.
     pub message: String,
-    /// How often it was seen.
+    /// How often the event was seen.
     pub count: u32,
 }
 
 impl Summary {
     /// Summarizes an Etcd, its pods and its events.
     pub(crate) fn new(etcd: Etcd, pods: &[Pod], events: Option<&[KubernetesEvent]>) -> Self {
-        let (members, recommendations) = (members::members(&etcd, pods), recommendations(&etcd, pods));
+        let members = members::members(&etcd, pods);
+        let recommendations = recommendations(&etcd, pods);
         let outage = find_outage(&etcd, pods).cloned();
-        let (votes, status) = (members::votes(pods, &members), etcd.status);
+        let votes = members::votes(pods, &members);
+        let status = etcd.status;
+
         Self {
             namespace: etcd.namespace,
             name: etcd.name,
@@ -107,7 +110,7 @@ impl Summary {
             conditions: status.conditions,
             errors: status.last_errors,
             advice: recommendations.iter().map(sentence).collect(),
-            events: events.map(last),
+            events: events.map(latest_events),
             may_fail: votes
                 .filter(Votes::prove_quorum)
                 .map(|votes| votes.ready + votes.unseen - votes.needed),
@@ -134,7 +137,7 @@ fn find_outage<'e>(etcd: &'e Etcd, pods: &[Pod]) -> Option<&'e OwnedCondition> {
 /// Lists the conditions with a problem. What members wait for is shown with the members.
 pub(super) fn problems(conditions: &[OwnedCondition]) -> impl Iterator<Item = OwnedCondition> {
     let bad = conditions.iter().filter(|condition| {
-        condition.is_bad() && (condition.kind != OF_MEMBERS || condition.reason == PARTITIONED)
+        condition.is_bad() && (condition.kind != ALL_MEMBERS_READY || condition.reason == PARTITIONED)
     });
     bad.map(|condition| OwnedCondition {
         message: without_hint(&condition.message).to_owned(),
@@ -142,7 +145,7 @@ pub(super) fn problems(conditions: &[OwnedCondition]) -> impl Iterator<Item = Ow
     })
 }
 
-/// Returns the recommendations in the status. A controller of an earlier release writes none: then those that the reports show.
+/// Returns the recommendations in the status. A controller of an earlier release writes no recommendations, so the reports are the fallback.
 pub(crate) fn recommendations(etcd: &Etcd, pods: &[Pod]) -> Vec<Recommendation> {
     if etcd.status.recommendations.is_empty() {
         return controller::recommendations(etcd, pods, Timestamp::now());
@@ -154,14 +157,14 @@ pub(crate) fn sentence(recommendation: &Recommendation) -> String {
     format!("{}: {}", recommendation.action, recommendation.evidence)
 }
 
-fn last(events: &[KubernetesEvent]) -> Vec<Event> {
-    let mut events: Vec<(Timestamp, Event)> = events.iter().map(event).collect();
+fn latest_events(events: &[KubernetesEvent]) -> Vec<Event> {
+    let mut events: Vec<(Timestamp, Event)> = events.iter().map(read_event).collect();
     events.sort_by_key(|(time, _)| *time);
     let before = events.len().saturating_sub(EVENTS_MAX);
     events.into_iter().skip(before).map(|(_, event)| event).collect()
 }
 
-fn event(event: &KubernetesEvent) -> (Timestamp, Event) {
+fn read_event(event: &KubernetesEvent) -> (Timestamp, Event) {
     let series = event.series.as_ref();
     let created = || event.metadata.creation_timestamp.as_ref().map(|time| time.0);
     let first = event.event_time.as_ref().map(|time| time.0);
@@ -173,7 +176,7 @@ fn event(event: &KubernetesEvent) -> (Timestamp, Event) {
     let count = series.map(|series| series.count).or(event.deprecated_count);
     let event = Event {
         time: controller::time(time),
-        object: event.regarding.as_ref().map(object).unwrap_or_default(),
+        object: event.regarding.as_ref().map(object_title).unwrap_or_default(),
         kind: event.type_.clone().unwrap_or_default(),
         reason: event.reason.clone().unwrap_or_default(),
         message: event.note.clone().unwrap_or_default(),
@@ -182,7 +185,7 @@ fn event(event: &KubernetesEvent) -> (Timestamp, Event) {
     (time, event)
 }
 
-fn object(regarding: &ObjectReference) -> String {
+fn object_title(regarding: &ObjectReference) -> String {
     let or_empty = |text: &Option<String>| text.clone().unwrap_or_default();
     format!("{}/{}", or_empty(&regarding.kind).to_lowercase(), or_empty(&regarding.name))
 }

@@ -4,7 +4,7 @@ use jiff::Timestamp;
 
 use super::members::{Member, Of, Votes};
 use super::summary::{Event, PARTITIONED, Summary, problems};
-use crate::controller::status::explanations;
+use crate::controller::status::{Explanation, explanations};
 use crate::etcd::MEMBERS_AGREE;
 use crate::etcd::operation::State;
 use crate::etcd::{FormerCluster, Operation, OwnedCondition};
@@ -26,9 +26,9 @@ pub(super) const DISASTERS: [(&str, &str); 2] = [
 /// One line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Line {
-    /// Its kind.
+    /// The kind of line.
     pub mark: Mark,
-    /// Its text.
+    /// The text of the line.
     pub text: String,
 }
 
@@ -57,17 +57,17 @@ pub enum Ages {
 }
 
 impl Summary {
-    /// Formats all of it.
+    /// Formats the whole summary.
     pub(crate) fn all_lines(&self, ages: Ages) -> Vec<Line> {
-        let kept = |former: &FormerCluster| {
-            line(Mark::Plain, format!("  cluster {}, until {}", clean(&former.id), clean(&former.ended_at)))
-        };
         let parts = [
             head(self),
             titled("next step", advice(self, true)),
             members(self, ages),
             titled("operations", self.operations.iter().map(|one| operation(one, ages))),
-            titled("former data, for etcd-warden revert or discard", self.former_clusters.iter().map(kept)),
+            titled(
+                "former data, for etcd-warden revert or discard",
+                self.former_clusters.iter().map(former_cluster_line),
+            ),
             conditions(self, ages),
             errors(self, ages),
             titled("steps in the manual", steps(self)),
@@ -76,6 +76,10 @@ impl Summary {
         ];
         join_parts(parts)
     }
+}
+
+fn former_cluster_line(former: &FormerCluster) -> Line {
+    line(Mark::Plain, format!("  cluster {}, until {}", clean(&former.id), clean(&former.ended_at)))
 }
 
 pub(super) fn join_parts(parts: impl IntoIterator<Item = Vec<Line>>) -> Vec<Line> {
@@ -94,8 +98,10 @@ pub(super) fn clean(text: &str) -> String {
 fn head(summary: &Summary) -> Vec<Line> {
     let phase = summary.phase.as_deref().map_or_else(|| "not reconciled yet".to_owned(), clean);
     let join = summary.join.as_deref().map(|join| format!(", {}", clean(join))).unwrap_or_default();
-    let is_false = |kind: &str| summary.conditions.iter().any(|it| it.kind == kind && it.status == "False");
-    let has_reason = |reason: &str| summary.conditions.iter().any(|it| it.reason == reason);
+    let is_false = |kind: &str| {
+        summary.conditions.iter().any(|condition| condition.kind == kind && condition.status == "False")
+    };
+    let has_reason = |reason: &str| summary.conditions.iter().any(|condition| condition.reason == reason);
     let outage = match phase.as_str() {
         "Running" if is_false("Ready") => ", but down",
         _ if has_reason("QuorumLost") && has_reason("DataLost") => ", but down",
@@ -126,7 +132,10 @@ fn head(summary: &Summary) -> Vec<Line> {
     lines.push(line(mark, format!("cluster  {clusters}")));
     lines.extend(summary.votes.map(votes));
 
-    if let Some(agreed) = summary.conditions.iter().find(|it| it.kind == MEMBERS_AGREE && it.status == "True")
+    if let Some(agreed) = summary
+        .conditions
+        .iter()
+        .find(|condition| condition.kind == MEMBERS_AGREE && condition.status == "True")
     {
         lines.push(line(Mark::Good, format!("keys     {}", clean(&agreed.message))));
     }
@@ -156,17 +165,17 @@ fn members(summary: &Summary, ages: Ages) -> Vec<Line> {
 
     let rows = [HEADINGS.map(str::to_owned)].into_iter().chain(summary.members.iter().map(row));
     let mut rows = aligned(&rows.map(Vec::from).collect::<Vec<_>>(), &[]).into_iter();
-    let heading = line(Mark::Title, rows.next().unwrap_or_default());
-    let member_lines = |(member, row): (&Member, String)| {
+    let mut lines = vec![line(Mark::Title, rows.next().unwrap_or_default())];
+    for (member, row) in summary.members.iter().zip(rows) {
         let mark = match member.ready {
             Some(true) => Mark::Good,
             Some(false) => Mark::Bad,
             None => Mark::Plain,
         };
-        let first = line(mark, row);
-        [first].into_iter().chain(details(member, ages)).collect::<Vec<_>>()
-    };
-    [heading].into_iter().chain(summary.members.iter().zip(rows).flat_map(member_lines)).collect()
+        lines.push(line(mark, row));
+        lines.extend(details(member, ages));
+    }
+    lines
 }
 
 fn row(member: &Member) -> [String; 6] {
@@ -195,7 +204,7 @@ fn row(member: &Member) -> [String; 6] {
     ]
 }
 
-/// Returns the lines below a member's row. They contain its name, because a new line may be shown alone.
+/// Returns the lines below a member's row. Each line has the member's name, because a new line may be shown alone.
 fn details(member: &Member, ages: Ages) -> Vec<Line> {
     let waiting = member.waiting.as_ref().map(|waiting| {
         let since = if waiting.since.is_empty() {
@@ -222,7 +231,7 @@ fn progress(progress: Progress) -> String {
     )
 }
 
-/// Formats a time and, if `ages` asks for it, how long ago that was.
+/// Formats a time, and with [`Ages::At`] also the time's age.
 pub(super) fn since(time: &str, ages: Ages) -> String {
     let age = match (ages, time.parse::<Timestamp>()) {
         (Ages::At(now), Ok(then)) => Some(now.as_second() - then.as_second()),
@@ -234,7 +243,9 @@ pub(super) fn since(time: &str, ages: Ages) -> String {
 
 /// Formats seconds as kubectl does, with two units at most.
 fn span(seconds: i64) -> String {
-    let (days, hours, minutes) = (seconds / 86_400, seconds / 3600 % 24, seconds / 60 % 60);
+    let days = seconds / 86_400;
+    let hours = seconds / 3600 % 24;
+    let minutes = seconds / 60 % 60;
     match (days, hours, minutes) {
         (0, 0, 0) => format!("{seconds}s"),
         (0, 0, _) => format!("{minutes}m{}s", seconds % 60),
@@ -274,16 +285,18 @@ fn conditions(summary: &Summary, ages: Ages) -> Vec<Line> {
     titled("conditions that aren't as they should be", bad)
 }
 
-/// Names the section of the manual for each condition with a problem, those of an outage first.
-fn steps(summary: &Summary) -> impl Iterator<Item = Line> {
-    let bad = || summary.conditions.iter().filter(|condition| condition.is_bad());
-    explanations()
-        .filter(move |it| {
-            bad().any(|condition| {
-                it.id == condition.reason && it.conditions.contains(&condition.kind.as_str())
-            })
-        })
-        .filter_map(|it| Some(line(Mark::Plain, format!("  {}: etcd-warden explain {}", it.id, it.steps?))))
+/// Names the section of the manual for each condition with a problem, the conditions of an outage first.
+fn steps(summary: &Summary) -> Vec<Line> {
+    let mut lines = Vec::new();
+    for Explanation { id, conditions, steps, .. } in explanations() {
+        let mut bad = summary.conditions.iter().filter(|condition| condition.is_bad());
+        let applies =
+            bad.any(|condition| condition.reason == id && conditions.contains(&condition.kind.as_str()));
+        if applies && let Some(steps) = steps {
+            lines.push(line(Mark::Plain, format!("  {id}: etcd-warden explain {steps}")));
+        }
+    }
+    lines
 }
 
 pub(super) fn errors(summary: &Summary, ages: Ages) -> Vec<Line> {
@@ -299,11 +312,11 @@ fn advice(summary: &Summary, about_disaster: bool) -> Vec<Line> {
     let mut lines = Vec::new();
     for (at, text) in summary.advice.iter().enumerate() {
         let parts = summary.recommendations.get(at);
-        let disaster = parts.and_then(|it| DISASTERS.iter().find(|(kind, _)| *kind == it.kind));
+        let disaster = parts.and_then(|parts| DISASTERS.iter().find(|(kind, _)| *kind == parts.kind));
         if disaster.is_some() == about_disaster {
             lines.push(line(Mark::Waiting, format!("  {}", clean(text))));
-            let command = parts.map(|it| format!("    {}", escaped(&it.command)));
-            let steps = disaster.map(|(_, it)| format!("  all steps: etcd-warden explain {it}"));
+            let command = parts.map(|parts| format!("    {}", escaped(&parts.command)));
+            let steps = disaster.map(|(_, page)| format!("  all steps: etcd-warden explain {page}"));
             lines.extend(command.into_iter().chain(steps).map(|text| line(Mark::Plain, text)));
         }
     }
@@ -321,9 +334,10 @@ fn events(summary: &Summary, ages: Ages) -> Vec<Line> {
 fn event_line(event: &Event, ages: Ages) -> Line {
     let mark = if event.kind == "Warning" { Mark::Bad } else { Mark::Plain };
     let often = if event.count > 1 { format!(" ({} times)", event.count) } else { String::new() };
-    // Events of the Etcd itself don't need its name.
+    // An event about the Etcd itself doesn't need the Etcd's name.
     let name = if event.object.starts_with("etcd/") { "" } else { &format!(" of {}", clean(&event.object)) };
-    let (reason, message) = (clean(&event.reason), clean(&event.message));
+    let reason = clean(&event.reason);
+    let message = clean(&event.message);
     line(mark, format!("  {} {reason}{name}{often}: {message}", since(&event.time, ages)))
 }
 

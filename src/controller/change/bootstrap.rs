@@ -1,8 +1,8 @@
-//! The bootstrap permit: it is given only while no cluster can have come of an earlier one, and to each member that missed
-//! it while that member can't have started by it.
+//! Grants bootstrap permits. A new permit is granted only while no earlier permit can have led to a cluster. A member that missed
+//! the permit gets it later, unless the member may have started already.
 //!
-//! An attempt is for certain volumes, which status names by the UIDs of their claims before any permit is given. An agent
-//! notes on its volume that it uses a permit before it does so. So an empty volume of that very claim was never started,
+//! An attempt is for certain volumes, which the status names by their PVCs' UIDs before any permit is granted. An agent
+//! records a permit on its volume before it uses the permit. So no member was ever started on an empty volume of such a PVC,
 //! whatever became of pods, writes and controllers in between.
 
 use jiff::SignedDuration;
@@ -13,27 +13,27 @@ use crate::controller::plan::{Need, Plan, Progress, Write};
 use crate::controller::render::{restore_request, selector};
 use crate::member::{BootstrapPermit, Config, Report, RestoreRequest, Volume, WaitReason, quorum};
 
-/// How long the other members may take to start after the first one.
+/// How long the other members may take to start after the first member.
 const FOLLOWS_WITHIN: SignedDuration = SignedDuration::from_secs(10);
 
 /// Whether, and how, a cluster is bootstrapped.
 #[derive(Clone, Debug, PartialEq)]
 enum BootstrapPlan<'a> {
-    /// No cluster is bootstrapped here: there is one, or one is joined, or no member is wanted.
+    /// No cluster is bootstrapped: a cluster exists or is joined, or no member is wanted.
     NotNeeded,
-    /// Not yet; who waits for what.
+    /// The bootstrap can't begin yet. The messages say who waits for what.
     Waits(Vec<String>),
-    /// An attempt is to be recorded before its permit is granted, with the volumes that it is for.
+    /// The status must record an attempt and its volumes before the permit is granted.
     RecordAttempt(u32, Vec<String>),
     /// Permits of earlier attempts are to be revoked.
     Revoke(Vec<&'a Pod>),
     /// The permit is to be granted.
     Grant(BootstrapPermit, Vec<&'a Pod>),
-    /// All have the permit.
+    /// All members have the permit.
     Granted,
 }
 
-/// Grants permits, and records the cluster. It is done once a quorum, or the complete join, is proved.
+/// Grants permits, and records the cluster. The bootstrap is done once a quorum, or the complete join, is proved.
 pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     let message = advance_permits(observed, plan);
     if let Some(write) = record_write(observed)
@@ -61,7 +61,7 @@ fn advance_permits(observed: &Observed, plan: &mut Plan) -> String {
     const NOT_FORMED: &str = "no cluster is formed yet";
 
     let Some(config) = observed.next_config() else { return NOT_FORMED.to_owned() };
-    // The first start of a member changes the ConfigMap. That must not delay the permits of the others.
+    // The first start of a member changes the ConfigMap. That change must not delay the other members' permits.
     let needs = Need::ALL.into_iter().filter(|need| *need != Need::Configuration || !has_begun(observed));
     if plan.unmet(&needs.collect::<Vec<_>>()).is_some() {
         return NOT_FORMED.to_owned();
@@ -98,14 +98,12 @@ fn describe_start(observed: &Observed) -> String {
     restoring.unwrap_or_else(|| "the bootstrap has started, and the members are starting".to_owned())
 }
 
-/// Whether a member is about to start by its permit. Once the cluster is recorded, it would have to be replaced instead.
+/// Whether a member is about to start by its permit. Once the cluster is recorded, the member would have to be replaced instead.
 fn awaits_founder(observed: &Observed) -> bool {
-    let is_late =
-        |pod: &Pod| has_its_volume(observed, pod) && !pod.is_terminating && pod.report().is_some_and(is_idle);
     let mut members = observed.etcd.status.members.iter();
     may_bootstrap(observed)
         && observed.succession().is_none()
-        && observed.pods.iter().any(is_late)
+        && observed.pods.iter().any(|pod| is_idle_founder(observed, pod))
         && !members.any(|member| observed.is_older(&member.last_transition_time, FOLLOWS_WITHIN))
 }
 
@@ -146,7 +144,7 @@ fn decide<'a>(observed: &'a Observed, config: &Config) -> BootstrapPlan<'a> {
 
     let is_for_others = observed.etcd.status.bootstrap_volumes != volumes;
     if recorded == 0 || is_for_others || pods.iter().any(|pod| is_spent(pod, &permit)) {
-        // A member that used an earlier permit now would be alone: no other member could follow it.
+        // A member that used an earlier permit now would be alone: no other member could follow.
         let held: Vec<&'a Pod> = pods.iter().copied().filter(|pod| pod.permit.is_some()).collect();
         if !held.is_empty() {
             return BootstrapPlan::Revoke(held);
@@ -170,12 +168,12 @@ fn decide<'a>(observed: &'a Observed, config: &Config) -> BootstrapPlan<'a> {
     }
 }
 
-/// Returns how many members begin the cluster. A backup is recovered by the first one, and the others join it.
+/// Returns how many members begin the cluster. The first member restores a backup alone, and the others join later.
 const fn initial_members(config: &Config, restore: Option<&RestoreRequest>) -> u32 {
     if restore.is_some() { 1 } else { config.replicas }
 }
 
-/// Whether this Etcd may have a cluster of its own that isn't recorded yet. Once one is, a member that isn't in it joins it.
+/// Whether this Etcd may have an own cluster that isn't recorded yet. Once a cluster is recorded, further members join instead.
 fn may_bootstrap(observed: &Observed) -> bool {
     let etcd = &observed.etcd;
     let alone = etcd.spec.source().is_none() && !observed.is_joined();
@@ -188,7 +186,7 @@ fn has_begun(observed: &Observed) -> bool {
     is_reported || !observed.etcd.status.members.is_empty() || observed.target.starts.has_any()
 }
 
-/// Grants the permit of the attempt that has begun to members that missed it.
+/// Grants the permit of the running attempt to the members that have missed it.
 fn grant_to_late_members<'a>(observed: &'a Observed, config: &Config) -> BootstrapPlan<'a> {
     let missed: Vec<&'a Pod> = observed.pods.iter().filter(|pod| has_missed(observed, pod)).collect();
     match permit_in_use(observed, config) {
@@ -197,8 +195,8 @@ fn grant_to_late_members<'a>(observed: &'a Observed, config: &Config) -> Bootstr
     }
 }
 
-/// Returns the permit by which members have begun: the one that a pod still holds, or the one that makes the very cluster
-/// that they report. If all that began are lost, the others start by it without them.
+/// Returns the permit by which members have started: the permit that a pod still holds, or the permit that yields the reported
+/// cluster id. If all members that started are lost, the other members start by the same permit.
 fn permit_in_use(observed: &Observed, config: &Config) -> Option<BootstrapPermit> {
     let token = BootstrapPermit::token(&observed.etcd.uid, observed.etcd.status.bootstrap_attempt?);
     let held = observed.pods.iter().filter_map(valid_permit).find(|permit| permit.token == token);
@@ -215,19 +213,21 @@ fn permit_in_use(observed: &Observed, config: &Config) -> Option<BootstrapPermit
 
 /// Whether a member has no permit, and was never started on one of the volumes that the attempt is for.
 fn has_missed(observed: &Observed, pod: &Pod) -> bool {
-    pod.permit.is_none()
-        && !pod.is_terminating
-        && has_its_volume(observed, pod)
-        && pod.report().is_some_and(is_idle)
+    pod.permit.is_none() && is_idle_founder(observed, pod)
 }
 
-fn has_its_volume(observed: &Observed, pod: &Pod) -> bool {
-    pod.claim.is_some() && pod.claim_uid() == volume_of(observed, pod)
+/// Whether an agent waits on one of the empty volumes that the attempt is for.
+fn is_idle_founder(observed: &Observed, pod: &Pod) -> bool {
+    !pod.is_terminating && has_attempt_volume(observed, pod) && pod.report().is_some_and(is_idle)
 }
 
-/// Returns the volume that the attempt is for in this pod. Another pod's volume proves nothing: this member may have started
-/// on its own before they were swapped.
-fn volume_of<'f>(observed: &'f Observed, pod: &Pod) -> Option<&'f String> {
+fn has_attempt_volume(observed: &Observed, pod: &Pod) -> bool {
+    pod.claim.is_some() && pod.claim_uid() == attempt_volume(observed, pod)
+}
+
+/// Returns the UID of the PVC that the attempt expects in this pod. Another pod's PVC proves nothing: this member may have started
+/// on its own volume before the volumes were swapped.
+fn attempt_volume<'f>(observed: &'f Observed, pod: &Pod) -> Option<&'f String> {
     observed.etcd.status.bootstrap_volumes.get(usize::try_from(pod.ordinal).ok()?)
 }
 
@@ -251,22 +251,18 @@ fn explain_unready_members(observed: &Observed) -> Vec<String> {
     })
 }
 
-/// Explains why a bootstrap can't reach a quorum any more: which claims were replaced while it ran, and what to do. A permit
-/// is for the volume that its member had: what the member promised on it is lost with it.
+/// Explains why a bootstrap can't reach a quorum any more: which PVCs were replaced meanwhile, and what to do. A permit
+/// is valid for one volume only, since a member's votes are lost with the volume.
 pub(in crate::controller) fn incomplete_bootstrap(observed: &Observed) -> Option<String> {
     let etcd = &observed.etcd;
     let volumes = etcd.status.bootstrap_volumes.len();
 
-    // The others join the cluster later.
+    // Members beyond the recorded volumes join the cluster later.
     let wanted =
         if volumes == 0 { usize::try_from(observed.target.pods).unwrap_or(usize::MAX) } else { volumes };
-    let is_new = |pod: &&Pod| {
-        let is_another = pod.claim.is_some() && pod.claim_uid() != volume_of(observed, pod);
-        let is_initial = usize::try_from(pod.ordinal).is_ok_and(|ordinal| ordinal < wanted);
-        is_initial && is_another && pod.report().is_some_and(is_idle)
-    };
 
-    let missing: Vec<&str> = observed.pods.iter().filter(is_new).map(|pod| pod.name.as_str()).collect();
+    let replaced = observed.pods.iter().filter(|pod| has_replaced_volume(observed, pod, wanted));
+    let missing: Vec<&str> = replaced.map(|pod| pod.name.as_str()).collect();
     let lacks_quorum = wanted.saturating_sub(missing.len()) < quorum(wanted);
     let is_under_way = may_bootstrap(observed) && has_begun(observed);
     if !is_under_way || !lacks_quorum || has_earlier_data(observed) {
@@ -282,6 +278,13 @@ pub(in crate::controller) fn incomplete_bootstrap(observed: &Observed) -> Option
         missing.join(", "),
         selector(name)
     ))
+}
+
+/// Whether one of the initial members waits on an empty volume that the attempt isn't for.
+fn has_replaced_volume(observed: &Observed, pod: &Pod, initial_members: usize) -> bool {
+    let is_initial = usize::try_from(pod.ordinal).is_ok_and(|ordinal| ordinal < initial_members);
+    let has_other_volume = pod.claim.is_some() && pod.claim_uid() != attempt_volume(observed, pod);
+    is_initial && has_other_volume && pod.report().is_some_and(is_idle)
 }
 
 /// Whether a volume may have data that no attempt of this Etcd has created. Such a cluster may have served for years.
@@ -305,7 +308,7 @@ fn awaits_permit(pod: &Pod) -> bool {
         Some(WaitReason::AwaitingBootstrap | WaitReason::Restoring | WaitReason::RestoreFailed)
     );
 
-    // When an agent uses a permit, the same write ends its wait: an agent that waits for one runs no etcd.
+    // The report that shows a permit as used also ends the wait, so an agent that waits for a permit runs no etcd.
     report.volume == Volume::Empty && runs_nothing && waits && !report.left
 }
 
@@ -325,7 +328,7 @@ fn valid_permit(pod: &Pod) -> Option<&BootstrapPermit> {
     }
 }
 
-/// Whether an attempt is used up: a pod has used its token, or holds it for another cluster.
+/// Whether a permit is spent: the pod has used the permit's token, or holds the token for another cluster.
 fn is_spent(pod: &Pod, permit: &BootstrapPermit) -> bool {
     let is_used = pod.report().is_some_and(|report| report.used_permit.as_ref() == Some(&permit.token));
     let differs = valid_permit(pod).is_some_and(|held| held.token == permit.token && held != permit);

@@ -1,5 +1,5 @@
-//! Another source of certificates gives the client port another CA. The members first trust both CAs, and keep their own
-//! certificates until the clients have had time to do the same.
+//! Changes the client port over to the CA of another source of certificates. The members first trust both CAs, and keep their
+//! certificates until the clients have had time to trust both CAs too.
 
 use jiff::Timestamp;
 use serde_json::Value;
@@ -20,7 +20,7 @@ use crate::text::sha256;
 /// The default overlap. Many clients read their CAs only when they start.
 const OVERLAP_SECONDS: u64 = 3600;
 
-/// Moves the client port one step towards valid Secrets. Returns `None` if it can have them at once.
+/// Moves the client port one step towards the wanted Secrets. Returns `None` if the port can use those Secrets at once.
 pub(super) fn advance(
     observed: &Derived,
     secrets: Secrets<'_>,
@@ -33,38 +33,43 @@ pub(super) fn advance(
     if observed.record.is_none() || observed.is_hibernated() {
         return None;
     }
+
     let present = side.secrets()?.clone();
-    let works = |pairs: &SecretNames, cas: &SecretNames| {
-        secrets.check(Port::Clients, &trusting(pairs, cas), config).is_ok()
-    };
     let issuer = match etcd.desired().issuer(Port::Clients) {
         Some((Issuer::CertManager(issuer), _)) => Some(issuer),
         _ => None,
     };
     let live = observed.certificates.get(&present.server);
-    let has_former_issuer = issuer.is_some_and(|issuer| live.is_some_and(|live| !is_of(live, issuer)));
-    let trust_each_other = || works(&present, wanted) && works(wanted, &present);
+    let has_former_issuer =
+        issuer.is_some_and(|issuer| live.is_some_and(|live| !is_from_issuer(live, issuer)));
+    let trust_each_other =
+        || can_use(secrets, config, &present, wanted) && can_use(secrets, config, wanted, &present);
     let differs = has_former_issuer || (present != *wanted && !trust_each_other());
+
     let place = overlapping_cas(etcd);
     // The record stays during the last rollout, which drops the former CA.
     let overlap = if present.ca == place.secret { side.overlap.clone() } else { None };
-    let needs_overlap = overlap.is_some() || (differs && works(&present, &present));
+    let needs_overlap = overlap.is_some() || (differs && can_use(secrets, config, &present, &present));
     if !needs_overlap {
         return None;
     }
 
-    let cas =
-        |names: &SecretNames| secrets.find(&names.ca).map_or("", |secret| secret.text(&names.ca_key)).trim();
-    // cert-manager overwrites Secrets, so the members' Certificates keep their issuer for now. That of applications shows the new CA.
+    let cas = |names: &SecretNames| read_cas(secrets, names);
+    // cert-manager overwrites Secrets, so the members' Certificates keep their issuer for now. The applications' Certificate shows the new CA.
     let mut target = wanted.clone();
     if let Some(issuer) = issuer {
         target.ca =
             Issuer::CertManager(issuer).secret(&etcd.name, etcd.desired().bindings().next()?.holder());
-        if !observed.certificates.get(&target.ca).is_some_and(|live| is_of(live, issuer) && is_issued(live)) {
+        if !observed
+            .certificates
+            .get(&target.ca)
+            .is_some_and(|live| is_from_issuer(live, issuer) && is_issued(live))
+        {
             let trusted = format!("{}\n", cas(&present));
             return Some(Changeover { stage: ChangeoverStage::Trust, keeps_certificates: true, trusted });
         }
     }
+
     let former = cas(&present);
     let new = cas(&target);
     let trusted = if former.contains(new) { format!("{former}\n") } else { format!("{former}\n{new}\n") };
@@ -86,17 +91,20 @@ pub(super) fn advance(
         Some(_) if is_settled => Some(observed.now.as_second()),
         _ => None,
     };
-    let has_new_certificates =
-        || present == trusting(wanted, &both) && !has_former_issuer && works(wanted, &target);
+
+    let has_new_certificates = || {
+        present == trusting(wanted, &both) && !has_former_issuer && can_use(secrets, config, wanted, &target)
+    };
     let stage = match since.map(|since| end_of_overlap(etcd, since)) {
         // The former certificates have expired, or were deleted.
-        _ if !works(&both, &both) => ChangeoverStage::Members,
+        _ if !can_use(secrets, config, &both, &both) => ChangeoverStage::Members,
         None => ChangeoverStage::Trust,
         Some(end) if observed.now < end => ChangeoverStage::Clients(end),
         Some(_) if is_settled && has_new_certificates() => return None,
         Some(_) => ChangeoverStage::Members,
     };
-    // If the change is taken back, all clients still trust the wanted certificates, and some may trust no others.
+
+    // If the change is reverted, all clients still trust the wanted certificates, and some clients may trust no others.
     let keeps_certificates = stage != ChangeoverStage::Members && origin != hash;
     let next = if keeps_certificates { both } else { trusting(wanted, &both) };
     side.revision = secrets.revision_of_authorities(&next).unwrap_or_default();
@@ -105,7 +113,16 @@ pub(super) fn advance(
     Some(Changeover { stage, trusted, keeps_certificates })
 }
 
-/// Combines the certificates of the one Secrets with the CAs of the others.
+/// Whether the client port works with the certificates in `pairs` and the CAs in `cas`.
+fn can_use(secrets: Secrets<'_>, config: &Config, pairs: &SecretNames, cas: &SecretNames) -> bool {
+    secrets.check(Port::Clients, &trusting(pairs, cas), config).is_ok()
+}
+
+fn read_cas<'a>(secrets: Secrets<'a>, names: &SecretNames) -> &'a str {
+    secrets.find(&names.ca).map_or("", |secret| secret.text(&names.ca_key)).trim()
+}
+
+/// Combines the certificates in `pairs` with the CAs in `cas`.
 fn trusting(pairs: &SecretNames, cas: &SecretNames) -> SecretNames {
     SecretNames { ca: cas.ca.clone(), ca_key: cas.ca_key.clone(), ..pairs.clone() }
 }
@@ -120,16 +137,16 @@ fn end_of_overlap(etcd: &Etcd, since: i64) -> Timestamp {
         .unwrap_or_default()
 }
 
-/// Annotation of a Certificate with the issuer that was requested. A webhook may rewrite that in its spec.
+/// Annotation of a Certificate with the requested issuer. A webhook may rewrite the issuer in the Certificate's spec.
 pub(super) const ISSUER: &str = "etcd-warden.dev/issuer";
 
-/// Returns the value of that annotation.
+/// Returns the value of the annotation [`ISSUER`].
 pub(super) fn issuer_title(issuer: &OwnedIssuerRef) -> String {
     format!("{}/{}/{}", issuer.group, issuer.kind, issuer.name)
 }
 
-/// Whether a Certificate was requested from this issuer, or by a release that didn't record it.
-pub(super) fn is_of(certificate: &Value, issuer: &OwnedIssuerRef) -> bool {
+/// Whether a Certificate was requested from this issuer, or by a release that didn't record the issuer.
+pub(super) fn is_from_issuer(certificate: &Value, issuer: &OwnedIssuerRef) -> bool {
     annotation(certificate, ISSUER).is_none_or(|title| title == issuer_title(issuer))
 }
 

@@ -1,4 +1,4 @@
-//! Asks an agent to compare the members' keys before source members leave, and says what these wait for.
+//! Asks an agent to compare the members' keys before source members leave, and says what the source members wait for.
 
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Cost, Draft, Mechanism, Priority, Progress, Proposal, Write};
@@ -35,7 +35,7 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
         None => "the keys are compared again once all members are healthy: ".to_owned(),
     };
 
-    // It takes no voter away, but needs an answer from each.
+    // A comparison takes no voter away, but needs an answer from each voter.
     if let Err(why) = draft.check(observed, &Proposal { cost: Cost::Voter, ..request.clone() }) {
         return if is_leaving { Progress::Done } else { why.after(&preface) };
     }
@@ -91,7 +91,7 @@ fn command_to_allow(observed: &Observed, names: &[&str]) -> String {
     )
 }
 
-/// Chooses the last free pod, since the first one gets most other requests.
+/// Chooses the last free pod, since the first pod gets most other requests.
 fn choose_pod(observed: &Observed) -> Option<&Pod> {
     let is_free =
         |pod: &&Pod| pod.proves_quorum() && pod.task_requested.is_none() && !observed.is_to_leave(pod);

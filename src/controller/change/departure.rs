@@ -1,4 +1,4 @@
-//! Members that leave a cluster which goes on: those that aren't wanted any more, and those of the source cluster that the spec
+//! Removes members from a cluster that goes on: own members that aren't wanted any more, and source members that the spec
 //! no longer lists. They go one at a time: members that are down first, and the leader last.
 
 use std::cmp::Reverse;
@@ -10,14 +10,14 @@ use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Cost, Draft, Mechanism, Priority, Progress, Proposal, Write};
 use crate::member::{Config, EvictionRequest, MemberId, RemovalRequest, Role, Volume, WaitReason};
 
-/// A member that another one has to remove.
+/// A member that another member has to remove.
 pub(super) struct Eviction {
     pub(super) request: EvictionRequest,
-    /// Whether it is down, or has no vote. Its removal then makes the cluster more robust.
+    /// Whether the member is down, or is a learner. Removing such a member makes the cluster more robust.
     pub(super) is_down: bool,
 }
 
-/// Proposes that a member leaves. With `gives_up`, the others needn't be healthy.
+/// Proposes that a member leaves. With `gives_up`, the other members needn't be healthy.
 pub(super) fn propose_removal(pod: &Pod, request: RemovalRequest, gives_up: bool) -> (Proposal, String) {
     let cost = if has_vote(pod) && !pod.is_unlisted() && !gives_up { Cost::Voter } else { Cost::Nothing };
     let message = format!("{} ({}) is asked to leave the cluster", pod.name, request.member);
@@ -40,7 +40,7 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
         return evict(observed, draft, &evictions);
     }
 
-    // Its agent may still add a member, and will never report that it doesn't.
+    // An agent on a lost node may still add a member, and will never report otherwise.
     let mut unwanted = observed.pods.iter().filter(|pod| observed.is_to_leave(pod) && pod.may_join());
     if let Some(node) = unwanted.find_map(|pod| observed.lost_node(pod)) {
         return Progress::Stalled(how_to_fence([node]));
@@ -58,7 +58,7 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
             let (proposal, message) = propose_removal(pod, request, false);
             draft.propose(Mechanism::Departure, proposal, message)
         }
-        Err(Blocked { why, .. }) => Progress::Waits(why),
+        Err(BlockedDeparture { why, .. }) => Progress::Waits(why),
     }
 }
 
@@ -71,7 +71,7 @@ fn why_pods_stay(observed: &Observed) -> String {
     }
 }
 
-/// Whether the removal of a member is still wanted, or must stay known until its pod is gone.
+/// Whether the removal of a member is still wanted, or must stay known until the member's pod is gone.
 pub(super) fn is_evicting(observed: &Observed, evictions: &[Eviction], member: MemberId) -> bool {
     let mut leaving = observed.target.members..observed.target.pods;
     evictions.iter().any(|eviction| eviction.request.member == member)
@@ -82,7 +82,7 @@ pub(super) fn is_evicting(observed: &Observed, evictions: &[Eviction], member: M
 pub(super) fn evictions(observed: &Observed) -> Option<Vec<Eviction>> {
     let config = &observed.next_config()?;
     let own = (observed.target.members..observed.target.pods)
-        .filter_map(|ordinal| stranded(observed, config, ordinal));
+        .filter_map(|ordinal| evict_if_unready(observed, config, ordinal));
     let mut all: Vec<Eviction> = own.chain(retired_sources(observed)).collect();
 
     // A StatefulSet stops its last pod first.
@@ -91,8 +91,8 @@ pub(super) fn evictions(observed: &Observed) -> Option<Vec<Eviction>> {
     Some(all)
 }
 
-/// Returns a member of this Etcd that isn't wanted any more, if its pod is missing or not ready.
-pub(super) fn stranded(observed: &Observed, config: &Config, ordinal: u32) -> Option<Eviction> {
+/// Returns the eviction of an unwanted member of this Etcd whose pod is missing or not ready.
+pub(super) fn evict_if_unready(observed: &Observed, config: &Config, ordinal: u32) -> Option<Eviction> {
     let pod = observed.pod(ordinal);
     let name = observed.etcd.member(ordinal);
     if pod.is_some_and(|pod| pod.is_ready || observed.is_outside(pod)) {
@@ -122,15 +122,13 @@ fn retired_sources(observed: &Observed) -> Vec<Eviction> {
     retired.collect()
 }
 
-/// Has the first of these members removed by one that remains.
+/// Asks a remaining member to carry out the first eviction.
 fn evict(observed: &Observed, draft: &mut Draft, evictions: &[Eviction]) -> Progress {
     let able = || observed.pods.iter().filter(|pod| pod.proves_quorum() && !observed.is_to_leave(pod));
     for Eviction { request, .. } in evictions {
         let Some(pod) = able().find(|pod| pod.eviction_requested == Some(request.member)) else { continue };
-        let eviction = pod.report().and_then(|report| report.eviction.as_ref());
-        let waiting = eviction.filter(|eviction| eviction.member == request.member);
-        let waiting = waiting.and_then(|eviction| eviction.waiting.clone());
-        let why = waiting.unwrap_or_else(|| format!("{} is being removed", request.name));
+        let why = explain_eviction_wait(pod, request.member)
+            .unwrap_or_else(|| format!("{} is being removed", request.name));
         return Progress::Waits(format!("{}: {why}", pod.name));
     }
 
@@ -159,48 +157,53 @@ fn evict(observed: &Observed, draft: &mut Draft, evictions: &[Eviction]) -> Prog
     draft.propose(Mechanism::Departure, proposal, message)
 }
 
+/// Returns what a pod's agent waits for before it removes a member.
+fn explain_eviction_wait(pod: &Pod, member: MemberId) -> Option<String> {
+    let eviction = pod.report()?.eviction.as_ref()?;
+    if eviction.member == member { eviction.waiting.clone() } else { None }
+}
+
 /// Why no member can be asked to leave now.
-pub(super) struct Blocked<'a> {
+pub(super) struct BlockedDeparture<'a> {
     /// Who waits for what.
     pub(super) why: String,
-    /// The pod that waits, if it is one.
+    /// The pod that waits, if the cause is one pod.
     pub(super) pod: Option<&'a Pod>,
 }
 
-/// Chooses the next of these members to be asked to leave: those that are out already and learners first, the leader last.
-pub(super) fn next_to_leave<'a>(staying: &[&'a Pod]) -> Result<(&'a Pod, RemovalRequest), Blocked<'a>> {
+/// Chooses the member that is asked to leave next: removed members and learners first, the leader last.
+pub(super) fn next_to_leave<'a>(
+    staying: &[&'a Pod],
+) -> Result<(&'a Pod, RemovalRequest), BlockedDeparture<'a>> {
     if let Some(leaving) = staying.iter().find(|pod| pod.is_leaving()) {
-        // A member that leaves ends its etcd.
+        // A member that leaves stops its etcd.
         let is_expected =
             matches!(leaving.wait_reason(), Some(WaitReason::EtcdCrashLooping | WaitReason::Removed));
         let why = match leaving.waits_for() {
             Some(why) if !is_expected => why,
             _ => format!("{} is leaving", leaving.name),
         };
-        return Err(Blocked { why, pod: Some(leaving) });
+        return Err(BlockedDeparture { why, pod: Some(leaving) });
     }
 
     let with_id = staying.iter().filter_map(|pod| Some((*pod, pod.report()?.held_id()?)));
-    // Members without a vote first, and those on deleted PVCs; then by ordinal from the last, the leader at the end.
-    let rank = |pod: &Pod| {
-        (
-            pod.is_unlisted() || !has_vote(pod),
-            pod.has_deleted_claim(),
-            pod.role() != Some(Role::Leader),
-            pod.ordinal,
-        )
-    };
-
-    let Some((pod, member)) = with_id.max_by_key(|(pod, _)| rank(pod)) else {
+    let Some((pod, member)) = with_id.max_by_key(|(pod, _)| rank_for_departure(pod)) else {
         let waiting = staying.iter().copied().find(|pod| pod.waits_for().is_some());
         let why = waiting.and_then(Pod::waits_for);
         let why = why.unwrap_or_else(|| "no member has reported its id yet".to_owned());
-        return Err(Blocked { why, pod: waiting });
+        return Err(BlockedDeparture { why, pod: waiting });
     };
     Ok((pod, RemovalRequest { member }))
 }
 
-/// Whether a member may vote. One that was only added, and for which etcd never wrote a log, is a learner.
+/// The highest rank leaves first: members without a vote, then members on deleted PVCs, then followers from the last ordinal.
+fn rank_for_departure(pod: &Pod) -> impl Ord + use<> {
+    let has_no_vote = pod.is_unlisted() || !has_vote(pod);
+    let is_follower = pod.role() != Some(Role::Leader);
+    (has_no_vote, pod.has_deleted_claim(), is_follower, pod.ordinal)
+}
+
+/// Whether a member may vote. A member that was only added, and for which etcd never wrote a WAL, is a learner.
 fn has_vote(pod: &Pod) -> bool {
     let Some(report) = pod.report() else { return true };
     let is_listed_as_learner =

@@ -1,5 +1,5 @@
-//! Volumes that have to grow: one claim at a time, and the leader's last, so that a driver that fails harms one member. A volume
-//! grows while its member serves, so the cluster needn't be healthy: a full disk may be what it suffers from.
+//! Expands volumes: one PVC at a time, and the leader's last, so that a failing driver harms only one member. A volume
+//! grows while its member serves, so the cluster needn't be healthy: a full disk may be the very problem.
 
 use jiff::SignedDuration;
 
@@ -9,17 +9,17 @@ use crate::controller::problem::ProblemCode;
 use crate::etcd::checks::Quantity;
 use crate::member::Role;
 
-/// How long others wait for a volume whose node has still to grow it: the node may be down.
-const HOLDS_UP: SignedDuration = SignedDuration::from_mins(10);
+/// How long other volumes wait for a volume whose node has yet to expand it. The node may be down.
+const NODE_EXPANSION_TIMEOUT: SignedDuration = SignedDuration::from_mins(10);
 
-/// Which volumes grow next. Empty if each has the wanted size, or more.
+/// Which volumes grow next. Empty if each volume has at least the wanted size.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(in crate::controller) struct GrowthPlan<'a> {
-    /// Which volume is growing, and what hinders it. The others wait for it.
+    /// Which volume is growing, and what hinders the growth. The other volumes wait meanwhile.
     pub(in crate::controller) waits: Option<String>,
-    /// This pod's claim requests the wanted size next.
+    /// The PVC that requests the wanted size next, with its pod.
     pub(in crate::controller) next: Option<(&'a Pod, &'a Claim)>,
-    /// So do these again, for which the API server has rejected it: why.
+    /// The PVCs whose request the API server has rejected, each with the error. These requests are repeated.
     pub(in crate::controller) rejected: Vec<(&'a Pod, &'a Claim, String)>,
 }
 
@@ -29,7 +29,7 @@ pub(in crate::controller) fn growth(observed: &Observed) -> GrowthPlan<'_> {
         return GrowthPlan::default();
     };
 
-    // One that is large enough is left alone, whatever its claim requests.
+    // A volume that is large enough is left alone, whatever its PVC requests.
     let staying = observed.pods.iter().filter(|pod| !observed.is_to_leave(pod));
     let too_small = staying.filter(|pod| observed.claim_to_replace(&pod.name).is_none()).filter_map(|pod| {
         let claim = pod.claim.as_ref().filter(|claim| !claim.is_deleted)?;
@@ -39,18 +39,13 @@ pub(in crate::controller) fn growth(observed: &Observed) -> GrowthPlan<'_> {
     // A request that was too large for the storage is corrected, too.
     let (requested, wrong): (Vec<_>, Vec<_>) =
         too_small.partition(|(_, claim)| claim.requested() == Some(wanted));
-    let holds_up = |pod: &Pod, claim: &Claim| {
-        if observed.is_stranded(pod) || pod.has_failing_disk() {
-            return false;
-        }
-        let since = claim.awaits_node.unwrap_or(observed.now);
-        claim.fault.is_some() || observed.now.duration_since(since) < HOLDS_UP
-    };
 
-    let waits = requested.iter().find(|(pod, claim)| holds_up(pod, claim)).map(|(pod, claim)| {
-        let why = claim.fault.as_ref().map(|fault| format!(": {fault}")).unwrap_or_default();
-        format!("the volume of {} grows to {}{why}", pod.name, claim.requested)
-    });
+    let waits =
+        requested.iter().find(|(pod, claim)| holds_up_others(observed, pod, claim)).map(|(pod, claim)| {
+            let why = claim.fault.as_ref().map(|fault| format!(": {fault}")).unwrap_or_default();
+            format!("the volume of {} grows to {}{why}", pod.name, claim.requested)
+        });
+
     let rejection = |pod: &Pod| observed.failure(ProblemCode::GrowVolume(pod.ordinal)).cloned();
     let rank =
         |pod: &Pod, claim: &Claim| (!claim.is_growing(), pod.role() == Some(Role::Leader), pod.ordinal);
@@ -60,7 +55,16 @@ pub(in crate::controller) fn growth(observed: &Observed) -> GrowthPlan<'_> {
     GrowthPlan { waits, next, rejected }
 }
 
-/// It hinders nothing else, and nothing else hinders it.
+/// Whether the other volumes must wait for a volume that is growing.
+fn holds_up_others(observed: &Observed, pod: &Pod, claim: &Claim) -> bool {
+    if observed.is_stranded(pod) || pod.has_failing_disk() {
+        return false;
+    }
+    let since = claim.awaits_node.unwrap_or(observed.now);
+    claim.fault.is_some() || observed.now.duration_since(since) < NODE_EXPANSION_TIMEOUT
+}
+
+/// Requests the next expansion. Growth neither waits for another mechanism nor delays one.
 pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     let GrowthPlan { waits, next, rejected } = growth(observed);
     let size = observed.target.storage_capacity.as_text();

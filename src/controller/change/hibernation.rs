@@ -1,4 +1,4 @@
-//! A hibernation stops all members at once, and they keep their votes. So they run until the gate grants it.
+//! Hibernation stops all members at once, and the members keep their votes. So the members run until the gate grants the stop.
 
 use super::objects::stopped_set;
 use super::snapshot_first::awaited_snapshot;
@@ -6,7 +6,7 @@ use crate::controller::observe::membership::other_voters;
 use crate::controller::observe::{Derived, Observed};
 use crate::controller::plan::{Cost, Draft, Mechanism, Priority, Progress, Proposal, Write};
 
-/// Keeps the members as they are. Those that were asked to leave still do.
+/// Keeps the number of members until the stop is granted. Members that were asked to leave still leave.
 pub(super) fn shape(observed: &mut Derived) {
     if let Some(pods) = observed.pods_to_stop() {
         let remaining = observed.config().map(|config| config.remaining());
@@ -27,7 +27,7 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
     draft.propose(Mechanism::Hibernation, propose_stop(observed, write), "the members stop".to_owned())
 }
 
-/// Proposes a write that stops all members. That costs nothing if the cluster is theirs alone, or may lose its quorum.
+/// Proposes a write that stops all members. The stop costs nothing if the cluster has no other voters, or may lose its quorum.
 pub(super) fn propose_stop(observed: &Derived, write: Write) -> Proposal {
     let is_shared = observed.is_joining() || !other_voters(observed).is_empty();
     let cost = if is_shared && !observed.etcd.allows_quorum_loss() { Cost::AllVoters } else { Cost::Nothing };

@@ -1,6 +1,6 @@
-//! The image that stays although the spec names a later one: etcd 3.7 ends at once on a log that holds what 3.5 wrote, no
-//! image goes back, and a cluster of one would be lost. Any other minor waits for a full snapshot, and an earlier one also for
-//! etcd's downgrade.
+//! Keeps the present image although the spec names another. etcd 3.7 exits at once on a WAL with entries of 3.5, and the
+//! image can't be changed back, so a cluster of one would be lost. Any other minor version waits for a full snapshot, and an
+//! earlier version also waits for etcd's downgrade.
 
 use super::snapshot_first::{awaited_snapshot, unreadable_log};
 use crate::controller::observe::{Derived, Observed};
@@ -11,11 +11,11 @@ use crate::etcd::operation::{Stage, State};
 /// The kind of operation.
 pub(in crate::controller) const DOWNGRADE: &str = "downgrade";
 
-/// Returns the earlier minor that the spec wants, while the pod template has the later one.
+/// Returns the earlier minor version that the spec wants, while the pod template has the later version.
 pub(in crate::controller) fn downgrade_target(observed: &Derived) -> Option<Minor> {
     let before = Minor::of_image(observed.present_image()?)?;
     let after = Minor::of_image(observed.wanted_image()?)?;
-    // While a voter has the earlier minor, so has the cluster: an update is only taken back.
+    // While a voter has the earlier version, so has the cluster: the spec only reverts an update.
     let is_there = observed.pods.iter().any(|pod| pod.proves_quorum() && pod.minor() == Some(after));
     (observed.etcd.spec.etcd.allow_downgrade && before.can_go_back_to(after) && !is_there).then_some(after)
 }
@@ -29,19 +29,17 @@ pub(super) fn next(observed: &Observed) -> Progress {
     why_image_stays(observed).unwrap_or(Progress::Done)
 }
 
-/// Says why the present image stays: until every member reports that the wanted etcd can read its log, and a full snapshot is taken.
+/// Says why the present image stays: until every member reports that the wanted etcd can read its WAL, and a full snapshot is taken.
 fn why_image_stays(observed: &Derived) -> Option<Progress> {
     let current = observed.present_image()?;
     let before = Minor::of_image(current)?;
     let after = Minor::of_image(observed.wanted_image()?).filter(|after| *after != before)?;
-    let stays = |progress: fn(String) -> Progress, why: String| {
-        Some(progress(format!("{why}; until then {current} stays")))
-    };
+    let stays = |wait: Progress| Some(wait.followed_by(&format!("; until then {current} stays")));
 
     if observed.has_members
         && let Some(why) = unreadable_log(observed, before, after)
     {
-        return stays(Progress::Waits, why);
+        return stays(Progress::Waits(why));
     }
 
     if observed.has_members && downgrade_target(observed).is_some() {
@@ -49,14 +47,14 @@ fn why_image_stays(observed: &Derived) -> Option<Progress> {
         match observed.etcd.status.latest_operation(DOWNGRADE) {
             Some(last) if last.is_active() && last.is_at(&[Stage::Replace]) => {}
             Some(last) if last.is_active() => {
-                return stays(Progress::Waits, format!("{title}: {}", last.message));
+                return stays(Progress::Waits(format!("{title}: {}", last.message)));
             }
             Some(last) if !last.is(State::Succeeded) => {
-                return stays(Progress::Stalled, format!("{title}: {}", last.message));
+                return stays(Progress::Stalled(format!("{title}: {}", last.message)));
             }
-            _ => return stays(Progress::Waits, format!("{title} is about to begin")),
+            _ => return stays(Progress::Waits(format!("{title} is about to begin"))),
         }
     }
 
-    stays(Progress::Waits, awaited_snapshot(observed)?)
+    stays(Progress::Waits(awaited_snapshot(observed)?))
 }

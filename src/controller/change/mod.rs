@@ -1,14 +1,5 @@
-//! The mechanisms that change a cluster, each in a module of its name. `shape` says what the objects are to be for now. `next` adds
-//! writes and proposals to the plan, and returns how far the mechanism is. [`Mechanism`] describes them.
-//!
-//! | further file | what is in it |
-//! |---|---|
-//! | `adoption` | which objects of an earlier Etcd of this name become this one's |
-//! | `size` | how many pods are needed while members leave |
-//! | `needed_claims` | which PVCs are protected while the API server can't read Etcds |
-//! | `record` | which cluster is recorded as the Etcd's |
-//! | `restart` | which pod restarts next, and what that costs |
-//! | `revocation` | which requests to members are of no use any more |
+//! The mechanisms that change a cluster, each in a module of its name. A mechanism's `shape` adjusts the target from which the
+//! objects are rendered. Its `next` adds writes and proposals to the plan, and returns its progress. [`Mechanism`] describes each mechanism.
 
 pub(super) mod adoption;
 pub(super) mod autoscaling;
@@ -44,7 +35,7 @@ use strum::IntoEnumIterator as _;
 use super::observe::{Derived, Observed};
 use super::plan::{Draft, Mechanism, Plan, Progress};
 
-/// Works out the target, and renders it. Each step builds on the earlier ones.
+/// Computes the target, and renders the objects. Each step builds on the earlier steps.
 pub(super) fn shape(mut derived: Derived) -> Observed {
     operation::shape(&mut derived);
     autoscaling::shape(&mut derived);
@@ -58,12 +49,13 @@ pub(super) fn shape(mut derived: Derived) -> Observed {
 
     let mut rendered = objects::render(&derived, &derived.target);
     let mut upgrade = derived.etcd.status.upgrade.clone();
-    let mut pending = template::Pending::default();
+    let mut pending = template::PendingTemplate::default();
     if let Ok(all) = &mut rendered {
-        // These two hold back a part of what is rendered.
+        // An upgrade and a refused template each hold back a part of the rendered objects.
         upgrade = upgrade::shape(&derived, all);
         pending = template::shape(&derived, all).unwrap_or_default();
     }
+
     Observed {
         derived,
         security,
@@ -75,17 +67,17 @@ pub(super) fn shape(mut derived: Derived) -> Observed {
 }
 
 /// When a mechanism decides, and by which function.
-enum Step {
-    /// It may propose a disruption, or provides what one needs.
+enum Decider {
+    /// The mechanism may propose a disruption, or provides what a disruption needs.
     BeforeGate(fn(&Observed, &mut Draft) -> Progress),
-    /// It knows what was granted, and can't propose.
+    /// The mechanism knows what the gate has granted, and can't propose.
     AfterGate(fn(&Observed, &mut Plan) -> Progress),
 }
 
-fn step(mechanism: Mechanism) -> Step {
-    use Step::{AfterGate, BeforeGate};
+fn decider(mechanism: Mechanism) -> Decider {
+    use Decider::{AfterGate, BeforeGate};
     match mechanism {
-        // It has a plan of its own.
+        // A takeover has a plan of its own.
         Mechanism::Takeover => BeforeGate(|_, _| Progress::Done),
         Mechanism::Secrets => BeforeGate(|observed, draft| secrets::next(observed, draft)),
         Mechanism::Rescue => AfterGate(|observed, plan| operation::rescue(observed, plan)),
@@ -115,18 +107,16 @@ fn step(mechanism: Mechanism) -> Step {
 
 /// Lets each mechanism decide what is next, and the gate grant one proposal.
 pub(super) fn plan(observed: &Observed) -> Plan {
-    // During a deletion, operations have to end, and members need valid certificates to leave.
-    let acts = |mechanism: &Mechanism| {
-        !observed.etcd.is_terminating
-            || matches!(mechanism, Mechanism::Secrets | Mechanism::Operation | Mechanism::Deletion)
-    };
+    let acts = |mechanism: &Mechanism| !observed.etcd.is_terminating || acts_during_deletion(*mechanism);
+
     let mut draft = Draft::new(observed);
     for mechanism in Mechanism::iter().filter(acts) {
-        if let Step::BeforeGate(next) = step(mechanism) {
+        if let Decider::BeforeGate(next) = decider(mechanism) {
             let progress = next(observed, &mut draft);
             draft.note(mechanism, progress);
         }
     }
+
     operation::advance(observed, &mut draft);
     revocation::revoke_snapshot_requests(observed, &mut draft);
     if !observed.etcd.is_terminating {
@@ -135,10 +125,15 @@ pub(super) fn plan(observed: &Observed) -> Plan {
 
     let mut plan = draft.pass_gate(observed);
     for mechanism in Mechanism::iter().filter(acts) {
-        if let Step::AfterGate(next) = step(mechanism) {
+        if let Decider::AfterGate(next) = decider(mechanism) {
             let progress = next(observed, &mut plan);
             plan.note(mechanism, progress);
         }
     }
     plan
+}
+
+/// During a deletion, operations have to end, and members need valid certificates to leave.
+const fn acts_during_deletion(mechanism: Mechanism) -> bool {
+    matches!(mechanism, Mechanism::Secrets | Mechanism::Operation | Mechanism::Deletion)
 }

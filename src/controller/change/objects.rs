@@ -1,4 +1,4 @@
-//! The objects of an Etcd: which of them have to be applied.
+//! Decides which objects of an Etcd have to be applied.
 
 use serde_json::{Value, json};
 
@@ -24,6 +24,7 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
         let name = ClusterRecord::name(&observed.etcd.name);
         problems.push(Problem::new(ProblemCode::Record, format!("ConfigMap {name}: {why}")));
     }
+
     if let Some(problem) = problems.iter().find(|problem| problem.code.hinders_others()) {
         plan.lack(Need::Template, Some(&problem.message));
     }
@@ -34,17 +35,20 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     if held.is_some() {
         plan.lack(Need::Template, None);
     }
+
     plan.problems.append(&mut problems);
     let hindering = plan.problems.iter().find(|problem| problem.code.hinders_others());
     let problem = hindering.map(|problem| problem.message.clone());
     plan.is_applied = writes.is_empty() && problem.is_none() && held.is_none() && observed.refusal.is_none();
+
     for write in writes {
         match need_of(observed, &write) {
             Some(need) => plan.provide(observed, need, [write]),
             None => plan.write([write]),
         }
     }
-    // An Etcd that hibernates has used the permission. It must not find it again when it wakes up.
+
+    // A hibernated Etcd has used the permission to lose its quorum. The permission must be gone when the Etcd wakes up.
     let is_hibernated =
         observed.target.pods == 0 && observed.succession().is_none() && observed.pods.is_empty();
     if is_hibernated && observed.etcd.allows_quorum_loss() {
@@ -123,8 +127,8 @@ pub(super) fn render(observed: &Derived, target: &Target) -> Result<Vec<Rendered
     let last = observed.last_set();
     let Some(live) = last.as_deref() else { return rendered(target) };
 
-    // The backup that a cluster has begun with, and a source whose members have left, are of no use any more. That alone is no
-    // reason to restart the members: they keep the access until they change for another reason.
+    // Access to the restored backup, and to a source whose members have left, is of no use any more. Removing the access is no
+    // reason to restart the members, so the pods keep it until they change for another reason.
     let present = Target {
         restores: target.restores || (can_restore(live) && all_can_restore(observed)),
         source_endpoints: if target.source_endpoints.is_some() { source_endpoints(live) } else { None },
@@ -141,7 +145,7 @@ pub(super) fn render(observed: &Derived, target: &Target) -> Result<Vec<Rendered
     rendered(target)
 }
 
-/// Whether there are to be pods, and none would have to restart for access to the backup.
+/// Whether pods are wanted, and no pod would have to restart for access to the backup.
 fn all_can_restore(observed: &Derived) -> bool {
     let mut outdated = observed.pods.iter().filter_map(|pod| pod.outdated.as_ref());
     observed.target.pods > 0 && outdated.all(|pod| can_restore(&json!({"spec": {"template": pod}})))
@@ -152,8 +156,8 @@ fn has_same_pods(wanted: &Value, live: &Value) -> bool {
     annotation(at(wanted, "spec.template"), POD_HASH) == annotation(at(live, "spec.template"), POD_HASH)
 }
 
-/// Returns a write for each selected object that isn't as rendered. Creates no pods while another owner's object has a name that the
-/// members need: they would be led wherever that object leads. Nor before their Secrets are issued.
+/// Returns a write for each selected object that isn't as rendered. Creates no pods before their Secrets are issued, or while
+/// another owner's object has a name that the members need: that object could misdirect the members.
 pub(super) fn apply(
     observed: &Observed,
     is_selected: impl Fn(&Rendered) -> bool,
@@ -164,7 +168,7 @@ pub(super) fn apply(
     for wanted in observed.rendered.iter().flatten().filter(|wanted| is_selected(wanted)) {
         match observed.object(wanted.kind, &wanted.name) {
             Some(live) if !observed.owns(live) => problems.push(explain_foreign_object(observed, live)),
-            // The budget keeps its hold on evictions, which only the gate changes.
+            // The PodDisruptionBudget keeps its hold on evictions, which only the gate changes.
             Some(live) if wanted.kind == Kind::PodDisruptionBudget => {
                 let mut budget = wanted.clone();
                 Hold::from_budget(&live.object).apply(&mut budget, observed.target.pods);

@@ -1,4 +1,4 @@
-//! The record of the Etcd's cluster: when it is created, and when it is replaced.
+//! Decides which cluster is recorded as the Etcd's, and when the record is created or replaced.
 
 use std::collections::BTreeSet;
 
@@ -15,10 +15,10 @@ use crate::etcd::{FormerCluster, OwnedStatus};
 use crate::member::succession::write_former;
 use crate::member::{ClusterId, ClusterRecord, FORMER_CLUSTERS};
 
-/// So many former clusters are remembered after their data was discarded: a volume that wasn't mounted may still have some.
+/// How many former clusters are remembered after their data was discarded. A volume that wasn't mounted may still have such data.
 const DISCARDED_MAX: usize = 20;
 
-/// Returns the next write of the record. It is immutable, so it is replaced in two steps.
+/// Returns the next write of the record. The record is immutable, so a replacement takes two steps.
 pub(super) fn record_write(observed: &Observed) -> Option<Write> {
     let Some(new) = observed.succession().and_then(Succession::cluster_to_record) else {
         return cluster_to_record(observed).map(Write::RecordCluster);
@@ -30,7 +30,7 @@ pub(super) fn record_write(observed: &Observed) -> Option<Write> {
         return Some(Write::Apply { kind, name, uid: None, object: record_object(&observed.etcd, new) });
     };
 
-    // Only the status knows this cluster afterwards.
+    // After the deletion, only the status knows the former cluster.
     is_former(&observed.etcd, observed.cluster()?).then(|| Write::delete(object))
 }
 
@@ -95,7 +95,7 @@ fn forget_oldest_discarded(all: &mut Vec<FormerCluster>) {
     });
 }
 
-/// Returns the cluster that is to be recorded: once a quorum of it, the completed join, or a copy of it is proved.
+/// Returns the cluster to record, once the reports prove a quorum, a complete join, or a copied volume.
 fn cluster_to_record(observed: &Observed) -> Option<ClusterId> {
     if observed.record.is_some() {
         return None;
@@ -110,7 +110,7 @@ fn cluster_to_record(observed: &Observed) -> Option<ClusterId> {
     }
 
     let ids: BTreeSet<ClusterId> = observed.reports().flat_map(clusters).collect();
-    // A deleted record returns without a quorum, since `restore` and `recover` need it.
+    // A deleted record is written again without a quorum, since `restore` and `recover` need the record.
     if let Some(last) = observed.recall_cluster()
         && !is_former(&observed.etcd, last)
         && ids.iter().all(|id| *id == last)
@@ -124,7 +124,7 @@ fn cluster_to_record(observed: &Observed) -> Option<ClusterId> {
             && pod.report().is_some_and(|report| !report.members.is_empty() && report.cluster.is_some())
     });
 
-    // A copy never runs. With its record, it can be recovered as a cluster of its own.
+    // A copied cluster never runs. With a record, the copy can be recovered as a cluster of its own.
     let is_copy = observed.pods.iter().any(|pod| pod.stamp.copied_from.is_some());
     let is_proved = has_quorum || is_copy;
     if is_proved && ids.len() == 1 { ids.first().copied() } else { None }

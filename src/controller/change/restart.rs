@@ -1,4 +1,4 @@
-//! Which pod restarts next, and what that costs the cluster: for rollouts, restarts on request, and repairs during a deletion.
+//! Decides which pod restarts next, and what the restart costs the cluster. Rollouts, requested restarts and deletions use this.
 
 use super::snapshot_first::awaited_snapshot;
 use super::tls::failed_handshake;
@@ -7,9 +7,9 @@ use crate::controller::observe::{Derived, Observed, Pod};
 use crate::controller::plan::{Cost, Priority, Progress, Proposal, Write};
 use crate::controller::safeguard::Safeguard;
 use crate::etcd::Minor;
-use crate::member::{Role, Volume};
+use crate::member::{Listed, Role, Volume};
 
-/// Checks that a pod which is deleted now would be created again, and that no other one is being replaced.
+/// Checks that a pod which is deleted now would be created again, and that no other pod is being replaced.
 pub(super) fn check_replaceable(observed: &Observed) -> Result<(), Progress> {
     if observed.namespace_ends {
         return Err(Progress::Waits(
@@ -20,7 +20,7 @@ pub(super) fn check_replaceable(observed: &Observed) -> Result<(), Progress> {
         return Err(Progress::Waits(format!("{} is being replaced", observed.etcd.pod_name(ordinal))));
     }
 
-    // A pod on a lost node never ends. The gate counts its member as absent.
+    // A pod on a lost node never terminates. The gate counts the pod's member as absent.
     let will_end = |pod: &&Pod| observed.lost_node(pod).is_none() || !Safeguard::SkipLostPods.is_on();
     if let Some(pod) = observed.pods.iter().filter(will_end).find(|pod| pod.is_terminating) {
         return Err(Progress::Waits(format!("{} is being replaced", pod.name)));
@@ -28,7 +28,7 @@ pub(super) fn check_replaceable(observed: &Observed) -> Result<(), Progress> {
     Ok(())
 }
 
-/// Chooses the next of these pods: one that is down already, since the restart may be what it needs; the leader last.
+/// Chooses the pod that restarts next. A pod that is down comes first, since a restart may repair it. The leader comes last.
 pub(super) fn next_pod<'a>(observed: &Observed, pods: &[&'a Pod]) -> Result<&'a Pod, Progress> {
     // A pod on a lost node would never end.
     let pods = || pods.iter().copied().filter(|pod| observed.lost_node(pod).is_none());
@@ -59,7 +59,7 @@ pub(super) fn next_pod<'a>(observed: &Observed, pods: &[&'a Pod]) -> Result<&'a 
     next.ok_or_else(|| Progress::Waits("the remaining pods are on nodes that don't answer".to_owned()))
 }
 
-/// Proposes to restart or resize a pod. `priority` applies if its member is healthy.
+/// Proposes to restart or resize a pod. `priority` applies if the pod's member is healthy.
 pub(super) fn propose(observed: &Derived, pod: &Pod, write: Write, priority: Priority) -> Proposal {
     if is_no_member(observed, pod) || can_restart_at_no_cost(observed, pod) {
         return Proposal::new(write, Cost::Nothing, Priority::Repair);
@@ -76,7 +76,7 @@ pub(super) fn propose(observed: &Derived, pod: &Pod, write: Write, priority: Pri
     proposal
 }
 
-/// Whether only the links of this member are broken. A new pod may repair them, and the others are a quorum meanwhile.
+/// Whether only the links of this member are broken. A new pod may repair the links, and the other members are a quorum meanwhile.
 fn is_cut_off(observed: &Derived, pod: &Pod) -> bool {
     let Some(report) = pod.report() else { return false };
     let links = observed.broken_links();
@@ -87,45 +87,43 @@ fn is_cut_off(observed: &Derived, pod: &Pod) -> bool {
     is_isolated || reaches_no_other(observed, pod)
 }
 
-/// Whether a member serves, but its agent reaches none of several others, which another agent finds healthy. The fault is then in
-/// its own pod, so its report must not keep that pod from being replaced.
+/// Whether a member serves, but reaches none of several other members that another agent finds healthy. The fault is then in
+/// the member's own pod, so the member's report must not keep the pod from being replaced.
 fn reaches_no_other(observed: &Derived, pod: &Pod) -> bool {
     let Some(report) = pod.report() else { return false };
-    let others = || report.members.iter().filter(|member| Some(member.id) != report.id);
-    let finds_all_healthy = |witness: &Pod| {
-        let members = witness.report().map_or(&[][..], |report| &report.members);
-        witness.proves_quorum()
-            && others().all(|other| members.iter().any(|member| member.id == other.id && !member.unhealthy))
-    };
+    let others: Vec<&Listed> = report.members.iter().filter(|member| Some(member.id) != report.id).collect();
 
     pod.proves_quorum()
-        && others().count() > 1
-        && others().all(|member| member.unhealthy)
-        && observed.pods.iter().any(finds_all_healthy)
+        && others.len() > 1
+        && others.iter().all(|member| member.unhealthy)
+        && observed.pods.iter().any(|witness| finds_all_healthy(witness, &others))
 }
 
-/// Whether a pod doesn't run; or runs no etcd, and the present spec isn't to blame; or has no quorum to lose.
-pub(super) fn can_restart_at_no_cost(observed: &Derived, pod: &Pod) -> bool {
-    // A pod that is as the spec wants it, and isn't ready, may show that the spec is wrong.
-    let is_unready = |pod: &Pod| {
-        observed.is_current(pod)
-            && !pod.is_ready
-            && observed.lost_node(pod).is_none()
-            && !pod.has_unusable_volume()
-    };
+fn finds_all_healthy(witness: &Pod, members: &[&Listed]) -> bool {
+    let Some(report) = witness.report() else { return false };
+    let is_healthy = |id| report.members.iter().any(|listed| listed.id == id && !listed.unhealthy);
+    witness.proves_quorum() && members.iter().all(|member| is_healthy(member.id))
+}
 
-    let spec_may_be_wrong = || observed.pods.iter().any(is_unready);
+/// Whether a restart costs no vote: the pod doesn't run, or runs no etcd for a fault of its own, or the cluster has no quorum to lose.
+pub(super) fn can_restart_at_no_cost(observed: &Derived, pod: &Pod) -> bool {
     if !pod.is_running {
         return true;
     }
 
     let has_own_fault =
-        pod.runs_no_etcd() && !spec_may_be_wrong() && explain_skipped_minor(observed).is_none();
+        pod.runs_no_etcd() && !may_spec_be_wrong(observed) && explain_skipped_minor(observed).is_none();
     has_own_fault || may_restore_quorum(observed, pod)
 }
 
-/// Whether the cluster has no quorum to lose, and the present template may be the correction. etcd must start with it, and another
-/// minor corrects nothing.
+/// Whether a pod of the present template isn't ready, and neither its node nor its volume explains that.
+fn may_spec_be_wrong(observed: &Derived) -> bool {
+    let mut unready = observed.pods.iter().filter(|pod| observed.is_current(pod) && !pod.is_ready);
+    unready.any(|pod| observed.lost_node(pod).is_none() && !pod.has_unusable_volume())
+}
+
+/// Whether the cluster has no quorum to lose, and the present template may be the correction. etcd must start with the template,
+/// and another minor version corrects nothing.
 fn may_restore_quorum(observed: &Derived, pod: &Pod) -> bool {
     let is_waiting = |pod: &Pod| !pod.is_ready && pod.wait_reason().is_some();
     let has_data = pod.report().is_some_and(|report| matches!(report.volume, Volume::Data { .. }));
@@ -146,12 +144,12 @@ fn may_restore_quorum(observed: &Derived, pod: &Pod) -> bool {
     image_fits && Safeguard::RepairWithoutQuorum.is_on()
 }
 
-/// Whether a pod isn't ready, and may restart if it is the only such one.
+/// Whether a pod isn't ready, and may restart if all other members are healthy.
 pub(super) fn needs_repair(observed: &Derived, pod: &Pod) -> bool {
     !pod.is_ready && pod.role() != Some(Role::Learner) && explain_skipped_minor(observed).is_none()
 }
 
-/// Whether a pod has no member. One that holds a bootstrap permit is about to have one.
+/// Whether a pod has no member. A pod that holds a bootstrap permit is about to have a member.
 fn is_no_member(observed: &Derived, pod: &Pod) -> bool {
     if observed.record.is_none() && pod.permit.is_some() {
         return false;
@@ -159,7 +157,7 @@ fn is_no_member(observed: &Derived, pod: &Pod) -> bool {
     pod.report().is_some_and(|report| report.id.is_none()) && !observed.lists(pod)
 }
 
-/// Names a member that runs an etcd from which the wanted image is more than one minor away: etcd supports no more.
+/// Names a member whose etcd is more than one minor version away from the wanted image. etcd doesn't support such a step.
 fn explain_skipped_minor(observed: &Derived) -> Option<String> {
     let image = observed.wanted_image()?;
     let wanted = Minor::of_image(image)?;

@@ -1,4 +1,4 @@
-//! A change is complete once every member has a pod, and has started in it.
+//! Waits for the members to return: a change is complete once every member has a pod, and has started in that pod.
 
 use super::operation::Remedy;
 use super::size::advise_size;
@@ -14,8 +14,9 @@ pub(super) fn next(observed: &Observed) -> Progress {
     let present = observed.pods.len();
     let wanted = observed.target.pods;
     let mut ordinals: Vec<u32> = (0..wanted).collect();
-    ordinals
-        .sort_by_key(|ordinal| observed.pod(*ordinal).map_or(Cause::Pod, |pod| Cause::find(observed, pod)));
+    ordinals.sort_by_key(|ordinal| {
+        observed.pod(*ordinal).map_or(AbsenceCause::Pod, |pod| AbsenceCause::find(observed, pod))
+    });
 
     let absent =
         ordinals.into_iter().filter_map(|ordinal| Some((ordinal, progress_of_member(observed, ordinal)?)));
@@ -40,18 +41,18 @@ pub(super) fn next(observed: &Observed) -> Progress {
     }
 }
 
-/// What keeps a member away. The first one has the remedy that a person should try first.
+/// What keeps a member away, in the order in which a person should try the remedies.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-enum Cause {
+enum AbsenceCause {
     Data,
     /// A corrected spec or more room may help.
     Pod,
     NodeOrDisk,
-    /// It only waits for the other members.
+    /// The member only waits for the other members.
     Others,
 }
 
-impl Cause {
+impl AbsenceCause {
     fn find(observed: &Observed, pod: &Pod) -> Self {
         match pod.wait_reason() {
             Some(WaitReason::RolledBack | WaitReason::DataLost | WaitReason::ForeignData) => Self::Data,
@@ -74,10 +75,10 @@ fn find_remedy(observed: &Observed, ordinal: u32) -> Option<String> {
         return None;
     }
 
-    let is_lost = |pod: &&Pod| Cause::find(observed, pod) == Cause::NodeOrDisk;
+    let is_lost = |pod: &&Pod| AbsenceCause::find(observed, pod) == AbsenceCause::NodeOrDisk;
     let has_data = pod.report().is_some_and(|report| matches!(report.volume, Volume::Data { .. }));
 
-    // A new volume is no larger, so it only helps if the member's own data takes the room.
+    // A new volume is no larger, so a replacement only helps if the member's own data takes the space.
     let frees_room = has_data && pod.usage.lacks_room;
     if !is_lost(&pod) && !frees_room {
         return None;
@@ -91,7 +92,7 @@ fn find_remedy(observed: &Observed, ordinal: u32) -> Option<String> {
         return Some(advise(observed, new_volume, Remedy::Replace(&etcd.member(ordinal))));
     }
 
-    // No member of this Etcd can remove it, so it replaces itself on an empty volume.
+    // No member of this Etcd can remove the member, so the member replaces itself on an empty volume.
     if have_others_a_lasting_quorum(observed) {
         return Some(format!("{new_volume}: {}", command_to_delete(etcd, &pod.name, pod.placement)));
     }
@@ -132,14 +133,15 @@ fn have_others_a_lasting_quorum(observed: &Observed) -> bool {
 
 /// Whether the Etcd has a store, and every member of its cluster reports that its volume has become empty.
 fn needs_backup(observed: &Observed) -> bool {
-    let is_empty = |pod: &Pod| {
-        pod.wait_reason() == Some(WaitReason::DataLost)
-            && pod.report().is_some_and(|report| report.volume == Volume::Empty)
-    };
-    (0..observed.target.pods).all(|ordinal| observed.pod(ordinal).is_some_and(is_empty))
+    (0..observed.target.pods).all(|ordinal| observed.pod(ordinal).is_some_and(has_emptied_volume))
         && observed.etcd.status.other_voters.is_empty()
         && observed.succession().is_none()
         && backup_store(&observed.etcd).is_ok()
+}
+
+fn has_emptied_volume(pod: &Pod) -> bool {
+    pod.wait_reason() == Some(WaitReason::DataLost)
+        && pod.report().is_some_and(|report| report.volume == Volume::Empty)
 }
 
 /// Says how far a member is that hasn't returned.
@@ -159,7 +161,7 @@ pub(super) fn progress_of_member(observed: &Derived, ordinal: u32) -> Option<Pro
         return pod.waits_for().map(Progress::Stalled);
     }
 
-    // A member that has served in this pod has returned, whatever happens to it later.
+    // A member that has served in this pod has returned, whatever happens later.
     let was_away = !observed.etcd.status.is_up_to_date()
         || pod.is_starting()
         || pod.runs_no_etcd()
@@ -167,7 +169,7 @@ pub(super) fn progress_of_member(observed: &Derived, ordinal: u32) -> Option<Pro
         || pod.trouble.is_some()
         || has_lost_quorum(observed);
 
-    // Without a quorum it can't leave, and only its message has the remedy.
+    // Without a quorum the member can't leave, and only the member's own message has the remedy.
     let needs_person = pod.wait_reason() == Some(WaitReason::RolledBack) || observed.is_broken(pod);
     let is_stuck = needs_person && !has_quorum(observed);
     let leaves = observed.is_to_leave(pod) && !is_stuck;
@@ -185,7 +187,11 @@ pub(super) fn progress_of_member(observed: &Derived, ordinal: u32) -> Option<Pro
         )
     );
 
-    let unbound = pod.claim.as_ref().filter(|claim| claim.capacity.is_none() && pod.trouble.is_some());
+    let unbound = if pod.trouble.is_some() {
+        pod.claim.as_ref().filter(|claim| claim.capacity.is_none())
+    } else {
+        None
+    };
     Some(match pod.waits_for() {
         Some(why) if let Some(claim) = unbound => {
             Progress::Stalled(format!("{why}; {}", claim.hint(&observed.etcd.namespace)))

@@ -1,4 +1,4 @@
-//! Requests in the annotations of pods that are of no use any more.
+//! Revokes the requests in pods' annotations that are of no use any more.
 
 use super::departure::{Eviction, evictions, is_evicting};
 use crate::controller::observe::{Observed, Pod};
@@ -8,17 +8,14 @@ use crate::member::MemberId;
 
 /// Revokes the requests that were carried out, or whose member is wanted again.
 pub(super) fn revoke_member_requests(observed: &Observed, plan: &mut Plan) {
-    // Until the objects follow a departure, only its request shows it.
+    // Until the objects reflect a departure, only the request shows that the member has left.
     let is_pending = plan.unmet(&[Need::Template, Need::Configuration]).is_some();
     let evictions = if observed.etcd.is_terminating { None } else { evictions(observed) };
     for pod in &observed.pods {
         let status = &plan.status;
-        let stays = |id: MemberId| {
-            is_pending
-                || status.active_operations().any(|operation| operation.member_id == Some(id.to_string()))
-        };
+        let stays = |id: MemberId| is_pending || is_removed_by_operation(status, id);
 
-        // Each is `None` if the pod has no such request.
+        // Each of the three needs is `None` if the pod has no such request.
         let needs_removal = pod.removal_requested.map(|id| stays(id) || observed.is_to_leave(pod));
         let needs_eviction = pod.eviction_requested.map(|id| {
             can_evict(observed, pod, id) && (stays(id) || may_be_evicting(observed, evictions.as_deref(), id))
@@ -41,7 +38,11 @@ pub(super) fn revoke_member_requests(observed: &Observed, plan: &mut Plan) {
     }
 }
 
-/// Whether a pod can still remove a member, or has done so. Another member takes over from one that has failed.
+fn is_removed_by_operation(status: &OwnedStatus, member: MemberId) -> bool {
+    status.active_operations().any(|operation| operation.member_id == Some(member.to_string()))
+}
+
+/// Whether a pod can still remove a member, or has done so. Another pod takes over from a pod that has failed.
 fn can_evict(observed: &Observed, pod: &Pod, member: MemberId) -> bool {
     let is_itself = observed.member_id(pod.ordinal) == Some(member);
     if is_itself && (!pod.is_running || observed.is_stranded(pod)) {
@@ -59,7 +60,7 @@ fn has_obsolete_comparison(observed: &Observed, pod: &Pod) -> bool {
     pod.comparison_requested.is_some() && observed.comparing_pod().is_none_or(|other| other.uid != pod.uid)
 }
 
-/// Revokes the requests for snapshots that have ended: a backup process that restarts would take them again.
+/// Revokes the requests for snapshots that have ended: a backup process that restarts would repeat the snapshots.
 pub(super) fn revoke_snapshot_requests(observed: &Observed, plan: &mut Plan) {
     for pod in &observed.pods {
         if pod.snapshot_requested.as_ref().is_some_and(|occasion| !is_awaited(&plan.status, occasion)) {
@@ -68,8 +69,8 @@ pub(super) fn revoke_snapshot_requests(observed: &Observed, plan: &mut Plan) {
     }
 }
 
-/// Whether the result of a request with this occasion is still awaited. An earlier release made requests without a record:
-/// they stand while an operation may be behind them.
+/// Whether the result of a request with this occasion is still awaited. An earlier release made requests without a record.
+/// Such a request stands while any operation is active.
 fn is_awaited(status: &OwnedStatus, occasion: &str) -> bool {
     match status.operations.iter().find(|operation| operation.has_requested(occasion)) {
         Some(owner) => owner.is_active(),

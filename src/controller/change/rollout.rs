@@ -1,4 +1,4 @@
-//! Rolling changes: one pod at a time, the leader last, and only while the cluster can do without it.
+//! Rolls out changes: one pod at a time, the leader last, and only while the cluster can do without the pod.
 
 use jiff::Timestamp;
 
@@ -12,7 +12,7 @@ use crate::member::Role;
 
 /// How long it takes, in seconds, until every node has brought a changed Secret into its pods: a kubelet syncs a pod about
 /// once a minute, and reads the Secret from a cache.
-const SECRET_SPREAD: i64 = 180;
+const SECRET_SPREAD_SECONDS: i64 = 180;
 
 pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
     match next_update(observed) {
@@ -21,16 +21,17 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
     }
 }
 
-/// Returns the proposal for the next pod, with its message; or why there is none.
+/// Returns the proposal for the next pod, and its message. The error says why nothing is proposed.
 fn next_update(observed: &Observed) -> Result<(Proposal, String), Progress> {
     let set = &observed.stateful_set().ok_or(Progress::Done)?.object;
     let unseen = "the StatefulSet's last change has not been seen by its controller yet";
     let revision = current_revision(set).ok_or_else(|| Progress::Waits(unseen.to_owned()))?;
 
-    // A pod whose member is to leave isn't replaced before.
+    // A pod whose member is about to leave isn't replaced.
     let staying = observed.pods.iter().filter(|pod| !observed.is_to_leave(pod));
-    let outdated: Vec<&Pod> =
-        staying.filter(|pod| is_due(observed, pod) && reason(observed, pod, revision).is_some()).collect();
+    let outdated: Vec<&Pod> = staying
+        .filter(|pod| is_due(observed, pod) && reason_to_replace(observed, pod, revision).is_some())
+        .collect();
     if outdated.is_empty() {
         return Err(Progress::Done);
     }
@@ -56,7 +57,7 @@ fn next_update(observed: &Observed) -> Result<(Proposal, String), Progress> {
     }
 
     let pod = next_pod(observed, &outdated)?;
-    let because = reason(observed, pod, revision).unwrap_or_default();
+    let because = reason_to_replace(observed, pod, revision).unwrap_or_default();
     let (write, message) = match resize(observed, pod, set) {
         Resize::Needed(_) if pod.revision != RESIZING => {
             (Write::MarkRevision(pod.into(), RESIZING.to_owned()), resized(pod))
@@ -79,8 +80,8 @@ fn is_due(observed: &Observed, pod: &Pod) -> bool {
     pod.outdated.is_some() && !observed.differs_in(pod, POD_HASH)
 }
 
-/// Why a pod has to be replaced; nothing if it is up to date.
-fn reason(observed: &Observed, pod: &Pod, revision: &str) -> Option<&'static str> {
+/// Says why a pod has to be replaced. Returns `None` if the pod is up to date.
+fn reason_to_replace(observed: &Observed, pod: &Pod, revision: &str) -> Option<&'static str> {
     if pod.revision != revision {
         return Some("the spec has changed");
     }
@@ -92,8 +93,8 @@ fn reason(observed: &Observed, pod: &Pod, revision: &str) -> Option<&'static str
     changed.then_some("its authority has changed, which etcd reads only when it starts")
 }
 
-/// Makes a leader wait that is the first to see a changed authority, until the others see it too: it would hand leadership to
-/// a member that is restarted next.
+/// Makes a leader wait that is the first member to see a changed CA, until the other members see the CA too. Otherwise
+/// leadership would go to a member that restarts next.
 fn leader_before_others(observed: &Observed, outdated: &[&Pod], revision: &str) -> Option<String> {
     let [leader] = outdated else { return None };
     if leader.role() != Some(Role::Leader) || !leader.is_ready || leader.revision != revision {
@@ -104,13 +105,10 @@ fn leader_before_others(observed: &Observed, outdated: &[&Pod], revision: &str) 
         observed.etcd.status.condition("AllMembersUpdated").filter(|before| before.status == "False");
     let began = before.and_then(|before| before.last_transition_time.parse::<Timestamp>().ok());
     let began = began.unwrap_or(observed.now);
-    let is_old = |pod: &&Pod| {
-        let started = pod.report().and_then(|report| report.started.parse::<Timestamp>().ok());
-        pod.name != leader.name && started.is_some_and(|started| started < began)
-    };
 
-    let other = observed.pods.iter().find(is_old)?;
-    if observed.now.as_second() - began.as_second() >= SECRET_SPREAD {
+    let mut followers = observed.pods.iter().filter(|pod| pod.name != leader.name);
+    let other = followers.find(|pod| has_started_before(pod, began))?;
+    if observed.now.as_second() - began.as_second() >= SECRET_SPREAD_SECONDS {
         return None;
     }
 
@@ -119,4 +117,9 @@ fn leader_before_others(observed: &Observed, outdated: &[&Pod], revision: &str) 
          Secret yet",
         leader.name, other.name
     ))
+}
+
+fn has_started_before(pod: &Pod, time: Timestamp) -> bool {
+    let Some(report) = pod.report() else { return false };
+    report.started.parse::<Timestamp>().is_ok_and(|started| started < time)
 }

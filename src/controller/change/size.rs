@@ -1,4 +1,4 @@
-//! How many pods an Etcd needs for now. If fewer members are wanted than there are, the others keep their pods until they have
+//! Decides how many pods an Etcd needs for now. During a scale-in, the unwanted members keep their pods until they have
 //! left the cluster.
 
 use std::collections::BTreeMap;
@@ -12,19 +12,19 @@ pub(super) fn shape(observed: &mut Derived) {
     if observed.target.members > 0 && observed.held_pods().is_none() {
         observed.target.pods = needed_pods(observed);
     }
-    // Until the cluster is recorded, its quorum may need every member that has begun it.
+    // Until the cluster is recorded, the quorum may need every initial member.
     if observed.record.is_none() {
         observed.target.members = observed.target.pods;
     }
 
     observed.target.others = others(observed);
-    // A pod with the last copy of the data must not be evicted either, even if it reports no vote.
+    // A pod with the last copy of the data must not be evicted either, even if the pod reports no vote.
     observed.target.has_voter =
         observed.etcd.status.members.iter().any(has_vote) || !observed.irreplaceable_pods().is_empty();
     observed.target.departed = departed(observed);
 }
 
-/// Returns how many pods there must be: the wanted ones, and every pod up to the last one whose member hasn't left.
+/// Returns how many pods there must be: the wanted pods, and every pod up to the last pod whose member hasn't left.
 fn needed_pods(observed: &Derived) -> u32 {
     let wanted = observed.target.members;
     if !has_begun(observed) || are_further_pods_unused(observed, wanted) {
@@ -39,20 +39,12 @@ fn needed_pods(observed: &Derived) -> u32 {
     last.map_or(wanted, |last| last.saturating_add(1))
 }
 
-/// Whether an Etcd was created over fewer volumes than it has pods, and nothing has started since.
+/// Whether an Etcd was created with more pods than there were volumes, and no member has started since.
 fn are_further_pods_unused(observed: &Derived, wanted: u32) -> bool {
     let existing = observed.stateful_set().and_then(LiveObject::replicas).unwrap_or_default();
     let fits = |pod: &Pod| pod.stamp.stored_replicas == Some(wanted);
     let volumes = observed.pods.iter().filter(|pod| fits(pod)).count();
-    let is_unused = |ordinal: u32| {
-        let Some(pod) = observed.pod(ordinal) else { return false };
-        let Some(report) = pod.report() else { return false };
-        if ordinal < wanted {
-            report.role.is_none() && (fits(pod) || report.volume == Volume::Empty)
-        } else {
-            report.volume == Volume::Empty
-        }
-    };
+    let is_unused = |ordinal| observed.pod(ordinal).is_some_and(|pod| is_unused(pod, wanted));
 
     observed.cluster_record().is_none()
         && observed.etcd.status.bootstrap_attempt.is_none()
@@ -61,13 +53,23 @@ fn are_further_pods_unused(observed: &Derived, wanted: u32) -> bool {
         && (0..existing.max(observed.etcd.pods_of_known_members())).all(is_unused)
 }
 
-/// Returns how many pods the voters need that the waiting members' data lists.
+/// Whether a pod runs no member, and has no data other than that of a cluster with `wanted` members.
+fn is_unused(pod: &Pod, wanted: u32) -> bool {
+    let Some(report) = pod.report() else { return false };
+    let is_empty = report.volume == Volume::Empty;
+    if pod.ordinal >= wanted {
+        return is_empty;
+    }
+    report.role.is_none() && (is_empty || pod.stamp.stored_replicas == Some(wanted))
+}
+
+/// Returns how many pods the voters need, according to the member lists on the waiting members' volumes.
 fn stored_replicas(observed: &Derived) -> Option<u32> {
     let waits = |pod: &&Pod| pod.wait_reason().is_some_and(|why| why != WaitReason::ForeignData);
     observed.pods.iter().filter(waits).filter_map(|pod| pod.stamp.stored_replicas).max()
 }
 
-/// Returns how many pods the PVCs of a former Etcd need, if no present pod can read its member list.
+/// Returns how many pods the PVCs of a former Etcd need, if no present pod can read the former member list.
 fn find_pods_of_former_etcd(observed: &Derived) -> Option<u32> {
     let reads_data =
         |pod: &Pod| pod.report().is_some_and(|report| matches!(report.volume, Volume::Data { .. }));
@@ -96,11 +98,13 @@ pub(in crate::controller) fn advise_size(observed: &Derived) -> Option<SizeAdvic
     if etcd.spec.replicas == 0 || observed.succession().is_some() || remaining().any(Pod::proves_quorum) {
         return None;
     }
-    // A join freezes the number, and without any data only a backup helps.
+
+    // A join freezes `spec.replicas`, and without any data only a backup helps.
     let is_empty = |pod: &Pod| pod.report().is_some_and(|report| report.volume == Volume::Empty);
     if observed.is_joining() || observed.pods.iter().all(is_empty) {
         return None;
     }
+
     let is_stuck = has_lost_quorum(observed)
         || remaining()
             .any(|pod| observed.is_broken(pod) || pod.wait_reason() == Some(WaitReason::RolledBack));
@@ -135,18 +139,18 @@ fn has_begun(observed: &Derived) -> bool {
         || observed.etcd.spec.source().is_some()
 }
 
-/// Whether the members' configuration says already how many remain, so that no other member joins any more.
+/// Whether the members' configuration already has the wanted size, so that no further member joins.
 fn is_size_announced(observed: &Derived, wanted: u32) -> bool {
     observed.config().is_some_and(|config| !config.wants(wanted))
 }
 
-/// Whether the member with this ordinal is out of the cluster for good, and the others have seen that.
+/// Whether the member with this ordinal is out of the cluster for good, and the other members have seen the departure.
 fn is_out(observed: &Derived, ordinal: u32, is_size_announced: bool) -> bool {
     let pod = observed.pod(ordinal);
     let name = observed.etcd.member(ordinal);
     let id = observed.member_id(ordinal);
 
-    // Without an agent, nothing can add a member. One that starts now reads the configuration first.
+    // Without an agent, nothing can add a member. An agent that starts now reads the configuration first.
     let never_ran =
         || pod.is_none_or(|pod| !pod.is_running && matches!(pod.report_state, ReportState::Missing));
     let has_left =
@@ -156,8 +160,8 @@ fn is_out(observed: &Derived, ordinal: u32, is_size_announced: bool) -> bool {
     (has_left || has_no_member) && !may_join && !is_listed(observed, &name, id)
 }
 
-/// Whether a member that answers lists this one, or a member that never started and may be this one. If there is a cluster and
-/// none answers, the list may contain it.
+/// Whether an answering member lists this member, or lists an unstarted member that may be this member. If there is a cluster and
+/// no member answers, the member counts as listed.
 fn is_listed(observed: &Derived, name: &str, id: Option<MemberId>) -> bool {
     let has_cluster = observed.cluster_record().is_some() || !observed.etcd.status.members.is_empty();
     if has_cluster && seen_in_cluster(observed).next().is_none() {
@@ -171,8 +175,8 @@ fn is_listed(observed: &Derived, name: &str, id: Option<MemberId>) -> bool {
     })
 }
 
-/// Returns the last id of each member that leaves or has left since fewer were wanted. A member is entered before it is asked
-/// to leave: the request ends with its pod, which may be before the agent has noted the result.
+/// Returns the last id of each member that leaves or has left in a scale-in. A member is entered before it is asked
+/// to leave: the request is deleted with the pod, perhaps before the agent has recorded the result.
 fn departed(observed: &Derived) -> BTreeMap<String, MemberId> {
     let target = &observed.target;
     let mut departed =
@@ -192,13 +196,11 @@ fn departed(observed: &Derived) -> BTreeMap<String, MemberId> {
     departed
 }
 
-/// Whether a member is wanted again and still serves, and no agent is asked to remove it.
+/// Whether a member is wanted again and still serves, and no agent is asked to remove the member.
 fn has_stayed(observed: &Derived, member: MemberId) -> bool {
     let is_asked = |pod: &Pod| [pod.removal_requested, pod.eviction_requested].contains(&Some(member));
-    let serves = |pod: &Pod| {
-        pod.ordinal < observed.target.members
-            && pod.proves_quorum()
-            && pod.report().is_some_and(|report| report.id == Some(member))
-    };
-    observed.pods.iter().any(serves) && !observed.pods.iter().any(is_asked)
+    let mut serving =
+        observed.pods.iter().filter(|pod| pod.ordinal < observed.target.members && pod.proves_quorum());
+    let serves = serving.any(|pod| pod.report().is_some_and(|report| report.id == Some(member)));
+    serves && !observed.pods.iter().any(is_asked)
 }

@@ -1,5 +1,5 @@
-//! The full snapshot that is taken before a hibernation, and before another minor of etcd. The change waits for it for a limited
-//! time, and not at all if the members can't take it.
+//! The full snapshot that precedes a hibernation, and a change of etcd's minor version. The change waits for the snapshot for a
+//! limited time, and not at all if no member can take a snapshot.
 
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::{Derived, Observed, Pod};
@@ -12,11 +12,11 @@ use crate::member::Volume;
 
 /// A full snapshot that is taken before a change.
 struct SnapshotFirst {
-    /// Name of its `EtcdOpsTask`.
+    /// The name of the snapshot's `EtcdOpsTask`.
     task: String,
     /// Whether the task exists.
     is_requested: bool,
-    /// Says that the change waits for it. It doesn't if the task can't be created.
+    /// The message while the change waits for the snapshot. `None` if the task can't be created.
     wait: Option<String>,
 }
 
@@ -72,14 +72,14 @@ impl SnapshotFirst {
 
 /// Names the task for a snapshot on an occasion.
 pub(in crate::controller) fn snapshot_task(etcd: &Etcd, occasion: &str) -> String {
-    // The generation counts changes of the spec, so that a later hibernation has a snapshot of its own. So does a later Etcd.
+    // With the generation and the UID, a later hibernation and a later Etcd each get a snapshot of their own.
     let uid = etcd.uid.split('-').next().unwrap_or_default();
-    // A restore ends the tasks of the former cluster, and the new one has other keys.
+    // A restore ends the tasks of the former cluster, and the new cluster has other keys.
     let former = etcd.status.former_clusters.last().map(|former| format!("-{:.4}", former.id));
     format!("{}-{occasion}-{}-{uid}{}", etcd.name, etcd.generation, former.unwrap_or_default())
 }
 
-/// Whether a snapshot has taken longer than it may, perhaps since others are taken first.
+/// Whether a snapshot has exceeded its time limit, perhaps since other snapshots are taken first.
 fn is_late(observed: &Derived, task: &OpsTask) -> bool {
     let passed = observed.now.as_second().saturating_sub(task.created.as_second());
     u64::try_from(passed).is_ok_and(|passed| passed > snapshot_time(&observed.etcd))
@@ -103,7 +103,7 @@ fn next_minor(observed: &Derived) -> Option<Minor> {
     (before != after && unreadable_log(observed, before, after).is_none()).then_some(after)
 }
 
-/// Names a member whose log etcd of the minor `after` can't read, or may not be able to read.
+/// Names a member whose WAL etcd of the version `after` can't read, or may not be able to read.
 pub(super) fn unreadable_log(observed: &Derived, before: Minor, after: Minor) -> Option<String> {
     if !before.reads_v2() || after.reads_v2() {
         return None;
@@ -118,7 +118,7 @@ pub(super) fn unreadable_log(observed: &Derived, before: Minor, after: Minor) ->
     (0..observed.target.pods).find_map(|ordinal| {
         let name = observed.etcd.pod_name(ordinal);
         match observed.pod(ordinal).and_then(Pod::report) {
-            // A member that joins again begins with a log that the others can read.
+            // A member that joins again begins with a WAL that the later version can read.
             Some(report) if report.volume == Volume::Empty || report.holds_v2 == Some(false) => None,
             Some(report) if report.holds_v2 == Some(true) => Some(format!(
                 "the log of {name} holds what etcd 3.5 wrote, and etcd {} can't read that: the next snapshot takes its \

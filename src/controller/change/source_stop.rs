@@ -1,8 +1,8 @@
-//! Stops a source member by its StatefulSet, before it is removed from the cluster.
+//! Stops a source member by scaling its StatefulSet down, before the member is removed from the cluster.
 
 use serde_json::json;
 
-use super::departure::{Eviction, evictions};
+use super::departure::evictions;
 use crate::controller::kind::{Kind, Resource};
 use crate::controller::observe::Observed;
 use crate::controller::observe::membership::has_quorum;
@@ -11,10 +11,10 @@ use crate::controller::plan::{Cost, Draft, Mechanism, MergePatch, Priority, Prog
 use crate::etcd::OwnedSourceMember;
 use crate::member::Role;
 
-/// A transfer of leadership to this Etcd. A leader that stops makes its own at the moment when its clients connect to other
-/// members, and a login that fails then ends the client's watches.
-pub(super) struct Transfer {
-    /// The id of its operation.
+/// A transfer of leadership to this Etcd. Otherwise a stopping leader would hand over just when its clients connect to other
+/// members, and a login that fails at that moment ends the client's watches.
+pub(super) struct LeadershipTransfer {
+    /// The id of the transfer's operation.
     pub(super) id: String,
     pub(super) to: String,
 }
@@ -24,6 +24,7 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
         Ok(set) => set,
         Err(progress) => return progress,
     };
+
     let member = &set.member;
     let replicas = json!({"spec": {"replicas": set.ordinal}});
     let patch = MergePatch::for_object(Resource::Object(Kind::StatefulSet), &set.object, replicas);
@@ -32,11 +33,11 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
         ..Proposal::new(Write::StopSource(member.clone(), patch), Cost::Voter, Priority::Departure)
     };
 
-    // The transfer only spares clients, so one that has failed delays nothing.
-    let has_ended = |transfer: &Transfer| {
-        draft.status.operations.iter().any(|operation| operation.id == transfer.id && !operation.is_active())
-    };
-    if let Some(Transfer { to, .. }) = transfer(observed).filter(|transfer| !has_ended(transfer)) {
+    // The transfer only spares clients, so a failed transfer delays nothing.
+    let mut ended = draft.status.operations.iter().filter(|operation| !operation.is_active());
+    if let Some(LeadershipTransfer { id, to }) = transfer(observed)
+        && !ended.any(|operation| operation.id == id)
+    {
         return match draft.check(observed, &proposal) {
             Ok(()) => Progress::Waits(format!("{to} takes over leadership before {member} stops")),
             Err(why) => why,
@@ -47,20 +48,20 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
 }
 
 /// Returns the transfer that precedes the next stop, unless a member of this Etcd leads.
-pub(super) fn transfer(observed: &Observed) -> Option<Transfer> {
+pub(super) fn transfer(observed: &Observed) -> Option<LeadershipTransfer> {
     let etcd = &observed.etcd;
     let set = next_to_stop(observed).ok()?;
     if observed.pods.iter().any(|pod| pod.role() == Some(Role::Leader)) {
         return None;
     }
 
-    Some(Transfer {
+    Some(LeadershipTransfer {
         id: format!("before {} stops, generation {}", set.member, etcd.generation),
         to: etcd.member(0),
     })
 }
 
-/// Returns the StatefulSet of the member that stops next. The error says why none does.
+/// Returns the StatefulSet of the member that stops next. The error says why no member stops.
 fn next_to_stop(observed: &Observed) -> Result<&SourceSet, Progress> {
     if observed.source_sets.is_empty() {
         return Err(Progress::Done);
@@ -70,11 +71,9 @@ fn next_to_stop(observed: &Observed) -> Result<&SourceSet, Progress> {
     }
 
     let evictions = evictions(observed).unwrap_or_default();
-    let is_asked = |eviction: &Eviction| {
-        observed.pods.iter().any(|pod| pod.eviction_requested == Some(eviction.request.member))
-    };
+    let is_asked = |id| observed.pods.iter().any(|pod| pod.eviction_requested == Some(id));
     let Some(first) = evictions.first() else { return Err(Progress::Done) };
-    if first.is_down || evictions.iter().any(is_asked) {
+    if first.is_down || evictions.iter().any(|eviction| is_asked(eviction.request.member)) {
         return Err(Progress::Done);
     }
 
@@ -88,7 +87,7 @@ fn next_to_stop(observed: &Observed) -> Result<&SourceSet, Progress> {
     Ok(set)
 }
 
-/// Checks that the controller may scale a StatefulSet down. Otherwise its member is removed while it runs, unless it would rejoin.
+/// Checks that the controller may scale a StatefulSet down. Without permission, the member is removed while it runs, unless it would rejoin.
 fn check_permission(observed: &Observed, set: &SourceSet) -> Result<(), Progress> {
     let etcd = &observed.etcd;
     if set.is_replaced_by(etcd) {
@@ -111,12 +110,7 @@ fn check_permission(observed: &Observed, set: &SourceSet) -> Result<(), Progress
 fn check_order(observed: &Observed, set: &SourceSet) -> Result<(), Progress> {
     let etcd = &observed.etcd;
     let member = &set.member;
-    let title = set.title();
-    let is_later = |other: &&OwnedSourceMember| {
-        place(other).is_some_and(|(namespace, name, ordinal)| {
-            format!("{name} -n {namespace}") == title && ordinal > set.ordinal
-        })
-    };
+    let is_later = |other: &&OwnedSourceMember| has_higher_ordinal(other, set);
 
     if let Some(source) = etcd.spec.source()
         && let Some(later) = source.members.iter().find(is_later)
@@ -140,7 +134,13 @@ fn check_order(observed: &Observed, set: &SourceSet) -> Result<(), Progress> {
     Ok(())
 }
 
-/// Says how to start a stopped voter again, without which there is no quorum.
+/// Whether a source member runs in the same StatefulSet as `set.member`, with a higher ordinal.
+fn has_higher_ordinal(other: &OwnedSourceMember, set: &SourceSet) -> bool {
+    let Some((namespace, name, ordinal)) = place(other) else { return false };
+    format!("{name} -n {namespace}") == set.title() && ordinal > set.ordinal
+}
+
+/// Says how to restart a stopped voter that the quorum needs.
 fn stopped_too_early(observed: &Observed) -> Option<String> {
     let voters =
         observed.source_sets.iter().filter(|set| observed.etcd.status.other_voters.contains(&set.member));

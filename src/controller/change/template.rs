@@ -1,4 +1,4 @@
-//! The pod template of a cluster changes only if pods can be created from the next one. Otherwise a member that is evicted, or
+//! The pod template of a cluster changes only if pods can be created from the next template. Otherwise a member that is evicted, or
 //! whose node fails, wouldn't return.
 
 use serde_json::{Value, json};
@@ -12,18 +12,18 @@ use crate::etcd::json::own::without_nulls;
 use crate::etcd::raw::at;
 
 /// Precedes the reason why the present template stays.
-pub(super) const KEPT: &str = "the pods stay as they are, since new ones wouldn't start";
+pub(super) const TEMPLATE_KEPT: &str = "the pods stay as they are, since new ones wouldn't start";
 
 /// What the StatefulSet has yet to get.
 #[derive(Default)]
-pub(super) struct Pending {
+pub(super) struct PendingTemplate {
     pub(super) template: Option<Value>,
-    /// Why no pod could be created from it.
+    /// Why no pod could be created from the next template.
     pub(super) refusal: Option<String>,
 }
 
-/// Returns the next template. Keeps the present one if no pod could be created from that.
-pub(super) fn shape(observed: &Derived, rendered: &mut Vec<Rendered>) -> Option<Pending> {
+/// Returns the next template. Keeps the present template if no pod could be created from the next.
+pub(super) fn shape(observed: &Derived, rendered: &mut Vec<Rendered>) -> Option<PendingTemplate> {
     let wanted = rendered.iter().find(|object| object.kind == Kind::StatefulSet)?;
     let is_applied = observed.adjustments.is_applied(&wanted.object, &observed.stateful_set()?.object);
     if !observed.has_members || is_applied {
@@ -35,12 +35,12 @@ pub(super) fn shape(observed: &Derived, rendered: &mut Vec<Rendered>) -> Option<
     if refusal.is_some() {
         keep_template(observed, rendered, |_, _| {});
     }
-    Some(Pending { template: Some(template), refusal })
+    Some(PendingTemplate { template: Some(template), refusal })
 }
 
 pub(super) fn next(observed: &Observed, plan: &Plan) -> Progress {
     if let Some(why) = &observed.refusal {
-        return Progress::Stalled(format!("{KEPT}: {why}"));
+        return Progress::Stalled(format!("{TEMPLATE_KEPT}: {why}"));
     }
     match plan.unmet(&[Need::Template]) {
         Some(Progress::Waits(_)) => Progress::Working("the last change is being carried out".to_owned()),
@@ -49,7 +49,7 @@ pub(super) fn next(observed: &Observed, plan: &Plan) -> Progress {
     }
 }
 
-/// Gives the rendered StatefulSet the present template. `update` may take something over into it from the rendered one.
+/// Gives the rendered StatefulSet the present template. `update` gets the present and the rendered template, and may copy fields over.
 pub(super) fn keep_template(
     observed: &Derived,
     all: &mut Vec<Rendered>,

@@ -1,5 +1,5 @@
-//! The heartbeat interval and the election timeout of the next pods. While members restart one by one, each one's election
-//! timeout must last five heartbeats of every other, or it would keep calling elections. So a large change takes two rounds.
+//! The heartbeat interval and the election timeout of the next pods. While members restart one by one, each member's election
+//! timeout must last five heartbeats of every other member, or the member would keep calling elections. So a large change takes two rounds.
 
 use serde_json::Value;
 
@@ -9,7 +9,7 @@ use crate::controller::render::{current_revision, settings_of_pod};
 use crate::etcd::settings::{HEARTBEATS, times};
 
 pub(super) fn shape(observed: &mut Derived) {
-    observed.target.times = intermediate(observed);
+    observed.target.times = intermediate_times(observed);
 }
 
 pub(super) fn next(observed: &Derived) -> Progress {
@@ -19,20 +19,24 @@ pub(super) fn next(observed: &Derived) -> Progress {
     Progress::Waits("heartbeat-interval and election-timeout change one after the other".to_owned())
 }
 
-/// Returns both for the next pod template, if they differ from the spec's.
-fn intermediate(observed: &Derived) -> Option<[u64; 2]> {
+/// Returns the heartbeat interval and the election timeout for the next pod template, if they differ from the spec's.
+fn intermediate_times(observed: &Derived) -> Option<[u64; 2]> {
     if observed.pods.is_empty() {
         return None;
     }
 
     let set = &observed.stateful_set()?.object;
-    let of = |pod: &Value| times(&settings_of_pod(pod));
-    let template = of(set.pointer("/spec/template")?);
+    let times_of_pod = |pod: &Value| times(&settings_of_pod(pod));
+    let template = times_of_pod(set.pointer("/spec/template")?);
     let wanted = times(&observed.etcd.desired().settings());
 
-    // Without the revision it isn't known which pods are outdated.
+    // Without the StatefulSet's revision, the outdated pods aren't known.
     let next = if current_revision(set).is_some() {
-        step(template, wanted, observed.pods.iter().filter_map(|pod| pod.outdated.as_ref()).map(of))
+        next_times(
+            template,
+            wanted,
+            observed.pods.iter().filter_map(|pod| pod.outdated.as_ref()).map(times_of_pod),
+        )
     } else {
         template
     };
@@ -40,7 +44,7 @@ fn intermediate(observed: &Derived) -> Option<[u64; 2]> {
 }
 
 /// Takes over each wanted time that fits the template and all pods.
-fn step(template: [u64; 2], wanted: [u64; 2], pods: impl Iterator<Item = [u64; 2]>) -> [u64; 2] {
+fn next_times(template: [u64; 2], wanted: [u64; 2], pods: impl Iterator<Item = [u64; 2]>) -> [u64; 2] {
     let [mut slowest_heartbeat, mut shortest_timeout] = template;
     for [heartbeat, timeout] in pods {
         slowest_heartbeat = slowest_heartbeat.max(heartbeat);
@@ -74,7 +78,7 @@ mod tests {
 
             // The spec changes again after two restarts.
             for wanted in [second; 2].into_iter().chain([third; 9]) {
-                template = step(template, wanted, pods.into_iter());
+                template = next_times(template, wanted, pods.into_iter());
                 pods.iter_mut().filter(|pod| **pod != template).take(1).for_each(|pod| *pod = template);
                 assert!(pods.iter().all(|one| pods.iter().all(|other| 5 * one[0] <= other[1])), "{pods:?}");
             }

@@ -1,5 +1,5 @@
-//! The restart of the members after an upgrade of etcd-warden. It waits for its turn among all Etcds, and for the maintenance
-//! window. Whatever else needs a restart doesn't wait, and brings the new agent along.
+//! Restarts the members after an upgrade of etcd-warden. The restart waits for the Etcd's turn, and for the maintenance
+//! window. A restart for any other reason doesn't wait, and brings the new agent along.
 
 use jiff::SignedDuration;
 use serde_json::Value;
@@ -33,14 +33,14 @@ impl Turn {
 /// After this time without a restarted member, no other Etcd begins.
 const RETURNS_WITHIN: SignedDuration = SignedDuration::from_mins(5);
 
-/// The operations that leave the pods as they are.
-const WITHOUT_RESTART: [&str; 5] =
+/// The operations that restart no pod.
+const KINDS_WITHOUT_RESTART: [&str; 5] =
     ["compact", "defragment", "lead", "onDemandSnapshot", "syncAuthentication"];
 
 /// Returns the next `status.upgrade`. Keeps the former agent in the template until the Etcd has its turn: only CPU and memory
 /// change meanwhile.
 pub(super) fn shape(observed: &Derived, all: &mut Vec<Rendered>) -> Option<Upgrade> {
-    let upgrade = upgrade(observed, all);
+    let upgrade = next_upgrade(observed, all);
     if awaits_turn(upgrade.as_ref()) && has_former_agent(observed) {
         keep_template(observed, all, copy_resources);
     }
@@ -75,7 +75,7 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     let stall = stall.and_then(Progress::message).map(str::to_owned);
     let Some(upgrade) = &mut plan.status.upgrade else { return Progress::Done };
 
-    // An Etcd that can't restart a member leaves its turn to others: turns are limited, so it would block their upgrades.
+    // An Etcd that can't restart a member gives up its turn. Turns are limited, so the Etcd would block other upgrades.
     if let Some(why) = stall
         && Safeguard::ReturnTurn.is_on()
         && Turn::from_upgrade(Some(upgrade)) == Some(Turn::Running)
@@ -99,8 +99,8 @@ fn has_former_agent(observed: &Derived) -> bool {
     present.is_some_and(|image| image != observed.installation.settings.agent_image)
 }
 
-/// Returns the next `status.upgrade`. It has a `revision` while the restart has no other reason.
-fn upgrade(observed: &Derived, rendered: &[Rendered]) -> Option<Upgrade> {
+/// Returns the next `status.upgrade`, which has a `revision` while the upgrade is the only reason to restart.
+fn next_upgrade(observed: &Derived, rendered: &[Rendered]) -> Option<Upgrade> {
     let etcd = &observed.etcd;
     let before = observed.etcd.status.upgrade.as_ref();
     let wanted = rendered.iter().find(|object| object.kind == Kind::StatefulSet);
@@ -117,7 +117,7 @@ fn upgrade(observed: &Derived, rendered: &[Rendered]) -> Option<Upgrade> {
         return None;
     }
 
-    let revision = revision(observed, at(&wanted.object, "spec.template"));
+    let revision = next_revision(observed, at(&wanted.object, "spec.template"));
     let is_urgent = !can_wait(observed, &revision);
     let has_turn = is_urgent || matches!(Turn::from_upgrade(before), Some(Turn::Running | Turn::Stalled));
     let (turn, message) = next_turn(observed, has_turn);
@@ -144,7 +144,7 @@ fn restarting_members(observed: &Derived) -> Vec<String> {
         .collect()
 }
 
-/// Returns the next state with its message.
+/// Returns the next state and message.
 fn next_turn(observed: &Derived, has_turn: bool) -> (Turn, String) {
     let restarting = restarting_members(observed);
     let mut absences = absences(observed).into_iter().chain(absences_elsewhere(observed));
@@ -176,8 +176,8 @@ fn why_no_turn(observed: &Derived) -> Option<String> {
 }
 
 /// Identifies the agent, and all else in a template that needs a restart.
-fn revision(observed: &Derived, template: &Value) -> String {
-    // `POD_HASH` leaves out what can change in a running pod, so that such a change doesn't skip the queue.
+fn next_revision(observed: &Derived, template: &Value) -> String {
+    // `POD_HASH` leaves out the fields that can change in a running pod, so that such a change doesn't skip the queue.
     let pod_hash = match annotation(template, POD_HASH) {
         Some(lasting) if Safeguard::UpgradeInTurn.is_on() => lasting.to_owned(),
         _ => hash(template),
@@ -207,7 +207,7 @@ fn can_wait(observed: &Derived, revision: &str) -> bool {
                 && status.is_true("Ready")
         }
         Some(before) => {
-            // A restart that was urgent stays so.
+            // A restart that was urgent stays urgent.
             let Some(recorded) = &before.revision else { return false };
             let is_correction =
                 Turn::from_upgrade(Some(before)) == Some(Turn::Stalled) && has_former_agent(observed);
@@ -220,13 +220,15 @@ fn can_wait(observed: &Derived, revision: &str) -> bool {
 }
 
 fn needs_restart(observed: &Derived) -> bool {
-    let needs_one = |pod: &Pod| {
-        pod.report().is_some_and(|report| report.ca_changed)
-            || pod.claim.as_ref().is_some_and(|claim| claim.needs_another_pod(pod.created, observed.now))
-    };
     let mut active = observed.etcd.status.active_operations();
-    observed.pods.iter().any(needs_one)
-        || active.any(|operation| !WITHOUT_RESTART.contains(&operation.kind.as_str()))
+    observed.pods.iter().any(|pod| needs_new_pod(observed, pod))
+        || active.any(|operation| !KINDS_WITHOUT_RESTART.contains(&operation.kind.as_str()))
+}
+
+/// Whether a pod has to be replaced for a changed CA, or to grow its file system.
+fn needs_new_pod(observed: &Derived, pod: &Pod) -> bool {
+    pod.report().is_some_and(|report| report.ca_changed)
+        || pod.claim.as_ref().is_some_and(|claim| claim.needs_another_pod(pod.created, observed.now))
 }
 
 fn is_overdue(observed: &Derived, member: &str) -> bool {

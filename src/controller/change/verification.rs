@@ -1,4 +1,4 @@
-//! The `CronJob` that verifies the backups: whether it has to be written, and what its last run shows.
+//! Writes the `CronJob` that verifies the backups, and reads the result of the last run.
 
 use jiff::Timestamp;
 use serde_json::Value;
@@ -10,7 +10,7 @@ use crate::controller::plan::{Plan, Progress, Write};
 use crate::controller::render::{verification, verification_name};
 use crate::etcd::raw::at;
 
-/// The condition that an Etcd has for as long as it may have the `CronJob`.
+/// The condition that an Etcd has for as long as the `CronJob` may exist.
 pub(in crate::controller) const VERIFICATION_SCHEDULED: &str = "VerificationScheduled";
 
 fn own_job(inputs: &Inputs) -> Option<&Value> {
@@ -56,7 +56,7 @@ pub(in crate::controller) fn is_verifying(inputs: &Inputs) -> bool {
     own_job(inputs).is_some_and(|job| job.pointer("/status/active/0").is_some())
 }
 
-/// Returns when the last run began, if it has failed.
+/// Returns when the last run began, if that run has failed.
 pub(in crate::controller) fn failed_verification(inputs: &Inputs) -> Option<Timestamp> {
     let time = |field: &str| at(own_job(inputs)?, field).as_str()?.parse::<Timestamp>().ok();
     let began = time("status.lastScheduleTime")?;

@@ -21,25 +21,25 @@ pub struct Facts<'a> {
     pub etcd: &'a Etcd,
     /// Every object that has a name of one of the Etcd's objects.
     pub objects: &'a [LiveObject],
-    /// The pods of its StatefulSet.
+    /// The pods of the Etcd's StatefulSet.
     pub pods: &'a [Pod],
     /// The last reports of pods that are gone, by pod.
     pub last_reports: &'a [(String, SeenStarts)],
-    /// Whether the namespace is being deleted, so that no pod can be created in it. Looked up for a deletion, and before
+    /// Whether the namespace is being deleted, so that no pod can be created. Looked up for a deletion, and before
     /// an irreversible step.
     pub namespace_ends: bool,
-    /// Whether the definition of Etcds is being deleted, which deletes every Etcd, and nobody has confirmed that. Looked up
+    /// Whether the CRD is being deleted, which deletes every Etcd, and nobody has confirmed the deletion. Looked up
     /// for a deletion.
     pub definition_ends: bool,
-    /// The `EtcdOpsTasks` about this Etcd, by name. `None` if their definition isn't installed.
+    /// The `EtcdOpsTasks` about this Etcd, by name. `None` if their CRD isn't installed.
     pub ops_tasks: Option<&'a BTreeMap<String, KnownTask>>,
-    /// Etcds with members in the same cluster, or that join the same one.
+    /// Etcds with members in the same cluster, or that join the same cluster.
     pub related_etcds: &'a [RelatedEtcd],
     /// The administrator's settings.
     pub settings: &'a Settings,
     /// What failed when the last decision was applied.
     pub failures: &'a [Problem],
-    /// Now.
+    /// The present time.
     pub now: Timestamp,
 }
 
@@ -47,18 +47,18 @@ pub struct Facts<'a> {
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct MoreFacts {
-    /// The `EtcdOpsTasks` about the Etcd. `None` if they aren't known.
+    /// The `EtcdOpsTasks` about the Etcd. `None` if the tasks aren't known.
     pub tasks: Option<Vec<OpsTask>>,
     /// More about each of the related Etcds.
     pub neighbours: Vec<Neighbour>,
-    /// The Secrets that it names or gets, as far as they exist. `None` if they aren't known.
+    /// The existing Secrets that the Etcd names or gets. `None` if the Secrets aren't known.
     pub secrets: Option<Vec<Secret>>,
-    /// What its members report about TLS and authentication, by pod.
+    /// What the members report about TLS and authentication, by pod.
     pub security: BTreeMap<String, SecurityReport>,
-    /// More about its pods, by name.
+    /// Further facts about the pods, by name.
     #[allow(clippy::zero_sized_map_values, reason = "the type is released")]
     pub pods: BTreeMap<String, PodFacts>,
-    /// The claims of its pods, and that of a spare member whose pod is gone, by pod.
+    /// The PVCs of the pods, and the PVC of a spare member whose pod is gone, by pod.
     pub claims: BTreeMap<String, ClaimFacts>,
 }
 
@@ -78,7 +78,7 @@ impl<'a> Facts<'a> {
         self.objects.iter().find(|object| object.kind == kind && object.name == name)
     }
 
-    /// Returns the members' present configuration, if it can be read.
+    /// Returns the members' present configuration. `None` if the ConfigMap is missing or can't be parsed.
     pub fn config(&self) -> Option<Config> {
         self.observed().config()
     }
@@ -103,12 +103,12 @@ impl<'a> Facts<'a> {
         self.observed().is_outside(&pod.to_own())
     }
 
-    /// Returns the id of a member, as its pod reports it or as it was last known.
+    /// Returns the id that a member's pod reports, or else the id in the status.
     pub fn member_id(&self, ordinal: u32) -> Option<MemberId> {
         self.observed().member_id(ordinal)
     }
 
-    /// Whether another member has removed this one at the controller's request.
+    /// Whether another member has removed `member` at the controller's request.
     pub fn is_evicted(&self, member: MemberId) -> bool {
         self.observed().is_evicted(member)
     }

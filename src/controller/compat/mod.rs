@@ -1,4 +1,4 @@
-//! The released way to call the decision, as adapters. The controller doesn't use them.
+//! The released way to call the decision, as adapters. The controller doesn't use the adapters.
 #![deprecated = "the controller's decision isn't part of the library's future API"]
 #![allow(deprecated, reason = "adapters use each other")]
 
@@ -23,23 +23,23 @@ pub use step::{PodRequest, Step, VolumeWrite};
 /// What the controller writes.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Decision {
-    /// The status. It is written before the steps are taken, since it records an attempt to bootstrap.
+    /// The status, which is written before the steps are taken, since the status records an attempt to bootstrap.
     pub status: OwnedStatus,
-    /// The writes, in their order.
+    /// The writes, in the order in which they are sent.
     pub steps: Vec<Step>,
     /// The events.
     pub events: Vec<EtcdEvent>,
 }
 
 impl Decision {
-    /// Whether something in it can't be taken back, such as a new attempt to bootstrap. It is then decided again, by a fresh
-    /// read of everything.
+    /// Whether the decision has a part that can't be undone, such as a new attempt to bootstrap. The decision is then repeated
+    /// after a fresh read of everything.
     pub fn is_irreversible(&self, before: &OwnedStatus) -> bool {
         moves_on(before, &self.status) || self.steps.iter().any(Step::is_irreversible)
     }
 }
 
-/// A [`Decision`], with the writes that it has no place for.
+/// A [`Decision`], with the writes that a [`Decision`] has no field for.
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub struct Reconciliation {
@@ -47,22 +47,22 @@ pub struct Reconciliation {
     pub decision: Decision,
     /// The writes after the steps.
     pub requests: Vec<PodRequest>,
-    /// The writes after those, by which members get other volumes.
+    /// The last writes, which give members other volumes.
     pub volumes: Vec<VolumeWrite>,
     /// Whether time alone can change the decision soon.
     pub has_deadline: bool,
-    /// The Secrets that are written before the steps, in this order. A failure keeps the later ones from being written.
+    /// The Secrets that are written before the steps, in this order. After a failure, no further Secret is written.
     pub secrets: Vec<Secret>,
     risk: Risk,
 }
 
 impl Reconciliation {
-    /// Whether it must be the only such one, in all Etcds, from its fresh read to its last write.
+    /// Whether no other disruptive reconciliation may run, in any Etcd, from this reconciliation's fresh read to its last write.
     pub fn is_disruptive(&self) -> bool {
         self.risk == Risk::Disruptive
     }
 
-    /// Whether it must be decided by a fresh read of everything.
+    /// Whether the reconciliation must be decided by a fresh read of everything.
     pub fn is_irreversible(&self, before: &OwnedStatus) -> bool {
         self.risk > Risk::Reversible || self.decision.is_irreversible(before)
     }
@@ -138,7 +138,7 @@ impl Reconciliation {
                     .extend(successor.map(|object| VolumeWrite::RenewStatefulSet { uid, object }));
             }
             Write::PutSecret(secret) => return self.secrets.push(secret),
-            // No release has shown these.
+            // No released type has these writes.
             Write::StopSource(..)
             | Write::HandOver(_)
             | Write::Adopt(..)

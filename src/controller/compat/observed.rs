@@ -38,7 +38,7 @@ macro_rules! convert {
     };
 }
 
-/// Declares methods that call those of the controller's own type.
+/// Declares methods that call the same methods of the controller's own type.
 macro_rules! forward {
     ($($(#[$doc:meta])+ fn $name:ident(&self $(, $argument:ident: $type:ty)*) -> $result:ty;)+) => {
         $($(#[$doc])+ pub fn $name(&self $(, $argument: $type)*) -> $result {
@@ -51,43 +51,43 @@ macro_rules! forward {
 #[derive(Clone, Debug, PartialEq)]
 #[allow(clippy::struct_excessive_bools, reason = "what is seen of it, each apart")]
 pub struct Pod {
-    /// Its name.
+    /// The pod's name.
     pub name: String,
-    /// Its UID.
+    /// The pod's UID.
     pub uid: String,
-    /// Its resource version.
+    /// The pod's resource version.
     pub resource_version: String,
-    /// Its number in the StatefulSet, which is its member's too.
+    /// The pod's ordinal in the StatefulSet, which is also the member's ordinal.
     pub ordinal: u32,
-    /// Whether it is being deleted.
+    /// Whether the pod is being deleted.
     pub is_terminating: bool,
-    /// Whether its agent answers the readiness probe, and its node is alive.
+    /// Whether the agent answers the readiness probe, and the node is alive.
     pub is_ready: bool,
     /// Whether the container of etcd runs.
     pub is_running: bool,
-    /// Why its agent can't start, as the scheduler or the kubelet says.
+    /// Why the agent can't start, according to the scheduler or the kubelet.
     pub trouble: Option<String>,
-    /// Revision of the StatefulSet that it was created from.
+    /// The revision of the StatefulSet from which the pod was created.
     pub revision: String,
-    /// The claim of its volume, once that is observed.
+    /// The pod's PVC, once the PVC is observed.
     pub claim: Option<Claim>,
-    /// The whole pod as the API server has it, if it isn't of the StatefulSet's present revision.
+    /// The whole pod object, if the pod isn't of the StatefulSet's present revision.
     pub outdated: Option<Value>,
-    /// The bootstrap permit that it holds.
+    /// The bootstrap permit in the pod's annotation.
     pub permit: Option<HeldPermit>,
-    /// The member whose removal was requested of it.
+    /// The pod's own member, if the agent was asked to remove that member.
     pub removal_requested: Option<MemberId>,
-    /// The other member that it was asked to remove.
+    /// Another member that the agent was asked to remove.
     pub eviction_requested: Option<MemberId>,
-    /// The occasion of the task that it was given last.
+    /// The occasion of the last task that the agent was given.
     pub task_requested: Option<String>,
-    /// The occasion of the snapshot that was requested of its backup process last.
+    /// The occasion of the last snapshot that was requested of the backup process.
     pub snapshot_requested: Option<String>,
-    /// When it was created.
+    /// When the pod was created.
     pub created: Option<Timestamp>,
-    /// What its agent reports.
+    /// The agent's report.
     pub report_state: ReportState,
-    /// What its backup reports.
+    /// The report of the backup process.
     pub backup: Option<BackupReport>,
 }
 
@@ -107,58 +107,58 @@ impl Pod {
         read.map(Self::from_observed)
     }
 
-    /// Returns the UID of its volume's claim.
+    /// Returns the UID of the pod's PVC.
     pub fn claim_uid(&self) -> Option<&String> {
         self.claim.as_ref().map(|claim| &claim.uid)
     }
 
-    /// Returns the report, if it counts.
+    /// Returns the agent's report, if the report is current and valid.
     pub fn report(&self) -> Option<&Report> {
         if let ReportState::Current(report) = &self.report_state { Some(report) } else { None }
     }
 
-    /// Returns the result of the task that it was given on this occasion.
+    /// Returns the result of the task with this occasion.
     pub fn result_of(&self, occasion: &str) -> Option<&TaskResult> {
         self.report()?.result_of(occasion)
     }
 
     forward! {
-        /// Returns its role in the cluster, as it reports it.
+        /// Returns the member's reported role in the cluster.
         fn role(&self) -> Option<Role>;
-        /// Whether it reports that it votes.
+        /// Whether the member reports that it votes.
         fn is_voter(&self) -> bool;
-        /// Whether it answers linearizable reads, by its probe and by its own report.
+        /// Whether the member answers linearizable reads, according to both the readiness probe and the report.
         fn proves_quorum(&self) -> bool;
-        /// Whether its backup process can take a snapshot with everything that was written until now.
+        /// Whether the backup process can take a snapshot with everything that was written until now.
         fn can_take_snapshot(&self) -> bool;
-        /// Whether its container, its agent or its etcd isn't up yet, without any sign of trouble.
+        /// Whether the container, the agent or etcd isn't up yet, without any sign of trouble.
         fn is_starting(&self) -> bool;
-        /// Whether the removal of its present member was requested.
+        /// Whether the removal of the pod's present member was requested.
         fn is_leaving(&self) -> bool;
-        /// Whether its member has left the cluster at the controller's request.
+        /// Whether the member has left the cluster at the controller's request.
         fn has_left(&self) -> bool;
-        /// Whether it has removed another member at the controller's request.
+        /// Whether the agent has removed `member` at the controller's request.
         fn has_evicted(&self, member: MemberId) -> bool;
-        /// Whether it reports that etcd can't run in it: a restart costs its cluster nothing more.
+        /// Whether the agent reports that etcd can't run in the pod. A restart then costs the cluster nothing.
         fn runs_no_etcd(&self) -> bool;
-        /// Whether it has no member in any cluster, and never will. `id` is the last known one.
+        /// Whether the pod has no member in any cluster, and never will. `id` is the last known member id.
         fn is_outside(&self, id: Option<MemberId>) -> bool;
-        /// Whether its member has been removed from the cluster, and the agent only has to record that.
+        /// Whether the member has been removed from the cluster, and the agent only has to record the removal.
         fn is_unlisted(&self) -> bool;
-        /// Returns why it waits, as it reports it.
+        /// Returns the reason for which the agent reports to wait.
         fn wait_reason(&self) -> Option<WaitReason>;
-        /// Whether it has no member, and has seen that it must not join any more.
+        /// Whether the pod has no member, and the agent has seen that no member may join any more.
         fn gave_up_joining(&self) -> bool;
-        /// Whether its agent may be about to add a member: its volume has no data, and it hasn't seen yet that the member isn't wanted.
+        /// Whether the agent may be about to add a member: the volume has no data, and the agent hasn't seen yet that the member isn't wanted.
         fn may_join(&self) -> bool;
-        /// Whether nothing shows yet why it makes no progress.
+        /// Whether nothing shows yet why the pod makes no progress.
         fn is_silent(&self) -> bool;
-        /// Explains what it waits for; nothing if it doesn't report that it waits.
+        /// Explains what the pod waits for. Returns `None` if a current report shows no wait.
         fn waits_for(&self) -> Option<String>;
     }
 }
 
-/// More about a member's pod. Only its default can be constructed.
+/// Further facts about a member's pod. Only the default value can be constructed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct PodFacts {}
@@ -166,15 +166,15 @@ pub struct PodFacts {}
 /// The claim of a member's volume.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Claim {
-    /// Its name.
+    /// The PVC's name.
     pub name: String,
-    /// Its UID, by which a volume is known again.
+    /// The PVC's UID, which identifies the volume.
     pub uid: String,
-    /// Its resource version.
+    /// The PVC's resource version.
     pub resource_version: String,
-    /// The size that it requests, as the API server writes it.
+    /// The requested size, in the API server's notation.
     pub requested: String,
-    /// The size of the volume. `None` until there is one.
+    /// The size of the volume. `None` until the PVC is bound.
     pub capacity: Option<String>,
     /// Why the volume doesn't grow, in Kubernetes' own words.
     pub fault: Option<String>,
@@ -197,7 +197,7 @@ impl Claim {
         fn capacity(&self) -> Option<Quantity>;
         /// Whether the volume is smaller than requested.
         fn is_growing(&self) -> bool;
-        /// Whether the volume has to be mounted again to grow, by a pod that was created later than this one.
+        /// Whether the volume has to be mounted again to grow, by a pod that is newer than `created`.
         fn needs_another_pod(&self, created: Option<Timestamp>, now: Timestamp) -> bool;
     }
 }
@@ -210,7 +210,7 @@ pub struct ClaimFacts {
 }
 
 impl ClaimFacts {
-    /// Puts both together.
+    /// Combines a PVC with its storage class.
     pub const fn new(claim: Claim, class: Option<String>) -> Self {
         Self { claim, class }
     }
@@ -223,25 +223,25 @@ impl ClaimFacts {
 /// An `EtcdOpsTask` about an Etcd.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KnownTask {
-    /// When it was created.
+    /// When the task was created.
     pub created: Timestamp,
-    /// Whether it has ended.
+    /// Whether the task has ended.
     pub has_ended: bool,
 }
 
-/// Another Etcd whose members are in the same cluster, or join it.
+/// Another Etcd whose members are in the same cluster, or join that cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RelatedEtcd {
     /// Namespace and name.
     pub etcd: String,
-    /// Which of its members is unavailable, or has an open request.
+    /// Which member of the related Etcd is unavailable, or has an open request.
     pub unhealthy: Option<String>,
-    /// Its members that have an id, by name, with their peer URLs.
+    /// The peer URLs of the members that have an id, by name.
     pub members: BTreeMap<String, Vec<String>>,
 }
 
 impl RelatedEtcd {
-    /// Derives it from its pods and its members' configuration.
+    /// Derives the facts from the Etcd's pods and its members' configuration.
     pub fn new(etcd: &Etcd, config: Option<&Config>, pods: &[Pod]) -> Self {
         let own = observe::RelatedEtcd::new(
             etcd,
@@ -271,7 +271,7 @@ pub struct Neighbour {
 }
 
 impl Neighbour {
-    /// Derives it from its pods and its `PodDisruptionBudget`, which must have been read before the pods.
+    /// Derives the facts from the Etcd's pods and its `PodDisruptionBudget`, which must have been read before the pods.
     pub fn new(etcd: &Etcd, pods: &[Pod], budget: Option<&Value>) -> Self {
         let pods = pods.iter().map(Pod::to_own).collect::<Vec<_>>();
         Self { own: observe::RelatedEtcd::new(etcd, None, &pods, budget, None) }

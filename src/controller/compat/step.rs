@@ -11,75 +11,75 @@ use crate::member::{BootstrapPermit, ClusterId, EvictionRequest, RemovalRequest,
 pub enum Step {
     /// Add the controller's finalizer to the Etcd, so that its deletion waits for its members.
     AddFinalizer,
-    /// Remove it again.
+    /// Remove the controller's finalizer.
     RemoveFinalizer,
     /// Apply an object.
     Apply {
-        /// Its kind.
+        /// The object's kind.
         kind: Kind,
-        /// Its name.
+        /// The object's name.
         name: String,
-        /// UID of the existing object; absent if there is none.
+        /// The UID of the existing object. `None` if the object doesn't exist.
         uid: Option<String>,
         /// The whole object.
         object: Value,
     },
     /// Delete an object.
     Delete {
-        /// Its kind.
+        /// The object's kind.
         kind: Kind,
-        /// Its name.
+        /// The object's name.
         name: String,
-        /// Its UID.
+        /// The object's UID.
         uid: String,
     },
     /// Delete a pod, which its StatefulSet creates again from the present template.
     ReplacePod {
         /// The pod.
         pod: VersionedRef,
-        /// Why.
+        /// The reason for the replacement.
         because: &'static str,
     },
     /// Give a pod's containers other resources while they run.
     ResizePod {
         /// The pod.
         pod: VersionedRef,
-        /// These containers: a list of their names and resources.
+        /// The name and the resources of each container that changes.
         containers: Vec<Value>,
     },
     /// Change the revision of its StatefulSet that a pod is marked with.
     MarkRevision(VersionedRef, String),
     /// Have a volume grow.
     GrowVolume {
-        /// Number of the pod that uses it.
+        /// The ordinal of the pod that uses the volume.
         ordinal: u32,
-        /// Its claim.
+        /// The volume's PVC.
         claim: VersionedRef,
         /// The size that the claim is to request.
         size: String,
     },
     /// Give a pod the permit to bootstrap a cluster.
     GrantBootstrap(VersionedRef, BootstrapPermit),
-    /// Take the permit back, before it was used.
+    /// Revoke a bootstrap permit that hasn't been used.
     RevokeBootstrap(VersionedRef),
     /// Ask a member to remove itself from the cluster.
     RequestRemoval(VersionedRef, RemovalRequest),
-    /// Ask a member to remove another one, which can't do so itself.
+    /// Ask a member to remove another member that can't remove itself.
     RequestEviction(VersionedRef, EvictionRequest),
     /// Create the `EtcdOpsTask` with this name, for a full snapshot.
     CreateOpsTask(String),
-    /// Take all these requests back: they were carried out, or the members are wanted again.
+    /// Revoke a pod's requests for a removal, an eviction and a task: they were carried out, or the members are wanted again.
     RevokeRequests(VersionedRef),
     /// Ask a member to do something once.
     RequestTask(VersionedRef, TaskRequest),
-    /// Remove the annotation that allows a loss of quorum, since it was used.
+    /// Remove the annotation that allows a loss of quorum, once the permission is used.
     ClearQuorumLossPermission,
     /// Record which cluster was formed or joined.
     RecordCluster(ClusterId),
 }
 
 impl Step {
-    /// Whether it can't be taken back, so that it must be decided by a fresh read of everything.
+    /// Whether the step can't be undone, and so must be decided by a fresh read of everything.
     pub(super) const fn is_irreversible(&self) -> bool {
         self.is_disruptive()
             || !matches!(
@@ -91,7 +91,7 @@ impl Step {
             )
     }
 
-    /// Whether it takes a voter away, for a while or for good, or may let an eviction do so: only one such step is taken at a
+    /// Whether the step takes a voter away, for a while or for good, or may let an eviction do so. Only one such step is taken at a
     /// time.
     pub const fn is_disruptive(&self) -> bool {
         matches!(
@@ -114,26 +114,26 @@ pub struct PodRequest {
     pub pod: VersionedRef,
     /// The annotation.
     pub annotation: &'static str,
-    /// Its value. `None` revokes the request.
+    /// The annotation's value. `None` revokes the request.
     pub value: Option<String>,
 }
 
-/// A write by which members get other volumes. It can't be taken back.
+/// An irreversible write that gives members other volumes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum VolumeWrite {
-    /// Delete the StatefulSet without its pods, and create it with another template for claims.
+    /// Delete the StatefulSet without its pods, and recreate the StatefulSet with another PVC template.
     RenewStatefulSet {
-        /// UID of the existing one.
+        /// The UID of the existing StatefulSet.
         uid: String,
-        /// The whole new one.
+        /// The whole new StatefulSet.
         object: Value,
     },
     /// Delete a claim that holds no member's data.
     DeleteClaim {
         /// The claim.
         claim: VersionedRef,
-        /// The pod that uses it, which is deleted, too.
+        /// The pod that uses the PVC. The pod is deleted too.
         pod: Option<VersionedRef>,
     },
 }

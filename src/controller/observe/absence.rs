@@ -1,4 +1,4 @@
-//! Who is unavailable in a cluster, or may be at any moment: a member counts as absent from a request until its result.
+//! Finds the members that are unavailable, or may be at any moment. A member counts as absent from a request until the request's result.
 
 use serde_json::Value;
 
@@ -8,9 +8,9 @@ use crate::controller::etcd::Etcd;
 /// A member that the cluster can't count on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::controller) struct Absence {
-    /// Its name. Empty if that isn't known.
+    /// The member's name. Empty if the name isn't known.
     pub(in crate::controller) member: String,
-    /// Why, for a person.
+    /// Why the member is absent, for a person.
     pub(in crate::controller) why: String,
     pub(in crate::controller) cause: Cause,
 }
@@ -20,7 +20,7 @@ pub(in crate::controller) struct Absence {
 pub(in crate::controller) enum Cause {
     /// A request of the controller has no result yet.
     Request,
-    /// Its pod, or its own report.
+    /// The member's pod, or the member's own report.
     Pod,
     /// The member list of this other member.
     SeenBy(String),
@@ -32,8 +32,8 @@ impl Absence {
     }
 }
 
-/// Lists the absent members of another Etcd in the same cluster, whose StatefulSet keeps so many pods.
-pub(super) fn of_other_etcd(
+/// Lists the absent members of another Etcd in the same cluster, whose StatefulSet keeps `kept` pods.
+pub(super) fn absences_of_other_etcd(
     etcd: &Etcd,
     pods: &[Pod],
     budget: Option<&Value>,
@@ -41,8 +41,8 @@ pub(super) fn of_other_etcd(
 ) -> Vec<Absence> {
     let title = format!("the Etcd {}/{}, of the same cluster", etcd.namespace, etcd.name);
     let wanted = if etcd.is_terminating { 0 } else { etcd.spec.replicas };
-    let mut all = requested(etcd, pods, wanted, &|pod| pod.ordinal >= wanted && pod.has_left());
-    all.extend(evicted(etcd, pods, budget));
+    let mut all = requested_members(etcd, pods, wanted, &|pod| pod.ordinal >= wanted && pod.has_left());
+    all.extend(evicted_members(etcd, pods, budget));
     all.extend(pods.iter().filter(|pod| pod.proves_quorum()).flat_map(|pod| unreached_by(etcd, pod)));
 
     for absence in &mut all {
@@ -82,8 +82,8 @@ fn unreached_by(etcd: &Etcd, pod: &Pod) -> Vec<Absence> {
     all
 }
 
-/// Lists the members with an open request. That to remove a member which is wanted is open until the member has another id.
-pub(super) fn requested(
+/// Lists the members with an open request. A request to remove a wanted member is open until the member has another id.
+pub(super) fn requested_members(
     etcd: &Etcd,
     pods: &[Pod],
     wanted: u32,
@@ -91,11 +91,11 @@ pub(super) fn requested(
 ) -> Vec<Absence> {
     let mut all = Vec::new();
     for pod in pods {
-        // Such a member is absent anyway, and its request must not keep it from being replaced.
+        // An unresponsive member is absent anyway, and its request must not keep the member from being replaced.
         let cause = if pod.is_unresponsive() { Cause::Pod } else { Cause::Request };
         let mut note = |member: String, why: String| all.push(Absence::new(member, cause.clone(), why));
 
-        // The same holds if its container or its etcd doesn't run.
+        // A task doesn't count either if the container or etcd doesn't run.
         if pod.open_task().is_some() && pod.is_running && !pod.runs_no_etcd() {
             note(etcd.member(pod.ordinal), format!("{} is at work on a request", pod.name));
         }
@@ -104,8 +104,8 @@ pub(super) fn requested(
         }
 
         let Some(id) = pod.eviction_requested else { continue };
-        let is_it = |other: &&Pod| other.report().is_some_and(|report| report.id == Some(id));
-        match pods.iter().filter(|other| other.ordinal < wanted).find(is_it) {
+        let has_evicted_id = |other: &&Pod| other.report().is_some_and(|report| report.id == Some(id));
+        match pods.iter().filter(|other| other.ordinal < wanted).find(has_evicted_id) {
             Some(other) => note(etcd.member(other.ordinal), format!("{} is being replaced", other.name)),
             None if pod.has_evicted(id) => {}
             None => note(String::new(), format!("{} is removing member {id}", pod.name)),
@@ -116,11 +116,16 @@ pub(super) fn requested(
 }
 
 /// Lists the members whose eviction the API server has admitted, and whose pods it is about to delete.
-pub(super) fn evicted(etcd: &Etcd, pods: &[Pod], budget: Option<&Value>) -> Vec<Absence> {
+pub(super) fn evicted_members(etcd: &Etcd, pods: &[Pod], budget: Option<&Value>) -> Vec<Absence> {
     let admitted = budget.and_then(|budget| budget.pointer("/status/disruptedPods"));
     let pods = pods.iter().filter(|pod| admitted.is_some_and(|admitted| admitted.get(&pod.name).is_some()));
-    let absence = |pod: &Pod| {
-        Absence::new(etcd.member(pod.ordinal), Cause::Pod, format!("{} is being evicted", pod.name))
-    };
-    pods.map(absence).collect()
+    let mut all = Vec::new();
+    for pod in pods {
+        all.push(Absence::new(
+            etcd.member(pod.ordinal),
+            Cause::Pod,
+            format!("{} is being evicted", pod.name),
+        ));
+    }
+    all
 }

@@ -1,4 +1,4 @@
-//! Whether the members have the same keys, as their agents report it, and so which source members may leave.
+//! Derives from the agents' reports whether the members have the same keys, and so which source members may leave.
 
 use super::derived::Derived;
 use super::membership::{is_dead, is_down, is_own, listed};
@@ -10,14 +10,14 @@ use crate::etcd::annotations::{ALLOW_PAUSE, ALLOW_SOURCE_REMOVAL, COMPARE, membe
 use crate::member::comparison::{Comparison, SEE_PAGE, Scope, Verdict};
 use crate::member::{Listed, MemberId};
 
-/// Why a source voter may leave once the spec no longer lists it.
+/// Why a source voter may leave after its removal from the spec.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Clearance {
-    /// A current comparison has found it equal to the voters that stay.
+    /// A current comparison has found the member equal to the voters that stay.
     Equal,
-    /// A person has named it.
+    /// A person has named the member in the annotation.
     Named,
-    /// It is dead, and no difference is known.
+    /// The member is dead, and no difference is known.
     Dead,
 }
 
@@ -26,7 +26,7 @@ impl Derived {
         listed(self).unwrap_or_default().iter()
     }
 
-    /// Whether it is a source member that the spec no longer lists.
+    /// Whether a member is a source member that the spec no longer lists.
     fn is_retired(&self, member: &Listed) -> bool {
         leaving(&self.etcd).iter().any(|source| source.name == member.name) && !is_own(self, member)
     }
@@ -36,7 +36,7 @@ impl Derived {
         remaining.map(|member| member.id).collect()
     }
 
-    /// Returns the occasion of the comparison that is needed now. A known difference is checked until it ends.
+    /// Returns the occasion of the comparison that is needed now. A known difference is checked again until the members agree.
     pub(in crate::controller) fn comparison_occasion(&self) -> Option<String> {
         let had_difference = self.is_joined() && self.recorded_difference().is_some();
         let is_needed = had_difference
@@ -59,10 +59,10 @@ impl Derived {
         self.etcd.annotations.get(COMPARE).map(String::as_str)
     }
 
-    /// Returns the pod that was asked for that comparison, if it can still answer.
+    /// Returns the pod that was asked for the needed comparison, if the pod can still answer.
     pub(in crate::controller) fn comparing_pod(&self) -> Option<&Pod> {
         let occasion = self.comparison_occasion()?;
-        // A comparison can make its own member unready for a moment.
+        // A comparison can make the comparing member unready for a moment.
         let mut able =
             self.pods.iter().filter(|pod| pod.is_voter() && !pod.is_terminating && !pod.is_unresponsive());
         able.find(|pod| pod.comparison_requested.as_ref() == Some(&occasion))
@@ -73,7 +73,7 @@ impl Derived {
         pod.stamp.comparison.as_ref().filter(|comparison| comparison.occasion == pod.comparison_requested)
     }
 
-    /// Returns the result that a pod reports for the present members: that of a request, or of the last learner of the join.
+    /// Returns the comparison that a pod reports for the present members. During a join, a learner has made the comparison. Later, the controller has requested it.
     pub(in crate::controller) fn latest_comparison(&self) -> Option<&Comparison> {
         if !self.is_joining() {
             return self.requested_comparison().filter(|comparison| comparison.verdict != Verdict::Undecided);
@@ -88,8 +88,9 @@ impl Derived {
 
         let own = self.listed_members().filter(|member| is_own(self, member));
         let own: Vec<MemberId> = own.map(|member| member.id).collect();
-        let equal = reported.filter(|it| it.verdict == Verdict::Equal && it.group_of(&own).is_some());
-        equal.max_by_key(|it| it.groups.first().map(Vec::len))
+        let equal = reported
+            .filter(|comparison| comparison.verdict == Verdict::Equal && comparison.group_of(&own).is_some());
+        equal.max_by_key(|comparison| comparison.groups.first().map(Vec::len))
     }
 
     /// Says which members differ. A difference in the status stands until a comparison finds the members equal.
@@ -121,7 +122,7 @@ impl Derived {
         ))
     }
 
-    /// A learner compares only the healthy voters, and the one that differs may be down.
+    /// Whether a comparison finds all voters equal. A learner compares only the healthy voters, and the voter that differs may be down.
     fn ends_difference(&self, comparison: &Comparison) -> bool {
         let voters = self.listed_members().filter(|member| !member.learner);
         let voters: Vec<MemberId> = voters.map(|voter| voter.id).collect();
@@ -140,14 +141,12 @@ impl Derived {
         })
     }
 
-    /// Whether the known difference is one that reading the present keys may miss.
+    /// Whether the known difference may be invisible in the present keys.
     pub(in crate::controller) fn has_difference_in_hashes(&self) -> bool {
-        self.requested_difference().is_some_and(|comparison| comparison.scope == Some(Scope::History))
-            || self
-                .etcd
-                .status
-                .condition(MEMBERS_AGREE)
-                .is_some_and(|condition| condition.reason == "HashesDiffer")
+        let is_reported =
+            self.requested_difference().is_some_and(|comparison| comparison.scope == Some(Scope::History));
+        let recorded = self.etcd.status.condition(MEMBERS_AGREE);
+        is_reported || recorded.is_some_and(|condition| condition.reason == "HashesDiffer")
     }
 
     fn recorded_difference(&self) -> Option<&String> {
@@ -179,20 +178,20 @@ impl Derived {
         self.retired_voters_with(None).map(|source| source.name.as_str()).collect()
     }
 
-    /// Names those of them that are down, and so can't be compared.
+    /// Names the held source members that are down, and so can't be compared.
     pub(in crate::controller) fn held_and_down_sources(&self) -> Vec<&str> {
         let down =
             self.retired_voters_with(None).filter(|source| source.unhealthy && is_down(self, source.id));
         down.map(|source| source.name.as_str()).collect()
     }
 
-    /// Whether a source member that the spec no longer lists is down, whether it may leave or not.
+    /// Whether a source member that the spec no longer lists is down, even if the member may not leave yet.
     pub(in crate::controller) fn is_retired_and_down(&self, name: &str) -> bool {
         self.listed_members()
             .any(|member| member.name == name && self.is_retired(member) && is_down(self, member.id))
     }
 
-    /// Names the source members that leave because a person has named them.
+    /// Names the source members that leave by a person's annotation.
     pub(in crate::controller) fn named_sources(&self) -> Vec<&str> {
         self.retired_voters_with(Some(Clearance::Named)).map(|source| source.name.as_str()).collect()
     }
@@ -210,7 +209,7 @@ impl Derived {
             .all(|source| self.listed_members().any(|member| member.name == source.name && !member.unhealthy))
     }
 
-    /// Messages have a member's real name, so that counts too, unless several members may have it.
+    /// Whether the annotation names a source member. Messages show a member's name in etcd, so that name counts too, unless several members may have it.
     fn is_allowed_by_name(&self, source: &Listed) -> bool {
         let Some(allowed) = self.etcd.annotations.get(ALLOW_SOURCE_REMOVAL) else { return false };
         let real = self.pods.iter().find_map(|pod| pod.real_names.get(&source.id)).map(String::as_str);

@@ -1,6 +1,6 @@
-//! Who is absent in the cluster of an Etcd, by its own objects and by those of related Etcds.
+//! Lists the absent members of an Etcd's cluster, according to the Etcd's own objects and the objects of related Etcds.
 
-use super::absence::{Absence, Cause, evicted, requested};
+use super::absence::{Absence, Cause, evicted_members, requested_members};
 use super::derived::Derived;
 use super::membership::{Voters, listed, other_voters, seen_in_cluster};
 use super::object::LiveObject;
@@ -10,19 +10,16 @@ use crate::controller::kind::Kind;
 use crate::controller::render::agent_of_pod;
 use crate::controller::safeguard::Safeguard;
 
-/// Lists the absent members of an Etcd's cluster, as far as its own objects show them.
+/// Lists the absent members of an Etcd's cluster, according to the Etcd's own objects.
 pub(in crate::controller) fn absences(observed: &Derived) -> Vec<Absence> {
     let etcd = &observed.etcd;
-    // A member on a lost node never answers the request to leave, so another one has to remove it.
-    let is_gone = |pod: &Pod| {
-        observed.is_to_leave(pod) && (observed.is_outside(pod) || observed.lost_node(pod).is_some())
-    };
-    let mut all = requested(etcd, &observed.pods, observed.target.members, &is_gone);
+    let is_gone = |pod: &Pod| has_departed(observed, pod);
+    let mut all = requested_members(etcd, &observed.pods, observed.target.members, &is_gone);
     all.extend(unready_voters(observed));
     all.extend(without_pod(observed));
 
     let budget = observed.object(Kind::PodDisruptionBudget, &etcd.name);
-    all.extend(evicted(etcd, &observed.pods, budget.map(|budget| &budget.object)));
+    all.extend(evicted_members(etcd, &observed.pods, budget.map(|budget| &budget.object)));
     all.extend(learners_and_unhealthy(observed));
     for link in observed.broken_links() {
         let why = link.describe();
@@ -37,7 +34,13 @@ pub(in crate::controller) fn absences(observed: &Derived) -> Vec<Absence> {
     all
 }
 
-/// Lists the required voters that don't vote, and then those that report a wait.
+/// Whether a member that is to leave has left, or never will by itself. A member on a lost node never answers the request to
+/// leave, so another member has to remove it.
+fn has_departed(observed: &Derived, pod: &Pod) -> bool {
+    observed.is_to_leave(pod) && (observed.is_outside(pod) || observed.lost_node(pod).is_some())
+}
+
+/// Lists the required voters that don't vote, and then the required voters that report a wait.
 fn unready_voters(observed: &Derived) -> Vec<Absence> {
     let absence = |pod: &Pod, why| Absence::new(observed.etcd.member(pod.ordinal), Cause::Pod, why);
     let voters = || observed.pods.iter().filter(|pod| is_required_voter(observed, pod));
@@ -63,8 +66,8 @@ pub(in crate::controller) fn absences_elsewhere(observed: &Derived) -> impl Iter
     observed.related_etcds.iter().flat_map(|related| related.absences.clone())
 }
 
-/// Counts the voters of others that are known to be present, and all voters. Each pod of this Etcd counts as one, since a member that joins
-/// may get its vote at any moment. Returns `None` unless the cluster has both kinds.
+/// Counts all voters, and the voters of other owners that are known to be present. Each pod of this Etcd counts as a voter, since a joining
+/// member may get its vote at any moment. Returns `None` unless the cluster has both own and other voters.
 pub(in crate::controller) fn count_other_voters(observed: &Derived) -> Option<Voters> {
     let mut others = other_voters(observed);
     if others.is_empty() && observed.is_joining() {
@@ -81,12 +84,12 @@ pub(in crate::controller) fn count_other_voters(observed: &Derived) -> Option<Vo
     Some(Voters { available, all: own + others.len() })
 }
 
-/// Whether a report shows a voter of others, and nothing contradicts it.
+/// Whether a report shows a voter of another owner, and nothing contradicts the report.
 fn is_present(observed: &Derived, absences: &[Absence], name: &String) -> bool {
     let is_proved = seen_in_cluster(observed).next().is_some()
         || observed.related_etcds.iter().any(|related| related.serving.contains(name))
         || !Safeguard::ProvePresence.is_on();
-    // One that has just been removed is still in some lists.
+    // A member that has just been removed is still in some lists.
     let is_listed = seen_in_cluster(observed).all(|list| list.iter().any(|member| member.name == *name));
     is_proved && is_listed && absences.iter().all(|absence| absence.member != *name)
 }
@@ -100,7 +103,7 @@ fn count_own_voters(observed: &Derived) -> usize {
     (0..observed.target.pods).filter(is_member).filter(|ordinal| !is_out(ordinal)).count()
 }
 
-/// A pod of etcd-druid shows only whether it is ready.
+/// Whether a pod's member votes. For a pod of etcd-druid, readiness is the only evidence.
 fn votes(observed: &Derived, pod: &Pod) -> bool {
     let is_druids = observed.inventory.is_some()
         && pod.outdated.as_ref().is_some_and(|whole| agent_of_pod(whole).is_none());
@@ -108,7 +111,7 @@ fn votes(observed: &Derived, pod: &Pod) -> bool {
     pod.is_ready && (pod.is_voter() || runs_for_druid)
 }
 
-/// Lists the source members that their StatefulSet is about to stop. Once they are down, the others report that.
+/// Lists the source members that their StatefulSet is about to stop. Once such a member is down, the other members report it.
 fn stopping(observed: &Derived) -> Vec<Absence> {
     let mut all = Vec::new();
     for member in listed(observed).unwrap_or_default() {
@@ -126,22 +129,24 @@ fn stopping(observed: &Derived) -> Vec<Absence> {
 
 /// Lists the members that the cluster has, and that have no pod.
 fn without_pod(observed: &Derived) -> Vec<Absence> {
-    let is_missing = |ordinal: &u32| {
-        let name = observed.etcd.member(*ordinal);
-        let is_removed = *ordinal >= observed.target.members
-            && observed.member_id(*ordinal).is_some_and(|id| observed.is_evicted(id));
-        let is_known = observed.etcd.status.members.iter().any(|member| member.name == name);
-
-        // The status forgets a member that is being replaced.
-        let is_expected = *ordinal < observed.target.members && !observed.etcd.is_terminating;
-        observed.pod(*ordinal).is_none() && (is_known || is_expected) && !is_removed
-    };
-    let missing = (0..observed.target.pods).filter(is_missing).map(|ordinal| observed.etcd.member(ordinal));
+    let ordinals = (0..observed.target.pods).filter(|ordinal| lacks_pod(observed, *ordinal));
+    let missing = ordinals.map(|ordinal| observed.etcd.member(ordinal));
     missing.map(|name| Absence::new(name.clone(), Cause::Pod, format!("{name} has no pod"))).collect()
 }
 
-/// Whether the cluster may count on the member of a pod. One that is to leave doesn't join any more: if it isn't a member, it
-/// keeps no other from leaving.
+fn lacks_pod(observed: &Derived, ordinal: u32) -> bool {
+    let name = observed.etcd.member(ordinal);
+    let is_wanted = ordinal < observed.target.members;
+    let is_removed = !is_wanted && observed.member_id(ordinal).is_some_and(|id| observed.is_evicted(id));
+    let is_known = observed.etcd.status.members.iter().any(|member| member.name == name);
+
+    // The status forgets a member that is being replaced.
+    let is_expected = is_wanted && !observed.etcd.is_terminating;
+    observed.pod(ordinal).is_none() && (is_known || is_expected) && !is_removed
+}
+
+/// Whether the cluster may count on the member of a pod. A pod that is to leave doesn't join any more. If such a pod has no member,
+/// it keeps no other member from leaving.
 fn is_required_voter(observed: &Derived, pod: &Pod) -> bool {
     let is_outside =
         observed.is_outside(pod) || pod.gave_up_joining() || pod.is_unlisted() || !is_known(observed, pod);
@@ -163,7 +168,7 @@ fn learners_and_unhealthy(observed: &Derived) -> Vec<Absence> {
     for pod in &observed.pods {
         let Some(report) = pod.report() else { continue };
         for member in &report.members {
-            // A member's probe shows its own health. It may only lack the credentials to ask itself.
+            // The readiness probe shows a member's own health. A member that lists itself as unhealthy may only lack credentials.
             let is_other = report.id != Some(member.id);
             let why = if member.learner {
                 format!("a membership change is under way: {} ({}) is a learner", member.id, member.name)

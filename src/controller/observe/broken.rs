@@ -1,4 +1,4 @@
-//! Members that won't recover or answer by themselves. No repair may wait for them.
+//! Members that won't recover or answer by themselves. No repair may wait for such a member.
 
 use super::inputs::Inputs;
 use super::node::Placement;
@@ -7,18 +7,18 @@ use crate::controller::safeguard::Safeguard;
 use crate::member::{Volume, WaitReason};
 
 impl Pod {
-    /// Whether its volume is read-only, or returns I/O errors.
+    /// Whether the pod's volume is read-only, or returns I/O errors.
     pub(in crate::controller) fn has_failing_disk(&self) -> bool {
         self.runs_no_etcd() && self.stamp.disk_fails
     }
 
-    /// Whether its volume fails, or has too little room for its member.
+    /// Whether the pod's volume fails, or has too little space for the member.
     pub(in crate::controller) fn has_unusable_volume(&self) -> bool {
         let is_too_small = self.runs_no_etcd() && self.wait_reason() == Some(WaitReason::Space);
         self.has_failing_disk() || is_too_small
     }
 
-    /// Whether its agent may never carry out a request.
+    /// Whether the pod's agent may never carry out a request.
     pub(in crate::controller) fn is_unresponsive(&self) -> bool {
         let is_unreadable =
             self.report().is_some_and(|report| matches!(report.volume, Volume::Unreadable(_)));

@@ -1,4 +1,4 @@
-//! The claim of a member's volume: the size that it requests, and how far the volume is with growing to it.
+//! The PVC of a member: the requested size, and how far the volume's expansion is.
 
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
@@ -7,11 +7,11 @@ use kube::ResourceExt as _;
 use crate::controller::render::{MANAGED_BY, MANAGER};
 use crate::etcd::checks::Quantity;
 
-/// How long a kubelet may take to grow a volume that is mounted. A driver that needs longer grows it only at the next mount.
-const GROWS_MOUNTED: SignedDuration = SignedDuration::from_mins(5);
+/// How long a kubelet may take to grow a mounted volume. A driver that needs longer grows the volume only at the next mount.
+const ONLINE_EXPANSION_TIMEOUT: SignedDuration = SignedDuration::from_mins(5);
 
 /// Conditions in which Kubernetes tells why a volume doesn't grow.
-const FAULTS: [&str; 2] = ["ControllerResizeError", "NodeResizeError"];
+const FAULT_CONDITIONS: [&str; 2] = ["ControllerResizeError", "NodeResizeError"];
 /// The condition of a volume that has grown, and whose file system hasn't yet.
 const AWAITS_NODE: &str = "FileSystemResizePending";
 
@@ -19,20 +19,20 @@ const AWAITS_NODE: &str = "FileSystemResizePending";
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Claim {
     pub(crate) name: String,
-    /// Its UID, by which a volume is known again.
+    /// The PVC's UID, which identifies the volume.
     pub(crate) uid: String,
     pub(crate) resource_version: String,
     pub(crate) created: Option<Timestamp>,
-    /// Whether it is being deleted, or its `PersistentVolume` was. No later pod gets the volume.
+    /// Whether the PVC is being deleted, or its `PersistentVolume` was deleted. No later pod gets the volume.
     pub(crate) is_deleted: bool,
-    /// Whether Kubernetes deletes it with a StatefulSet or a pod, as a retention policy has it.
+    /// Whether Kubernetes deletes the PVC together with a StatefulSet or a pod, because of a retention policy.
     pub(crate) has_owner: bool,
-    /// Whether it lacks the controller's label, as one that a person has created.
+    /// Whether the PVC lacks the controller's label, for example because a person has created the PVC.
     pub(crate) is_unlabelled: bool,
     pub(crate) class: Option<String>,
-    /// The size that it requests, as the API server writes it.
+    /// The requested size, in the API server's notation.
     pub(crate) requested: String,
-    /// The size of the volume. `None` until there is one.
+    /// The size of the volume. `None` until the PVC is bound.
     pub(crate) capacity: Option<String>,
     /// Why the volume doesn't grow, in Kubernetes' own words.
     pub(crate) fault: Option<String>,
@@ -41,7 +41,7 @@ pub(crate) struct Claim {
 }
 
 impl Claim {
-    /// Names the command that shows why it has no volume.
+    /// Names the command that shows why the PVC has no volume.
     pub(in crate::controller) fn hint(&self, namespace: &str) -> String {
         format!("see kubectl describe pvc {} -n {namespace}", self.name)
     }
@@ -54,7 +54,7 @@ impl Claim {
         let capacity = status.and_then(|status| status.capacity.as_ref());
         let conditions = status.and_then(|status| status.conditions.as_deref()).unwrap_or_default();
         let holding = || conditions.iter().filter(|condition| condition.status == "True");
-        let fault = holding().find(|condition| FAULTS.contains(&condition.type_.as_str()));
+        let fault = holding().find(|condition| FAULT_CONDITIONS.contains(&condition.type_.as_str()));
         let awaits_node = holding().find(|condition| condition.type_ == AWAITS_NODE);
         let is_lost = status.is_some_and(|status| status.phase.as_deref() == Some("Lost"));
         let mut owners = metadata.owner_references.iter().flatten();
@@ -91,16 +91,16 @@ impl Claim {
         self.requested().is_some_and(|requested| capacity < requested)
     }
 
-    /// Whether the volume has to be mounted again to grow, by a pod that was created later than this one.
+    /// Whether the volume has to be mounted again to grow, by a pod that is newer than `created`.
     pub(crate) fn needs_another_pod(&self, created: Option<Timestamp>, now: Timestamp) -> bool {
-        // If the node can't grow it, another pod couldn't even start.
+        // If the node can't grow the volume, another pod couldn't even start.
         if self.fault.is_some() {
             return false;
         }
         let Some(since) = self.awaits_node else { return false };
 
         let is_older = created.is_some_and(|created| created < since);
-        is_older && now.duration_since(since) > GROWS_MOUNTED
+        is_older && now.duration_since(since) > ONLINE_EXPANSION_TIMEOUT
     }
 }
 

@@ -1,4 +1,4 @@
-//! Reads the conditions of Kubernetes' objects, without copying them.
+//! Reads the conditions of Kubernetes' objects without a copy.
 
 use serde::Deserialize;
 use serde_json::Value;

@@ -1,4 +1,4 @@
-//! Whether another Etcd is in the same cluster. Only member lists show that: anybody can name the same source, and equal URLs give
+//! Decides whether another Etcd is in the same cluster. Only member lists can prove that: anybody can name the same source, and equal URLs give
 //! equal cluster ids.
 
 use std::collections::BTreeSet;
@@ -7,17 +7,17 @@ use super::pod::Pod;
 use crate::controller::etcd::Etcd;
 use crate::member::{MemberId, WaitReason};
 
-/// The ids of an Etcd's members, and those that its agents see in their cluster.
+/// The ids of an Etcd's members, and the ids that the Etcd's agents see in their cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(in crate::controller) struct MemberIds {
     own: BTreeSet<MemberId>,
-    /// The others in the member lists.
+    /// The ids in the member lists that aren't the Etcd's own.
     listed: BTreeSet<MemberId>,
-    /// Those of them that are seen by a member, or by an agent that only waits for its turn to join.
+    /// The listed ids that a member sees, or an agent that only waits for its turn to join.
     joined: BTreeSet<MemberId>,
     /// Whether an agent has a member list.
     has_list: bool,
-    /// Whether a member answers linearizable reads, so that its list is the present one.
+    /// Whether a member answers linearizable reads, so that its member list is current.
     is_current: bool,
 }
 
@@ -27,16 +27,16 @@ impl MemberIds {
         let inside = || pods.iter().filter(is_inside);
         let known = etcd.status.members.iter().filter_map(|member| member.id.as_ref()?.parse().ok());
         let own: BTreeSet<MemberId> = inside().filter_map(|pod| pod.report()?.id).chain(known).collect();
-        let list = |pod: &Pod| {
-            let members = pod.report().into_iter().flat_map(|report| &report.members);
-            members.map(|member| member.id).collect::<Vec<_>>()
-        };
 
         let is_other = |id: &MemberId| !own.contains(id);
         Self {
-            listed: inside().flat_map(list).filter(is_other).collect(),
-            joined: inside().filter(|pod| is_member_or_next(pod)).flat_map(list).filter(is_other).collect(),
-            has_list: inside().any(|pod| !list(pod).is_empty()),
+            listed: inside().flat_map(listed_ids).filter(is_other).collect(),
+            joined: inside()
+                .filter(|pod| is_member_or_next(pod))
+                .flat_map(listed_ids)
+                .filter(is_other)
+                .collect(),
+            has_list: inside().any(|pod| listed_ids(pod).next().is_some()),
             is_current: pods.iter().any(Pod::proves_quorum),
             own,
         }
@@ -50,23 +50,23 @@ impl MemberIds {
         self.has_list
     }
 
-    /// Whether this Etcd's lists have a member that isn't its own.
+    /// Whether this Etcd's lists have a member of another owner.
     pub(super) fn lists_others(&self) -> bool {
         !self.listed.is_empty()
     }
 
-    /// Whether the other Etcd's last lists have a member of this one.
+    /// Whether the other Etcd's last lists have a member of this Etcd.
     pub(super) fn is_listed_by(&self, other: &Self) -> bool {
         !self.own.is_disjoint(&other.listed)
     }
 
-    /// Whether no member of this Etcd answers, and the other one's present list has none of them.
+    /// Whether no member of this Etcd answers, and the other Etcd's current list has no member of this Etcd.
     pub(super) fn is_removed_from(&self, other: &Self) -> bool {
         !self.is_current && other.is_current && other.listed.is_disjoint(&self.own)
     }
 
-    /// Whether this Etcd's lists have a member that the other one reports as its own. A tenant controls the reports of its pods,
-    /// so the other's lists count only while this Etcd can't show that they are wrong.
+    /// Whether this Etcd's lists have a member that the other Etcd reports as its own. A tenant controls the reports of the tenant's pods,
+    /// so the other Etcd's lists count only while this Etcd has no current list to disprove them.
     pub(super) fn is_connected_to(&self, other: &Self) -> bool {
         let lists_other = !self.listed.is_disjoint(&other.own);
         let is_listed_by_other = !self.own.is_disjoint(&other.joined);
@@ -74,7 +74,11 @@ impl MemberIds {
     }
 }
 
-/// Whether a pod has a member, or adds one as soon as the cluster accepts that.
+fn listed_ids(pod: &Pod) -> impl Iterator<Item = MemberId> {
+    pod.report().into_iter().flat_map(|report| &report.members).map(|member| member.id)
+}
+
+/// Whether a pod has a member, or adds a member as soon as the cluster accepts one.
 fn is_member_or_next(pod: &Pod) -> bool {
     use WaitReason::{CatchingUp, OtherLearner, Space, Unhealthy};
     pod.report().is_some_and(|report| report.id.is_some())

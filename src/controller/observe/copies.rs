@@ -1,4 +1,4 @@
-//! Where the lasting copies of a cluster's data are. A pod keeps the volume of a deleted PVC until it ends, perhaps weeks later.
+//! Finds the lasting copies of a cluster's data. The volume of a deleted PVC lasts only until its pod terminates, perhaps weeks later.
 
 use super::derived::Derived;
 use super::membership::{has_quorum, is_own, listed};
@@ -11,9 +11,9 @@ use crate::member::{Listed, MemberId, quorum};
 /// What a step takes away from a cluster.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::controller) enum Loss<'a> {
-    /// The pod with this name. Its member stays in the cluster, and counts on its volume.
+    /// The pod with this name. The pod's member stays in the cluster, and counts on the volume.
     Pod(&'a str),
-    /// All pods of the Etcd, in the same way.
+    /// All pods of the Etcd. The members stay in the cluster, and count on their volumes.
     AllPods,
     /// All pods of the Etcd, which must find each of their volumes again.
     Cluster,
@@ -44,7 +44,7 @@ pub(in crate::controller) enum DataRisk {
 const REMOVE_OWNERS: &str = r#"{"metadata":{"ownerReferences":null}}"#;
 
 impl Derived {
-    /// Checks that the data outlasts a step. The error names the endangered volumes, and what saves them.
+    /// Checks that the data outlasts a step. The error names the endangered volumes, and how to save the data.
     pub(in crate::controller) fn check_copies(&self, loss: Loss<'_>) -> Result<(), DataRisk> {
         if matches!(loss, Loss::AllPods | Loss::Cluster) {
             self.check_retention()?;
@@ -81,7 +81,7 @@ impl Derived {
         Err(DataRisk::RetentionPolicy { set: set.name.clone() })
     }
 
-    /// Kubernetes takes back what an earlier policy has written only for the PVCs that have a pod.
+    /// Checks that no PVC has an owner. Kubernetes removes the owner references of an earlier retention policy only from PVCs that have a pod.
     fn check_owners(&self) -> Result<(), DataRisk> {
         let Some(claim) = self.claims.values().find(|claim| claim.has_owner) else { return Ok(()) };
         Err(DataRisk::OwnedClaim { claim: claim.name.clone(), namespace: self.etcd.namespace.clone() })
@@ -92,18 +92,18 @@ impl Derived {
         self.pods.iter().filter(|pod| self.has_members && pod.keeps_deleted_claim() && !self.is_outside(pod))
     }
 
-    /// Lists those of them that must not end, because the voters on other volumes are no quorum.
+    /// Lists the pods on deleted PVCs that must not terminate, because the voters on other volumes are no quorum.
     pub(in crate::controller) fn irreplaceable_pods(&self) -> Vec<&Pod> {
         let pods: Vec<&Pod> = self.on_deleted_claims().collect();
         if pods.is_empty() || self.has_lasting_quorum(None) { Vec::new() } else { pods }
     }
 
-    /// Whether a member adds nothing to the lasting copies, or the other voters have enough of them.
+    /// Whether a member adds nothing to the lasting copies, or the other voters have enough lasting copies.
     fn can_spare_copy(&self, leaves: impl Fn(&Listed) -> bool) -> bool {
         let Some(members) = listed(self) else { return false };
         let Some(member) = members.iter().find(|member| leaves(member)) else { return true };
 
-        // A voter that is down may return with its data. But no rescue can begin until a lost one is replaced.
+        // A voter that is down may return with its data. But no rescue can begin until a lost voter is replaced.
         let is_replaced = self.pod_of(&member.name).is_some_and(|pod| !self.is_to_leave(pod));
         let is_lost = member.unhealthy && is_replaced;
         let has_no_lasting_copy = member.learner || is_lost || self.is_endangered(&member.name);
@@ -112,7 +112,7 @@ impl Derived {
             || !Safeguard::KeepLastingVoters.is_on()
     }
 
-    /// Whether a quorum of the voters is known to run on lasting volumes, perhaps after one has left.
+    /// Whether a quorum of the voters is known to run on lasting volumes, not counting `leaving`.
     fn has_lasting_quorum(&self, leaving: Option<MemberId>) -> bool {
         let members = listed(self).unwrap_or_default().iter();
         let voters = members.filter(|member| !member.learner && Some(member.id) != leaving);
@@ -135,7 +135,7 @@ impl Derived {
         self.pod_of(member).is_some_and(Pod::has_deleted_claim) || elsewhere.any(|name| name == member)
     }
 
-    /// Names the deleted PVCs, and the step that saves their data. Returns `None` if there are none.
+    /// Names the deleted PVCs, and the step that saves their data. Returns `None` if no PVC is deleted.
     pub(in crate::controller) fn explain_deleted_claims(&self) -> Option<String> {
         let claims: Vec<String> =
             self.on_deleted_claims().map(|pod| claim_name(&self.etcd, &pod.name)).collect();

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 
-/// So many milestones are remembered. A member that keeps failing returns to earlier ones, which is no progress.
-const MILESTONES: usize = 32;
+/// How many milestones are remembered. A member that keeps failing returns to earlier milestones, which is no progress.
+const MILESTONES_MAX: usize = 32;
 /// An obstacle that lasts this long is a stall. A restart of a webhook, or a pull of an image, passes sooner.
 pub(in crate::controller) const PATIENCE: SignedDuration = SignedDuration::from_mins(2);
 
@@ -49,14 +49,14 @@ struct Failures {
 }
 
 impl Waits {
-    /// Returns what follows if these waits are open at a milestone.
+    /// Returns the next times, given the open waits and the present milestone.
     pub(in crate::controller) fn next(&self, open: &[Wait], milestone: u64, now: Timestamp) -> Self {
         let mut next = if open.is_empty() { Self::default() } else { self.clone() };
         if !next.milestones.contains(&milestone) {
             next.since.clear();
             next.failures = None;
             next.milestones.push_front(milestone);
-            next.milestones.truncate(MILESTONES);
+            next.milestones.truncate(MILESTONES_MAX);
         }
 
         next.since.retain(|wait, _| open.contains(wait));

@@ -1,4 +1,4 @@
-//! The inputs of a decision, with what follows from them before anything is rendered.
+//! The inputs of a decision, with the facts that follow from the inputs before anything is rendered.
 
 use std::ops::Deref;
 
@@ -20,17 +20,17 @@ use crate::etcd::raw::{at, items_of};
 use crate::etcd::{RESTORE, SOURCES_LEFT};
 use crate::member::{ClusterId, ClusterRecord, Config, MemberId, Starts, Volume};
 
-/// The inputs, which it dereferences to, with what is derived from them, and the target that the mechanisms shape.
+/// The inputs, the facts that are derived from them, and the target that the mechanisms shape. Dereferences to [`Inputs`].
 #[derive(Clone, Debug)]
 pub(in crate::controller) struct Derived {
     inputs: Inputs,
-    /// The recorded cluster: none before there is one, and an error if the record can't be read.
+    /// The recorded cluster. `None` before a cluster is recorded, and an error if the record can't be read.
     pub(in crate::controller) record: Option<Result<ClusterRecord, RecordError>>,
-    /// Whether a succeeding cluster has just been recorded, so that nothing counts which is known about members.
+    /// Whether a succeeding cluster has just been recorded, so that all knowledge about members is obsolete.
     pub(in crate::controller) is_new: bool,
     /// Whether there are, or were, members of this Etcd.
     pub(in crate::controller) has_members: bool,
-    /// Why the members' present configuration can't be read. Whatever is rendered without it could move peer URLs of
+    /// Why the members' present configuration can't be read. Rendering without that configuration could change the peer URLs of
     /// running members.
     pub(in crate::controller) unreadable_config: Option<UnreadableConfig>,
     pub(in crate::controller) target: Target,
@@ -86,11 +86,11 @@ impl Derived {
             _ => false,
         };
 
-        let starts = if is_new { Starts::default() } else { starts(&inputs) };
+        let starts = if is_new { Starts::default() } else { merge_starts(&inputs) };
         let has_members =
             record.is_some() || inputs.succession().is_some() || starts.has_any() || shows_members(&inputs);
 
-        // A permit registers members with their peer URLs, before any of them has reported that.
+        // A permit registers members with their peer URLs, before any member has reported an id.
         let are_registered = has_members || inputs.etcd.status.bootstrap_attempt.is_some();
         let frozen = if are_registered { read_frozen(&inputs) } else { Ok(None) };
         let registered = frozen.clone().unwrap_or_default();
@@ -99,7 +99,9 @@ impl Derived {
             None if has_members => inputs.reports().next().map(|report| report.etcd.clone()),
             None => None,
         };
-        let target = Target { starts, members_uid, frozen: registered, ..existing(&inputs, has_members) };
+
+        let target =
+            Target { starts, members_uid, frozen: registered, ..initial_target(&inputs, has_members) };
         Self { inputs, target, record, is_new, has_members, unreadable_config: frozen.err() }
     }
 
@@ -107,7 +109,7 @@ impl Derived {
         self.inputs.etcd
     }
 
-    /// Returns the recorded cluster, if its record can be read.
+    /// Returns the recorded cluster, if the record can be read.
     pub(in crate::controller) fn cluster(&self) -> Option<ClusterId> {
         Some(self.record.as_ref()?.as_ref().ok()?.cluster)
     }
@@ -127,25 +129,24 @@ impl Derived {
         self.etcd.spec.source().is_some() && !self.is_joined()
     }
 
-    /// Lists who waits for what: each wanted member without a pod, and each for whose pod `reason` returns something. Adds
-    /// the command that shows more where a pod is missing or hasn't reported.
+    /// Lists who waits for what: each wanted member without a pod, and each member for whose pod `reason` returns a message. If a pod is
+    /// missing or hasn't reported, adds the command that shows more.
     pub(in crate::controller) fn waits(&self, reason: impl Fn(&Pod) -> Option<String>) -> Vec<String> {
         let Etcd { namespace, name, .. } = &self.etcd;
-        let of = |ordinal| match self.pod(ordinal) {
-            None => Some(format!("{name}-{ordinal} has no pod yet")),
-            Some(pod) => reason(pod),
+        let wait_of = |ordinal| {
+            self.pod(ordinal).map_or_else(|| Some(format!("{name}-{ordinal} has no pod yet")), &reason)
         };
         let is_silent = |ordinal| self.pod(ordinal).is_none_or(Pod::is_silent);
 
-        let mut waits: Vec<String> = (0..self.target.pods).filter_map(of).collect();
+        let mut waits: Vec<String> = (0..self.target.pods).filter_map(wait_of).collect();
         if !waits.is_empty() && (0..self.target.pods).any(is_silent) {
             waits.push(format!("{SEE_STATUS} {name} -n {namespace}"));
         }
         waits
     }
 
-    /// Returns the id by which the cluster lists a member although its pod reports none: the pod may have just got another
-    /// volume. The id is the last that any pod of this name reported.
+    /// Returns the id under which the cluster lists a member whose pod reports no id: the pod may have just got another
+    /// volume. The id is the last id that any pod of this name reported.
     pub(in crate::controller) fn listed_id(&self, ordinal: u32) -> Option<MemberId> {
         let name = self.etcd.member(ordinal);
         let pod = self.etcd.pod_name(ordinal);
@@ -172,7 +173,7 @@ impl Derived {
     }
 }
 
-/// Lists the `ServiceAccounts` of the present template, and of the pods from before it.
+/// Lists the `ServiceAccounts` of the present template, and of the outdated pods.
 fn former_accounts(inputs: &Inputs) -> Vec<String> {
     let set = inputs.stateful_set().map(|set| &set.object);
     let pods = inputs.pods.iter().filter_map(|pod| pod.outdated.as_ref());
@@ -216,7 +217,7 @@ fn shows_members(inputs: &Inputs) -> bool {
     !inputs.etcd.status.members.is_empty() || inputs.pods.iter().any(has_data)
 }
 
-/// Reads what members are registered with, from the configuration that they have.
+/// Reads the settings with which the members are registered, from the members' present configuration.
 fn read_frozen(inputs: &Inputs) -> Result<Option<Frozen>, UnreadableConfig> {
     let name = Config::name(&inputs.etcd.name);
     let set = inputs.stateful_set().map(|set| &set.object);
@@ -228,8 +229,8 @@ fn read_frozen(inputs: &Inputs) -> Result<Option<Frozen>, UnreadableConfig> {
     Frozen::of(&config.object, set).map(Some).map_err(unreadable)
 }
 
-/// Merges the starts that the configuration holds with those that are reported now.
-fn starts(inputs: &Inputs) -> Starts {
+/// Merges the starts in the configuration with the starts that the agents report now.
+fn merge_starts(inputs: &Inputs) -> Starts {
     let config = inputs.config_map();
     let text = config.and_then(|config| config.object.get("data")?.get(Starts::KEY)?.as_str());
     let mut starts = text.and_then(|text| Starts::read(text).ok()).unwrap_or_default();
@@ -248,13 +249,13 @@ fn starts(inputs: &Inputs) -> Starts {
 }
 
 /// Returns the spec's target, with what existing objects and members have to keep.
-fn existing(inputs: &Inputs, has_members: bool) -> Target {
+fn initial_target(inputs: &Inputs, has_members: bool) -> Target {
     let etcd = &inputs.etcd;
     let set = inputs.stateful_set().map(|set| &set.object);
     let last = inputs.last_set();
     let pod = last.as_deref().map(|set| at(set, "spec.template"));
 
-    // A restored Etcd has no status that would show its move.
+    // A restored Etcd has no status that would show a completed migration.
     let may_have_moved = has_members && etcd.spec.source().is_none() && !inputs.is_joined();
     Target {
         is_joined: inputs.is_joined(),

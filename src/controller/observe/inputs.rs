@@ -1,4 +1,4 @@
-//! The input of a decision: an Etcd, the objects that exist for it, and its members' pods.
+//! The inputs of a decision: an Etcd, the Etcd's existing objects, and the members' pods.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,7 +28,7 @@ use crate::etcd::BOOTSTRAPPED;
 use crate::etcd::raw::at;
 use crate::member::{ClusterId, ClusterRecord, Config, MemberId, Report, SeenStarts};
 
-/// Begins the hint, in conditions, to the command that shows more. Its output omits it.
+/// Begins the hint to `etcd-warden status` in a condition's message. The output of that command omits the hint.
 pub const SEE_STATUS: &str = "if it lasts, see etcd-warden status";
 
 /// All that a decision depends on: what the API server has about an Etcd, what the administrator has set, and what became of the
@@ -41,7 +41,7 @@ pub(in crate::controller) struct Inputs {
     /// Every object that has a name of one of the Etcd's objects.
     pub(in crate::controller) objects: Vec<LiveObject>,
     pub(in crate::controller) pods: Vec<Pod>,
-    /// The claims of the pods, by pod. Those of a spare member, and in a deletion of all members, are here without their pods too.
+    /// The PVCs, by pod. The PVC of a spare member, and during a deletion every member's PVC, is listed even without a pod.
     pub(in crate::controller) claims: BTreeMap<String, Claim>,
     /// The highest ordinal with a bound PVC. Looked up until the cluster is recorded.
     pub(in crate::controller) last_claimed_ordinal: Option<u32>,
@@ -53,36 +53,37 @@ pub(in crate::controller) struct Inputs {
     pub(in crate::controller) definition_ends: bool,
     /// The `EtcdOpsTasks` about the Etcd. `None` if their CRD isn't installed.
     pub(in crate::controller) tasks: Option<Vec<OpsTask>>,
-    /// Whether only their names and ends are known, as to callers of the released `decide`.
+    /// Whether only the tasks' names and ends are known, as for callers of the released `decide`.
     pub(in crate::controller) tasks_lack_specs: bool,
     /// Whether the pods come from the released `decide`, whose types have no place for a comparison.
     pub(in crate::controller) pods_lack_comparisons: bool,
-    /// Etcds with members in the same cluster, or that join the same one.
+    /// Etcds with members in the same cluster, or that join the same cluster.
     pub(in crate::controller) related_etcds: Vec<RelatedEtcd>,
     /// The `StatefulSets` that run source members which have to leave.
     pub(in crate::controller) source_sets: Vec<SourceSet>,
     /// Why a new Etcd doesn't join its source yet.
     pub(in crate::controller) awaited_source: Option<String>,
-    /// The Secrets that the Etcd names or gets, as far as they exist. `None` if they can't be read.
+    /// The existing Secrets that the Etcd names or gets. `None` if the Secrets can't be read.
     pub(in crate::controller) secrets: Option<Vec<Secret>>,
-    /// Its Certificates of cert-manager, by name.
+    /// The Etcd's Certificates of cert-manager, by name.
     pub(in crate::controller) certificates: BTreeMap<String, Value>,
-    /// Why one of those Secrets or Certificates can't be read or written.
+    /// Why a Secret or a Certificate can't be read or written.
     pub(in crate::controller) secrets_fault: Option<String>,
-    /// The `CronJob` with the name of the one that verifies backups, and why it can't be read or written.
+    /// The `CronJob` of any owner that has the name of the verification job.
     pub(in crate::controller) verification: Option<Value>,
+    /// Why the verification job can't be read or written.
     pub(in crate::controller) verification_fault: Option<String>,
     /// Whether the `ServiceAccount` that the spec names doesn't exist.
     pub(in crate::controller) lacks_account: bool,
     /// Why the administrator forbids the store in the spec.
     pub(in crate::controller) refused_store: Option<String>,
-    /// Why it isn't the Etcd's turn to restart members after an upgrade of etcd-warden.
+    /// Why the Etcd has no turn yet to restart members after an upgrade of etcd-warden.
     pub(in crate::controller) upgrade_waits: Option<String>,
     /// The namespace's `ResourceQuotas`. Read for autoscaling, and before an irreversible write.
     pub(in crate::controller) quotas: Vec<Value>,
     /// The pod templates that were tried, each with its result.
     pub(in crate::controller) trials: Vec<(Value, Trial)>,
-    /// What exists of any manager, if the Etcd is or was etcd-druid's.
+    /// The pods and PVCs of any manager, if the Etcd is or was etcd-druid's.
     pub(in crate::controller) inventory: Option<Inventory>,
     /// What failed when the last decision was applied.
     pub(in crate::controller) failures: Vec<Problem>,
@@ -102,7 +103,7 @@ pub(in crate::controller) struct Inventory {
 }
 
 impl Inputs {
-    /// Returns the tasks, if it is known which operations they request.
+    /// Returns the tasks, if their specs are known.
     pub(in crate::controller) fn requests(&self) -> Option<&[OpsTask]> {
         if self.tasks_lack_specs { None } else { self.tasks.as_deref() }
     }
@@ -117,7 +118,7 @@ impl Inputs {
         Some(at(&self.stateful_set()?.object, "spec.template"))
     }
 
-    /// Returns the StatefulSet. While there is none, returns one with the first pod as its template.
+    /// Returns the StatefulSet. While the StatefulSet is missing, returns a substitute with the first pod as the template.
     pub(in crate::controller) fn last_set(&self) -> Option<Cow<'_, Value>> {
         if let Some(set) = self.stateful_set() {
             return Some(Cow::Borrowed(&set.object));
@@ -126,17 +127,17 @@ impl Inputs {
         Some(Cow::Owned(json!({"spec": {"template": pod}})))
     }
 
-    /// Returns the revision of that template, once the StatefulSet's controller has seen it.
+    /// Returns the revision of the pod template, once the StatefulSet's controller has seen the template.
     pub(in crate::controller) fn revision(&self) -> Option<&str> {
         current_revision(&self.stateful_set()?.object)
     }
 
-    /// Whether a pod is of that revision.
+    /// Whether a pod is of the StatefulSet's present revision.
     pub(in crate::controller) fn is_current(&self, pod: &Pod) -> bool {
         Some(pod.revision.as_str()) == self.revision()
     }
 
-    /// Returns the image of etcd that the StatefulSet has now. If that was deleted, returns the one that was held back.
+    /// Returns the StatefulSet's present image of etcd. If the StatefulSet was deleted, returns the image that the ConfigMap records.
     pub(in crate::controller) fn present_image(&self) -> Option<&str> {
         if let Some(set) = self.stateful_set() {
             return image(&set.object);
@@ -154,19 +155,19 @@ impl Inputs {
         annotation(pod, hash) != annotation(template, hash)
     }
 
-    /// Returns the node of a pod, if that doesn't answer.
+    /// Returns the node of a pod, if the node doesn't answer.
     pub(in crate::controller) fn lost_node<'p>(&self, pod: &'p Pod) -> Option<&'p str> {
         if pod.placement.is_lost(self.now) { pod.node.as_deref() } else { None }
     }
 
-    /// Checks that all pods can end. One on a lost node never does, and its etcd could still run.
+    /// Checks that all pods can terminate. A pod on a lost node never terminates, and its etcd could still run.
     pub(in crate::controller) fn check_nodes(&self) -> Result<(), LostNodes> {
         let nodes: BTreeSet<String> =
             self.pods.iter().filter_map(|pod| self.lost_node(pod)).map(str::to_owned).collect();
         if nodes.is_empty() { Ok(()) } else { Err(LostNodes { nodes }) }
     }
 
-    /// Whether a pod is on a lost node, or finds no node for the volume that it has.
+    /// Whether a pod is on a lost node, or can't be scheduled on a node that has the pod's volume.
     pub(in crate::controller) fn is_stranded(&self, pod: &Pod) -> bool {
         let has_volume = pod.claim.as_ref().is_some_and(|claim| claim.capacity.is_some());
         let finds_no_node = pod.placement == Placement::Unschedulable
@@ -175,7 +176,7 @@ impl Inputs {
         self.lost_node(pod).is_some() || finds_no_node
     }
 
-    /// Whether a stranded pod may only request too much. No advice may delete its volume then.
+    /// Whether a stranded pod may only request too many resources. No advice may delete the volume of such a pod.
     pub(in crate::controller) fn may_only_lack_room(&self, pod: &Pod) -> bool {
         self.is_stranded(pod)
             && pod.placement == Placement::Unschedulable
@@ -187,12 +188,12 @@ impl Inputs {
         self.failures.iter().find(|problem| problem.code == code).map(|problem| &problem.message)
     }
 
-    /// Whether a time in the status lies at least so far back.
+    /// Whether a time in the status lies at least `span` back.
     pub(in crate::controller) fn is_older(&self, time: &str, span: SignedDuration) -> bool {
         time.parse().is_ok_and(|time| self.now.duration_since(time) >= span)
     }
 
-    /// Returns another Etcd that has members in the cluster, or is about to. The old Etcd of a finished move has none.
+    /// Returns another Etcd that has members in the cluster, or is about to. The old Etcd of a finished migration doesn't count.
     pub(in crate::controller) fn sharing_etcd(&self) -> Option<&RelatedEtcd> {
         self.related_etcds.iter().find(|related| !related.is_out)
     }
@@ -211,7 +212,7 @@ impl Inputs {
         Succession::from_etcd(&self.etcd)
     }
 
-    /// Returns how many pods a succession needs, if it decides that.
+    /// Returns the number of pods, if a succession decides that number.
     pub(in crate::controller) fn held_pods(&self) -> Option<u32> {
         self.succession()?.pods(&self.etcd)
     }
@@ -236,7 +237,7 @@ impl Inputs {
         self.object(kind, name).filter(|object| self.owns(object))
     }
 
-    /// Returns the members' present configuration, if it can be read.
+    /// Returns the members' present configuration. `None` if the ConfigMap is missing or can't be parsed.
     pub(in crate::controller) fn config(&self) -> Option<Config> {
         let found = self.object(Kind::ConfigMap, &Config::name(&self.etcd.name))?;
         Config::read(found.object.get("data")?.get(Config::KEY)?.as_str()?).ok()
@@ -252,7 +253,7 @@ impl Inputs {
         self.object(Kind::ConfigMap, &ClusterRecord::name(&self.etcd.name))
     }
 
-    /// Returns the cluster in that record.
+    /// Returns the cluster id in the record of any owner.
     pub(in crate::controller) fn recorded_cluster(&self) -> Option<ClusterId> {
         at(&self.cluster_record()?.object, "data").get(ClusterRecord::KEY)?.as_str()?.parse().ok()
     }
@@ -267,7 +268,7 @@ impl Inputs {
         self.own_object(Kind::StatefulSet, &self.etcd.name)
     }
 
-    /// Returns how many pods are kept, although `spec.replicas` is 0 and no operation needs them.
+    /// Returns how many pods are kept although `spec.replicas` is 0, unless an operation needs the pods.
     pub(in crate::controller) fn pods_to_stop(&self) -> Option<u32> {
         if self.etcd.spec.replicas > 0 || self.held_pods().is_some() {
             return None;
@@ -275,7 +276,7 @@ impl Inputs {
 
         let pods = match self.stateful_set() {
             Some(set) => set.kept_pods(),
-            // While the StatefulSet is renewed, its pods run without it.
+            // While the StatefulSet is recreated, the pods run without an owner.
             None => self.pods.iter().filter(|pod| !pod.is_terminating).map(|pod| pod.ordinal + 1).max()?,
         };
         (pods > 0).then_some(pods)
@@ -293,7 +294,7 @@ impl Inputs {
         is_evicted || pod.is_outside(self.known_id(pod.ordinal))
     }
 
-    /// Returns the id of a member, as its pod reports it or as it was last known.
+    /// Returns the id that a member's pod reports, or else the id in the status.
     pub(in crate::controller) fn member_id(&self, ordinal: u32) -> Option<MemberId> {
         let reported = self.pod(ordinal).and_then(|pod| pod.report()?.id);
         reported.or_else(|| self.known_id(ordinal))
@@ -306,7 +307,7 @@ impl Inputs {
         member.id.as_deref()?.parse().ok()
     }
 
-    /// Whether another member has removed this one at the controller's request.
+    /// Whether another member has removed `member` at the controller's request.
     pub(in crate::controller) fn is_evicted(&self, member: MemberId) -> bool {
         self.pods.iter().any(|pod| pod.has_evicted(member))
     }

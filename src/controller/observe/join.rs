@@ -1,4 +1,4 @@
-//! How far a join is, proved by what the members themselves report.
+//! Derives the progress of a join from the members' own reports.
 
 use std::collections::BTreeSet;
 
@@ -10,9 +10,9 @@ use crate::member::{ClusterId, Report, Volume};
 /// How far a join is.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::controller) enum Join {
-    /// Every member is a started voter of the source's cluster, and every source member is still in it.
+    /// Every member is a started voter of the source's cluster, and the cluster still lists every source member.
     Complete(ClusterId),
-    /// Not yet.
+    /// The join isn't complete yet.
     Waits {
         /// Own members that vote.
         joined: usize,
@@ -31,7 +31,7 @@ enum IncompleteJoin {
 }
 
 impl Derived {
-    /// Returns how far the join is, where the spec names a source cluster.
+    /// Returns how far the join is. `None` unless the spec names a source cluster.
     pub(in crate::controller) fn join(&self) -> Option<Join> {
         let source = self.etcd.spec.source()?;
         let wanted = self.target.pods;
@@ -66,7 +66,7 @@ fn why_not_joined(pod: &Pod) -> Option<String> {
     Some(pod.waits_for().unwrap_or_else(|| format!("{} is being joined", pod.name)))
 }
 
-/// Returns the cluster if every report names the same one, and one list of it has all own members as voters and all source
+/// Returns the cluster if every report names the same cluster, and one member list has all own members as voters and all source
 /// members.
 fn joined_cluster(reports: &[&Report], source: &OwnedBootstrap) -> Result<ClusterId, IncompleteJoin> {
     let clusters: BTreeSet<ClusterId> = reports.iter().flat_map(|report| clusters(report)).collect();
@@ -84,7 +84,7 @@ fn joined_cluster(reports: &[&Report], source: &OwnedBootstrap) -> Result<Cluste
     Err(IncompleteJoin::UnlistedMembers { missing })
 }
 
-/// Lists the clusters that a report names: one, if all is well.
+/// Lists the clusters that a report names: the running etcd's and the volume's, which are normally equal.
 pub fn clusters(report: &Report) -> impl Iterator<Item = ClusterId> {
     let data = match report.volume {
         Volume::Data { cluster, .. } => Some(cluster),

@@ -12,11 +12,11 @@ const CONFIRMED_AFTER: SignedDuration = SignedDuration::from_secs(15);
 /// DNS and the other agents may need this long to find a pod that has become ready.
 const FOUND_WITHIN: SignedDuration = SignedDuration::from_secs(45);
 
-/// A serving member can't reach another one that runs.
+/// A serving member can't reach another running member.
 pub(in crate::controller) struct BrokenLink {
     pub(in crate::controller) from: String,
     pub(in crate::controller) to: String,
-    /// Whether it has lasted too long for a timeout or a restart.
+    /// Whether the link has been broken for longer than a timeout or a restart explains.
     pub(in crate::controller) is_confirmed: bool,
 }
 
@@ -77,7 +77,7 @@ impl Inputs {
         ))
     }
 
-    /// Whether a member is at one end of each broken link, so that the others all reach each other.
+    /// Whether a member is at one end of each broken link, so that all other members reach each other.
     pub(in crate::controller) fn is_in_every_broken_link(&self, member: &str) -> bool {
         let links = self.broken_links();
         !links.is_empty()

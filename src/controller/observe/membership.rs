@@ -1,4 +1,4 @@
-//! Who is in the cluster, as the members report it: voters of this Etcd and of others, and whether they are a quorum.
+//! Derives the cluster's membership from the reports: the voters of this Etcd and of other owners, and whether the voters are a quorum.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +13,7 @@ use crate::member::{Listed, MemberId, quorum};
 /// The role, in status, of a member that has no vote.
 pub(in crate::controller) const LEARNER: &str = "Learner";
 
-/// How many voters a cluster has, and on how many it can count.
+/// How many voters a cluster has, and how many of the voters are available.
 #[derive(Clone, Copy, Debug, Default)]
 pub(in crate::controller) struct Voters {
     pub(in crate::controller) available: usize,
@@ -29,23 +29,26 @@ pub(in crate::controller) fn has_vote(member: &OwnedMemberStatus) -> bool {
 pub(in crate::controller) fn new_members(observed: &Derived) -> impl Iterator<Item = String> + '_ {
     let names = (0..observed.target.pods).map(|ordinal| observed.etcd.member(ordinal));
     let listed = listed(observed);
-    let votes = move |member: &OwnedMemberStatus| match (&member.role, listed) {
-        (Some(_), _) => has_vote(member),
-        // It isn't seen, or has just begun. Without a member list, it counts as one that had a vote before.
-        (None, None) => true,
-        (None, Some(listed)) => {
-            let mut voters = listed.iter().filter(|other| !other.learner);
-            voters.any(|voter| member.id.as_ref() == Some(&voter.id.to_string()))
-        }
-    };
 
     names.filter(move |name| {
         let known = observed.etcd.status.members.iter().find(|member| member.name == *name);
-        !known.is_some_and(votes)
+        !known.is_some_and(|member| counts_as_voter(member, listed))
     })
 }
 
-/// Names the cluster's voters that don't belong to this Etcd. Keeps the last known names while no voter lists them.
+/// Whether a member in the status has a vote, according to its role or else to the cluster's member list.
+fn counts_as_voter(member: &OwnedMemberStatus, listed: Option<&[Listed]>) -> bool {
+    if member.role.is_some() {
+        return has_vote(member);
+    }
+
+    // The member isn't seen, or has just started. Without a member list, it counts as a member that had a vote before.
+    let Some(listed) = listed else { return true };
+    let mut voters = listed.iter().filter(|other| !other.learner);
+    voters.any(|voter| member.id.as_ref() == Some(&voter.id.to_string()))
+}
+
+/// Names the cluster's voters that don't belong to this Etcd. Keeps the last known names while no voter reports a member list.
 pub(in crate::controller) fn other_voters(observed: &Derived) -> Vec<String> {
     if has_left_completely(observed) {
         return Vec::new();
@@ -59,7 +62,7 @@ pub(in crate::controller) fn other_voters(observed: &Derived) -> Vec<String> {
     others.into_iter().collect()
 }
 
-/// Counts the cluster's voters that don't belong to this Etcd, and those of them that don't answer.
+/// Counts the cluster's voters that don't belong to this Etcd, and how many of these voters are unhealthy.
 pub(in crate::controller) fn others(observed: &Derived) -> Others {
     let all = match listed(observed) {
         Some(listed) => listed.iter().filter(|member| !member.learner && !is_own(observed, member)).count(),
@@ -68,7 +71,7 @@ pub(in crate::controller) fn others(observed: &Derived) -> Others {
     Others { all: all.max(observed.etcd.sources()), dead: unhealthy_others(observed).len() }
 }
 
-/// Finds voters that don't belong to this Etcd, and that any of its voters finds unhealthy: their ids and names.
+/// Returns the names, by id, of the voters of other owners that any voter of this Etcd finds unhealthy.
 pub(in crate::controller) fn unhealthy_others(observed: &Derived) -> BTreeMap<MemberId, String> {
     let unhealthy = lists(observed).flatten().filter(|member| member.unhealthy && !member.learner);
     let others = unhealthy.filter(|member| !is_own(observed, member));
@@ -86,10 +89,10 @@ pub(in crate::controller) fn is_down(observed: &Derived, id: MemberId) -> bool {
 pub(in crate::controller) fn is_dead(observed: &Derived, id: MemberId) -> bool {
     const RESTARTS_WITHIN: SignedDuration = SignedDuration::from_mins(5);
 
-    // An observer that has seen the member's removal no longer has a time for it.
-    let lists_it =
+    // An observer that has seen the member's removal no longer reports since when the member is unhealthy.
+    let lists_member =
         |pod: &&Pod| pod.report().is_some_and(|report| report.members.iter().any(|member| member.id == id));
-    let observers = observed.pods.iter().filter(|pod| pod.proves_quorum()).filter(lists_it);
+    let observers = observed.pods.iter().filter(|pod| pod.proves_quorum()).filter(lists_member);
     let times: Vec<_> = observers.map(|pod| pod.stamp.unhealthy_since.get(&id)).collect();
     is_down(observed, id)
         && !times.is_empty()
@@ -101,30 +104,30 @@ fn has_left_completely(observed: &Derived) -> bool {
     !observed.pods.is_empty() && observed.pods.iter().all(Pod::is_out)
 }
 
-/// Whether every voter of this Etcd that reports a member list sees only members of this Etcd, and there is one.
+/// Whether at least one voter of this Etcd reports a member list, and all such lists have only members of this Etcd.
 pub(in crate::controller) fn has_only_own_members(observed: &Derived) -> bool {
     listed(observed).is_some() && lists(observed).flatten().all(|member| is_own(observed, member))
 }
 
-/// The member lists that the voters of this Etcd report.
+/// Returns the member lists that the voters of this Etcd report.
 fn lists(observed: &Derived) -> impl Iterator<Item = &[Listed]> {
     let voters = observed.pods.iter().filter(|pod| pod.is_voter()).filter_map(Pod::report);
     voters.map(|report| report.members.as_slice()).filter(|members| !members.is_empty())
 }
 
-/// The member lists of those that answer linearizable reads.
+/// Returns the member lists of the members that answer linearizable reads.
 pub(in crate::controller) fn seen_in_cluster(observed: &Derived) -> impl Iterator<Item = &[Listed]> {
     let answering = observed.pods.iter().filter(|pod| pod.proves_quorum()).filter_map(Pod::report);
     answering.map(|report| report.members.as_slice())
 }
 
-/// The cluster's members, as one of its voters lists them.
+/// Returns the cluster's members, according to the first voter that reports a member list.
 pub(in crate::controller) fn listed(observed: &Derived) -> Option<&[Listed]> {
     lists(observed).next()
 }
 
-/// Counts the voters that can be there, apart from one member, and all voters. The members that were ready a moment ago take a
-/// while to notice that pods are gone.
+/// Counts all voters, and the available voters apart from `without`. An own voter counts by its pod, since the other members take a
+/// while to notice that a pod is gone.
 pub(in crate::controller) fn count_voters(observed: &Derived, without: Option<&str>) -> Option<Voters> {
     let voters = listed(observed)?.iter().filter(|member| !member.learner);
     let runs = |name: &str| observed.pod_of(name).is_some_and(|pod| pod.is_running);
@@ -134,12 +137,12 @@ pub(in crate::controller) fn count_voters(observed: &Derived, without: Option<&s
     Some(Voters { available: remaining.filter(is_there).count(), all: voters.count() })
 }
 
-/// Counts the voters, if too few can be there for a quorum.
+/// Counts the voters, if too few voters are available for a quorum.
 pub(in crate::controller) fn missing_quorum(observed: &Derived) -> Option<Voters> {
     count_voters(observed, None).filter(|voters| voters.available < quorum(voters.all))
 }
 
-/// Whether a member answers linearizable reads, and enough voters are left for that.
+/// Whether a member answers linearizable reads, and enough voters are available for a quorum.
 pub(in crate::controller) fn has_quorum(observed: &Derived) -> bool {
     observed.pods.iter().any(Pod::proves_quorum) && missing_quorum(observed).is_none()
 }

@@ -1,25 +1,6 @@
-//! What is so: the inputs of a decision, and what follows from them.
+//! The inputs of a decision, and the facts that follow from the inputs.
 //!
-//! | file | what is in it |
-//! |---|---|
-//! | `inputs`, `derived`, `observed` | all that a decision depends on; what follows from it, with the target; and that with the rendered objects |
-//! | `pod`, `read_pod` | a member's pod with its agent's report, and how both are read |
-//! | `node`, `claim`, `reconnect` | whether its node is lost, its PVC, and whether clients have found it |
-//! | `related_etcd`, `connection`, `source_set` | other Etcds with members in the same cluster, what proves that, and the source's `StatefulSets` |
-//! | `membership`, `join` | the cluster's voters, whether they are a quorum, and how far a join is |
-//! | `broken`, `links` | which members can't work or answer, and which can't reach each other |
-//! | `agreement` | whether the members have the same keys, and so which source members may leave |
-//! | `absence`, `attendance` | who is unavailable or has an open request: in any Etcd, and in this one's cluster |
-//! | `security`, `secrets` | how far TLS and authentication are, and whether their Secrets can be used |
-//! | `resize` | whether a pod can get its CPU and memory while it runs |
-//! | `object`, `namesake` | an object of any kind, and whether it was left by an earlier Etcd of this name |
-//! | `condition` | the conditions of any object |
-//! | `volumes` | which PVCs have another class or size than the spec wants |
-//! | `copies` | where the lasting copies of the data are, and whether a step leaves enough of them |
-//! | `setback`, `deadline` | which disruption keeps failing, and how long each kind of wait has lasted |
-//! | `status_record` | the part of the status that is also stored in a ConfigMap |
-//! | `trial`, `quota` | whether a pod could be created, and fits into the namespace |
-//! | `replacement`, `succession` | what the stages of an operation mean for pods and volumes |
+//! [`Inputs`] has what was read. [`Derived`] adds the derived facts and the target, and [`Observed`] adds the rendered objects.
 
 pub(super) mod absence;
 pub(super) mod agreement;

@@ -1,4 +1,4 @@
-//! The objects of an earlier Etcd of this name. A backup tool has restored them, or they have outlived their Etcd.
+//! The objects of an earlier Etcd of the same name. A backup tool has restored these objects, or they have outlived their Etcd.
 
 use serde_json::Value;
 
@@ -31,8 +31,8 @@ impl Inputs {
             && Safeguard::Adopt.is_on()
     }
 
-    /// Names a field that can't be changed, and in which the earlier Etcd has differed. With this spec, its members would be
-    /// others, or have other volumes.
+    /// Names an immutable field in which the earlier Etcd differed. With this spec, the earlier members would get other
+    /// names, or other volumes.
     pub(in crate::controller) fn difference_from_namesake(&self) -> Option<String> {
         if let Some(config) = self.config()
             && config.owner.member_name_prefix != self.etcd.spec.member_name_prefix

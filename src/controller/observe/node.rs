@@ -1,4 +1,4 @@
-//! Whether the node of a pod is lost. The pod shows that, so the controller needs no permission for nodes.
+//! Decides whether the node of a pod is lost. The pod's status shows a lost node, so the controller needs no permission for nodes.
 
 use std::collections::BTreeSet;
 
@@ -16,9 +16,9 @@ const REMOVED_WITHIN: SignedDuration = SignedDuration::from_secs(30);
 pub(in crate::controller) enum Placement {
     #[default]
     Usual,
-    /// Its node has stopped reporting.
+    /// The pod's node has stopped reporting.
     Lost,
-    /// It is being deleted, and its grace period ends at this time.
+    /// The pod is being deleted, and the grace period ends at this time.
     Ends(Timestamp),
     Unschedulable,
 }
@@ -44,20 +44,21 @@ impl Placement {
     }
 }
 
-/// Finds a pod's condition, if it has this status.
+/// Finds a pod's condition with this type and status.
 pub(super) fn condition<'p>(pod: &'p KubernetesPod, kind: &str, status: &str) -> Option<&'p PodCondition> {
-    pod.status.as_ref()?.conditions.iter().flatten().find(|it| it.type_ == kind && it.status == status)
+    let mut conditions = pod.status.as_ref()?.conditions.iter().flatten();
+    conditions.find(|condition| condition.type_ == kind && condition.status == status)
 }
 
-/// What the scheduler's message blames. It counts the nodes for each reason, and doesn't say which of
-/// them has the pod's volume.
+/// What the scheduler's message blames. The message counts the nodes for each reason, and doesn't say which
+/// node has the pod's volume.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Blame {
     /// The pod's constraints or requests. A new volume wouldn't help.
     Spec,
     /// A node that is down, or the volume's place.
     Node,
-    /// Either of them.
+    /// Either the spec or a node.
     Unclear,
 }
 
@@ -80,7 +81,7 @@ impl Blame {
     }
 }
 
-/// The advice for a pod whose spec may be all that keeps it from its volume.
+/// The advice for a pod that may be unschedulable only because of its spec.
 pub(in crate::controller) const CHECK_REQUESTS: &str = "Its volume may be intact: first lower the memory or CPU request in \
     spec.etcd.resources, or check spec.schedulingConstraints. If its node is lost, see docs/lost-nodes.md";
 
@@ -111,7 +112,7 @@ pub(in crate::controller) fn command_to_delete(etcd: &Etcd, pod: &str, placement
     format!("kubectl delete pvc/{} pod/{pod} -n {}{force}", claim_name(etcd, pod), etcd.namespace)
 }
 
-/// Returns the node of a pod, if that is lost.
+/// Returns the node of a pod, if the node is lost.
 pub(crate) fn lost_node(pod: &KubernetesPod, now: Timestamp) -> Option<&str> {
     if !Placement::from_pod(pod).is_lost(now) {
         return None;

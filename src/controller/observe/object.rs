@@ -11,13 +11,13 @@ use crate::controller::render::{BELONGS_TO, annotation};
 /// An object that exists in the API server.
 #[derive(Clone, Debug, PartialEq)]
 pub struct LiveObject {
-    /// Its kind.
+    /// The object's kind.
     pub kind: Kind,
-    /// Its name.
+    /// The object's name.
     pub name: String,
-    /// Its UID.
+    /// The object's UID.
     pub uid: String,
-    /// Whether it is being deleted.
+    /// Whether the object is being deleted.
     pub is_terminating: bool,
     /// The whole object.
     pub object: Value,
@@ -33,7 +33,7 @@ impl LiveObject {
             name: object.metadata.name.clone().unwrap_or_default(),
             uid: object.metadata.uid.clone().unwrap_or_default(),
             is_terminating: object.metadata.deletion_timestamp.is_some(),
-            // What was read can be written.
+            // An object that was deserialized can be serialized.
             object: serde_json::to_value(object).unwrap_or_default(),
         }
     }
@@ -44,12 +44,12 @@ impl LiveObject {
         ScaleSpec::deserialize(self.object.get("spec")?).ok()?.replicas?.try_into().ok()
     }
 
-    /// Returns how many pods a StatefulSet keeps. It is about to delete the others.
+    /// Returns how many pods a StatefulSet keeps. The StatefulSet is about to delete any further pods.
     pub(in crate::controller) fn kept_pods(&self) -> u32 {
         if self.is_terminating { 0 } else { self.replicas().unwrap_or_default() }
     }
 
-    /// Whether it was created for the Etcd with this UID.
+    /// Whether the object was created for the Etcd with this UID.
     pub fn belongs_to(&self, uid: &str) -> bool {
         annotation(&self.object, BELONGS_TO) == Some(uid)
     }

@@ -1,4 +1,4 @@
-//! All that the mechanisms decide by. It exists only once the target is shaped and rendered.
+//! All facts by which the mechanisms decide. The facts are complete only once the target is shaped and rendered.
 
 use std::ops::Deref;
 
@@ -11,7 +11,7 @@ use crate::controller::render::{Rendered, config};
 use crate::etcd::Upgrade;
 use crate::member::Config;
 
-/// What is derived, which it dereferences to, with the objects of the final target.
+/// The derived facts, with the rendered objects of the final target. Dereferences to [`Derived`].
 #[derive(Clone, Debug)]
 pub(in crate::controller) struct Observed {
     pub(in crate::controller) derived: Derived,
@@ -19,7 +19,7 @@ pub(in crate::controller) struct Observed {
     pub(in crate::controller) rendered: Result<Vec<Rendered>, Problem>,
     /// The pod template of a StatefulSet that has to be changed.
     pub(in crate::controller) next_template: Option<Value>,
-    /// Why no pod could be created from it. The present one stays meanwhile.
+    /// Why no pod could be created from the next template. The present template stays meanwhile.
     pub(in crate::controller) refusal: Option<String>,
     /// The next `status.upgrade`.
     pub(in crate::controller) upgrade: Option<Upgrade>,

@@ -1,4 +1,4 @@
-//! A member's pod, and what its agent's report says about the member. `read_pod` fills it in.
+//! A member's pod, and what the agent's report says about the member. The module `read_pod` parses both.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -25,54 +25,54 @@ pub(crate) struct Pod {
     pub(crate) name: String,
     pub(crate) uid: String,
     pub(crate) resource_version: String,
-    /// Its number in the StatefulSet, which is its member's too.
+    /// The pod's ordinal in the StatefulSet, which is also the member's ordinal.
     pub(crate) ordinal: u32,
-    /// Whether it is being deleted.
+    /// Whether the pod is being deleted.
     pub(crate) is_terminating: bool,
-    /// Whether its agent answers the readiness probe, and its node is alive.
+    /// Whether the agent answers the readiness probe, and the node is alive.
     pub(crate) is_ready: bool,
     /// Whether the container of etcd runs.
     pub(crate) is_running: bool,
-    /// Why its agent can't start, as the scheduler or the kubelet says.
+    /// Why the agent can't start, according to the scheduler or the kubelet.
     pub(crate) trouble: Option<String>,
-    /// Revision of the StatefulSet that it was created from.
+    /// The revision of the StatefulSet from which the pod was created.
     pub(crate) revision: String,
-    /// The claim of its volume, once that is observed.
+    /// The pod's PVC, once the PVC is observed.
     pub(in crate::controller) claim: Option<Claim>,
-    /// A time by which it had mounted its volume. `None` until it has.
+    /// A time by which the pod had mounted its volume. `None` until the volume is mounted.
     pub(in crate::controller) mounted_by: Option<Timestamp>,
-    /// The whole pod as the API server has it, if it isn't of the StatefulSet's present revision.
+    /// The whole pod object, if the pod isn't of the StatefulSet's present revision.
     pub(crate) outdated: Option<Value>,
-    /// The bootstrap permit that it holds.
+    /// The bootstrap permit in the pod's annotation.
     pub(crate) permit: Option<HeldPermit>,
-    /// The member whose removal was requested of it.
+    /// The pod's own member, if the agent was asked to remove that member.
     pub(crate) removal_requested: Option<MemberId>,
-    /// The other member that it was asked to remove.
+    /// Another member that the agent was asked to remove.
     pub(crate) eviction_requested: Option<MemberId>,
-    /// The occasion of the task that it was given last.
+    /// The occasion of the last task that the agent was given.
     pub(crate) task_requested: Option<String>,
-    /// The occasion on which it is to compare the members. Unlike a task, that keeps nothing else waiting.
+    /// The occasion on which the agent is to compare the members. Unlike a task, a comparison keeps nothing else waiting.
     pub(in crate::controller) comparison_requested: Option<String>,
-    /// The occasion of the snapshot that was requested of its backup process last.
+    /// The occasion of the last snapshot that was requested of the backup process.
     pub(crate) snapshot_requested: Option<String>,
     pub(crate) created: Option<Timestamp>,
-    /// What its agent reports.
+    /// The agent's report.
     pub(crate) report_state: ReportState,
-    /// What its backup reports.
+    /// The report of the backup process.
     pub(crate) backup: Option<BackupReport>,
     pub(in crate::controller) usage: Usage,
-    /// It counts only with the report.
+    /// Valid only while the agent's report is current.
     pub(in crate::controller) security: SecurityReport,
     pub(in crate::controller) stamp: Stamp,
-    /// The names in etcd of the members that its report lists under an alias.
+    /// The names in etcd of the members that the report lists under an alias.
     pub(in crate::controller) real_names: BTreeMap<MemberId, String>,
     pub(in crate::controller) node: Option<String>,
     pub(in crate::controller) placement: Placement,
-    /// When it last became ready, by the clock of its node.
+    /// When the pod last became ready, by the node's clock.
     pub(in crate::controller) ready_since: Option<Timestamp>,
-    /// The whole pod, with what admission has added to its template.
+    /// The whole pod, with what admission has added to the template.
     pub(in crate::controller) whole: Arc<Value>,
-    /// Whether a `VerticalPodAutoscaler` decides its requests.
+    /// Whether a `VerticalPodAutoscaler` decides the pod's requests.
     pub(in crate::controller) has_vertical_autoscaler: bool,
 }
 
@@ -81,31 +81,31 @@ pub(crate) struct Pod {
 pub enum HeldPermit {
     /// A permit.
     Valid(BootstrapPermit),
-    /// Something that can't be read as one.
+    /// An annotation that can't be parsed as a permit.
     Invalid,
 }
 
 /// The report in a pod's annotation.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum ReportState {
-    /// There is none yet.
+    /// The agent hasn't reported yet.
     #[default]
     Missing,
-    /// An earlier container wrote it.
+    /// An earlier container wrote the report.
     Stale,
-    /// It doesn't count: why.
+    /// The report doesn't count, for this reason.
     Invalid(String),
-    /// It counts.
+    /// The report is current and valid.
     Current(Box<Report>),
 }
 
 impl Pod {
-    /// Whether it is ready, and its report doesn't count. The cluster may well have a quorum then.
+    /// Whether the pod is ready, and its report is invalid. The cluster may well have a quorum then.
     pub(in crate::controller) const fn serves_without_report(&self) -> bool {
         self.is_ready && matches!(self.report_state, ReportState::Invalid(_))
     }
 
-    /// Returns its role for a person. It doesn't lead any more if another pod does in a later term, or sees it as unhealthy.
+    /// Returns the role to show to a person. A member doesn't lead any more if another leader has a later term, or finds the member unhealthy.
     pub(crate) fn role_among(&self, pods: &[Self]) -> Option<Role> {
         let role = self.role()?;
         let mut leaders = pods.iter().filter(|pod| pod.uid != self.uid && pod.role() == Some(Role::Leader));
@@ -127,7 +127,7 @@ impl Pod {
         seen.any(|member| Some(member.id) == id && member.unhealthy)
     }
 
-    /// Whether the PVC that it has mounted is being deleted, or is gone.
+    /// Whether the mounted PVC is being deleted, or is gone.
     pub(in crate::controller) fn has_deleted_claim(&self) -> bool {
         let is_deleted = match &self.claim {
             Some(claim) => claim.is_deleted,
@@ -144,12 +144,12 @@ impl Pod {
         self.has_deleted_claim() && stays && !is_empty && !self.is_out()
     }
 
-    /// Returns the UID of its volume's claim, by which the volume is known again.
+    /// Returns the UID of the pod's PVC, which identifies the volume.
     pub(crate) fn claim_uid(&self) -> Option<&String> {
         self.claim.as_ref().map(|claim| &claim.uid)
     }
 
-    /// Returns the report, if it counts.
+    /// Returns the agent's report, if the report is current and valid.
     pub(crate) fn report(&self) -> Option<&Report> {
         match &self.report_state {
             ReportState::Current(report) => Some(report),
@@ -157,54 +157,54 @@ impl Pod {
         }
     }
 
-    /// Returns what it reports about TLS and authentication.
+    /// Returns what the agent reports about TLS and authentication.
     pub(in crate::controller) fn security(&self) -> Option<&SecurityReport> {
         self.report().map(|_| &self.security)
     }
 
-    /// Says why its member doesn't use the certificates in its Secrets.
+    /// Says why the member doesn't use the certificates in the Secrets.
     pub(in crate::controller) fn rejected_certificates(&self) -> Option<String> {
         let why = self.security()?.rejected.as_ref()?;
         Some(format!("{} keeps its former certificates: {why}", self.name))
     }
 
-    /// Says with which peer it has no handshake.
+    /// Says with which peer the member has no TLS handshake.
     pub(in crate::controller) fn failed_handshake(&self) -> Option<&String> {
         self.security()?.handshake.as_ref()
     }
 
-    /// Returns its role in the cluster, as it reports it.
+    /// Returns the member's reported role in the cluster.
     pub(crate) fn role(&self) -> Option<Role> {
         self.report()?.role
     }
 
-    /// Returns the minor of its etcd, as it reports it.
+    /// Returns the reported minor version of etcd.
     pub(in crate::controller) fn minor(&self) -> Option<crate::etcd::Minor> {
         crate::etcd::Minor::of_version(self.report()?.etcd_version.as_deref()?)
     }
 
-    /// Whether it reports that it votes.
+    /// Whether the member reports that it votes.
     pub(crate) fn is_voter(&self) -> bool {
         matches!(self.role(), Some(Role::Voter | Role::Leader))
     }
 
-    /// Whether its member has left the cluster, or was removed.
+    /// Whether the member has left the cluster, or was removed.
     pub(in crate::controller) fn is_out(&self) -> bool {
         self.has_left() || self.wait_reason() == Some(WaitReason::Removed)
     }
 
-    /// Whether it answers linearizable reads, by its probe and by its own report.
+    /// Whether the member answers linearizable reads, according to both the readiness probe and the report.
     pub(crate) fn proves_quorum(&self) -> bool {
         self.is_ready && self.is_voter() && self.wait_reason() != Some(WaitReason::Unhealthy)
     }
 
-    /// Whether its backup process can take a snapshot with everything that was written until now. A member without a quorum may
-    /// lack what was written since it lost it.
+    /// Whether the backup process can take a snapshot with everything that was written until now. A member without a quorum may
+    /// lack the latest writes.
     pub(crate) fn can_take_snapshot(&self) -> bool {
         self.proves_quorum() && self.backup.as_ref().is_some_and(|backup| backup.failure().is_none())
     }
 
-    /// Whether its container, its agent or its etcd isn't up yet, without any sign of trouble.
+    /// Whether the container, the agent or etcd isn't up yet, without any sign of trouble.
     pub(crate) fn is_starting(&self) -> bool {
         let is_new = match &self.report_state {
             ReportState::Missing | ReportState::Stale => true,
@@ -216,47 +216,48 @@ impl Pod {
         !self.is_ready && (!self.is_running || is_new)
     }
 
-    /// Whether the removal of its present member was requested. It may have joined again under another id meanwhile.
+    /// Whether the removal of the pod's present member was requested. The member may have joined again under another id meanwhile.
     pub(crate) fn is_leaving(&self) -> bool {
         let id = self.report().and_then(|report| report.id);
         self.removal_requested.is_some_and(|member| id.is_none_or(|id| id == member))
     }
 
-    /// Whether its member has left the cluster at the controller's request.
+    /// Whether the member has left the cluster at the controller's request.
     pub(crate) fn has_left(&self) -> bool {
         self.report().is_some_and(|report| report.left)
     }
 
-    /// Returns the result of the task that it was given on this occasion.
+    /// Returns the result of the task with this occasion.
     pub(crate) fn result_of(&self, occasion: &str) -> Option<&TaskResult> {
         self.report()?.result_of(occasion)
     }
 
-    /// Returns the occasion of a task that it was given, and of which it has reported no result.
+    /// Returns the occasion of a task for which the agent has reported no result yet.
     pub(in crate::controller) fn open_task(&self) -> Option<&str> {
         self.task_requested.as_deref().filter(|occasion| self.result_of(occasion).is_none())
     }
 
-    /// Whether it runs no etcd because an alarm, or the size of the database, keeps it from joining.
+    /// Whether the pod runs no etcd because an alarm, or the size of the database, keeps the member from joining.
     pub(in crate::controller) fn awaits_alarm(&self) -> bool {
         let is_blocked = matches!(self.wait_reason(), Some(WaitReason::Unhealthy | WaitReason::Space));
         !self.is_ready && self.role().is_none() && is_blocked
     }
 
-    /// Whether it has removed another member at the controller's request.
+    /// Whether the agent has removed `member` at the controller's request.
     pub(crate) fn has_evicted(&self, member: MemberId) -> bool {
         let eviction = self.report().and_then(|report| report.eviction.as_ref());
         eviction.is_some_and(|eviction| eviction.member == member && eviction.waiting.is_none())
     }
 
-    /// Whether it reports that etcd can't run in it: a restart costs its cluster nothing more.
+    /// Whether the agent reports that etcd can't run in the pod. A restart then costs the cluster nothing.
     pub(crate) fn runs_no_etcd(&self) -> bool {
         !self.is_ready && self.role().is_none() && self.wait_reason().is_some_and(WaitReason::prevents_etcd)
     }
 
-    /// Whether it has no member in any cluster, and never will: it left; or it had no id, saw a list without itself, and gave
-    /// up joining. A pod whose member has an id reports itself when that has left, so that the next pod on its volume knows.
-    /// `id` is the last known one. Without it the name decides, although an Etcd of that name in another Kubernetes cluster may
+    /// Whether the pod has no member in any cluster, and never will. Either the member has left, or the agent had no id, saw a member
+    /// list without its member, and gave up joining. A member with an id must report its own departure, so that the next pod on the volume knows.
+    ///
+    /// `id` is the last known member id. Without an id the name decides, although an Etcd of that name in another Kubernetes cluster may
     /// have joined.
     pub(crate) fn is_outside(&self, id: Option<MemberId>) -> bool {
         let Some(report) = self.report() else { return false };
@@ -272,19 +273,19 @@ impl Pod {
         report.id.is_none() && is_unlisted && self.gave_up_joining()
     }
 
-    /// Whether its member has been removed from the cluster, and the agent only has to record that.
+    /// Whether the member has been removed from the cluster, and the agent only has to record the removal.
     pub(crate) fn is_unlisted(&self) -> bool {
         let has_id = self.report().is_some_and(|report| report.id.is_some());
         has_id && (self.gave_up_joining() || self.wait_reason() == Some(WaitReason::Removed))
     }
 
-    /// Returns why it waits, as it reports it.
+    /// Returns the reason for which the agent reports to wait.
     pub(crate) fn wait_reason(&self) -> Option<WaitReason> {
         Some(self.report()?.waiting.as_ref()?.why)
     }
 
-    /// Whether it has no member, and has seen that it must not join any more. An id that no list shows is one that it gave up
-    /// to join again.
+    /// Whether the pod has no member, and the agent has seen that no member may join any more. If the member list lacks the reported id,
+    /// the agent has given that id up to join again.
     pub(crate) fn gave_up_joining(&self) -> bool {
         let Some(report) = self.report() else { return false };
         if self.wait_reason() != Some(WaitReason::Terminating) {
@@ -294,25 +295,26 @@ impl Pod {
         !report.members.is_empty() && report.members.iter().all(|listed| listed.id != id)
     }
 
-    /// Whether its agent may be about to add a member: its volume has no data, and it hasn't seen yet that the member isn't
-    /// wanted. One that has lost data, or can't use its volume, waits for a person and adds none.
+    /// Whether the agent may be about to add a member: the volume has no data, and the agent hasn't seen yet that the member isn't
+    /// wanted. An agent that has lost data, or can't use its volume, waits for a person and adds no member.
     pub(crate) fn may_join(&self) -> bool {
-        let may_add = |report: &Report| match (&report.volume, self.wait_reason()) {
+        let Some(report) = self.report() else { return true };
+        let may_add = match (&report.volume, self.wait_reason()) {
             (Volume::Data { .. }, _)
             | (_, Some(WaitReason::DataLost))
             | (Volume::Unreadable(_), Some(WaitReason::Configuration)) => false,
             (Volume::Empty | Volume::Unreadable(_), _) => !report.left,
         };
-        self.report().is_none_or(may_add) && !self.gave_up_joining()
+        may_add && !self.gave_up_joining()
     }
 
-    /// Whether nothing shows yet why it makes no progress.
+    /// Whether nothing shows yet why the pod makes no progress.
     pub(crate) fn is_silent(&self) -> bool {
         let has_no_report = matches!(self.report_state, ReportState::Missing | ReportState::Stale);
         has_no_report && self.trouble.is_none() && !self.is_terminating
     }
 
-    /// Explains what it waits for; nothing if it doesn't report that it waits.
+    /// Explains what the pod waits for. Returns `None` if a current report shows no wait.
     pub(crate) fn waits_for(&self) -> Option<String> {
         let what = match &self.report_state {
             _ if self.is_terminating => match &self.trouble {
@@ -325,7 +327,7 @@ impl Pod {
             },
             ReportState::Invalid(why) => format!(" reports what doesn't count: {why}"),
             ReportState::Current(report) => {
-                // The documentation is ordered by reasons.
+                // The manual is ordered by wait reasons, so the message names the reason.
                 let waiting = report.waiting.as_ref()?;
                 format!(": {} [{:?}]", waiting.message, waiting.why)
             }
@@ -333,7 +335,7 @@ impl Pod {
         Some(format!("{}{what}", self.name))
     }
 
-    /// Explains why it isn't a ready voter.
+    /// Explains why the member isn't a ready voter.
     pub(in crate::controller) fn explain_unready(&self) -> String {
         self.waits_for().unwrap_or_else(|| format!("{} is not ready", self.name))
     }

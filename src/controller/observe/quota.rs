@@ -1,5 +1,5 @@
-//! What a pod takes of a `ResourceQuota`, as Kubernetes counts it. A dry run can't tell whether a successor fits, since the pod that
-//! it replaces still counts.
+//! Counts what a pod takes of a `ResourceQuota`, in the way that Kubernetes does. A dry run can't tell whether a successor fits, since the
+//! replaced pod still counts.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::etcd::checks::Quantity;
 use crate::etcd::raw::{at, items_of};
 
-/// Amounts in thousandths, by the name that a quota has for them, such as `requests.cpu`.
+/// Amounts in thousandths, by a quota's name for the resource, such as `requests.cpu`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(in crate::controller) struct Demand(pub(super) BTreeMap<String, u64>);
 
@@ -36,26 +36,26 @@ fn entries(list: &Value) -> impl Iterator<Item = (&str, &str)> {
 }
 
 impl Demand {
-    /// Returns that of a pod, or of its template.
+    /// Returns the demand of a pod, or of a pod template.
     pub(in crate::controller) fn from_pod(pod: &Value) -> Self {
         let mut running = Self::from_iter([("pods", "1")]);
         let mut peak = Self::default();
         for container in items_of(at(pod, "spec.initContainers")) {
-            let with_it = running.clone().merge(&Self::of_container(container), u64::saturating_add);
-            peak = peak.merge(&with_it, u64::max);
+            let with_container = running.clone().merge(&Self::from_container(container), u64::saturating_add);
+            peak = peak.merge(&with_container, u64::max);
             if at(container, "restartPolicy") == "Always" {
-                running = with_it;
+                running = with_container;
             }
         }
 
         for container in items_of(at(pod, "spec.containers")) {
-            running = running.merge(&Self::of_container(container), u64::saturating_add);
+            running = running.merge(&Self::from_container(container), u64::saturating_add);
         }
         running.merge(&peak, u64::max)
     }
 
-    /// A container with only a limit requests as much.
-    fn of_container(container: &Value) -> Self {
+    /// A container with only a limit requests as much as the limit.
+    fn from_container(container: &Value) -> Self {
         let mut amounts = BTreeMap::new();
         for (name, size) in entries(at(container, "resources.limits")) {
             amounts.insert(format!("limits.{name}"), amount(size));
@@ -90,11 +90,11 @@ pub(in crate::controller) struct Room<'a> {
     pub(in crate::controller) resource: String,
     /// In thousandths.
     pub(in crate::controller) free: u64,
-    /// Whether the quota applies to the next pods, and to none of the present ones.
+    /// Whether the quota applies to the next pods, and to no present pod.
     pub(super) is_new: bool,
 }
 
-/// Lists what the quotas leave for a pod as admission has changed it, once these pods are gone.
+/// Lists what the quotas leave for an admitted pod, once the pods in `gone` are deleted.
 pub(in crate::controller) fn rooms<'a>(quotas: &'a [Value], pod: &Value, gone: &[&Value]) -> Vec<Room<'a>> {
     let mut all = Vec::new();
     for quota in quotas.iter().filter(|quota| covers(quota, pod)) {
@@ -102,7 +102,7 @@ pub(in crate::controller) fn rooms<'a>(quotas: &'a [Value], pod: &Value, gone: &
         let used: Demand = entries(at(quota, "status.used")).collect();
         let used = used.without(&counted);
 
-        // A quota may limit one resource under both of its names.
+        // A quota may limit one resource under both names.
         all.extend(entries(at(quota, "status.hard")).map(|(name, hard)| Room {
             quota: name_of(quota),
             free: amount(hard).saturating_sub(used.get(&resource_name(name))),
@@ -120,20 +120,23 @@ fn name_of(quota: &Value) -> &str {
 
 /// Whether a quota's scopes match a member's pod, which has requests and no deadline.
 fn covers(quota: &Value, pod: &Value) -> bool {
+    let scopes = items_of(at(quota, "spec.scopes"));
+    let terms = items_of(at(quota, "spec.scopeSelector.matchExpressions"));
+    scopes.iter().all(|scope| matches_scope(pod, scope, &Value::Null))
+        && terms.iter().all(|term| matches_scope(pod, at(term, "scopeName"), term))
+}
+
+/// Whether a pod matches one scope. `term` is the scope selector's expression, or null for a plain scope.
+fn matches_scope(pod: &Value, scope: &Value, term: &Value) -> bool {
     let class = at(pod, "spec.priorityClassName");
-    let matches = |scope: &Value, term: &Value| match (scope.as_str(), at(term, "operator").as_str()) {
+    match (scope.as_str(), at(term, "operator").as_str()) {
         (Some("PriorityClass"), Some(operator @ ("In" | "NotIn"))) => {
             items_of(at(term, "values")).contains(class) == (operator == "In")
         }
         (Some("PriorityClass"), operator) => class.is_null() == (operator == Some("DoesNotExist")),
         (Some("CrossNamespacePodAffinity"), _) => crosses_namespaces(pod),
         (scope, _) => matches!(scope, Some("NotTerminating" | "NotBestEffort")),
-    };
-
-    let scopes = items_of(at(quota, "spec.scopes"));
-    let terms = items_of(at(quota, "spec.scopeSelector.matchExpressions"));
-    scopes.iter().all(|scope| matches(scope, &Value::Null))
-        && terms.iter().all(|term| matches(at(term, "scopeName"), term))
+    }
 }
 
 /// Whether a term of a pod's affinity or anti-affinity names other namespaces.
@@ -149,7 +152,7 @@ fn crosses_namespaces(pod: &Value) -> bool {
     })
 }
 
-/// A quota's rejection of a pod. It has only the resources that are exceeded.
+/// A quota's rejection of a pod, which names only the exceeded resources.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::controller) struct Rejection {
     quota: String,
@@ -159,7 +162,7 @@ pub(in crate::controller) struct Rejection {
 }
 
 impl Rejection {
-    /// Reads the API server's message, which is the only form that it has.
+    /// Parses the API server's message. The API server has no structured form of the rejection.
     pub(in crate::controller) fn read(error: &str) -> Option<Self> {
         let (_, rest) = error.split_once("exceeded quota: ")?;
         let (quota, rest) = rest.split_once(", requested: ")?;
@@ -170,37 +173,41 @@ impl Rejection {
         Some(Self { quota: quota.to_owned(), requested, used, limited })
     }
 
-    /// Lists what the quota leaves once these pods are gone. It may be no object of the namespace.
+    /// Lists what the quota leaves once the pods in `gone` are deleted. The rejecting quota may be no object of the namespace.
     pub(super) fn rooms(&self, quotas: &[Value], gone: &[&Value]) -> Vec<Room<'_>> {
         let known = quotas.iter().find(|quota| name_of(quota) == self.quota);
-        let is_counted = |pod: &&Value| {
-            let fits = |(name, used): (&String, &u64)| Demand::from_pod(pod).get(name) <= *used;
-            known.is_none_or(|quota| covers(quota, pod)) && self.used.0.iter().all(fits)
-        };
-        let counted: Vec<&Value> = gone.iter().copied().filter(is_counted).collect();
+        let covered = gone.iter().copied().filter(|pod| known.is_none_or(|quota| covers(quota, pod)));
+        let counted: Vec<&Value> = covered.filter(|pod| self.may_include(pod)).collect();
         let used = self.used.clone().without(&counted);
-        let room = |(resource, limit): (&String, &u64)| Room {
+
+        let rooms = self.limited.0.iter().map(|(resource, limit)| Room {
             quota: &self.quota,
             resource: resource.clone(),
             free: limit.saturating_sub(used.get(resource)),
             is_new: counted.is_empty() && !gone.is_empty(),
-        };
-        self.limited.0.iter().map(room).collect()
+        });
+        rooms.collect()
+    }
+
+    /// Whether the used amounts are large enough to include a pod.
+    fn may_include(&self, pod: &Value) -> bool {
+        let demand = Demand::from_pod(pod);
+        self.used.0.iter().all(|(name, used)| demand.get(name) <= *used)
     }
 }
 
 /// What the API server has said about a pod that nothing but a quota hinders.
 #[derive(Clone, Debug, PartialEq)]
 pub(in crate::controller) enum Verdict {
-    /// It would be created like this.
+    /// The pod would be created in this form.
     Admitted(Value),
-    /// That may change when the pod that it replaces is gone.
+    /// A quota rejects the pod, which may change when the replaced pod is gone.
     OverQuota(Rejection),
     /// The controller has no permission to ask.
     Unknown,
 }
 
-/// The result of trying a pod. The error says why it can't be created or started.
+/// The result of trying a pod. The error says why the pod can't be created or started.
 pub(in crate::controller) type Trial = Result<Verdict, String>;
 
 /// Writes bytes as a quantity, in the largest unit that is exact.

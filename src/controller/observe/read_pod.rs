@@ -1,4 +1,4 @@
-//! Reads a member's pod and its agent's report, and drops what no longer counts of that report.
+//! Reads a member's pod and the agent's report, and drops the obsolete parts of the report.
 
 use std::collections::BTreeMap;
 
@@ -25,7 +25,7 @@ use crate::member::{
 use crate::util::renamed;
 
 impl ReportState {
-    /// An agent that reports under the former name can't read a permit. Its pod is replaced instead of getting one.
+    /// An agent that reports under the former annotation can't read a permit. Such a pod is replaced instead of getting a permit.
     fn withhold_bootstrap(&mut self) {
         if let Self::Current(report) = self
             && let Some(waiting) = &mut report.waiting
@@ -43,8 +43,8 @@ impl Pod {
         Self::read_if(whole, etcd, |owner| owner.is_some_and(|owner| owner.uid == stateful_set))
     }
 
-    /// Reads a pod with the controller's labels. While the StatefulSet is deleted and created again, its pods have the former
-    /// owner, none, or the next.
+    /// Reads a pod with the controller's labels. While the StatefulSet is recreated, the pods have the former
+    /// owner, no owner, or the next owner.
     pub(in crate::controller) fn read_labelled(whole: Value, etcd: &Etcd) -> Option<Self> {
         Self::read_if(whole, etcd, |owner| {
             owner.is_none_or(|owner| owner.kind == "StatefulSet" && owner.name == etcd.name)
@@ -92,12 +92,15 @@ impl Pod {
             outdated: None,
             permit: annotation(BOOTSTRAP_PERMIT)
                 .map(|text| decode(text).map_or(HeldPermit::Invalid, HeldPermit::Valid)),
-            removal_requested: decoded(annotation(REMOVAL_REQUEST)).map(|it: RemovalRequest| it.member),
-            eviction_requested: decoded(annotation(EVICTION_REQUEST)).map(|it: EvictionRequest| it.member),
+            removal_requested: decoded(annotation(REMOVAL_REQUEST))
+                .map(|request: RemovalRequest| request.member),
+            eviction_requested: decoded(annotation(EVICTION_REQUEST))
+                .map(|request: EvictionRequest| request.member),
             task_requested: None,
             comparison_requested: None,
             real_names: BTreeMap::new(),
-            snapshot_requested: decoded(annotation(SNAPSHOT_REQUEST)).map(|it: SnapshotRequest| it.occasion),
+            snapshot_requested: decoded(annotation(SNAPSHOT_REQUEST))
+                .map(|request: SnapshotRequest| request.occasion),
             created: metadata.creation_timestamp.as_ref().map(|created| created.0),
             report_state,
             backup: decoded(annotation(BACKUP_REPORT).filter(|text| text.len() <= Report::BYTES_MAX)),
@@ -108,7 +111,7 @@ impl Pod {
             placement: Placement::from_pod(pod),
             ready_since: ready.and_then(|ready| ready.last_transition_time.as_ref()).map(|time| time.0),
             whole: whole.into(),
-            // Its webhook writes this on each pod that it may change.
+            // The autoscaler's webhook writes this annotation on each pod that the autoscaler may change.
             has_vertical_autoscaler: pod.annotations().contains_key("vpaObservedContainers"),
         };
 
@@ -126,7 +129,7 @@ impl Pod {
         self.task_requested = request.map(|request| request.occasion);
     }
 
-    /// Gives the source members in its report the names that they have in the spec.
+    /// Renames the source members in the report to their names in the spec.
     pub(in crate::controller) fn use_aliases(&mut self, etcd: &Etcd) {
         let ReportState::Current(report) = &mut self.report_state else { return };
         let recorded =
@@ -142,13 +145,13 @@ impl Pod {
         }
     }
 
-    /// Returns how much longer its report counts. `None` if there is none, or it has no time.
+    /// Returns how much longer the report counts. `None` if there is no current report, or the report has no time.
     pub(in crate::controller) fn time_to_expiry(&self, now: Timestamp) -> Option<SignedDuration> {
         self.report()?;
         Some(VALID - now.duration_since(self.stamp.time()?))
     }
 
-    /// Forgets a report that wasn't renewed. That of a pod on a lost node has nothing left that could be outdated.
+    /// Invalidates a report that wasn't renewed. The report of a pod on a lost node has nothing left that could be outdated.
     pub(crate) fn expire_report(&mut self, now: Timestamp) {
         let is_expired = self.time_to_expiry(now).is_some_and(|left| left.is_negative());
         if is_expired
@@ -165,7 +168,7 @@ impl Pod {
         }
     }
 
-    /// Forgets what a pod on a lost node has said about the cluster. Its etcd may still run there.
+    /// Forgets what a pod on a lost node has reported about the cluster. etcd may still run on that node.
     pub(in crate::controller) fn lose_node(&mut self, node: &str) {
         self.trouble = Some(format!("is on the node {node}, which doesn't answer"));
         if let ReportState::Current(report) = &mut self.report_state {
@@ -177,7 +180,7 @@ impl Pod {
         }
     }
 
-    /// Gives it the PVC that its spec names, unless that was created after the pod had mounted an earlier one.
+    /// Sets the PVC that the pod's spec names, unless the PVC was created after the pod had mounted an earlier PVC.
     pub(in crate::controller) fn set_claim(&mut self, claim: Option<Claim>) {
         self.claim = claim.filter(|claim| self.mounted_by.is_none() || claim.created <= self.mounted_by);
     }
@@ -256,7 +259,7 @@ fn trouble(pod: &KubernetesPod) -> Option<String> {
         let reason = waiting.reason.as_deref()?;
         let message = waiting.message.as_deref().unwrap_or_default();
 
-        // Every pod passes through these.
+        // Every pod passes through these two states.
         if matches!(reason, "PodInitializing" | "ContainerCreating") {
             return None;
         }
@@ -264,7 +267,7 @@ fn trouble(pod: &KubernetesPod) -> Option<String> {
     })
 }
 
-/// Whether a container is down because the kernel has killed it. With cgroup v2, the agent is killed together with etcd.
+/// Whether the kernel has killed a container, and the container is still down. With cgroup v2, the agent is killed together with etcd.
 fn is_out_of_memory(status: &ContainerStatus) -> bool {
     let Some(state) = &status.state else { return false };
     let last_exit = state.terminated.as_ref().or_else(|| status.last_state.as_ref()?.terminated.as_ref());

@@ -1,4 +1,4 @@
-//! Whether clients can have found a member again. A new pod has another address, and DNS keeps answering with the former one.
+//! Decides whether clients can have found a member again. A new pod has another address, and DNS keeps answering with the former address.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ impl Inputs {
         (!left.is_zero() && self.pods.len() > 1).then_some(left)
     }
 
-    /// Whether a serving cluster has got a pod within this time which clients may not have found yet.
+    /// Whether a serving cluster has got a pod, at most `within` ago, that clients may not have found yet.
     pub(in crate::controller) fn has_unfound_pod(&self, within: SignedDuration) -> bool {
         if self.installation.platform.reconnect_time.is_zero() {
             return false;

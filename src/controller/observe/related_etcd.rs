@@ -1,10 +1,10 @@
-//! Another Etcd whose members are in the same cluster, or join it.
+//! Another Etcd whose members are in the same cluster, or join that cluster.
 
 use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::absence::{Absence, of_other_etcd};
+use super::absence::{Absence, absences_of_other_etcd};
 use super::connection::MemberIds;
 use super::object::LiveObject;
 use super::pod::Pod;
@@ -13,38 +13,38 @@ use crate::controller::render::Hold;
 use crate::controller::safeguard::Safeguard;
 use crate::member::Config;
 
-/// Another Etcd whose members are in the same cluster, or join it.
+/// Another Etcd whose members are in the same cluster, or join that cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(in crate::controller) struct RelatedEtcd {
     /// Namespace and name, for messages.
     pub(in crate::controller) etcd: String,
-    /// Its members that have an id, by name, with their peer URLs.
+    /// The peer URLs of the members that have an id, by name.
     pub(in crate::controller) members: BTreeMap<String, Vec<String>>,
     pub(in crate::controller) absences: Vec<Absence>,
-    /// Its members that can't join while an alarm is raised.
+    /// The members that can't join while an alarm is raised.
     pub(in crate::controller) await_alarm: Vec<String>,
-    /// Whether it holds evictions back. `None` if it can't, or if no eviction could take a voter.
+    /// Whether the Etcd holds evictions back. `None` if the Etcd can't, or if no eviction could take a voter.
     pub(in crate::controller) hold: Option<Hold>,
-    /// Whether it runs no member, and none is about to join: the state of the old Etcd after a move.
+    /// Whether the Etcd runs no member, and no member is about to join: the state of the old Etcd after a migration.
     pub(in crate::controller) is_out: bool,
     /// `None` if the Etcd can't be read.
     pub(in crate::controller) ids: Option<MemberIds>,
-    /// The names of the members in its status.
+    /// The names of the members in the Etcd's status.
     pub(in crate::controller) names: Vec<String>,
-    /// Those of them for which it runs no pod any more.
+    /// The members in the status for which the Etcd runs no pod any more.
     pub(in crate::controller) stopped: Vec<String>,
-    /// Its members whose PVCs are deleted.
+    /// The members whose PVCs are deleted.
     pub(in crate::controller) endangered: Vec<String>,
-    /// Its members that answer linearizable reads.
+    /// The members that answer linearizable reads.
     pub(in crate::controller) serving: Vec<String>,
     pub(in crate::controller) namespace: String,
     pub(in crate::controller) is_terminating: bool,
-    /// Whether it has members that leave the cluster when it is deleted.
+    /// Whether the Etcd has members that leave the cluster when the Etcd is deleted.
     pub(in crate::controller) is_joiner: bool,
 }
 
 impl RelatedEtcd {
-    /// Derives it from its pods, and from its `PodDisruptionBudget` and StatefulSet, which must have been read before the pods.
+    /// Derives the facts from the Etcd's pods, `PodDisruptionBudget` and StatefulSet. The pods must have been read last.
     pub(in crate::controller) fn new(
         etcd: &Etcd,
         config: Option<&Config>,
@@ -68,7 +68,7 @@ impl RelatedEtcd {
             stopped: names().filter(|name| is_stopped(etcd, pods, name)).collect(),
             etcd: format!("{}/{}", etcd.namespace, etcd.name),
             members: config.map(|config| members(config, pods)).unwrap_or_default(),
-            absences: of_other_etcd(etcd, pods, budget, set.map(LiveObject::kept_pods)),
+            absences: absences_of_other_etcd(etcd, pods, budget, set.map(LiveObject::kept_pods)),
             await_alarm: members_if(Pod::awaits_alarm),
             is_out: (!pods.is_empty() || etcd.spec.replicas == 0) && pods.iter().all(Pod::is_out),
             hold: budget.and_then(|budget| effective_hold(etcd, pods, budget)),
@@ -91,7 +91,7 @@ fn effective_hold(etcd: &Etcd, pods: &[Pod], budget: &Value) -> Option<Hold> {
     (has_ready_pod || hold == Hold::Own).then_some(hold)
 }
 
-/// Returns those of the candidates that are in an Etcd's cluster, or join it.
+/// Returns the candidates that are in an Etcd's cluster, or join that cluster.
 pub(in crate::controller) fn connected(
     etcd: &Etcd,
     pods: &[Pod],
@@ -102,7 +102,7 @@ pub(in crate::controller) fn connected(
     }
 
     let own = MemberIds::new(etcd, pods);
-    // Without a list, the last one counts.
+    // Without a member list, the voters in the status count.
     let last_known = if own.has_list() { &[][..] } else { &etcd.status.other_voters };
     candidates.retain(|other| match &other.ids {
         Some(ids) if is_leaving_with(etcd, other) && own.is_listed_by(ids) => true,
@@ -115,7 +115,7 @@ pub(in crate::controller) fn connected(
     for other in &mut candidates {
         let is_gone = |member: &String| other.stopped.contains(member) && is_removed(member);
         other.absences.retain(|absence| !is_gone(&absence.member));
-        // The other Etcd may not know of one without members in the cluster, which has no vote to take away.
+        // An Etcd without members in the cluster has no vote to take away, and the other Etcd may not know of it.
         if !own.has_members() || other.ids.as_ref().is_some_and(|ids| own.is_removed_from(ids)) {
             other.hold = None;
         }
@@ -131,7 +131,7 @@ fn is_leaving_with(source: &Etcd, other: &RelatedEtcd) -> bool {
     are_deleted && source.sources() == 0 && other.is_joiner && other.namespace == source.namespace
 }
 
-/// Members that have an id, with the URLs that they are registered with.
+/// Returns the registered peer URLs of each member that has an id.
 fn members(config: &Config, pods: &[Pod]) -> BTreeMap<String, Vec<String>> {
     let with_id =
         pods.iter().filter(|pod| pod.report().is_some_and(|report| report.id.is_some() && !report.left));

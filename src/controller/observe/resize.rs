@@ -1,4 +1,4 @@
-//! CPU and memory of a pod that runs: if a pod differs from the present template in nothing else, its containers are resized, and
+//! Resizes running pods in place. If a pod differs from the present template only in CPU and memory, the containers are resized, and
 //! etcd doesn't restart.
 
 use std::collections::BTreeMap;
@@ -14,24 +14,24 @@ use crate::controller::render::{POD_HASH, annotation};
 use crate::etcd::checks::Quantity;
 use crate::etcd::desired::RESIZABLE;
 
-/// How long a pod's node may take: it may have no room, or the pod uses more memory than it is to have. The pod is replaced
-/// then, perhaps on another node.
-const WAITS_FOR_NODE: SignedDuration = SignedDuration::from_mins(5);
+/// How long a node may take to resize a pod. The node may have no room, or the pod may use more memory than the new limit. The pod is
+/// replaced after this time, perhaps on another node.
+const RESIZE_TIMEOUT: SignedDuration = SignedDuration::from_mins(5);
 
-/// Marks a pod that gets other resources. If the spec goes back to the revision that it was created from, the pod must not count as
+/// The revision of a pod that is being resized. If the spec returns to the pod's original revision, the pod must not count as
 /// updated.
 pub(in crate::controller) const RESIZING: &str = "resizing";
 
-/// What it takes until a pod is as the present template wants it.
+/// What a pod needs to match the present template.
 #[derive(Clone, Debug, PartialEq)]
 pub(in crate::controller) enum Resize {
-    /// Another pod.
+    /// The pod has to be replaced.
     Impossible,
-    /// Other resources of these containers: a list of their names and resources, as a patch has them.
+    /// These containers need other resources. Each entry has a name and resources, in the form of a patch.
     Needed(Vec<Value>),
-    /// Its node has still to carry that out.
+    /// The pod's node has yet to carry out the resize.
     UnderWay(String),
-    /// Nothing any more.
+    /// The pod matches the template.
     Done,
 }
 
@@ -46,7 +46,7 @@ pub(in crate::controller) fn resize(observed: &Derived, pod: &Pod, set: &Value) 
         return Resize::Impossible;
     }
 
-    // A kubelet that doesn't say what it has seen can't be followed.
+    // A resize can't be followed if the kubelet reports no observed generation.
     let Some(seen) = live.pointer("/status/observedGeneration").and_then(Value::as_i64) else {
         return Resize::Impossible;
     };
@@ -64,16 +64,13 @@ pub(in crate::controller) fn resize(observed: &Derived, pod: &Pod, set: &Value) 
         let wanted = sizes(container);
         let present = sizes(present);
 
-        // A request or a limit can't be removed. One that a LimitRange has added would be added again.
+        // A request or a limit can't be removed. A value that a LimitRange has added would be added to a new pod too.
         let has_defaults = annotation(live, "kubernetes.io/limit-ranger").is_some();
         if !has_defaults && present.keys().any(|size| !wanted.contains_key(size)) {
             return Resize::Impossible;
         }
 
-        let is_same = |(size, wanted): (_, &&str)| {
-            present.get(size).is_some_and(|present| Quantity::read(present) == Quantity::read(wanted))
-        };
-        if !wanted.iter().all(is_same) {
+        if !has_all_sizes(&present, &wanted) {
             needed.push(json!({"name": name, "resources": resources(&wanted)}));
         }
     }
@@ -81,7 +78,7 @@ pub(in crate::controller) fn resize(observed: &Derived, pod: &Pod, set: &Value) 
     if needed.is_empty() { progress(live, seen, observed.now) } else { Resize::Needed(needed) }
 }
 
-/// Whether the node of a ready pod has still to give it other resources.
+/// Whether the node of a ready pod has yet to resize the pod.
 pub(in crate::controller) fn is_being_resized(observed: &Derived, pod: &Pod) -> bool {
     if !pod.is_ready || pod.revision != RESIZING {
         return false;
@@ -90,15 +87,15 @@ pub(in crate::controller) fn is_being_resized(observed: &Derived, pod: &Pod) -> 
     matches!(resize(observed, pod, &set.object), Resize::UnderWay(_))
 }
 
-/// Whether the pod has everything else in the template. What the controller doesn't render any more shows in the hash, and what
-/// others have added to the template has to be there, too.
+/// Whether the pod matches the template in all but resources. The hash shows fields that the controller doesn't render any more. Fields
+/// that others have added to the template must be in the pod too.
 fn differs_in_resources_alone(template: &Value, live: &Value) -> bool {
-    /// Webhooks often rewrite these in a pod. The hash covers all but the resources.
+    /// Webhooks often rewrite these fields in a pod. The hash covers all these fields except `resources`.
     const REWRITTEN: [&str; 6] =
         ["resources", "image", "imagePullPolicy", "livenessProbe", "readinessProbe", "startupProbe"];
 
     let mut wanted = template.clone();
-    // The pod has a time there, and the template has none.
+    // The pod's metadata has a creation time, and the template's has none.
     if let Some(metadata) = wanted.pointer_mut("/metadata").and_then(Value::as_object_mut) {
         metadata.retain(|name, _| ["annotations", "labels"].contains(&name.as_str()));
     }
@@ -116,8 +113,8 @@ fn containers(pod: &Value) -> impl Iterator<Item = &Value> {
     pod.pointer("/spec/containers").and_then(Value::as_array).into_iter().flatten()
 }
 
-/// Returns CPU and memory of a container. One with only a limit requests as much: the API server derives that only when it
-/// creates a pod.
+/// Returns CPU and memory of a container. A container with only a limit requests as much as the limit. The API server derives that
+/// request only when it creates a pod.
 fn sizes(container: &Value) -> Sizes<'_> {
     let size = |kind: &str, name: &str| container.get("resources")?.get(kind)?.get(name)?.as_str();
     let mut sizes = Sizes::new();
@@ -129,25 +126,33 @@ fn sizes(container: &Value) -> Sizes<'_> {
     sizes
 }
 
-fn resources(sizes: &Sizes<'_>) -> Value {
-    let of = |wanted: &str| -> Value {
-        let sizes = sizes.iter().filter(|((kind, _), _)| *kind == wanted);
-        sizes.map(|((_, name), size)| ((*name).to_owned(), Value::from(*size))).collect()
-    };
-    json!({"requests": of("requests"), "limits": of("limits")})
+fn has_all_sizes(present: &Sizes<'_>, wanted: &Sizes<'_>) -> bool {
+    wanted.iter().all(|(key, wanted)| {
+        present.get(key).is_some_and(|present| Quantity::read(present) == Quantity::read(wanted))
+    })
 }
 
-/// Returns how far a pod's node is, which has seen this generation of the pod.
+fn resources(sizes: &Sizes<'_>) -> Value {
+    json!({"requests": sizes_of_kind(sizes, "requests"), "limits": sizes_of_kind(sizes, "limits")})
+}
+
+fn sizes_of_kind(sizes: &Sizes<'_>, wanted: &str) -> Value {
+    let sizes = sizes.iter().filter(|((kind, _), _)| *kind == wanted);
+    sizes.map(|((_, name), size)| ((*name).to_owned(), Value::from(*size))).collect()
+}
+
+fn is_late(condition: &Condition<'_>, now: Timestamp) -> bool {
+    let since = condition.last_transition_time.and_then(|time| time.parse().ok());
+    since.is_some_and(|since| now.duration_since(since) > RESIZE_TIMEOUT)
+}
+
+/// Returns how far the node is with a resize. `seen` is the pod's generation that the node has observed.
 fn progress(live: &Value, seen: i64, now: Timestamp) -> Resize {
     let find = |kind| Condition::find(live, kind).filter(Condition::is_true);
-    let is_late = |condition: &Condition<'_>| {
-        let since = condition.last_transition_time.and_then(|time| time.parse().ok());
-        since.is_some_and(|since| now.duration_since(since) > WAITS_FOR_NODE)
-    };
     let generation = live.pointer("/metadata/generation").and_then(Value::as_i64);
 
     match find("PodResizePending").or_else(|| find("PodResizeInProgress")) {
-        Some(condition) if condition.reason == Some("Infeasible") || is_late(&condition) => {
+        Some(condition) if condition.reason == Some("Infeasible") || is_late(&condition, now) => {
             Resize::Impossible
         }
         Some(condition) => Resize::UnderWay(condition.message.unwrap_or_default().to_owned()),

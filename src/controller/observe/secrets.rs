@@ -116,7 +116,7 @@ pub(in crate::controller) fn secret_names(etcd: &Etcd, present: Option<&Protecti
     names
 }
 
-/// Whether etcd can match none of a certificate's hosts with the address of the pod that has this name. It compares a wildcard
+/// Whether etcd can match none of a certificate's hosts with the address of the pod that has this name. etcd compares a wildcard
 /// only with the reverse lookup, which also has the cluster's domain.
 fn matches_no_pod(hosts: &[String], pod: &str) -> bool {
     let service = pod.split_once('.').map_or(pod, |(_, service)| service);
@@ -133,7 +133,7 @@ pub(in crate::controller) struct Secrets<'a> {
 }
 
 impl<'a> Secrets<'a> {
-    /// Returns them, if they could be read.
+    /// Returns `None` if the Secrets couldn't be read.
     pub(in crate::controller) fn from_inputs(inputs: &'a Inputs) -> Option<Self> {
         inputs.secrets.as_deref().map(|all| Self { inputs, all })
     }
@@ -190,7 +190,7 @@ impl<'a> Secrets<'a> {
             .map_err(|flaw| SecretError::from_flaw(client, names, flaw))
     }
 
-    /// Says why applications with a binding would reject the certificate of the client port, although the members can use it.
+    /// Says why applications with a binding would reject the certificate of the client port, although the members can use the certificate.
     pub(in crate::controller) fn rejected_by_bindings(self, clients: &Side) -> Option<SecretError> {
         let Inputs { etcd, now, .. } = self.inputs;
         let names = clients.secrets()?;
@@ -218,7 +218,7 @@ impl<'a> Secrets<'a> {
         ))
     }
 
-    /// Checks that members with the one Secrets and members with the others accept each other.
+    /// Checks that members with the Secrets `one` and members with the Secrets `other` accept each other.
     pub(in crate::controller) fn check_mutual(
         self,
         one: &SecretNames,
@@ -246,7 +246,7 @@ impl<'a> Secrets<'a> {
         !new.is_empty() && pair.check_client(self.inputs.now) == Err(Flaw::Untrusted)
     }
 
-    /// Returns a text that changes with the CAs of a port, and with the one that has signed its certificate.
+    /// Returns a text that changes with the CAs of a port, and with the issuer of the port's certificate.
     pub(in crate::controller) fn revision_of_authorities(self, names: &SecretNames) -> Option<String> {
         let pair = self.pair(&names.server, names).ok()?;
         Some(format!("{:.16}", sha256(&[pair.authorities, &crate::pki::issuer(pair.certificate)].concat())))
@@ -254,10 +254,10 @@ impl<'a> Secrets<'a> {
 
     /// Returns a text that changes with the key that signs tokens.
     pub(in crate::controller) fn revision_of_token_key(self) -> Result<String, SecretError> {
-        self.keyed(&[b"key"])
+        self.keyed_hash(&[b"key"])
     }
 
-    /// Returns a text that changes with the users and their passwords. Without the key that signs tokens, it reveals nothing about them.
+    /// Returns a text that changes with the users and their passwords. Without the key that signs tokens, the text reveals nothing about the passwords.
     pub(in crate::controller) fn revision_of_passwords(
         self,
         root: &PasswordRef,
@@ -269,11 +269,14 @@ impl<'a> Secrets<'a> {
 
         let Users { application, declared, .. } =
             wanted_users(&self.inputs.etcd, root).map_err(SecretError::Users)?;
-        let mut revision =
-            self.keyed(&[self.password(root)?.as_bytes(), b"\n", self.password(&application)?.as_bytes()])?;
+        let mut revision = self.keyed_hash(&[
+            self.password(root)?.as_bytes(),
+            b"\n",
+            self.password(&application)?.as_bytes(),
+        ])?;
         for user in &declared {
             let chained = json!([revision, user]).to_string();
-            revision = self.keyed(&[chained.as_bytes(), self.password(&user.password)?.as_bytes()])?;
+            revision = self.keyed_hash(&[chained.as_bytes(), self.password(&user.password)?.as_bytes()])?;
         }
         Ok(revision)
     }
@@ -282,7 +285,7 @@ impl<'a> Secrets<'a> {
         place.read(self.existing(&place.secret)?.get(&place.key)).map_err(SecretError::Password)
     }
 
-    fn keyed(self, parts: &[&[u8]]) -> Result<String, SecretError> {
+    fn keyed_hash(self, parts: &[&[u8]]) -> Result<String, SecretError> {
         let key = hmac::Key::new(
             hmac::HMAC_SHA256,
             self.value(&OwnSecret::TokenKey.name(&self.inputs.etcd.name), TOKEN_KEY)?,
@@ -296,12 +299,12 @@ impl<'a> Secrets<'a> {
     }
 }
 
-/// Returns the keys of a CA in the Secret: its certificate, its key, its links, and the former CAs.
+/// Returns the Secret's keys for a CA: certificate, private key, links, and former CAs.
 pub(in crate::controller) fn authority_keys(port: Port) -> [String; 4] {
     [".crt", ".key", "-links.crt", "-former.crt"].map(|end| format!("{}{end}", port.name()))
 }
 
-/// Reads the CA of a port, if the Secret has one with its key.
+/// Reads the CA of a port, if the Secret has a usable CA with a private key.
 pub(in crate::controller) fn authority(secret: &Secret, port: Port) -> Option<Authority> {
     let [certificate, key, links, former] = authority_keys(port).map(|key| secret.text(&key).to_owned());
     Some(Authority { certificate, key: key.into(), links, former }).filter(Authority::is_usable)

@@ -14,9 +14,9 @@ pub(in crate::controller) struct Security {
     pub(in crate::controller) wanted: Protection,
     /// What the pod template gets.
     pub(in crate::controller) next: Protection,
-    /// Whether that differs from what is stored.
+    /// Whether `next` differs from the stored protection.
     pub(in crate::controller) is_changed: bool,
-    /// Whether all members run with it.
+    /// Whether all members run with `next`.
     pub(in crate::controller) is_rolled_out: bool,
     /// Why the Secrets that the spec names for TLS can't be used.
     pub(in crate::controller) faults: Vec<String>,
@@ -26,15 +26,15 @@ pub(in crate::controller) struct Security {
     pub(in crate::controller) keeps_peer_scheme: bool,
     /// Whether no pod may start yet: a Secret is yet to be created, or the source to enable authentication.
     pub(in crate::controller) is_pending: bool,
-    /// Identifies the cluster and the wanted passwords, or says why they can't be used. `None` if none are wanted, or known.
+    /// Identifies the cluster and the wanted passwords, or says why the passwords can't be used. `None` if no passwords are wanted, or no cluster is known.
     pub(in crate::controller) passwords: Option<Result<String, SecretError>>,
-    /// What all voters report that know it.
+    /// The state of authentication on which all reporting voters agree.
     pub(in crate::controller) authentication: Option<Authentication>,
     /// The latest result of logging in with the wanted passwords.
     pub(in crate::controller) logins: Option<Logins>,
     /// Whether the cluster has members of others, or is about to.
     pub(in crate::controller) is_shared: bool,
-    /// Whether it has them already, so that its users aren't this Etcd's to change.
+    /// Whether the cluster already has members of other owners, so that this Etcd must not change the users.
     pub(in crate::controller) shares_users: bool,
     pub(in crate::controller) changeover: Option<Changeover>,
 }
@@ -53,7 +53,7 @@ pub(in crate::controller) struct Changeover {
 pub(in crate::controller) enum ChangeoverStage {
     /// The members restart to trust both CAs.
     Trust,
-    /// Clients get their new certificates, and have until this time to use them.
+    /// Clients get their new certificates, and have until this time to load the certificates.
     Clients(jiff::Timestamp),
     /// The members restart with their new certificates.
     Members,
@@ -72,7 +72,7 @@ impl Changeover {
 }
 
 impl Security {
-    /// Whether a port has yet to take a step, or to complete one.
+    /// Whether a port has yet to take a step, or to complete a step.
     pub(in crate::controller) fn is_switching(&self, port: Port) -> bool {
         let next = self.next.side(port);
         let wanted = self.wanted.side(port);
@@ -88,7 +88,7 @@ impl Security {
         self.changeover.is_some() || self.next.clients.overlap.is_some()
     }
 
-    /// Whether clients are to use TLS now: all members serve it, and it is wanted or the only scheme.
+    /// Whether clients are to use TLS now: all members serve TLS, and TLS is wanted or the only scheme.
     pub(in crate::controller) fn clients_use_tls(&self) -> bool {
         let Side { level, before, .. } = self.next.clients;
         let is_required = level.max(before) == Level::Tls;

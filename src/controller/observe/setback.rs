@@ -9,7 +9,7 @@ const PATIENCE: SignedDuration = SignedDuration::from_secs(20);
 /// `kubectl drain` tries an eviction every five seconds.
 const PAUSE: SignedDuration = SignedDuration::from_secs(30);
 /// A write that hasn't been tried for this long isn't wanted any more.
-const FORGOTTEN: SignedDuration = SignedDuration::from_mins(2);
+const FORGOTTEN_AFTER: SignedDuration = SignedDuration::from_mins(2);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::controller) struct Setback {
@@ -30,7 +30,7 @@ impl Setback {
     }
 
     fn is_recent(&self, now: Timestamp) -> bool {
-        now.duration_since(self.since) < FORGOTTEN
+        now.duration_since(self.since) < FORGOTTEN_AFTER
     }
 
     pub(in crate::controller) fn is_about(&self, code: Option<ProblemCode>) -> bool {
@@ -41,7 +41,7 @@ impl Setback {
         self.has_paused && now.duration_since(self.since) < PAUSE
     }
 
-    /// Quotes the error, once it has lasted.
+    /// Quotes the error, once the failures have caused a pause.
     pub(in crate::controller) fn explain(&self, now: Timestamp) -> Option<String> {
         if !self.has_paused || !self.is_recent(now) {
             return None;

@@ -1,5 +1,5 @@
-//! The source members that have to leave, and the `StatefulSets` that run them. Members of Bitnami's chart and of etcd-druid add
-//! themselves again if they restart after their removal, so they are stopped first.
+//! The source members that have to leave, and their `StatefulSets`. Members of Bitnami's chart and of etcd-druid add
+//! themselves again if they restart after their removal, so the controller stops such members first.
 
 use serde_json::Value;
 
@@ -9,7 +9,7 @@ use crate::etcd::effects::leaving_sources;
 use crate::etcd::raw::{at, items_of};
 use crate::etcd::{MemberUrl, OwnedSourceMember, SOURCES_LEFT};
 
-/// Annotation of a StatefulSet with the Etcd, as `NAMESPACE/NAME`, whose controller may scale it down.
+/// Annotation of a StatefulSet that names the Etcd, as `NAMESPACE/NAME`, whose controller may scale the StatefulSet down.
 pub(in crate::controller) const REPLACED_BY: &str = "etcd-warden.dev/replaced-by";
 
 /// The StatefulSet of a source member.
@@ -34,7 +34,7 @@ pub(in crate::controller) fn leaving(etcd: &Etcd) -> Vec<&OwnedSourceMember> {
     members.iter().filter(|member| names.contains(&member.name.as_str())).collect()
 }
 
-/// Returns namespace, StatefulSet and ordinal of a member whose peer URL is that of a pod.
+/// Returns namespace, StatefulSet and ordinal of a member whose peer URL names a pod.
 pub(in crate::controller) fn place(member: &OwnedSourceMember) -> Option<(String, String, u64)> {
     member.peer_urls.iter().find_map(|url| {
         let host = MemberUrl::read(url).host();
@@ -49,28 +49,28 @@ impl SourceSet {
         at(&self.object, "metadata.labels").get(name).and_then(Value::as_str).unwrap_or_default()
     }
 
-    /// Returns its name and namespace, as kubectl takes them.
+    /// Returns the StatefulSet's name and namespace, as arguments for kubectl.
     pub(in crate::controller) fn title(&self) -> String {
         let name = at(&self.object, "metadata.name").as_str().unwrap_or_default();
         let namespace = at(&self.object, "metadata.namespace").as_str().unwrap_or_default();
         format!("{name} -n {namespace}")
     }
 
-    /// Whether its owner lets this Etcd scale it down.
+    /// Whether the StatefulSet's owner lets this Etcd scale the StatefulSet down.
     pub(in crate::controller) fn is_replaced_by(&self, etcd: &Etcd) -> bool {
         let named = at(&self.object, "metadata.annotations").get(REPLACED_BY).and_then(Value::as_str);
         named.and_then(|named| named.split_once('/')) == Some((&etcd.namespace, &etcd.name))
             && self.label(MANAGED_BY) != MANAGER
     }
 
-    /// Whether its members add themselves again. Copies of Bitnami's image have other names, and the same variable.
+    /// Whether the StatefulSet's members add themselves again. Copies of Bitnami's image have other names, and the same variable.
     pub(in crate::controller) fn rejoins(&self) -> bool {
         let containers = items_of(at(&self.object, "spec.template.spec.containers"));
         let mut variables = containers.iter().flat_map(|container| items_of(at(container, "env")));
         self.label(MANAGED_BY) == DRUID || variables.any(|variable| at(variable, "name") == "ETCD_ON_K8S")
     }
 
-    /// Whether it runs the member no longer.
+    /// Whether the StatefulSet is scaled below the member's ordinal.
     pub(in crate::controller) fn has_dropped(&self) -> bool {
         at(&self.object, "spec.replicas").as_u64().is_some_and(|replicas| replicas <= self.ordinal)
     }

@@ -1,6 +1,6 @@
 //! The part of the status that can't be observed again. Backup tools drop a status, and so can a person.
 //!
-//! It is an annotation of the members' ConfigMap. Unlike `<name>-cluster`, that exists before the cluster does, and while one
+//! The record is an annotation of the members' ConfigMap. Unlike `<name>-cluster`, that ConfigMap exists before the cluster does, and while one
 //! cluster replaces another.
 
 use serde::{Deserialize, Serialize};
@@ -17,7 +17,7 @@ use crate::etcd::{
 use crate::member::ClusterId;
 use crate::member::format::{decode, encode};
 
-/// The annotation.
+/// The annotation that holds the record.
 pub(in crate::controller) const STATUS_RECORD: &str = "etcd-warden.dev/status-record";
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -44,14 +44,14 @@ impl Inputs {
         self.status_record().filter(|record| record.etcd == self.etcd.uid)?.cluster
     }
 
-    /// Returns the annotation for a status, unless the ConfigMap has it.
+    /// Returns the annotation for a status, unless the ConfigMap has the same annotation already.
     pub(in crate::controller) fn next_status_record(
         &self,
         status: &OwnedStatus,
         cluster: Option<ClusterId>,
     ) -> Option<String> {
         let present = annotation(&self.config_map()?.object, STATUS_RECORD);
-        let status = lasting(status);
+        let status = lasting_status(status);
         if present.is_none() && status == OwnedStatus::default() {
             return None;
         }
@@ -65,15 +65,15 @@ impl Inputs {
         (present != Some(&text)).then_some(text)
     }
 
-    /// Returns the recorded status, if the Etcd has lost its own.
+    /// Returns the recorded status, if the Etcd has lost its status.
     pub(in crate::controller) fn recall_status(&self) -> Option<OwnedStatus> {
         let etcd = &self.etcd;
-        if etcd.status.phase.is_some() || lasting(&etcd.status) != OwnedStatus::default() {
+        if etcd.status.phase.is_some() || lasting_status(&etcd.status) != OwnedStatus::default() {
             return None;
         }
 
         let record = self.status_record()?;
-        let mut status = lasting(&read_owned(record.status).ok()?);
+        let mut status = lasting_status(&read_owned(record.status).ok()?);
         if record.etcd != etcd.uid {
             status = inherit(status, etcd, record.namespace != etcd.namespace);
         }
@@ -85,7 +85,7 @@ impl Inputs {
         }
 
         for member in &mut status.members {
-            // Until it has reported, the budget must protect it.
+            // The PodDisruptionBudget must protect the member until the member has reported.
             member.role = Some("Member".to_owned());
             "Unknown".clone_into(&mut member.status);
             member.last_transition_time.clone_from(&now);
@@ -95,21 +95,11 @@ impl Inputs {
 }
 
 /// Returns what can't be observed again, without the messages that change meanwhile. A new field must be listed here.
-fn lasting(status: &OwnedStatus) -> OwnedStatus {
-    let member = |member: &OwnedMemberStatus| OwnedMemberStatus {
-        name: member.name.clone(),
-        id: member.id.clone(),
-        ..OwnedMemberStatus::default()
-    };
-    let operation = |operation: &Operation| Operation {
-        message: if operation.is_active() { String::new() } else { operation.message.clone() },
-        ..operation.clone()
-    };
-
+fn lasting_status(status: &OwnedStatus) -> OwnedStatus {
     OwnedStatus {
         conditions: status.conditions.iter().filter_map(lasting_condition).collect(),
-        members: status.members.iter().map(member).collect(),
-        operations: status.operations.iter().map(operation).collect(),
+        members: status.members.iter().map(lasting_member).collect(),
+        operations: status.operations.iter().map(lasting_operation).collect(),
         upgrade: status.upgrade.clone().map(|upgrade| Upgrade { message: String::new(), ..upgrade }),
         bootstrap_with_existing_cluster: status.bootstrap_with_existing_cluster.clone(),
         other_voters: status.other_voters.clone(),
@@ -139,6 +129,15 @@ fn lasting(status: &OwnedStatus) -> OwnedStatus {
     }
 }
 
+fn lasting_member(member: &OwnedMemberStatus) -> OwnedMemberStatus {
+    OwnedMemberStatus { name: member.name.clone(), id: member.id.clone(), ..OwnedMemberStatus::default() }
+}
+
+fn lasting_operation(operation: &Operation) -> Operation {
+    let message = if operation.is_active() { String::new() } else { operation.message.clone() };
+    Operation { message, ..operation.clone() }
+}
+
 /// Returns a condition that records an event, or that the controller has created something.
 fn lasting_condition(condition: &OwnedCondition) -> Option<OwnedCondition> {
     let is_lasting = match condition.kind.as_str() {
@@ -159,7 +158,7 @@ fn lasting_condition(condition: &OwnedCondition) -> Option<OwnedCondition> {
     })
 }
 
-/// Returns what a restored or copied Etcd takes from the earlier one: the facts about the data, and nothing that was under way.
+/// Returns what a restored or copied Etcd takes from the earlier Etcd: the facts about the data, and nothing that was under way.
 fn inherit(earlier: OwnedStatus, etcd: &Etcd, is_copy: bool) -> OwnedStatus {
     let has_moved = earlier.is_true(SOURCES_LEFT);
     let mut status = OwnedStatus {
@@ -175,7 +174,7 @@ fn inherit(earlier: OwnedStatus, etcd: &Etcd, is_copy: bool) -> OwnedStatus {
 
     let Some(mut join) = earlier.bootstrap_with_existing_cluster else { return status };
     if !has_moved {
-        // A recorded member that the spec lacks would be removed, and admission hasn't announced that for this Etcd.
+        // A recorded member that the spec lacks would be removed, and admission hasn't announced such a removal for this Etcd.
         let named = etcd.spec.source().map(|source| source.members.as_slice()).unwrap_or_default();
         join.members.retain(|member| !is_copy && named.iter().any(|other| other.name == member.name));
     }

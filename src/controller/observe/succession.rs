@@ -1,18 +1,18 @@
-//! A new cluster that succeeds the Etcd's present one. Its operation's stage says how many pods there must be.
+//! A new cluster that succeeds the Etcd's present cluster. The operation's stage says how many pods there must be.
 
 use crate::controller::etcd::Etcd;
 use crate::etcd::Operation;
 use crate::etcd::operation::{Stage, State};
 use crate::member::ClusterId;
 
-/// The operation by which a new cluster succeeds the present one, once it has begun.
+/// A running operation by which a new cluster succeeds the present cluster.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::controller) struct Succession<'a> {
     pub(in crate::controller) operation: &'a Operation,
 }
 
 impl<'a> Succession<'a> {
-    /// Returns that of an Etcd. A later one may begin while members still join after an earlier one.
+    /// Returns an Etcd's latest succession. A later succession may begin while members still join after an earlier one.
     pub(in crate::controller) fn from_etcd(etcd: &'a Etcd) -> Option<Self> {
         let mut running = etcd.status.operations.iter().filter(|operation| operation.is(State::InProgress));
         let operation = running.rfind(|operation| operation.replicas.is_some())?;
@@ -42,7 +42,7 @@ impl<'a> Succession<'a> {
         self.operation.cluster_id.as_ref()?.parse().ok()
     }
 
-    /// Returns the number of pods, unless the spec decides it. A hibernated Etcd wakes up for the operation.
+    /// Returns the number of pods, unless the spec decides the number. A hibernated Etcd wakes up for the operation.
     pub(in crate::controller) fn pods(self, etcd: &Etcd) -> Option<u32> {
         if self.is_stopped() {
             return Some(0);

@@ -1,6 +1,6 @@
-//! Whether a pod could be created from a template: by a dry run, by what it names, and by the room in the namespace.
+//! Checks whether a pod could be created from a template: by a dry run, by the objects that the pod refers to, and by the namespace's quotas.
 //!
-//! A template that wasn't tried counts as possible here. `reconcile` tries it before it carries out such a decision.
+//! An untried template counts as possible here. `reconcile` tries the template before carrying out such a decision.
 //!
 //! A template that fails isn't applied, so a member that is evicted meanwhile still returns.
 
@@ -22,6 +22,7 @@ pub(in crate::controller) fn trial_pod(etcd: &Etcd, set: &LiveObject, template: 
     let data = json!({"name": claim_template(etcd), "persistentVolumeClaim": {"claimName": claim_name(etcd, &first)}});
     let volumes: Vec<&Value> = items_of(at(template, "spec.volumes")).iter().chain([&data]).collect();
     let owner = json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "name": name, "uid": set.uid, "controller": true});
+
     let mut pod = template.clone();
     let own = json!({
         "apiVersion": "v1", "kind": "Pod",
@@ -32,7 +33,7 @@ pub(in crate::controller) fn trial_pod(etcd: &Etcd, set: &LiveObject, template: 
     pod
 }
 
-/// A Secret or a ConfigMap without which a pod can't start, with the keys that it must have.
+/// A Secret or a ConfigMap without which a pod can't start, with the required keys.
 #[derive(Debug, PartialEq, Eq)]
 pub(in crate::controller) struct Reference<'a> {
     pub(in crate::controller) resource: Resource,
@@ -40,7 +41,7 @@ pub(in crate::controller) struct Reference<'a> {
     pub(in crate::controller) keys: Vec<&'a str>,
 }
 
-/// Lists those in the volumes and variables of a pod's spec.
+/// Lists the required Secrets and `ConfigMaps` in the volumes and variables of a pod's spec.
 pub(in crate::controller) fn references(value: &Value) -> Vec<Reference<'_>> {
     let mut all: Vec<Reference<'_>> = items_of(value).iter().flat_map(references).collect();
     for (field, source) in value.as_object().into_iter().flatten() {
@@ -87,16 +88,17 @@ pub(in crate::controller) struct NoSuccessor {
 }
 
 impl Inputs {
-    /// Lists the pods as the API server has them.
+    /// Lists the whole pod objects.
     pub(in crate::controller) fn whole_pods(&self) -> Vec<&Value> {
         self.pods.iter().map(|pod| &*pod.whole).collect()
     }
 
-    /// Checks that the present template can give a member its next pod, once the one with this name is gone.
+    /// Checks that the present template can give a member its next pod, once the pod with this name is gone.
     pub(in crate::controller) fn check_successor(&self, pod: &str) -> Result<(), PodRefusal> {
         self.check_set_stays()?;
         let Some(template) = self.template() else { return Ok(()) };
-        let gone: Vec<&Value> = self.pods.iter().filter(|it| it.name == pod).map(|it| &*it.whole).collect();
+        let gone: Vec<&Value> =
+            self.pods.iter().filter(|other| other.name == pod).map(|gone| &*gone.whole).collect();
         self.check_pods(template, &gone, 1, &Demand::default())
     }
 
@@ -115,8 +117,8 @@ impl Inputs {
         self.check_successor(pod).map_err(|refusal| NoSuccessor { pod: pod.to_owned(), refusal })
     }
 
-    /// Checks that all members can get pods of another template. A quota that is exceeded already is no reason to keep one that
-    /// takes as much.
+    /// Checks that all members can get pods of another template. A quota that is exceeded already is no reason to refuse a template that
+    /// demands no more than the present template.
     pub(in crate::controller) fn check_template(&self, template: &Value) -> Result<(), PodRefusal> {
         let present = self.template().map(|present| self.estimate(present)).unwrap_or_default();
         let count = self.pods.len().max(self.etcd.status.members.len());
@@ -161,7 +163,7 @@ impl Inputs {
         Ok(())
     }
 
-    /// Lists what the quotas leave for pods of a template. One without a `PriorityClass` gets the default one, as the present pods have.
+    /// Lists what the quotas leave for pods of a template. A template without a `PriorityClass` gets the default class, which the present pods show.
     pub(in crate::controller) fn expected_rooms(&self, template: &Value, gone: &[&Value]) -> Vec<Room<'_>> {
         let class =
             |pod: &Value| Some(at(pod, "spec.priorityClassName").clone()).filter(|class| !class.is_null());

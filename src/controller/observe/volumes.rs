@@ -16,7 +16,7 @@ impl Derived {
         Quantity::read(&self.target.storage_capacity.as_text())
     }
 
-    /// Returns the claim of a pod if it is to be replaced. Without a class in the spec, every class fits.
+    /// Returns the PVC of a pod if the PVC is to be replaced. Without a class in the spec, every class fits.
     pub(in crate::controller) fn claim_to_replace(&self, pod: &str) -> Option<&Claim> {
         if !self.etcd.spec.replace_volumes {
             return None;

@@ -1,4 +1,4 @@
-//! A plan before the gate. Only a draft takes proposals, and only the gate turns it into a plan, so none can come too late.
+//! A plan before the gate. Only a draft takes proposals, and only the gate turns a draft into a plan, so no proposal can come too late.
 
 use std::ops::{Deref, DerefMut};
 
@@ -8,7 +8,7 @@ use crate::controller::kind::Kind;
 use crate::controller::observe::Observed;
 use crate::etcd::Operation;
 
-/// A plan, which it dereferences to, with the proposals that the gate has yet to answer.
+/// A plan with the proposals that the gate has yet to answer. Dereferences to [`Plan`].
 #[derive(Debug)]
 pub(in crate::controller) struct Draft {
     plan: Plan,
@@ -19,7 +19,7 @@ pub(in crate::controller) struct Draft {
 #[derive(Debug)]
 enum Proposer {
     Mechanism(Mechanism),
-    /// An operation, with the record that it has after a grant.
+    /// An operation, with the record that the operation gets after a grant.
     Operation(Box<Operation>),
 }
 
@@ -53,33 +53,33 @@ impl Draft {
         Progress::Working(message)
     }
 
-    /// Does the same for an operation, which gets this record with a grant.
+    /// Asks the gate for an operation's disruption. With a grant, `entered` becomes the operation's record.
     pub(in crate::controller) fn propose_stage(&mut self, entered: Operation, proposal: Proposal) {
         self.proposals.push((Proposer::Operation(entered.into()), proposal));
     }
 
-    /// Lets the gate choose among all proposals, and records its answers.
+    /// Lets the gate choose among all proposals, and records the answers.
     pub(in crate::controller) fn pass_gate(self, observed: &Observed) -> Plan {
         let Self { mut plan, proposals } = self;
-        // A deletion acts alone, and leaves the budget as it is.
+        // A deletion acts alone, and doesn't change the PodDisruptionBudget.
         if observed.etcd.is_terminating {
             debug_assert!(proposals.is_empty(), "{proposals:?} during a deletion");
             return plan;
         }
 
         let (proposers, proposals): (Vec<_>, Vec<_>) = proposals.into_iter().unzip();
-        let verdict = Gate::new(observed, &plan.unmet).decide(&proposals, &observed.rendered);
-        plan.may_delete_pod = verdict.may_delete_pod;
-        plan.holds_evictions = verdict.holds_evictions;
+        let decision = Gate::new(observed, &plan.unmet).decide(&proposals, &observed.rendered);
+        plan.may_delete_pod = decision.may_delete_pod;
+        plan.holds_evictions = decision.holds_evictions;
 
         // The gate's version of the budget has every other change, too.
-        if let Some(budget) = verdict.budget {
+        if let Some(budget) = decision.budget {
             plan.writes
                 .retain(|write| !matches!(write, Write::Apply { kind: Kind::PodDisruptionBudget, .. }));
             plan.writes.push(budget);
         }
 
-        for ((proposer, proposal), answer) in proposers.into_iter().zip(proposals).zip(verdict.answers) {
+        for ((proposer, proposal), answer) in proposers.into_iter().zip(proposals).zip(decision.answers) {
             let answer = answer.map_err(|why| why.after(&proposal.preface));
             // Another attempt doesn't end a stall.
             let lasting_failure =
@@ -108,7 +108,7 @@ fn note_stall(plan: &mut Plan, proposer: &Proposer, why: String) {
     }
 }
 
-/// Lets a mechanism say what it waits for. Only another stall replaces a stall.
+/// Records what a mechanism waits for. Only another stall replaces a stall.
 fn note_answer(plan: &mut Plan, mechanism: Mechanism, answer: Result<(), Progress>) {
     let Err(why) = answer else { return };
     if why.is_stalled() || !plan.progress(mechanism).is_stalled() {
@@ -116,7 +116,7 @@ fn note_answer(plan: &mut Plan, mechanism: Mechanism, answer: Result<(), Progres
     }
 }
 
-/// Lets an operation enter its next stage, or say what it waits for.
+/// Lets an operation enter its next stage, or records what the operation waits for.
 fn note_stage(plan: &mut Plan, entered: Operation, answer: Result<(), Progress>) {
     let Some(record) = plan.status.operations.iter_mut().find(|record| record.id == entered.id) else {
         return;

@@ -1,16 +1,16 @@
 //! The gate, which every disruption of a cluster passes. Mechanisms propose, and the gate grants one proposal at a time, in all
-//! Etcds of the cluster. Only it turns a proposal into a write.
+//! Etcds of the cluster. Only the gate turns a proposal into a write.
 //!
-//! Evictions don't ask it. So before it takes a voter away, the budgets of all these Etcds must hold them back.
+//! Evictions bypass the gate. So before the gate takes a voter away, the `PodDisruptionBudgets` of all these Etcds must hold evictions back.
 //!
-//! The gate closes the budgets first. They are then read again, before the pods, so an eviction that was admitted earlier
-//! shows in one of the two.
+//! The gate closes the budgets first. The budgets are then read again, before the pods, so an eviction that was admitted earlier
+//! shows in a budget or in a pod.
 //!
 //! A proposal must pass five checks:
 //!
-//! - No other member is absent, in any Etcd of the cluster. A member counts as absent from a request until its result.
+//! - No other member is absent, in any Etcd of the cluster. A member counts as absent from a request until the request's result.
 //! - If a member is stopped for good, the other voters are a quorum of the present list. The same holds for all members of
-//!   an Etcd in a shared cluster, when it hibernates or is deleted. A voter counts only while a report shows it.
+//!   an Etcd in a shared cluster, when the Etcd hibernates or is deleted. A voter counts only while a report shows the voter.
 //! - The objects that this write needs are applied. A rejected write of another object delays nothing.
 //! - The successor of a pod has passed its trial.
 //! - The data outlasts the write, on volumes that Kubernetes will keep.
@@ -34,10 +34,10 @@ use crate::controller::safeguard::Safeguard;
 use crate::etcd::ALLOW_QUORUM_LOSS;
 use crate::member::quorum;
 
-/// How long evictions are held back for a member that is expected to return. After that, the budget counts it as failed.
+/// How long evictions are held back for a member that is expected to return. Afterwards, the budget counts the member as failed.
 const RETURNS_WITHIN: SignedDuration = SignedDuration::from_mins(5);
 
-/// What isn't as rendered yet, each with the error if its write fails.
+/// The needs that aren't met yet, each with the error if the write that provides the need fails.
 type Unmet = BTreeMap<Need, Option<String>>;
 
 /// Says what a write with these needs waits for. An error comes before an update that is under way.
@@ -49,13 +49,13 @@ pub(super) fn unmet(all: &Unmet, needs: &[Need]) -> Option<Progress> {
     })
 }
 
-/// Returns the hold of the Etcd's budget, or `None` if it has no budget of its own.
+/// Returns the hold of the Etcd's budget, or `None` if the Etcd has no budget of its own.
 fn present_hold(inputs: &Inputs) -> Option<Hold> {
     let budget = inputs.own_object(Kind::PodDisruptionBudget, &inputs.etcd.name)?;
     Some(Hold::from_budget(&budget.object))
 }
 
-/// Returns the failures of a proposal's write, if evictions are held back for it.
+/// Returns the failures of a proposal's write, if evictions are held back for the write.
 pub(super) fn setback<'i>(inputs: &'i Inputs, proposal: &Proposal) -> Option<&'i Setback> {
     if !proposal.cost.takes_votes() {
         return None;
@@ -63,7 +63,7 @@ pub(super) fn setback<'i>(inputs: &'i Inputs, proposal: &Proposal) -> Option<&'i
     inputs.setback.as_ref().filter(|setback| setback.is_about(proposal.write.code()))
 }
 
-/// Checks that the voters of others are a quorum without this Etcd's.
+/// Checks that the voters of other owners are a quorum without this Etcd's voters.
 pub(in crate::controller) fn check_other_votes(observed: &Derived) -> Result<(), Progress> {
     let Some(Voters { available: remaining, all }) = count_other_voters(observed) else { return Ok(()) };
     if remaining >= quorum(all) || !Safeguard::CountOtherVoters.is_on() {
@@ -96,8 +96,8 @@ pub(super) struct Gate<'g> {
 }
 
 /// What the gate has decided.
-pub(super) struct Verdict {
-    /// For each proposal: that it is granted, or what it waits for.
+pub(super) struct GateDecision {
+    /// For each proposal: the grant, or what the proposal waits for.
     pub(super) answers: Vec<Result<(), Progress>>,
     /// The write that changes whether evictions are held back.
     pub(super) budget: Option<Write>,
@@ -116,12 +116,12 @@ impl<'g> Gate<'g> {
         Self { observed, unmet, absences, has_request, await_alarm: own.chain(others).collect() }
     }
 
-    /// Grants the most urgent proposal that the cluster can bear; of equal ones, the first. One whose write keeps failing comes last.
+    /// Grants the most urgent proposal that the cluster can bear, and the first of equally urgent proposals. A proposal whose write keeps failing comes last.
     pub(super) fn decide(
         &self,
         proposals: &[Proposal],
         rendered: &Result<Vec<Rendered>, Problem>,
-    ) -> Verdict {
+    ) -> GateDecision {
         let mut answers: Vec<_> = proposals.iter().map(|proposal| self.check(proposal)).collect();
         let bearable = proposals.iter().enumerate().filter(|(index, _)| answers.get(*index) == Some(&Ok(())));
         let may_delete_pod = bearable.clone().any(|(_, proposal)| proposal.replaces.is_some());
@@ -150,11 +150,12 @@ impl<'g> Gate<'g> {
                 }
             }
         }
+
         let holds_evictions = hold.is_some_and(|hold| hold != Hold::None);
-        Verdict { answers, budget, holds_evictions, may_delete_pod }
+        GateDecision { answers, budget, holds_evictions, may_delete_pod }
     }
 
-    /// Whether the last attempt has failed: the proposal's own write, or that of the budget which it needs.
+    /// Whether the last attempt has failed: the proposal's own write, or the write of the budget that the proposal needs.
     fn has_failed(&self, proposal: &Proposal) -> bool {
         let has_failed = |code| self.observed.failure(code).is_some();
         let lacks_budget =
@@ -182,10 +183,10 @@ impl<'g> Gate<'g> {
         unmet(self.unmet, &needs)
     }
 
-    /// Names a member that clients must find again before a planned change takes the next one away.
+    /// Names a member that clients must find again before a planned change takes the next member away.
     fn await_clients(&self, proposal: &Proposal) -> Option<Progress> {
         let observed = self.observed;
-        // What may proceed although a member is absent removes or replaces that member.
+        // A proposal that may proceed although a member is absent removes or replaces that member.
         let is_repair =
             proposal.priority <= Priority::Remedy || !self.absences.is_empty() || observed.has_alarm(CORRUPT);
         if proposal.cost != Cost::Voter || is_repair {
@@ -222,7 +223,7 @@ impl<'g> Gate<'g> {
         }
     }
 
-    /// Checks that the cluster can bear a proposal now, and that nothing which it needs keeps failing.
+    /// Checks that the cluster can bear a proposal now, and that no write which the proposal needs keeps failing.
     pub(super) fn check(&self, proposal: &Proposal) -> Result<(), Progress> {
         if let Some(loss) = proposal.write.loss() {
             self.observed.check_copies(loss).map_err(|risk| Progress::stalled(&risk))?;
@@ -276,23 +277,25 @@ impl<'g> Gate<'g> {
     }
 
     fn must_wait_for(&self, proposal: &Proposal, absence: &Absence) -> bool {
-        // A remedy never waits for a member that waits for it.
-        let awaits_it =
+        // A remedy never waits for a member that waits for the remedy.
+        let awaits_remedy =
             |member: &String| proposal.priority == Priority::Remedy && self.await_alarm.contains(member);
         let is_excused = |member: &String| {
-            proposal.excused.contains(member) || awaits_it(member) || self.can_do_without(proposal, member)
+            proposal.excused.contains(member)
+                || awaits_remedy(member)
+                || self.can_do_without(proposal, member)
         };
 
         match (proposal.cost, &absence.cause) {
             (Cost::Nothing, _) | (Cost::Turn | Cost::AllVoters, Cause::Pod | Cause::SeenBy(_)) => false,
-            (_, Cause::Request) => !awaits_it(&absence.member),
+            (_, Cause::Request) => !awaits_remedy(&absence.member),
             (Cost::Voter, Cause::Pod) => !is_excused(&absence.member),
             (Cost::Voter, Cause::SeenBy(other)) => !is_excused(&absence.member) && !is_excused(other),
         }
     }
 
     /// Whether a proposal needn't wait for a source member that is down, and only stays for its data.
-    /// That holds for repairs and a cancellation, if the other voters are a quorum.
+    /// Repairs and the cancellation of a migration needn't wait, if the other voters are a quorum.
     fn can_do_without(&self, proposal: &Proposal, member: &str) -> bool {
         let observed = self.observed;
         let removes = matches!(proposal.write, Write::RequestRemoval(..) | Write::RequestEviction(..));
@@ -312,7 +315,7 @@ impl<'g> Gate<'g> {
         available.saturating_sub(usize::from(leaving.is_none())) >= quorum(all - usize::from(removes))
     }
 
-    /// A member that is stopped for good stays a voter until the others have agreed on its removal.
+    /// Checks the quorum before a source member stops. A stopped member stays a voter until the other voters have agreed on the removal.
     fn check_voters(&self, proposal: &Proposal) -> Result<(), Progress> {
         let Write::StopSource(member, _) = &proposal.write else { return Ok(()) };
         let Voters { available: remaining, all } =
@@ -334,7 +337,7 @@ impl<'g> Gate<'g> {
             return Hold::Own;
         }
 
-        // The members that an eviction leaves may not reach each other. A restart of one of them proves nothing yet.
+        // The members that remain after an eviction may not reach each other. A restart of one such member proves nothing yet.
         if observed.broken_links().iter().any(|link| link.is_confirmed || present == Hold::Own) {
             return Hold::Own;
         }
@@ -359,7 +362,7 @@ impl<'g> Gate<'g> {
 
     /// Whether an earlier grant still needs evictions to be held back.
     fn is_disruption_under_way(&self, present: Hold) -> bool {
-        // An agent that finds its request later checks for itself that the others are a quorum.
+        // An agent that finds its request later checks for itself that the other voters are a quorum.
         let requested_since = self.observed.waits.requested_since;
         let is_overdue =
             requested_since.is_some_and(|since| self.observed.now.duration_since(since) >= RETURNS_WITHIN);
@@ -370,7 +373,7 @@ impl<'g> Gate<'g> {
             return true;
         }
 
-        // A container that restarts would repeat a task until its request is gone.
+        // A container that restarts would repeat a task until the request is revoked.
         let is_revoking = self.unmet.get(&Need::Requests) == Some(&None);
         present == Hold::Own && (is_revoking || self.expects_return())
     }
@@ -397,7 +400,7 @@ impl<'g> Gate<'g> {
         let neighbour =
             self.observed.related_etcds.iter().find(|related| related.hold == Some(Hold::None))?;
 
-        // Only a hold of this Etcd's own budget asks the others for theirs.
+        // Only a hold of this Etcd's own budget asks the other Etcds to hold evictions back.
         if present_hold(self.observed) != Some(Hold::Own) {
             return None;
         }

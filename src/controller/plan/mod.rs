@@ -1,11 +1,4 @@
-//! What the mechanisms have decided about an Etcd, and the gate that lets one of them disrupt the cluster.
-//!
-//! | file | what is in it |
-//! |---|---|
-//! | `write` | every write, with its risk and what it needs |
-//! | `progress` | the mechanisms, and how far each is |
-//! | `waits` | the deadline of each mechanism, and what counts as progress |
-//! | `proposal`, `draft`, `gate` | which disruption is next: mechanisms propose, and the gate grants one |
+//! What the mechanisms have decided about an Etcd, and the gate that lets one mechanism disrupt the cluster.
 
 mod draft;
 mod gate;
@@ -34,15 +27,15 @@ pub(super) use write::{MergePatch, Need, Risk, Write};
 #[derive(Debug, Default)]
 pub(super) struct Plan {
     writes: Vec<Write>,
-    /// What isn't as rendered yet, each with the error if its write fails.
+    /// The needs that aren't met yet, each with the error if the write that provides the need fails.
     unmet: BTreeMap<Need, Option<String>>,
     /// The mechanisms that aren't done.
     progress: BTreeMap<Mechanism, Progress>,
-    /// The next status, with what the mechanisms store in it. It is written before the writes.
+    /// The next status, with the mechanisms' state. The status is written before the writes.
     pub(super) status: OwnedStatus,
     /// What failed, or can't be done.
     pub(super) problems: Vec<Problem>,
-    /// Whether every object is as the spec wants it.
+    /// Whether every object matches the spec.
     pub(super) is_applied: bool,
     pub(super) holds_evictions: bool,
     /// Whether the cluster could bear the deletion of a pod that was proposed.
@@ -74,7 +67,7 @@ pub(in crate::controller) enum Limit {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum DeletionStage {
     MembersLeave,
-    /// The members stay in a cluster that others have joined, and these need their votes.
+    /// The members stay in a cluster that other Etcds have joined, and the joiners need the members' votes.
     VotesNeeded,
     /// Members that can't leave are given up after a while.
     GivingUp,
@@ -112,7 +105,7 @@ impl Plan {
         }
     }
 
-    /// Adds writes that others may have to wait for.
+    /// Adds writes that provide a need, for which disruptions may have to wait.
     pub(super) fn provide(&mut self, inputs: &Inputs, need: Need, writes: impl IntoIterator<Item = Write>) {
         for write in writes {
             self.lack(need, write.code().and_then(|code| inputs.failure(code)));
@@ -120,7 +113,7 @@ impl Plan {
         }
     }
 
-    /// Notes that something isn't as rendered, perhaps for an error.
+    /// Records that a need isn't met, perhaps because of an error.
     pub(super) fn lack(&mut self, need: Need, error: Option<&String>) {
         let known = self.unmet.entry(need).or_default();
         if known.is_none() {
@@ -133,7 +126,7 @@ impl Plan {
         gate::unmet(&self.unmet, needs)
     }
 
-    /// Checks that the cluster could bear a disruption now, without asking for it.
+    /// Checks that the cluster could bear a disruption now, without proposing the disruption.
     pub(super) fn check(&self, observed: &Derived, proposal: &Proposal) -> Result<(), Progress> {
         Gate::new(observed, &self.unmet).check(proposal).map_err(|why| why.after(&proposal.preface))
     }

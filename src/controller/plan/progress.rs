@@ -1,16 +1,16 @@
-//! How far each mechanism is. The phase, the conditions about changes and the next reconciliation follow from that.
+//! The progress of each mechanism, from which the phase, the conditions about changes and the next reconciliation follow.
 
-/// What changes a cluster. Each has a file in `change`, and they decide in this order, before or after the gate.
+/// What changes a cluster. Each mechanism has a file in `change`. The mechanisms decide in this order, before or after the gate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, strum::EnumIter)]
 pub(in crate::controller) enum Mechanism {
     /// A cluster passes from etcd-druid to the controller, or back. Nothing else happens meanwhile.
     Takeover,
     /// Certificates, CAs and passwords are created and renewed.
     Secrets,
-    /// The data on deleted PVCs waits for a person to have it moved.
+    /// The data on deleted PVCs waits for a person to request a rescue.
     Rescue,
     Objects,
-    /// The pod template changes once a pod can be created from it.
+    /// The pod template changes once a pod can be created from the next template.
     Template,
     Bootstrap,
     /// Outdated pods are replaced or resized.
@@ -19,22 +19,22 @@ pub(in crate::controller) enum Mechanism {
     SnapshotFirst,
     /// All members stop, unless others need their votes.
     Hibernation,
-    /// etcd's image stays until all members can run the next one.
+    /// etcd's image stays until all members can run the next image.
     Image,
     /// The heartbeat interval and the election timeout change in two rounds.
     Timing,
     /// A port changes between plain and TLS by way of a level with both.
     Tls,
-    /// A source member is stopped before it is removed.
+    /// A source member is stopped before its removal.
     SourceStop,
     Departure,
-    /// Source members wait for the proof that the others have their keys.
+    /// Source members wait for the proof that the other members have the same keys.
     Comparison,
-    /// What was requested once.
+    /// Operations that were requested once.
     Operation,
     /// The operations that give members other pods or volumes.
     Replacement,
-    /// The one that gives the cluster the users of the spec.
+    /// The operation that gives the cluster the users of the spec.
     Authentication,
     /// Members start in their new pods.
     Return,
@@ -53,9 +53,9 @@ pub(in crate::controller) enum Mechanism {
 pub(in crate::controller) enum Progress {
     Done,
     Working(String),
-    /// It waits for something that normally happens by itself.
+    /// The mechanism waits for something that normally happens by itself.
     Waits(String),
-    /// It waits for something that probably needs a person.
+    /// The mechanism waits for something that probably needs a person.
     Stalled(String),
 }
 
@@ -65,7 +65,7 @@ impl Progress {
         Self::Stalled(cause.to_string())
     }
 
-    /// Returns `None` if it is done.
+    /// Returns `None` if the mechanism is done.
     pub(in crate::controller) fn message(&self) -> Option<&str> {
         match self {
             Self::Done => None,
@@ -77,10 +77,18 @@ impl Progress {
         matches!(self, Self::Stalled(_))
     }
 
-    /// Puts a text before its message.
+    /// Puts a text before the message.
     pub(in crate::controller) fn after(mut self, preface: &str) -> Self {
         if let Self::Working(message) | Self::Waits(message) | Self::Stalled(message) = &mut self {
             message.insert_str(0, preface);
+        }
+        self
+    }
+
+    /// Appends a text to the message.
+    pub(in crate::controller) fn followed_by(mut self, suffix: &str) -> Self {
+        if let Self::Working(message) | Self::Waits(message) | Self::Stalled(message) = &mut self {
+            message.push_str(suffix);
         }
         self
     }

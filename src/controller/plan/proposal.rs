@@ -1,4 +1,4 @@
-//! What a mechanism asks of the gate: a disruption, what it costs the cluster, and how urgent it is.
+//! What a mechanism asks of the gate: a disruption, with its cost and its priority.
 
 use super::write::Write;
 
@@ -8,11 +8,11 @@ pub(in crate::controller) struct Proposal {
     pub(in crate::controller) write: Write,
     pub(in crate::controller) cost: Cost,
     pub(in crate::controller) priority: Priority,
-    /// The members that needn't be healthy for it, since it repairs or removes them.
+    /// The members that needn't be healthy, since the disruption repairs or removes these members.
     pub(in crate::controller) excused: Vec<String>,
-    /// The pod that is deleted by it or after it. Its successor must be possible.
+    /// The pod that is deleted by the write or afterwards. The pod's successor must be possible.
     pub(in crate::controller) replaces: Option<String>,
-    /// Precedes the gate's reason if it has to wait.
+    /// Precedes the gate's reason if the proposal has to wait.
     pub(in crate::controller) preface: String,
 }
 
@@ -23,16 +23,16 @@ impl Proposal {
     }
 }
 
-/// The table of priorities, from the highest. A proposal that has to wait keeps no other one waiting.
+/// The priorities, from the highest. A proposal that has to wait keeps no other proposal waiting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::controller) enum Priority {
-    /// Prepares a cluster that succeeds this one. Nothing else is granted until that has started.
+    /// Prepares a cluster that succeeds the present cluster. Nothing else is granted until the new cluster has started.
     Succession,
-    /// Stops all members, after which none has to restart.
+    /// Stops all members, after which no member has to restart.
     Stop,
     /// Restarts a member that is down already.
     Repair,
-    /// Makes room in a full database. It doesn't wait for members that can't join until then.
+    /// Makes room in a full database, without waiting for the members that can't join until then.
     Remedy,
     /// Brings a pod up to date.
     Rollout,
@@ -42,16 +42,16 @@ pub(in crate::controller) enum Priority {
     Operation,
 }
 
-/// What a disruption costs the cluster, and so what it waits for.
+/// What a disruption costs the cluster, and so what the disruption waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::controller) enum Cost {
-    /// No vote: it waits for nothing.
+    /// No vote. The proposal waits for nothing.
     Nothing,
-    /// Load on all members: it waits until no request is open.
+    /// Load on all members. The proposal waits until no request is open.
     Turn,
-    /// A voter, for a while or for good: it also waits until all voters are healthy, and evictions are held back.
+    /// A voter, for a while or for good. The proposal also waits until all voters are healthy, and evictions are held back.
     Voter,
-    /// All voters of this Etcd: it waits until no request is open, the others are a quorum, and evictions are held back.
+    /// All voters of this Etcd. The proposal waits until no request is open, the other voters are a quorum, and evictions are held back.
     AllVoters,
 }
 

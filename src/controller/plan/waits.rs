@@ -1,4 +1,4 @@
-//! Times whatever keeps an Etcd from being ready and done. The mechanisms have no part in it, so none can forget it.
+//! Times whatever keeps an Etcd from being ready and done. The mechanisms have no part in the timing, so no mechanism can forget a deadline.
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
@@ -47,7 +47,7 @@ struct OpenWait<'a> {
 }
 
 impl Plan {
-    /// Notes since when the open waits have lasted, and explains the first one that is overdue. With `changes_client_ca`,
+    /// Records since when the open waits have lasted, and explains the first overdue wait. With `changes_client_ca`,
     /// clients are being given time to change their certificates.
     pub(in crate::controller) fn time_waits(&mut self, observed: &Derived, changes_client_ca: bool) {
         let open = self.open_waits(observed, changes_client_ca);
@@ -70,7 +70,7 @@ impl Plan {
 
     fn open_waits<'a>(&'a self, observed: &'a Derived, changes_client_ca: bool) -> Vec<OpenWait<'a>> {
         let rotates_cas = self.status.active_operations().any(|operation| operation.is_at(&[Stage::Overlap]));
-        // Everything else may have to wait for such a member.
+        // Everything else may have to wait for a member that works on its data.
         let least = if observed.pods.iter().any(works_on_data) { Wait::Data } else { Wait::Step };
         let mut open = Vec::new();
         for (mechanism, progress) in self.open() {
@@ -98,7 +98,7 @@ fn works_on_data(pod: &Pod) -> bool {
     }
 }
 
-/// Says what is wrong with a cluster, whether or not a mechanism can do anything about it.
+/// Says what is wrong with a cluster, whether or not a mechanism can repair the fault.
 fn why_unready(observed: &Derived) -> Option<&str> {
     let status = &observed.etcd.status;
     if observed.target.pods == 0 || status.ready != Some(false) {
@@ -115,7 +115,7 @@ fn why_unready(observed: &Derived) -> Option<&str> {
     Some(&failing.message)
 }
 
-/// The times are lost with the controller's process. That alone must not end a stall.
+/// The times are lost when the controller restarts. A restart alone must not end a stall.
 fn was_overdue_before_restart(observed: &Derived) -> bool {
     let etcd = &observed.etcd;
     observed.waits == Waits::default()

@@ -1,4 +1,4 @@
-//! Every write of the controller, as a value. `apply` and the model both match all of them.
+//! Every write of the controller, as a value. `apply` and the model both match every variant.
 
 use serde_json::Value;
 
@@ -15,16 +15,16 @@ use crate::member::{
     Action, ActionRequest, BootstrapPermit, ClusterId, EvictionRequest, RemovalRequest, SnapshotRequest,
 };
 
-/// One write to the API server. Those to an existing object fail if it isn't the observed one any more.
+/// One write to the API server. A write to an existing object fails if the object has changed since it was observed.
 #[derive(Clone, Debug, PartialEq)]
 #[cfg_attr(test, derive(strum::IntoStaticStr, strum::VariantNames))]
 pub(in crate::controller) enum Write {
     /// Lets the Etcd's deletion wait for its members.
     AddFinalizer,
     RemoveFinalizer,
-    /// Removes the annotation that allows a loss of quorum, since it was used.
+    /// Removes the annotation that allows a loss of quorum, once the permission is used.
     ClearQuorumLossPermission,
-    /// `uid` is that of the existing object.
+    /// Applies an object. `uid` is the UID of the existing object.
     Apply {
         kind: Kind,
         name: String,
@@ -59,20 +59,20 @@ pub(in crate::controller) enum Write {
         pod: VersionedRef,
         containers: Vec<Value>,
     },
-    /// Changes the revision that a pod is marked with, before it is resized and afterwards.
+    /// Changes the revision label of a pod, before and after a resize.
     MarkRevision(VersionedRef, String),
     GrowVolume {
         ordinal: u32,
         claim: VersionedRef,
         size: String,
     },
-    /// Deletes a claim that holds no member's data, and its pod. Only force removes a pod from a lost node.
+    /// Deletes a PVC that holds no member's data, and the PVC's pod. Only force removes a pod from a lost node.
     DeleteClaim {
         claim: VersionedRef,
         pod: Option<VersionedRef>,
         by_force: bool,
     },
-    /// Deletes the StatefulSet without its pods, and creates its successor, which adopts them.
+    /// Deletes the StatefulSet without its pods, and creates a successor that adopts the pods.
     OrphanPods {
         uid: String,
         successor: Option<Value>,
@@ -81,13 +81,13 @@ pub(in crate::controller) enum Write {
     RevokeBootstrap(VersionedRef),
     /// Asks a member to remove itself from the cluster.
     RequestRemoval(VersionedRef, RemovalRequest),
-    /// Asks a member to remove another one, which can't do so itself.
+    /// Asks a member to remove another member that can't remove itself.
     RequestEviction(VersionedRef, EvictionRequest),
     RequestTask(VersionedRef, ActionRequest),
-    /// Takes back all three.
+    /// Revokes a pod's requests for a removal, an eviction and a task.
     RevokeRequests(VersionedRef),
     RevokeTask(VersionedRef),
-    /// Asks a backup process for a snapshot, or takes that back.
+    /// Asks a backup process for a snapshot. `None` revokes the request.
     RequestSnapshot(VersionedRef, Option<SnapshotRequest>),
     /// Creates the `EtcdOpsTask` with this name, for a full snapshot.
     CreateOpsTask(String),
@@ -95,13 +95,13 @@ pub(in crate::controller) enum Write {
     StopSource(String, MergePatch),
     /// Passes an object from etcd-druid to the controller, or back.
     HandOver(MergePatch),
-    /// Gives an object of an earlier Etcd of this name to this one.
+    /// Gives an object of an earlier Etcd of the same name to this Etcd.
     Adopt(Kind, MergePatch),
-    /// If it fails, no later one is written: a certificate must not be stored without its CA.
+    /// Writes a Secret. After a failure, no later Secret is written: a certificate must not be stored without its CA.
     PutSecret(Secret),
     /// Applies a Certificate of cert-manager.
     ApplyCertificate(Value),
-    /// Applies the `CronJob` that verifies backups. An existing one has this UID.
+    /// Applies the `CronJob` that verifies backups. The UID is that of the existing `CronJob`.
     ApplyJob(Value, Option<String>),
     DeleteJob(String),
 }
@@ -109,26 +109,26 @@ pub(in crate::controller) enum Write {
 /// How much care a write takes, from the least.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::controller) enum Risk {
-    /// The next reconciliation can correct it.
+    /// The next reconciliation can correct the write.
     Reversible,
-    /// It must be decided by a fresh read of everything.
+    /// The write must be decided by a fresh read of everything.
     Irreversible,
-    /// It may take a voter away, or let an eviction do so. It must also be the only such one, in all Etcds of the cluster.
+    /// The write may take a voter away, or let an eviction do so. No other such write may run in any Etcd of the cluster.
     Disruptive,
 }
 
-/// What must be as rendered before a write that depends on it.
+/// The objects that must be as rendered before a dependent write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::controller) enum Need {
     /// The StatefulSet.
     Template,
     /// The members' ConfigMap, and the record of the cluster.
     Configuration,
-    /// Their `ServiceAccount` and permissions.
+    /// The members' `ServiceAccount` and RBAC.
     Access,
     /// The Services for peers and clients, and a budget.
     Addresses,
-    /// The requests in the annotations of their pods.
+    /// The requests in the pods' annotations.
     Requests,
 }
 
@@ -138,9 +138,9 @@ impl Need {
 }
 
 /// How a write is carried out and reported.
-struct Class {
+struct WriteClass {
     risk: Risk,
-    /// Its code in `status.lastErrors`. A write without a code has a condition for its failure.
+    /// The write's code in `status.lastErrors`. A write without a code has a condition for its failure.
     code: Option<ProblemCode>,
 }
 
@@ -148,7 +148,7 @@ struct Class {
 #[derive(Default)]
 pub(super) struct GatedWrite {
     pub(super) needs: &'static [Need],
-    /// What a message calls it.
+    /// What a message calls the write.
     pub(super) title: String,
 }
 
@@ -165,11 +165,11 @@ impl Write {
         Self::Delete { kind: object.kind, name: object.name.clone(), uid: object.uid.clone() }
     }
 
-    /// Returns the write that an object needs, over the existing one of any owner.
+    /// Returns the write that an object needs, even if the existing object has another owner.
     pub(in crate::controller) fn apply(inputs: &Inputs, wanted: &Rendered) -> Option<Self> {
         let live = inputs.object(wanted.kind, &wanted.name);
         if let Some(live) = live {
-            // Any other object keeps its effect for as long as a finalizer holds it.
+            // Any other terminating object keeps its effect for as long as a finalizer holds the object.
             let is_terminating_set = live.is_terminating && live.kind == Kind::StatefulSet;
             if is_terminating_set || inputs.adjustments.is_applied(&wanted.object, &live.object) {
                 return None;
@@ -184,7 +184,7 @@ impl Write {
         })
     }
 
-    const fn class(&self) -> Class {
+    const fn class(&self) -> WriteClass {
         use Risk::{Disruptive, Irreversible, Reversible};
 
         let (risk, code) = match self {
@@ -219,10 +219,10 @@ impl Write {
                 (Disruptive, ProblemCode::Sync(Kind::StatefulSet))
             }
             Self::PutSecret(_) | Self::ApplyCertificate(_) | Self::ApplyJob(..) | Self::DeleteJob(_) => {
-                return Class { risk: Reversible, code: None };
+                return WriteClass { risk: Reversible, code: None };
             }
         };
-        Class { risk, code: Some(code) }
+        WriteClass { risk, code: Some(code) }
     }
 
     pub(in crate::controller) const fn risk(&self) -> Risk {
@@ -237,7 +237,7 @@ impl Write {
         self.at_gate().is_some()
     }
 
-    /// Returns what it takes away from the cluster.
+    /// Returns what the write takes away from the cluster.
     pub(super) fn loss(&self) -> Option<Loss<'_>> {
         match self {
             Self::ReplacePod { pod, .. } => Some(Loss::Pod(&pod.name)),
@@ -245,7 +245,7 @@ impl Write {
             Self::RequestRemoval(_, RemovalRequest { member })
             | Self::RequestEviction(_, EvictionRequest { member, .. }) => Some(Loss::Member(*member)),
             Self::StopSource(name, _) => Some(Loss::Source(name)),
-            // An apply or a deletion ends a pod only after its member has left, or its mechanism has checked the copies.
+            // An apply or a deletion terminates a pod only after the member has left, or the mechanism has checked the copies.
             Self::Apply { .. }
             | Self::DeleteClaim { .. }
             | Self::AddFinalizer
@@ -274,7 +274,7 @@ impl Write {
         }
     }
 
-    /// Returns what it waits for at the gate, and what a message calls it. `None` if it needs no grant.
+    /// Returns the write's needs and title for the gate. `None` if the write needs no grant.
     pub(super) fn at_gate(&self) -> Option<GatedWrite> {
         use Need::{Access, Configuration, Requests, Template};
         // A member that leaves reads the present configuration first.
@@ -326,7 +326,7 @@ impl Write {
     }
 }
 
-/// A merge patch of an object that the controller doesn't render. It fails if the object has changed since it was observed.
+/// A merge patch of an object that the controller doesn't render. The patch fails if the object has changed since it was observed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::controller) struct MergePatch {
     pub(in crate::controller) resource: Resource,
@@ -336,7 +336,7 @@ pub(in crate::controller) struct MergePatch {
 }
 
 impl MergePatch {
-    /// Creates the patch of an object as the API server has returned it.
+    /// Creates a patch for the observed version of an object.
     pub(in crate::controller) fn for_object(resource: Resource, object: &Value, patch: Value) -> Self {
         let field = |name| at(at(object, "metadata"), name).as_str().unwrap_or_default().to_owned();
         let object = VersionedRef {
@@ -348,14 +348,14 @@ impl MergePatch {
     }
 }
 
-/// A pod or a claim in the version that was observed: a write to it fails if it has changed since.
+/// A pod or a PVC in the observed version. A write fails if the object has changed since.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct VersionedRef {
-    /// Its name.
+    /// The object's name.
     pub name: String,
-    /// Its UID.
+    /// The object's UID.
     pub uid: String,
-    /// Its resource version.
+    /// The object's resource version.
     pub resource_version: String,
 }
 

@@ -22,15 +22,15 @@ pub struct EtcdEvent {
     pub reason: String,
     /// The message.
     pub text: String,
-    /// Whether it is a warning.
+    /// Whether the event is a warning.
     pub is_warning: bool,
     /// What the controller did, in one word.
     pub action: &'static str,
-    /// The member that it is about, which names the related pod.
+    /// The member that the event is about, which names the related pod.
     pub member: Option<String>,
 }
 
-/// Conditions whose changes are events. What members report of themselves has events of its own.
+/// Conditions whose changes are events. The members' own reports have separate events.
 const CONDITIONS: [&str; 9] = [
     super::AUTOSCALING,
     BOOTSTRAPPED,
@@ -91,7 +91,7 @@ fn growth_requested(observed: &Observed, plan: &Plan) -> Option<EtcdEvent> {
         return None;
     }
 
-    // That a claim is tried again is no news.
+    // A repeated request for a PVC is no news.
     let (pod, claim) = growth(observed).next?;
     let size = observed.target.storage_capacity.as_text();
     let text = format!("the volume of {} is to grow from {} to {size}", pod.name, claim.requested);
@@ -118,7 +118,7 @@ impl EtcdEvent {
         Self { reason: reason.to_owned(), text, is_warning: false, action, member: None }
     }
 
-    /// Returns the event about an operation that has reached a state. That it is queued is no news.
+    /// Returns the event about an operation that has reached a state. A queued operation is no news.
     pub(in crate::controller) fn of_operation(state: State, text: String) -> Option<Self> {
         let reason = match state {
             State::Pending => return None,
@@ -154,7 +154,7 @@ fn condition_changed(before: &OwnedStatus, after: &OwnedStatus, kind: &str) -> O
     // A condition that is good from the beginning is no news.
     let is_news = then != Some(&now.status) && (then.is_some() || is_bad);
 
-    // Nor is an obstacle that passes.
+    // An obstacle that passes is no news either.
     let is_news = is_news && (kind != super::STALLED || is_bad);
     let event = EtcdEvent::new(&now.reason, "Observe", format!("{kind} is {}: {}", now.status, now.message));
 
@@ -193,8 +193,8 @@ fn member_changed(before: Option<&OwnedMemberStatus>, member: &OwnedMemberStatus
     Some(EtcdEvent::new("MemberPromoted", "Join", format!("{name} ({id}) votes")).about(name))
 }
 
-/// Names the command that deletes the PVC only after a scale-in, while the others serve. When a cluster is replaced, all its members
-/// leave the status, and one of their volumes has the only copy of the new cluster.
+/// Returns the event about a member that has left. Names the command that deletes the PVC only after a scale-in, while the other members serve.
+/// When a cluster is replaced, all members leave the status, and one volume has the only copy of the new cluster.
 fn departed_event(observed: &Observed, after: &OwnedStatus, member: &str) -> EtcdEvent {
     let etcd = &observed.etcd;
     let others_serve = observed.succession().is_none() && etcd.spec.replicas > 0 && after.is_true("Ready");

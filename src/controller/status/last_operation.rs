@@ -6,7 +6,7 @@ use crate::controller::plan::Plan;
 use crate::etcd::{LastError, LastOperation};
 use crate::text::{escaped, shortened};
 
-/// Describes whether every object is as the spec wants it. How the members are is for conditions to say.
+/// Describes whether every object matches the spec. The conditions describe the members.
 pub(super) fn last_operation(observed: &Observed, plan: &Plan) -> LastOperation {
     let (kind, what) =
         if observed.etcd.is_terminating { ("Delete", "deletion") } else { ("Reconcile", "reconciliation") };
@@ -16,22 +16,23 @@ pub(super) fn last_operation(observed: &Observed, plan: &Plan) -> LastOperation 
         (true, false) => ("Processing", format!("{what} is in progress")),
     };
 
-    let operation = |last_update_time| LastOperation {
+    let before = observed.etcd.status.last_operation.as_ref();
+    let mut operation = LastOperation {
         kind: kind.to_owned(),
         state: state.to_owned(),
-        description: description.clone(),
+        description,
         run_id: format!("generation-{}", observed.etcd.generation),
-        last_update_time,
+        last_update_time: before.map(|before| before.last_update_time.clone()).unwrap_or_default(),
     };
 
     // A new time alone is no reason to write the status.
-    match &observed.etcd.status.last_operation {
-        Some(before) if *before == operation(before.last_update_time.clone()) => before.clone(),
-        _ => operation(time(observed.now)),
+    if before != Some(&operation) {
+        operation.last_update_time = time(observed.now);
     }
+    operation
 }
 
-/// Lists each problem once, with the time when it was first observed.
+/// Lists each problem once, with the time of its first observation.
 pub(super) fn last_errors(observed: &Observed, plan: &Plan) -> Vec<LastError> {
     let before = &observed.etcd.status.last_errors;
     let mut errors = Vec::new();

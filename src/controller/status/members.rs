@@ -8,8 +8,8 @@ use crate::controller::observe::{Observed, Pod};
 use crate::etcd::OwnedMemberStatus;
 use crate::member::Role;
 
-/// Lists the members that have an id, by name. One that isn't seen keeps its id and nothing else. A member goes from the list
-/// when it reports that it left, or is outside of the cluster for good: that there once were members forbids a new cluster.
+/// Lists the members that have an id, by name. A member that isn't seen keeps only its id. A member is dropped
+/// only when it reports that it has left, or is outside of the cluster for good, because listed members forbid a new bootstrap.
 pub(super) fn members(observed: &Observed) -> Vec<OwnedMemberStatus> {
     let status = &observed.etcd.status;
     let names = (0..observed.target.pods).map(|ordinal| observed.etcd.member(ordinal));
@@ -19,7 +19,7 @@ pub(super) fn members(observed: &Observed) -> Vec<OwnedMemberStatus> {
 
     let mut members = Vec::new();
     for name in names {
-        // One beyond those that are needed has left.
+        // A member beyond the needed pods has left.
         if needed > 0 && observed.etcd.ordinal(&name).is_some_and(|ordinal| ordinal >= needed) {
             continue;
         }
@@ -38,7 +38,7 @@ fn member(
     let pod = observed.pod_of(&name);
     let report = pod.and_then(Pod::report);
 
-    // A member that somebody removed joins again, but not while its Etcd is being deleted.
+    // A member that somebody removed joins again, but not while the Etcd is being deleted.
     let is_gone = |pod: &Pod| pod.has_left() || (observed.etcd.is_terminating && observed.is_outside(pod));
     if pod.is_some_and(is_gone) {
         return None;

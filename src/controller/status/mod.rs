@@ -1,18 +1,6 @@
 //! How the controller fills in `status`.
 //!
-//! This file puts it together. `record_joined_at` writes `joinedAt`, and `is_ready` decides `status.ready`.
-//!
-//! | file | what is in it |
-//! |---|---|
-//! | `conditions` | what is proved, what isn't so, and what can't be seen |
-//! | `members` | the members that have an id |
-//! | `phase` | what the controller is doing, in one word |
-//! | `last_operation` | what it did last, and what failed |
-//! | `unsupported` | fields of the spec that it doesn't act on |
-//! | `recommendations` | what should be done before it does harm |
-//! | `takeover` | the status while the cluster is etcd-druid's, or changes hands |
-//! | `events` | what is news in a status, as events |
-//! | `reasons`, `explanation` | what each reason means, for `explain` and the manual |
+//! This file assembles the status. `record_joined_at` writes `joinedAt`, and `is_ready` decides `status.ready`.
 
 mod conditions;
 mod events;
@@ -54,7 +42,7 @@ pub(super) use takeover::{takeover_phase, takeover_status};
 pub(super) use unsupported::is_named;
 pub use unsupported::why_ignored;
 
-/// Longest message, in characters: escaped, it stays below 8 KiB.
+/// The maximum length of a message, in characters. An escaped message then stays below 8 KiB.
 const MESSAGE_MAX: usize = 2000;
 
 /// Puts the status together.
@@ -67,6 +55,7 @@ pub(super) fn status(observed: &Observed, plan: &Plan) -> OwnedStatus {
     status.other_voters = other_voters(observed);
     record_authentication(observed, &mut status);
     status.recommendations = recommendations::recommend_with_remedies(observed, &status);
+
     let peers = &observed.security.next.peers;
     status.peer_url_tls_enabled = (peers.level.min(peers.before) == Level::Tls).then_some(true);
     if let Some(secrets) = &observed.secrets {
@@ -74,6 +63,7 @@ pub(super) fn status(observed: &Observed, plan: &Plan) -> OwnedStatus {
         let exists = secrets.iter().any(|secret| secret.name == name && secret.etcd.is_some());
         status.binding = exists.then_some(Binding { name });
     }
+
     status.last_errors = last_operation::last_errors(observed, plan);
     status.last_operation = Some(last_operation::last_operation(observed, plan));
 
@@ -82,6 +72,7 @@ pub(super) fn status(observed: &Observed, plan: &Plan) -> OwnedStatus {
     status.phase = Some(phase.to_string());
     status.health = Some(health(&status, phase).to_owned());
     status.join = describe_join(observed, is_joined);
+
     // Flux reads no condition of an earlier generation.
     if plan.is_applied || status.is_true(STALLED) {
         status.observed_generation = Some(etcd.generation);
@@ -92,7 +83,7 @@ pub(super) fn status(observed: &Observed, plan: &Plan) -> OwnedStatus {
     status
 }
 
-/// Writes `status.bootstrapWithExistingCluster`: `joinedAt` and the source's members. That happens once, when the
+/// Writes `status.bootstrapWithExistingCluster`: `joinedAt` and the source's members. The field is written once, when the
 /// condition `BootstrappedWithExistingCluster` turns `True`.
 fn record_joined_at(observed: &Observed, status: &mut OwnedStatus) {
     if !status.is_true(BOOTSTRAPPED) || status.bootstrap_with_existing_cluster.is_some() {
@@ -144,7 +135,7 @@ fn record_replicas(observed: &Observed, status: &mut OwnedStatus) {
     });
 }
 
-/// Returns `status.ready`: whether the cluster is healthy, and as the spec wants it.
+/// Returns `status.ready`: whether the cluster is healthy, and matches the spec.
 fn is_ready(observed: &Observed, plan: &Plan, status: &OwnedStatus, phase: Phase) -> bool {
     let is_applied =
         status.observed_generation == Some(observed.etcd.generation) && !plan.is_open(Mechanism::Objects);
@@ -159,20 +150,22 @@ fn is_ready(observed: &Observed, plan: &Plan, status: &OwnedStatus, phase: Phase
 /// Whether TLS and authentication are as wanted.
 fn is_secured(observed: &Observed, status: &OwnedStatus) -> bool {
     let holds = |kind| status.condition(kind).is_none() || status.is_true(kind);
-    // The users can't change before the source has left, and a move waits for this field before that step.
+    // The users can't change before the source has left, and a migration waits for `status.ready` before the source leaves.
     let awaits_source = observed.security.authentication == Some(Authentication::Enabled)
         && observed.security.wanted.authentication.is_some()
-        && status.condition(AUTHENTICATION_READY).is_some_and(|it| it.reason == "SharedCluster");
+        && status
+            .condition(AUTHENTICATION_READY)
+            .is_some_and(|condition| condition.reason == "SharedCluster");
     holds(TLS_READY) && (holds(AUTHENTICATION_READY) || awaits_source)
 }
 
 /// Returns how the cluster is, in one word.
 fn health(status: &OwnedStatus, phase: Phase) -> &'static str {
-    let is = |kind: &str| status.condition(kind).map(|condition| condition.status.as_str());
-    match (phase, is("Ready"), is("AllMembersReady")) {
+    let status_of = |kind: &str| status.condition(kind).map(|condition| condition.status.as_str());
+    match (phase, status_of("Ready"), status_of("AllMembersReady")) {
         (Phase::Hibernated, ..) => "Halted",
         (Phase::Bootstrapping | Phase::Joining, ..) => "Provisioning",
-        _ if is("Writable") == Some("False") && Safeguard::PresentEvidence.is_on() => "NotReady",
+        _ if status_of("Writable") == Some("False") && Safeguard::PresentEvidence.is_on() => "NotReady",
         (_, Some("True"), Some("True")) if !has_endangered_data(status) => "Ready",
         (_, Some("True"), _) => "Critical",
         (_, Some("False"), _) => "NotReady",
@@ -189,7 +182,7 @@ fn count(number: usize) -> i32 {
     i32::try_from(number).unwrap_or(i32::MAX)
 }
 
-/// Formats a time as conditions have it.
+/// Formats a time for a condition, in whole seconds.
 pub fn time(moment: Timestamp) -> String {
     Timestamp::from_second(moment.as_second()).unwrap_or(moment).to_string()
 }

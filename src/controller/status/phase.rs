@@ -29,7 +29,7 @@ impl Phase {
         status.phase.as_ref()?.parse().ok()
     }
 
-    /// Returns the first one that applies.
+    /// Returns the first phase that applies.
     pub(super) fn now(observed: &Observed, plan: &Plan, is_joined: bool) -> Self {
         // A member that fails in a cluster at rest is no update.
         let was_at_rest = Self::from_status(&observed.etcd.status) == Some(Self::Running);
@@ -58,7 +58,7 @@ impl Phase {
     }
 }
 
-/// Lists the mechanisms that keep a pod or a volume from being as the spec wants it.
+/// Lists the mechanisms that keep a pod or a volume from matching the spec.
 pub(super) fn updates(plan: &Plan) -> impl Iterator<Item = (Mechanism, &Progress)> {
     plan.open().filter(|(mechanism, progress)| match mechanism {
         Mechanism::Template

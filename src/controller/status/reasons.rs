@@ -1,9 +1,9 @@
-//! All reasons that a status can show: those of conditions, and those why a member waits.
+//! All reasons that a status can show: the reasons of conditions, and the reasons why a member waits.
 
 use strum::IntoEnumIterator as _;
 
 use super::conditions::Reason;
-use super::explanation::{CERTIFICATE, DISK, Explanation, MEMBER};
+use super::explanation::{CERTIFICATE_PAGE, DISK_PAGE, Explanation, MEMBER_PAGE};
 use super::takeover::condition_status;
 use crate::controller::change::takeover::{State, TAKEN_OVER};
 use crate::member::WaitReason;
@@ -30,15 +30,15 @@ fn explain_takeover(state: State) -> Explanation {
 #[rustfmt::skip]
 fn explain_wait(reason: WaitReason) -> Explanation {
     let (page, summary) = match reason {
-        WaitReason::Unreachable => (MEMBER,
+        WaitReason::Unreachable => (MEMBER_PAGE,
             "The member's node or the cluster's client endpoints don't answer, or another member can't connect to its peer URL. Check the node, the network in both directions, and that the names resolve."),
-        WaitReason::Certificate => (CERTIFICATE,
+        WaitReason::Certificate => (CERTIFICATE_PAGE,
             "One side rejects a certificate, and the message quotes the TLS error. Renew or correct the certificate, or let each side trust the other's CA."),
         WaitReason::Authentication => ("prepare-join.md#tls-and-authentication",
             "The cluster demands a user with the role `root`, and the member has none. Name root's password in `spec.etcd.authSecretRef`."),
         WaitReason::SourceMismatch => ("migrate.md#move-any-cluster",
             "The spec and the source's member list differ, or the endpoints lead to another cluster. Delete the Etcd, and create it with the manifest of `etcd-warden import`. If the source has a member too many, remove that instead. If the message is about different data or v2 keys, follow its advice."),
-        WaitReason::Unhealthy => (MEMBER,
+        WaitReason::Unhealthy => (MEMBER_PAGE,
             "Voters are down or have only just connected, an alarm is raised, or a promotion would endanger the quorum. Repair the voter that the message names. For NOSPACE in a source, compact and defragment it, and run `etcdctl alarm disarm`."),
         WaitReason::OtherLearner => ("",
             "Another member is joining, and a cluster takes one learner at a time. If no pod or machine runs that learner, remove it with `etcdctl member remove`."),
@@ -50,17 +50,17 @@ fn explain_wait(reason: WaitReason) -> Explanation {
             "The quota or the volume is smaller than the database, or the volume is full. Raise `spec.etcd.quota` or `spec.storageCapacity`."),
         WaitReason::Collision => ("",
             "Another member has this member's name or URL. Create the Etcd with another name; in the same Kubernetes cluster, `spec.memberNamePrefix` is enough. If the other member is dead or has a wrong URL, run `etcdctl member remove` or `member update`."),
-        WaitReason::ForeignData => (DISK,
+        WaitReason::ForeignData => (DISK_PAGE,
             "The volume has the data of another cluster or member, and the message names both. If you don't need that data, delete the PVC and the pod."),
-        WaitReason::DataLost => (DISK,
+        WaitReason::DataLost => (DISK_PAGE,
             "The volume is empty although it had data, or its data is damaged. While the other members have a quorum, a member with an empty volume joins again by itself."),
         WaitReason::RolledBack => ("member-down.md#volumes-were-rolled-back",
             "The volume was restored, and other members may have newer data, so its member must not vote yet. Once the other members have a quorum, it returns by itself."),
-        WaitReason::Removed => (DISK,
+        WaitReason::Removed => (DISK_PAGE,
             "The member was removed from the cluster, by hand or on request. If that was a mistake, delete the PVC and the pod, and it joins again."),
-        WaitReason::EtcdCrashLooping => (MEMBER,
+        WaitReason::EtcdCrashLooping => (MEMBER_PAGE,
             "etcd keeps exiting, and the agent starts it again at growing intervals. The message quotes the end of the container log."),
-        WaitReason::Configuration => (MEMBER,
+        WaitReason::Configuration => (MEMBER_PAGE,
             "The image has no `etcd` in its `PATH`, a Secret lacks a key, or the volume can't be written or is still in use. Replace a read-only disk. If your storage ignores `fsGroup`, set `spec.runAsRoot: true`."),
         WaitReason::ApiServer => ("",
             "The agent can't read its configuration or write its report. Check the API server, NetworkPolicies and the pod's ServiceAccount. A running etcd continues, and a member with data starts after 10 s."),

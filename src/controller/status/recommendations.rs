@@ -1,4 +1,4 @@
-//! `status.recommendations`: what should be done before it does harm, each with its evidence and its command.
+//! `status.recommendations`: what a person should do to prevent harm, each with evidence and a command.
 
 use std::collections::BTreeMap;
 
@@ -19,14 +19,14 @@ use crate::text::escaped;
 
 /// What is known of an Etcd.
 #[derive(Clone, Copy)]
-struct Facts<'a> {
+struct AdviceInputs<'a> {
     etcd: &'a Etcd,
     pods: &'a [Pod],
     inputs: &'a Inputs,
-    /// Only the controller knows enough to say which operation it would accept.
+    /// Only the controller has these facts, which say whether an operation would be accepted.
     observed: Option<&'a Observed>,
     target: &'a Target,
-    /// The one that is being written.
+    /// The status that is being written.
     status: &'a OwnedStatus,
 }
 
@@ -39,11 +39,11 @@ struct Advice {
     command: String,
 }
 
-/// A type of recommendation, and its check.
-type Row = (&'static str, fn(Facts<'_>) -> Option<Advice>);
+/// A type of recommendation, and the function that checks for that type.
+type RecommendationCheck = (&'static str, fn(AdviceInputs<'_>) -> Option<Advice>);
 
 /// All types, the most urgent first.
-const ALL: [Row; 14] = [
+const CHECKS: [RecommendationCheck; 14] = [
     ("QuorumLost", quorum_lost),
     ("NodeLost", node_lost),
     ("KnownDataFault", known_data_fault),
@@ -61,12 +61,12 @@ const ALL: [Row; 14] = [
 ];
 
 /// The first releases of their minors without a known fault that damages data, each with that fault.
-const FIXED: [(Release, &str); 2] = [
+const FIXED_RELEASES: [(Release, &str); 2] = [
     (Release::new(3, 5, 26), "can bring removed members back, and lose promotions, in the update to 3.6"),
     (Release::new(3, 6, 12), "can record a learner as a voter when its URL changes"),
 ];
 
-const OLD_PASSWORD: SignedDuration = SignedDuration::from_hours(365 * 24);
+const PASSWORD_AGE_MAX: SignedDuration = SignedDuration::from_hours(365 * 24);
 
 /// Lists the recommendations that an Etcd and its pods show by themselves.
 pub(crate) fn recommendations(etcd: &Etcd, pods: &[Pod], now: Timestamp) -> Vec<Recommendation> {
@@ -84,13 +84,20 @@ pub(in crate::controller) fn recommend(
     target: &Target,
     status: &OwnedStatus,
 ) -> Vec<Recommendation> {
-    run_checks(Facts { etcd: &inputs.etcd, pods: &inputs.pods, inputs, observed: None, target, status })
+    run_checks(AdviceInputs {
+        etcd: &inputs.etcd,
+        pods: &inputs.pods,
+        inputs,
+        observed: None,
+        target,
+        status,
+    })
 }
 
 /// Lists the recommendations for the status, including the operations that end an outage.
 pub(super) fn recommend_with_remedies(observed: &Observed, status: &OwnedStatus) -> Vec<Recommendation> {
     let inputs: &Inputs = observed;
-    run_checks(Facts {
+    run_checks(AdviceInputs {
         etcd: &inputs.etcd,
         pods: &inputs.pods,
         inputs,
@@ -100,14 +107,14 @@ pub(super) fn recommend_with_remedies(observed: &Observed, status: &OwnedStatus)
     })
 }
 
-fn run_checks(facts: Facts<'_>) -> Vec<Recommendation> {
+fn run_checks(facts: AdviceInputs<'_>) -> Vec<Recommendation> {
     let etcd = facts.etcd;
     if etcd.is_terminating || etcd.spec.replicas == 0 {
         return Vec::new();
     }
 
     let mut all = Vec::new();
-    for (kind, check) in ALL {
+    for (kind, check) in CHECKS {
         let Some(advice) = check(facts) else { continue };
         all.push(Recommendation {
             kind: kind.to_owned(),
@@ -120,8 +127,8 @@ fn run_checks(facts: Facts<'_>) -> Vec<Recommendation> {
     all
 }
 
-impl Facts<'_> {
-    /// Advises an operation only if the controller would accept it.
+impl AdviceInputs<'_> {
+    /// Advises an operation only if the controller would accept the operation.
     fn advise(self, remedy: Remedy<'_>, action: String, evidence: String) -> Advice {
         let manual = "etcd-warden explain docs/recover.md".to_owned();
         match self.observed.map(|observed| remedy.command(observed)) {
@@ -140,14 +147,14 @@ impl Facts<'_> {
         format!("kubectl patch etcd {} -n {} --type=merge -p '{patch}'", self.etcd.name, self.etcd.namespace)
     }
 
-    /// While it has members of a source, it may be in the middle of a migration, and the source decides.
+    /// Whether the spec names no source. During a migration, the source decides.
     fn is_alone(self) -> bool {
         self.etcd.spec.source().is_none()
     }
 }
 
-/// Says what shows that a wanted pod's node is lost, or that it finds no node for its volume.
-fn describe_stranded(facts: Facts<'_>, pod: &Pod) -> Option<String> {
+/// Says what shows that a wanted pod's node is lost, or that no node takes the pod with its volume.
+fn describe_stranded(facts: AdviceInputs<'_>, pod: &Pod) -> Option<String> {
     if pod.ordinal >= facts.target.members || !facts.inputs.is_stranded(pod) {
         return None;
     }
@@ -158,7 +165,7 @@ fn describe_stranded(facts: Facts<'_>, pod: &Pod) -> Option<String> {
 }
 
 /// Says what shows that a member has lost its data or its node.
-fn describe_loss(facts: Facts<'_>, member: &str) -> Option<String> {
+fn describe_loss(facts: AdviceInputs<'_>, member: &str) -> Option<String> {
     let ordinal = facts.etcd.ordinal(member)?;
     let pod = facts.pods.iter().find(|pod| pod.ordinal == ordinal)?;
     if pod.wait_reason() == Some(WaitReason::DataLost) {
@@ -166,7 +173,7 @@ fn describe_loss(facts: Facts<'_>, member: &str) -> Option<String> {
             return Some(format!("the data of {} can't be read", pod.name));
         }
 
-        // A volume of a former Etcd waits for the others with the same reason.
+        // An intact volume of a former Etcd has the same wait reason while it waits for the other members.
         let is_intact =
             matches!(pod.report()?.volume, Volume::Data { .. }) && facts.inputs.cluster_record().is_none();
         if !is_intact {
@@ -180,9 +187,10 @@ fn describe_loss(facts: Facts<'_>, member: &str) -> Option<String> {
     describe_stranded(facts, pod)
 }
 
-fn quorum_lost(facts: Facts<'_>) -> Option<Advice> {
+fn quorum_lost(facts: AdviceInputs<'_>) -> Option<Advice> {
     if !facts.status.is_true("Ready")
-        && let Some(SizeAdvice { action, evidence, command }) = facts.observed.and_then(|it| advise_size(it))
+        && let Some(observed) = facts.observed
+        && let Some(SizeAdvice { action, evidence, command }) = advise_size(observed)
     {
         return Some(Advice { action, evidence: evidence.to_owned(), command });
     }
@@ -214,7 +222,7 @@ fn quorum_lost(facts: Facts<'_>) -> Option<Advice> {
     Some(Advice { action: action(step), evidence, command: format!("etcd-warden explain docs/{page}") })
 }
 
-fn node_lost(facts: Facts<'_>) -> Option<Advice> {
+fn node_lost(facts: AdviceInputs<'_>) -> Option<Advice> {
     if !facts.status.is_true("Ready") {
         return None;
     }
@@ -235,20 +243,20 @@ fn node_lost(facts: Facts<'_>) -> Option<Advice> {
     Some(facts.advise(Remedy::Replace(&member), action, evidence))
 }
 
-fn oldest_release(facts: Facts<'_>) -> Option<Release> {
+fn oldest_release(facts: AdviceInputs<'_>) -> Option<Release> {
     facts.pods.iter().filter_map(|pod| pod.report()?.etcd_version.as_ref()?.parse().ok()).min()
 }
 
-fn known_data_fault(facts: Facts<'_>) -> Option<Advice> {
+fn known_data_fault(facts: AdviceInputs<'_>) -> Option<Advice> {
     let oldest = oldest_release(facts)?;
-    let (fixed, fault) = FIXED.iter().find(|(fixed, _)| oldest.minor <= fixed.minor)?;
+    let (fixed, fault) = FIXED_RELEASES.iter().find(|(fixed, _)| oldest.minor <= fixed.minor)?;
     if oldest >= *fixed {
         return None;
     }
     Some(update_etcd(facts, oldest, *fixed, fault))
 }
 
-fn users_not_isolated(facts: Facts<'_>) -> Option<Advice> {
+fn users_not_isolated(facts: AdviceInputs<'_>) -> Option<Advice> {
     if facts.etcd.desired().users().is_empty() {
         return None;
     }
@@ -257,7 +265,7 @@ fn users_not_isolated(facts: Facts<'_>) -> Option<Advice> {
     Some(update_etcd(facts, oldest, oldest.next_that_isolates_users()?, fault))
 }
 
-fn update_etcd(facts: Facts<'_>, oldest: Release, fixed: Release, fault: &str) -> Advice {
+fn update_etcd(facts: AdviceInputs<'_>, oldest: Release, fixed: Release, fault: &str) -> Advice {
     let image = retagged_image(facts.etcd, oldest, fixed);
     let image = image.unwrap_or_else(|| format!("gcr.io/etcd-development/etcd:v{fixed}"));
     Advice {
@@ -267,7 +275,7 @@ fn update_etcd(facts: Facts<'_>, oldest: Release, fixed: Release, fault: &str) -
     }
 }
 
-/// Returns the image of the spec with another release, if its tag names one and it has no digest.
+/// Returns the image of the spec with another release, if the image's tag names a release and the image has no digest.
 fn retagged_image(etcd: &Etcd, from: Release, to: Release) -> Option<String> {
     let image = etcd.spec.etcd.image.as_deref()?;
     if Minor::of_image(image).is_none() || image.contains('@') {
@@ -277,7 +285,7 @@ fn retagged_image(etcd: &Etcd, from: Release, to: Release) -> Option<String> {
     image.contains(&to.to_string()).then_some(image)
 }
 
-fn certificate_expires(facts: Facts<'_>) -> Option<Advice> {
+fn certificate_expires(facts: AdviceInputs<'_>) -> Option<Advice> {
     let expiring = facts.pods.iter().filter_map(|pod| Some((pod, pod.report()?.expiring.as_ref()?)));
     let (pod, first) = expiring.min_by_key(|(_, certificate)| &certificate.at)?;
     let evidence = format!("the one of {} is valid until {} ({})", pod.name, first.at, first.file);
@@ -290,7 +298,7 @@ fn certificate_expires(facts: Facts<'_>) -> Option<Advice> {
 
     let command = match own {
         Some(tls) => {
-            // The mounted file, or its checked copy. The copies of a port share one directory.
+            // The path is that of the mounted file, or of the file's checked copy. The copies of a port share one directory.
             let is_of_client =
                 first.file.starts_with(TlsFiles::CLIENT.client) || first.file.ends_with("/client/client.crt");
             let secret = match &tls.client_tls_secret_ref {
@@ -309,7 +317,7 @@ fn certificate_expires(facts: Facts<'_>) -> Option<Advice> {
     Some(Advice { action: "renew the certificates".to_owned(), evidence, command })
 }
 
-fn quota_nearly_full(facts: Facts<'_>) -> Option<Advice> {
+fn quota_nearly_full(facts: AdviceInputs<'_>) -> Option<Advice> {
     let reported = facts.pods.iter().filter_map(|pod| Some((pod.report()?.quota_used?, &pod.name)));
     let (used, pod) = reported.max_by_key(|(used, _)| *used)?;
     let bytes = |size: &str| Quantity::read(size)?.rounded_up();
@@ -334,7 +342,7 @@ fn quota_nearly_full(facts: Facts<'_>) -> Option<Advice> {
     })
 }
 
-fn voters_on_one_node(facts: Facts<'_>) -> Option<Advice> {
+fn voters_on_one_node(facts: AdviceInputs<'_>) -> Option<Advice> {
     let mut nodes: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for pod in facts.pods.iter().filter(|pod| pod.ordinal < facts.etcd.spec.replicas) {
         nodes.entry(pod.node.as_deref()?).or_default().push(&pod.name);
@@ -363,7 +371,7 @@ fn voters_on_one_node(facts: Facts<'_>) -> Option<Advice> {
     })
 }
 
-fn even_voters(facts: Facts<'_>) -> Option<Advice> {
+fn even_voters(facts: AdviceInputs<'_>) -> Option<Advice> {
     let voters = facts.etcd.spec.replicas;
     if !facts.is_alone() || !facts.status.other_voters.is_empty() || !voters.is_multiple_of(2) {
         return None;
@@ -376,7 +384,7 @@ fn even_voters(facts: Facts<'_>) -> Option<Advice> {
     })
 }
 
-fn no_backup(facts: Facts<'_>) -> Option<Advice> {
+fn no_backup(facts: AdviceInputs<'_>) -> Option<Advice> {
     if !facts.is_alone() || backup_store(facts.etcd).is_ok() {
         return None;
     }
@@ -391,7 +399,7 @@ fn no_backup(facts: Facts<'_>) -> Option<Advice> {
     })
 }
 
-fn backup_not_verified(facts: Facts<'_>) -> Option<Advice> {
+fn backup_not_verified(facts: AdviceInputs<'_>) -> Option<Advice> {
     let is_verified =
         facts.etcd.spec.backup.verification_schedule.is_some() || facts.status.is_true("BackupVerified");
     if backup_store(facts.etcd).is_err() || is_verified {
@@ -406,7 +414,7 @@ fn backup_not_verified(facts: Facts<'_>) -> Option<Advice> {
 }
 
 /// Names the largest gap in the protection of the data.
-fn unprotected(facts: Facts<'_>) -> Option<Advice> {
+fn unprotected(facts: AdviceInputs<'_>) -> Option<Advice> {
     if !facts.is_alone() {
         return None;
     }
@@ -435,9 +443,9 @@ fn unprotected(facts: Facts<'_>) -> Option<Advice> {
     Some(Advice { action: action.to_owned(), evidence: evidence.to_owned(), command })
 }
 
-fn old_password(facts: Facts<'_>) -> Option<Advice> {
+fn old_password(facts: AdviceInputs<'_>) -> Option<Advice> {
     let changed: Timestamp = facts.status.passwords_changed_at.as_ref()?.parse().ok()?;
-    if facts.inputs.now.duration_since(changed) <= OLD_PASSWORD {
+    if facts.inputs.now.duration_since(changed) <= PASSWORD_AGE_MAX {
         return None;
     }
 
@@ -459,7 +467,7 @@ fn old_password(facts: Facts<'_>) -> Option<Advice> {
     })
 }
 
-fn slow_disk(facts: Facts<'_>) -> Option<Advice> {
+fn slow_disk(facts: AdviceInputs<'_>) -> Option<Advice> {
     let slow = facts.pods.iter().map(|pod| (pod.usage.slow_fsync_milliseconds, &pod.name));
     let (time, pod) = slow.max().filter(|(time, _)| *time > 0)?;
     Some(Advice {
@@ -472,10 +480,10 @@ fn slow_disk(facts: Facts<'_>) -> Option<Advice> {
     })
 }
 
-fn memory(facts: Facts<'_>) -> Option<Advice> {
-    const STEP: u64 = 64 << 20;
-    /// Less than this isn't worth a change.
-    const WASTED: u64 = 1 << 30;
+fn memory(facts: AdviceInputs<'_>) -> Option<Advice> {
+    const STEP_BYTES: u64 = 64 << 20;
+    /// A smaller excess isn't worth a change.
+    const WASTED_BYTES: u64 = 1 << 30;
 
     let reported = facts.pods.iter().map(|pod| (pod.usage.memory_bytes, &pod.name));
     let (used, pod) = reported.max().filter(|(used, _)| *used > 0)?;
@@ -486,9 +494,9 @@ fn memory(facts: Facts<'_>) -> Option<Advice> {
     let is_scaled = facts.status.autoscaling.as_ref().is_some_and(|scaled| scaled.memory.is_some())
         || facts.pods.iter().any(|pod| pod.has_vertical_autoscaler);
     let request = request.or(limit).unwrap_or_default();
-    let enough = (used / 2).saturating_mul(3).div_ceil(STEP) * STEP;
+    let enough = (used / 2).saturating_mul(3).div_ceil(STEP_BYTES) * STEP_BYTES;
 
-    // A member that has just started, or hasn't got its data yet, shows nothing about what it needs.
+    // A member that has just started, or hasn't got its data yet, shows nothing about its need for memory.
     let is_settled = |pod: &Pod| {
         pod.created.is_some_and(|created| facts.inputs.now.duration_since(created).as_hours() >= 24)
     };
@@ -496,7 +504,7 @@ fn memory(facts: Facts<'_>) -> Option<Advice> {
         Some(limit) if used > limit / 5 * 4 => ("raise the memory limit", "limits", limit),
         _ if is_scaled => return None,
         _ if used > request => ("request more memory", "requests", request),
-        _ if request / 4 > used && request - used > WASTED && facts.pods.iter().all(is_settled) => {
+        _ if request / 4 > used && request - used > WASTED_BYTES && facts.pods.iter().all(is_settled) => {
             ("request less memory", "requests", request)
         }
         _ => return None,
@@ -513,7 +521,7 @@ fn memory(facts: Facts<'_>) -> Option<Advice> {
         requests.insert("cpu".to_owned(), json!(cpu));
     }
 
-    let about = quantity(used.div_ceil(STEP / 4) * (STEP / 4));
+    let about = quantity(used.div_ceil(STEP_BYTES / 4) * (STEP_BYTES / 4));
     let evidence = format!("{pod} uses about {about} of {}", quantity(present));
     let command = facts.patch(&json!({"etcd": {"resources": change}}));
     Some(Advice { action: action.to_owned(), evidence, command })

@@ -1,4 +1,4 @@
-//! The status of an Etcd that is etcd-druid's, or on its way from or to it.
+//! The status of an Etcd that belongs to etcd-druid, or is being taken over or handed back.
 
 use super::conditions::{STALLED, check_stalled, dated_condition};
 use super::phase::Phase;
@@ -36,7 +36,7 @@ pub(in crate::controller) fn takeover_status(observed: &Derived, plan: &Plan, st
     }
 
     if matches!(state, State::InProgress | State::HandingBack) {
-        // Nothing keeps the others true meanwhile.
+        // Nothing updates the other conditions meanwhile.
         let message = "the cluster changes hands: see the condition TakenOver";
         status.conditions = vec![condition("Ready", "Unknown", message)];
         let stalled = check_stalled(observed, plan);

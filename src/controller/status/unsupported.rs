@@ -15,12 +15,12 @@ use crate::etcd::extras::reserved;
 use crate::etcd::settings::faults;
 use crate::member::Scheme;
 
-/// Returns why the controller ignores a field, such as `spec.backup.port`; `None` if it acts on it.
+/// Returns why the controller ignores a field, such as `spec.backup.port`. Returns `None` if the controller acts on the field.
 pub fn why_ignored(path: &str) -> Option<&'static str> {
     effects::why_ignored(path)
 }
 
-/// Namespaces of references to Secrets: a pod mounts those of its own namespace, which is all that admission lets pass.
+/// Namespaces of references to Secrets. A pod mounts only Secrets of its own namespace, and admission accepts no other namespace.
 #[cfg(test)]
 const OWN_NAMESPACE: &str = "ecretRef.namespace";
 
@@ -31,7 +31,7 @@ pub(in crate::controller) fn is_named(path: &str) -> bool {
 }
 
 /// Lists the fields that a spec asks for and the controller doesn't act on, each with the reason. The CRD's defaults don't
-/// count: nobody asked for them.
+/// count: nobody asked for the defaults.
 pub(super) fn unsupported_fields(etcd: &Etcd, target: &Target) -> Vec<String> {
     let spec = serde_json::json!({"spec": etcd.spec});
     let written = |names: &[&str]| names.iter().try_fold(&spec, Value::get).cloned().unwrap_or_default();

@@ -13,20 +13,20 @@ use crate::etcd::{Autoscaled, IntOrText, OwnedCompute};
 use crate::member::Usage;
 
 /// Above this share of its request, in percent, a member gets more.
-const HIGH: u64 = 90;
+const HIGH_PERCENT: u64 = 90;
 /// Below this share, half the request is enough.
-const LOW: u64 = 40;
+const LOW_PERCENT: u64 = 40;
 /// The most changes within a day.
 const CHANGES_MAX: usize = 4;
 const HOUR: SignedDuration = SignedDuration::from_hours(1);
 const DAY: SignedDuration = SignedDuration::from_hours(24);
 
 /// CPU in thousandths, or memory in bytes.
-struct Resource {
+struct ScaledResource {
     name: &'static str,
     read: fn(Quantity) -> Option<u64>,
     write: fn(u64) -> String,
-    /// A request is a multiple of this.
+    /// Each request is a multiple of this step.
     step: u64,
     used: fn(&Usage) -> u64,
     bound: fn(&OwnedCompute) -> Option<&IntOrText<'static>>,
@@ -37,19 +37,19 @@ struct Resource {
 struct StatusFields<'a> {
     /// The request that is in force.
     scaled: &'a mut Option<String>,
-    /// When it was last busy.
+    /// When the usage was last above [`LOW_PERCENT`].
     busy_at: &'a mut Option<String>,
 }
 
-/// The spec's request, and the lowest and the highest one.
+/// The request in the spec, and the lowest and the highest request that autoscaling may set.
 struct Bounds {
     written: u64,
     least: u64,
     most: u64,
 }
 
-const RESOURCES: [Resource; 2] = [
-    Resource {
+const RESOURCES: [ScaledResource; 2] = [
+    ScaledResource {
         name: "cpu",
         read: Quantity::thousandths,
         write: |thousandths| format!("{thousandths}m"),
@@ -58,7 +58,7 @@ const RESOURCES: [Resource; 2] = [
         bound: |bounds| bounds.cpu.as_ref(),
         status: |status| StatusFields { scaled: &mut status.cpu, busy_at: &mut status.cpu_busy_at },
     },
-    Resource {
+    ScaledResource {
         name: "memory",
         read: Quantity::rounded_up,
         write: quantity,
@@ -69,12 +69,12 @@ const RESOURCES: [Resource; 2] = [
     },
 ];
 
-impl Resource {
+impl ScaledResource {
     fn amount(&self, text: &str) -> Option<u64> {
         (self.read)(Quantity::read(text)?)
     }
 
-    /// Returns `None` if it isn't scaled.
+    /// Returns `None` if the spec doesn't scale this resource.
     fn bounds(&self, observed: &Observed) -> Option<Bounds> {
         let bounds = observed.etcd.spec.autoscaling.compute.as_ref()?;
         let bound = |bounds| self.amount(&(self.bound)(bounds)?.as_text());
@@ -112,13 +112,13 @@ impl Resource {
     }
 }
 
-/// Says why no pod can be created with the requests that are in force. They then go back to those of the running pods.
+/// Says why no pod can be created with the scaled requests. The requests then go back to the values of the running pods.
 fn refusal(observed: &Observed) -> Option<String> {
     if let Some(why) = &observed.refusal {
         return Some(why.clone());
     }
 
-    // A quota still counts a pod for a moment after it is gone.
+    // A ResourceQuota still counts a deleted pod for a moment.
     if !observed.etcd.status.is_true("Stalled") {
         return None;
     }
@@ -127,23 +127,25 @@ fn refusal(observed: &Observed) -> Option<String> {
     observed.check_successor(&missing).err().map(|refusal| refusal.to_string())
 }
 
+/// Whether a time in the status lies at most `span` before `now`.
+fn is_within(time: Option<&String>, span: SignedDuration, now: Timestamp) -> bool {
+    let Some(time) = time else { return false };
+    time.parse::<Timestamp>().is_ok_and(|time| now.duration_since(time) <= span)
+}
+
 pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Vec<Limit> {
     let now = observed.now;
     let time = format!("{:.0}", observed.now);
-    let is_within = |time: Option<&String>, span: SignedDuration| {
-        time.and_then(|time| time.parse::<Timestamp>().ok())
-            .is_some_and(|time| now.duration_since(time) <= span)
-    };
 
     let has_rival = observed.pods.iter().any(|pod| pod.has_vertical_autoscaler);
-    let recent = status.compute_changes.iter().filter(|time| is_within(Some(time), DAY)).count();
+    let recent = status.compute_changes.iter().filter(|time| is_within(Some(time), DAY, now)).count();
     let refusal = refusal(observed);
-    let may_rise = recent < CHANGES_MAX && !is_within(status.lowered_at.as_ref(), HOUR);
+    let may_rise = recent < CHANGES_MAX && !is_within(status.lowered_at.as_ref(), HOUR, now);
     let may_fall = recent == 0 && observed.is_maintenance_time() && observed.etcd.status.ready == Some(true);
     let mut limits = Vec::new();
     let mut reasons = Vec::new();
-
     let mut has_fallen = false;
+
     for resource in &RESOURCES {
         let name = resource.name;
         let StatusFields { scaled, busy_at } = (resource.status)(status);
@@ -159,12 +161,12 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Vec<Limit> 
         let used = highest(observed, resource.used);
         let is_known = all_report(observed, resource.used);
         let exceeds = |percent: u64| used.saturating_mul(100) > request.saturating_mul(percent);
-        let may_be_busy = exceeds(LOW) || !is_known;
+        let may_be_busy = exceeds(LOW_PERCENT) || !is_known;
 
         // Only time in which a lower request was possible, and known to be enough, counts as quiet.
         if request == least {
             *busy_at = None;
-        } else if busy_at.is_none() || (may_be_busy && !is_within(busy_at.as_ref(), HOUR)) {
+        } else if busy_at.is_none() || (may_be_busy && !is_within(busy_at.as_ref(), HOUR, now)) {
             *busy_at = Some(time.clone());
         }
 
@@ -173,9 +175,9 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Vec<Limit> 
         let (ceiling, bound) = resource.ceiling(observed).unwrap_or((u64::MAX, String::new()));
         let next = if refusal.is_some() {
             resource.in_pods(observed, "requests").unwrap_or(written).clamp(least, most)
-        } else if exceeds(HIGH) && may_rise {
+        } else if exceeds(HIGH_PERCENT) && may_rise {
             rounded(used.saturating_mul(3) / 2).min(ceiling.max(request))
-        } else if may_fall && is_known && !is_within(busy_at.as_ref(), DAY + HOUR) {
+        } else if may_fall && is_known && !is_within(busy_at.as_ref(), DAY + HOUR, now) {
             rounded(request / 2).min(request)
         } else {
             request
@@ -188,19 +190,19 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Vec<Limit> 
             let next = (resource.write)(next);
             let cause = refusal.clone().unwrap_or_else(|| format!("a member used {used}"));
             reasons.push(format!("{name} {request} became {next}, since {cause}"));
-        } else if exceeds(HIGH) && request == most {
+        } else if exceeds(HIGH_PERCENT) && request == most {
             limits.push(Limit::UpperBound(format!(
-                "a member uses over {HIGH} % of its {name}, and {} is the upper bound: raise spec.autoscaling.compute.maxAllowed.{name}",
+                "a member uses over {HIGH_PERCENT} % of its {name}, and {} is the upper bound: raise spec.autoscaling.compute.maxAllowed.{name}",
                 (resource.write)(most)
             )));
-        } else if exceeds(HIGH) && request >= ceiling {
+        } else if exceeds(HIGH_PERCENT) && request >= ceiling {
             let request = (resource.write)(request);
             limits.push(Limit::Namespace(format!(
-                "a member uses over {HIGH} % of its {name}, and {bound} allows no more than {request}"
+                "a member uses over {HIGH_PERCENT} % of its {name}, and {bound} allows no more than {request}"
             )));
-        } else if exceeds(HIGH) && !may_rise {
+        } else if exceeds(HIGH_PERCENT) && !may_rise {
             limits.push(Limit::Rate(format!(
-                "a member uses over {HIGH} % of its {name}, and the request changes at most {CHANGES_MAX} times a day, \
+                "a member uses over {HIGH_PERCENT} % of its {name}, and the request changes at most {CHANGES_MAX} times a day, \
                  and not within an hour after it was lowered"
             )));
         }

@@ -1,5 +1,5 @@
 //! Autoscaling: which quota, volume size, CPU and memory are in force next. The result goes into the status, and a later
-//! reconciliation carries it out as it would a change of the spec.
+//! reconciliation applies the result like a change of the spec.
 
 mod compute;
 mod storage;
@@ -39,7 +39,7 @@ pub(super) fn shape(observed: &mut Derived) {
     }
 }
 
-/// Replaces a size of the spec by the scaled one, if that is larger.
+/// Replaces a size in the spec by the scaled size, if the scaled size is larger.
 fn raise(written: &mut IntOrText<'static>, scaled: Option<&str>) {
     if let Some(scaled) = scaled
         && Quantity::read(scaled) > Quantity::read(&written.as_text())
@@ -66,14 +66,14 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
 }
 
 /// Returns the highest value that a member reports.
-fn highest(observed: &Observed, of: fn(&Usage) -> u64) -> u64 {
+fn highest(observed: &Observed, value: fn(&Usage) -> u64) -> u64 {
     let pods = (0..observed.target.members).filter_map(|ordinal| observed.pod(ordinal));
-    pods.map(|pod| of(&pod.usage)).max().unwrap_or_default()
+    pods.map(|pod| value(&pod.usage)).max().unwrap_or_default()
 }
 
-/// Whether there are members, and all of them report a value.
-fn all_report(observed: &Observed, of: fn(&Usage) -> u64) -> bool {
-    let reports = |ordinal| observed.pod(ordinal).is_some_and(|pod| of(&pod.usage) > 0);
+/// Whether there are members, and every member reports a value.
+fn all_report(observed: &Observed, value: fn(&Usage) -> u64) -> bool {
+    let reports = |ordinal| observed.pod(ordinal).is_some_and(|pod| value(&pod.usage) > 0);
     observed.target.members > 0 && (0..observed.target.members).all(reports)
 }
 

@@ -9,24 +9,25 @@ use crate::etcd::Autoscaled;
 use crate::etcd::checks::Quantity;
 use crate::text::size;
 
-/// From this share of the quota, in percent, the volumes grow for the next one.
-const PREPARES: u64 = 50;
+/// From this share of the quota, in percent, the volumes grow for the next quota.
+const GROW_VOLUMES_PERCENT: u64 = 50;
 /// From this share the database gets room. The rest must last until all members have restarted.
-const ACTS: u64 = 60;
+const MAKE_ROOM_PERCENT: u64 = 60;
 /// From this share the quota rises, also if a defragmentation would help.
-const URGENT: u64 = 80;
+const URGENT_PERCENT: u64 = 80;
 /// The most room that a volume gets for the WAL, next to two copies of the database.
-const WAL: u64 = 1 << 30;
+const WAL_BYTES_MAX: u64 = 1 << 30;
 
 fn reaches(database: u64, percent: u64, quota: u64) -> bool {
     database.saturating_mul(100) >= quota.saturating_mul(percent)
 }
 
-/// Whether the database needs room, and a defragmentation would free half of it.
+/// Whether the database needs room, and a defragmentation would halve its size.
 pub(in crate::controller::change) fn wants_defragmentation(observed: &Observed) -> bool {
     let database = highest(observed, |usage| usage.database_bytes);
     let in_use = highest(observed, |usage| usage.in_use_bytes);
-    let needs_room = bytes(&observed.target.quota).is_some_and(|quota| reaches(database, ACTS, quota));
+    let needs_room =
+        bytes(&observed.target.quota).is_some_and(|quota| reaches(database, MAKE_ROOM_PERCENT, quota));
     observed.etcd.spec.autoscaling.storage.is_some() && needs_room && in_use < database / 2
 }
 
@@ -40,8 +41,9 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Option<Limi
     let database = highest(observed, |usage| usage.database_bytes);
     let is_known = all_report(observed, |usage| usage.database_bytes);
     let most = written.autoscaling.storage.as_ref().and_then(|bounds| bytes(bounds.max_quota.as_ref()?));
-    // Without autoscaling, the spec counts again once the database fits into its quota.
-    let is_over = most.is_none() && is_known && !reaches(database, URGENT, least);
+
+    // Without autoscaling, the spec counts again once the database fits into the spec's quota.
+    let is_over = most.is_none() && is_known && !reaches(database, URGENT_PERCENT, least);
     if is_over || quota == least {
         status.quota = None;
     }
@@ -54,20 +56,23 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Option<Limi
 
     let most = most?;
     let is_mostly_unused = highest(observed, |usage| usage.in_use_bytes) < database / 2;
-    let prepares = reaches(database, if is_mostly_unused { URGENT } else { PREPARES }, quota);
-    let acts = reaches(database, if is_mostly_unused { URGENT } else { ACTS }, quota);
+    let prepares =
+        reaches(database, if is_mostly_unused { URGENT_PERCENT } else { GROW_VOLUMES_PERCENT }, quota);
+    let acts = reaches(database, if is_mostly_unused { URGENT_PERCENT } else { MAKE_ROOM_PERCENT }, quota);
     if !prepares || (quota >= most && !acts) {
         return None;
     }
     if quota >= most {
         return Some(Limit::UpperBound(format!(
-            "the database uses over {ACTS} % of the quota of {}, which is the upper bound, and etcd rejects writes when it is \
+            "the database uses over {MAKE_ROOM_PERCENT} % of the quota of {}, which is the upper bound, and etcd rejects writes when it is \
              full: raise spec.autoscaling.storage.maxQuota, or delete keys",
             quantity(quota)
         )));
     }
+
     let next = quota.saturating_mul(2).min(most);
-    let without_copy = next.saturating_add(smallest.saturating_sub(least.saturating_mul(2)).min(WAL));
+    let without_copy =
+        next.saturating_add(smallest.saturating_sub(least.saturating_mul(2)).min(WAL_BYTES_MAX));
     let needed = without_copy.saturating_add(next);
     let reason = format!("the database had {} of a quota of {}", size(database), quantity(quota));
     if capacity < needed {
@@ -75,15 +80,15 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Option<Limi
         status.storage_reason = Some(reason);
         return None;
     }
-    let is_below =
-        |size: Option<Quantity>, least| size.and_then(Quantity::rounded_up).is_some_and(|size| size < least);
+
     let staying = observed.pods.iter().filter(|pod| !observed.is_to_leave(pod));
     let claims: Vec<_> = staying.filter_map(|pod| Some((pod, pod.claim.as_ref()?))).collect();
     let small = || claims.iter().filter(|(_, claim)| is_below(claim.capacity(), needed));
     let rejected =
         observed.failures.iter().find(|failure| matches!(failure.code, ProblemCode::GrowVolume(_)));
-    let fault = small()
-        .find_map(|(pod, claim)| Some((pod, rejected.map(|it| &it.message).or(claim.fault.as_ref())?)));
+    let fault = small().find_map(|(pod, claim)| {
+        Some((pod, rejected.map(|failure| &failure.message).or(claim.fault.as_ref())?))
+    });
     if let Some((pod, why)) = fault {
         return Some(Limit::Volume(format!(
             "the quota stays {} until the volume of {} has {}: {why}",
@@ -92,6 +97,7 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Option<Limi
             quantity(needed)
         )));
     }
+
     // Volumes grow one after the other, which takes minutes. Until then, only the room for a defragmentation may be missing.
     let has_begun = claims.iter().any(|(_, claim)| !is_below(claim.requested(), needed));
     if acts && has_begun && small().all(|(_, claim)| !is_below(claim.capacity(), without_copy)) {
@@ -99,4 +105,8 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Option<Limi
         status.storage_reason = Some(reason);
     }
     None
+}
+
+fn is_below(size: Option<Quantity>, least: u64) -> bool {
+    size.and_then(Quantity::rounded_up).is_some_and(|size| size < least)
 }

@@ -1,4 +1,4 @@
-//! When a deletion goes on although members can't leave, and how a person allows that.
+//! Decides when a deletion goes on although members can't leave, and says how a person allows that.
 
 use jiff::SignedDuration;
 
@@ -8,11 +8,11 @@ use crate::controller::plan::Write;
 use crate::etcd::ALLOW_QUORUM_LOSS;
 use crate::member::WaitReason;
 
-/// How long, in seconds, members that may be given up are waited for after the last one has left. A restart takes less.
+/// How many seconds the controller waits before it gives members up, counted from the last departure. A restart takes less.
 const GIVE_UP_SECONDS: i64 = 60;
 
-/// Whether members that can't leave may stay behind in the cluster's list: their administrator allows it, or their namespace
-/// is being deleted, where no pod can be created or scheduled that could take them out.
+/// Whether members that can't leave may stay in the cluster's member list. Either the administrator allows that, or the namespace
+/// is being deleted, so that no pod can be created or scheduled to remove the members.
 pub(super) fn may_be_given_up(observed: &Observed) -> bool {
     let never_runs =
         |member: &str| observed.pod_of(member).is_none_or(|pod| !pod.is_running && pod.node.is_none());
@@ -29,7 +29,7 @@ pub(super) fn give_up_after_a_while(observed: &Observed, writes: Vec<Write>) -> 
         who.join(", ")
     );
 
-    // The wait begins again with each member that leaves, since the condition's time changes with its message.
+    // The wait begins again with each member that leaves, since the condition's time changes with the condition's message.
     let since = observed.etcd.status.condition("Left").filter(|left| left.reason == "GivingUp");
     let timeout = SignedDuration::from_secs(GIVE_UP_SECONDS);
     let all_stay = who.len() == observed.etcd.status.members.len();
@@ -40,8 +40,8 @@ pub(super) fn give_up_after_a_while(observed: &Observed, writes: Vec<Write>) -> 
     if is_over || is_futile { delete_objects(observed) } else { DeletionPlan::GivesUp(message, writes) }
 }
 
-/// Names what helps if the cluster that was joined doesn't let a member go: it may be gone for good. For any other reason to
-/// wait, this would be the wrong advice.
+/// Returns the advice for a member that can't leave because the joined cluster may be gone for good. Returns an empty text
+/// for any other wait, where the advice would be wrong.
 pub(super) fn advice_to_give_up(observed: &Observed, leaving: &Pod) -> String {
     if !observed.namespace_ends
         && observed.is_broken(leaving)

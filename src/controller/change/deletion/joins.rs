@@ -5,7 +5,7 @@ use crate::controller::kind::Kind;
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::render::Rendered;
 
-/// Makes sure that no member is added any more while others leave. An agent reads its configuration again before it adds its
+/// Makes sure that no member is added while other members leave. An agent reads the configuration again before adding its
 /// member, and reports that it has seen the deletion.
 pub(super) fn stop_joins(observed: &Observed) -> Option<DeletionPlan> {
     let running: Vec<&Pod> =
@@ -14,15 +14,10 @@ pub(super) fn stop_joins(observed: &Observed) -> Option<DeletionPlan> {
         return None;
     }
 
-    // An agent that doesn't report may lack an object that it needs for that.
+    // An agent that doesn't report may lack an object that reporting needs.
     let is_silent = running.iter().any(|pod| pod.report().is_none());
-    let is_wanted = |object: &Rendered| match object.kind {
-        Kind::ConfigMap => true,
-        Kind::StatefulSet => false,
-        _ => is_silent && has_no_owner(object),
-    };
 
-    match writes_for(observed, is_wanted) {
+    match writes_for(observed, |object| is_needed_to_stop_joins(object, is_silent)) {
         Ok(writes) if writes.is_empty() => {}
         Ok(writes) => return Some(DeletionPlan::StopJoins(writes)),
         Err(problem) => return Some(DeletionPlan::Waits(problem.message)),
@@ -36,13 +31,21 @@ pub(super) fn stop_joins(observed: &Observed) -> Option<DeletionPlan> {
     Some(DeletionPlan::Waits(format!("{wait}; it has not seen yet that no member joins any more")))
 }
 
-/// Whether an agent may be about to add its member. One whose member has an id is asked to leave instead.
+fn is_needed_to_stop_joins(object: &Rendered, has_silent_agent: bool) -> bool {
+    match object.kind {
+        Kind::ConfigMap => true,
+        Kind::StatefulSet => false,
+        _ => has_silent_agent && has_no_owner(object),
+    }
+}
+
+/// Whether an agent may be about to add its member. A member that has an id is asked to leave instead.
 fn may_add_itself(pod: &Pod) -> bool {
     pod.may_join() && pod.report().is_none_or(|report| report.id.is_none())
 }
 
-/// Waits for a pod that is about to be created again, while the cluster lists a member that was never started: that pod may
-/// have added it, and then only that pod can remove it.
+/// Waits for a pod that is about to be created again, while the cluster lists a member that was never started. That pod may
+/// have added the member, and no other pod can remove the member then.
 fn added_without_pod(observed: &Observed, running: &[&Pod]) -> Option<DeletionPlan> {
     let listed = running.iter().filter_map(|pod| pod.report()).flat_map(|report| &report.members);
     let entry = listed.into_iter().find(|listed| listed.learner && listed.name.is_empty())?;
@@ -60,7 +63,7 @@ fn added_without_pod(observed: &Observed, running: &[&Pod]) -> Option<DeletionPl
     )))
 }
 
-/// Waits for the status to show every member that the cluster still lists: only those are asked to leave.
+/// Waits for the status to show every member that the cluster still lists: only members in the status are asked to leave.
 pub(super) fn unrecorded_member(observed: &Observed) -> Option<DeletionPlan> {
     if observed.etcd.sources() == 0 {
         return None;

@@ -1,16 +1,18 @@
-//! The members leave the cluster that they have joined, one at a time. Each needs a running pod for that.
+//! Lets the members leave the joined cluster, one at a time. A member needs a running pod to leave.
 
 use super::giving_up::{advice_to_give_up, may_be_given_up};
 use super::joins::{stop_joins, unrecorded_member};
 use super::{DeletionPlan, create_pods, is_combined, stays, writes_for};
-use crate::controller::change::departure::{Blocked, next_to_leave, propose_removal, stranded};
+use crate::controller::change::departure::{
+    BlockedDeparture, evict_if_unready, next_to_leave, propose_removal,
+};
 use crate::controller::change::restart::{can_restart_at_no_cost, needs_repair, propose};
 use crate::controller::kind::Kind;
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Cost, Plan, Priority, Proposal, Write};
 use crate::member::EvictionRequest;
 
-/// Plans what comes next while members have to leave; nothing once none has to.
+/// Plans the next step while members have to leave. Returns `None` once no member has to leave.
 pub(super) fn let_members_leave(observed: &Observed, plan: &mut Plan) -> Option<DeletionPlan> {
     if let Some(first) = stop_joins(observed).or_else(|| unrecorded_member(observed)) {
         return Some(first);
@@ -43,11 +45,11 @@ pub(super) fn let_members_leave(observed: &Observed, plan: &mut Plan) -> Option<
     Some(request_removal(observed, plan, &staying))
 }
 
-/// Has a serving member remove one that has lost its node or its disk, and so can't leave by itself.
+/// Asks a serving member to remove a member that has lost its node or its disk, and so can't remove itself.
 fn evict_broken(observed: &Observed, plan: &mut Plan, staying: &[&Pod]) -> Option<DeletionPlan> {
     let broken = staying.iter().filter(|pod| pod.has_failing_disk() || observed.is_stranded(pod));
     let config = observed.config()?;
-    let request = broken.clone().find_map(|pod| stranded(observed, &config, pod.ordinal))?.request;
+    let request = broken.clone().find_map(|pod| evict_if_unready(observed, &config, pod.ordinal))?.request;
     let EvictionRequest { name, member, .. } = request.clone();
 
     let mut serving = staying.iter().filter(|pod| pod.proves_quorum() && !pod.is_leaving());
@@ -55,7 +57,7 @@ fn evict_broken(observed: &Observed, plan: &mut Plan, staying: &[&Pod]) -> Optio
         return Some(DeletionPlan::Waits(format!("{} is removing {name}", asked.name)));
     }
 
-    // A member's report has the result of one such request only.
+    // A member's report has room for the result of one eviction only.
     if let Some(remover) = serving.find(|pod| pod.eviction_requested.is_none()) {
         let write = Write::RequestEviction((*remover).into(), request);
         let mut proposal = Proposal::new(write, Cost::Voter, Priority::Departure);
@@ -68,7 +70,7 @@ fn evict_broken(observed: &Observed, plan: &mut Plan, staying: &[&Pod]) -> Optio
     None
 }
 
-/// Lists the members that are in the cluster and have no pod that could take them out.
+/// Lists the members that are in the cluster, and have no pod that could remove them.
 fn members_without_pod(observed: &Observed) -> Vec<String> {
     let names = observed.etcd.status.members.iter().map(|member| &member.name);
     names.filter(|name| observed.pod_of(name).is_none()).cloned().collect()
@@ -85,10 +87,10 @@ fn why_no_pod(observed: &Observed, member: &str) -> String {
     format!("{member} has no pod that could take it out of the cluster, {next}")
 }
 
-/// Replaces a pod whose member can't leave since the pod, or etcd in it, doesn't run (an image that can't be pulled, a node
-/// that is too small), if the spec has been corrected since.
+/// Replaces a pod that doesn't run, or runs no etcd, if the spec has been corrected since. The cause may be an image that can't be
+/// pulled, or a node that is too small.
 fn repair_pods(observed: &Observed, plan: &mut Plan, staying: &[&Pod]) -> Option<DeletionPlan> {
-    // A pod that is deleted there isn't created again.
+    // A terminating namespace doesn't let a deleted pod be created again.
     if observed.namespace_ends {
         return None;
     }
@@ -117,10 +119,10 @@ fn repair_pods(observed: &Observed, plan: &mut Plan, staying: &[&Pod]) -> Option
 fn request_removal(observed: &Observed, plan: &mut Plan, staying: &[&Pod]) -> DeletionPlan {
     let (pod, request) = match next_to_leave(staying) {
         Ok(next) => next,
-        Err(Blocked { why, pod }) => return wait_with_advice(observed, &why, pod),
+        Err(BlockedDeparture { why, pod }) => return wait_with_advice(observed, &why, pod),
     };
 
-    // If the others may be given up, a member goes as soon as its agent finds that they keep the quorum.
+    // If the other members may be given up, a member leaves as soon as its agent finds that the remaining voters keep the quorum.
     let (proposal, message) = propose_removal(pod, request, may_be_given_up(observed));
     if let Err(wait) = plan.pass(observed, proposal) {
         let unready = staying.iter().copied().find(|pod| !pod.is_ready);

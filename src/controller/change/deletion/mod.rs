@@ -1,10 +1,4 @@
-//! The deletion of an Etcd: its members leave a combined cluster first; then its objects go, the pods before the rest.
-//!
-//! | file | what is in it |
-//! |---|---|
-//! | `joins` | how members are kept from joining |
-//! | `leaving` | which member leaves next, and the pod that it needs |
-//! | `giving_up` | what becomes of members that can't leave |
+//! Deletes an Etcd. The members first leave a combined cluster. Then the pods are deleted, and then the other objects.
 
 mod giving_up;
 mod joins;
@@ -13,7 +7,7 @@ mod leaving;
 use super::hibernation::propose_stop;
 use super::objects;
 use super::revocation::revoke_member_requests;
-use super::template::KEPT;
+use super::template::TEMPLATE_KEPT;
 use crate::controller::kind::Kind;
 use crate::controller::observe::{LiveObject, Observed, RelatedEtcd, replacement};
 use crate::controller::plan::{DeletionStage, Plan, Progress, Write};
@@ -28,21 +22,21 @@ use leaving::let_members_leave;
 enum DeletionPlan {
     /// The members' configuration is changed, so that no member joins any more.
     StopJoins(Vec<Write>),
-    /// Members have to leave, and none can now: why.
+    /// Members have to leave, and no member can leave now. The text says why.
     Waits(String),
-    /// The same, but members that can't leave are given up after a while: which, and the writes meanwhile.
+    /// Members can't leave, and are given up after a while. Has the message, and the writes that are needed meanwhile.
     GivesUp(String, Vec<Write>),
-    /// The members stay in their cluster, and others need their votes: why.
+    /// The members stay in their cluster, because other members need their votes.
     VotesNeeded(String),
-    /// Pods are created or replaced, since only they can take their members out.
+    /// Pods are created or replaced, since a member needs its pod to leave.
     RepairPods(Vec<Write>),
     /// A member is asked to leave.
     RequestRemoval(String),
-    /// The StatefulSet is corrected, since it would delete the PVCs.
+    /// The StatefulSet is corrected, since its retention policy would delete the PVCs.
     RetainClaims(String, Vec<Write>),
     /// Objects are deleted.
     DeleteObjects(Vec<Write>),
-    /// Objects are terminating: which.
+    /// Objects are terminating. The text names the objects.
     Terminating(String),
     /// Nothing is left.
     RemoveFinalizer,
@@ -68,7 +62,7 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
             (DeletionStage::MembersLeave, message, writes)
         }
         DeletionPlan::Waits(why) => {
-            let refusal = observed.refusal.as_ref().map(|refusal| format!("; {KEPT}: {refusal}"));
+            let refusal = observed.refusal.as_ref().map(|refusal| format!("; {TEMPLATE_KEPT}: {refusal}"));
             (DeletionStage::MembersLeave, why + &refusal.unwrap_or_default(), Vec::new())
         }
         DeletionPlan::RequestRemoval(why) => (DeletionStage::MembersLeave, why, Vec::new()),
@@ -103,8 +97,8 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     if waits { Progress::Stalled(message) } else { Progress::Working(message) }
 }
 
-/// Plans what comes next. Members that can leave do so in order, also if a loss of quorum is allowed: that only decides what
-/// becomes of the others.
+/// Plans the next step. Members that can leave do so in order, even if a loss of quorum is allowed. That permission only decides
+/// what becomes of the members that can't leave.
 fn decide(observed: &Observed, plan: &mut Plan) -> DeletionPlan {
     let have_left = observed.etcd.status.is_true("Left");
     let is_ending = have_left && replacement::find_replacement(&observed.etcd).is_none();
@@ -120,7 +114,7 @@ fn decide(observed: &Observed, plan: &mut Plan) -> DeletionPlan {
         return repair;
     }
 
-    // Members that were given up aren't waited for again, and no pod is created for them.
+    // The controller doesn't wait again for members that were given up, and creates no pods for such members.
     if have_left {
         return delete_objects(observed);
     }
@@ -139,11 +133,11 @@ fn decide(observed: &Observed, plan: &mut Plan) -> DeletionPlan {
         Some(DeletionPlan::Waits(_)) if may_be_given_up(observed) => {
             give_up_after_a_while(observed, Vec::new())
         }
-        // No pod can be repaired there, so any wait may be endless.
+        // No pod can be repaired in a terminating namespace, so any wait may be endless.
         Some(DeletionPlan::Waits(why)) if observed.namespace_ends => DeletionPlan::Waits(
             why + &advise_to_give_up_if(observed, "this lasts, and the cluster is no longer needed"),
         ),
-        // The configuration also records how far each member is, so it keeps changing. That must not restart the wait.
+        // The configuration keeps changing, since it records each member's progress. Such a change must not restart the wait.
         Some(DeletionPlan::StopJoins(writes)) if is_giving_up && may_be_given_up(observed) => {
             give_up_after_a_while(observed, writes)
         }
@@ -151,7 +145,7 @@ fn decide(observed: &Observed, plan: &mut Plan) -> DeletionPlan {
     }
 }
 
-/// Keeps the members of a cluster that others have joined, while those need their votes.
+/// Keeps the members of a cluster that other Etcds have joined, while the joiners need their votes.
 fn await_joiners(observed: &Observed, plan: &Plan) -> Option<DeletionPlan> {
     let set = observed.stateful_set()?;
     if observed.etcd.sources() > 0 || set.kept_pods() == 0 {
@@ -159,13 +153,9 @@ fn await_joiners(observed: &Observed, plan: &Plan) -> Option<DeletionPlan> {
     }
 
     // A joiner leaves only while all voters are healthy.
-    let leaves = |related: &&RelatedEtcd| {
-        let is_next = observed.namespace_ends && related.namespace == observed.etcd.namespace;
-        related.is_joiner && (related.is_terminating || is_next)
-    };
-
     if !observed.etcd.allows_quorum_loss()
-        && let Some(joiner) = observed.related_etcds.iter().find(leaves)
+        && let Some(joiner) =
+            observed.related_etcds.iter().find(|related| is_leaving_joiner(observed, related))
     {
         let why = format!("the members of the Etcd {} leave the cluster first", joiner.etcd);
         return Some(DeletionPlan::RequestRemoval(why));
@@ -175,12 +165,17 @@ fn await_joiners(observed: &Observed, plan: &Plan) -> Option<DeletionPlan> {
     Some(DeletionPlan::VotesNeeded(wait.message()?.to_owned()))
 }
 
-/// Whether an object outlives a foreground deletion of the Etcd: those that members need to leave have no owner.
+fn is_leaving_joiner(observed: &Observed, related: &RelatedEtcd) -> bool {
+    let is_deleted_next = observed.namespace_ends && related.namespace == observed.etcd.namespace;
+    related.is_joiner && (related.is_terminating || is_deleted_next)
+}
+
+/// Whether an object outlives a foreground deletion of the Etcd. The objects that members need to leave have no owner.
 fn has_no_owner(object: &Rendered) -> bool {
     object.object.pointer("/metadata/ownerReferences").is_none()
 }
 
-/// Creates the pods of members that have none, so that they can leave.
+/// Creates the missing pods, so that their members can leave.
 fn create_pods(observed: &Observed) -> Option<DeletionPlan> {
     let writes = writes_for(observed, has_no_owner).ok()?;
     if observed.target.pods == 0 || writes.is_empty() {
@@ -189,7 +184,7 @@ fn create_pods(observed: &Observed) -> Option<DeletionPlan> {
     Some(DeletionPlan::RepairPods(writes))
 }
 
-/// Returns the steps that apply the selected objects, or the first problem with them.
+/// Returns the writes that apply the selected objects, or the first problem with these objects.
 fn writes_for(observed: &Observed, is_selected: impl Fn(&Rendered) -> bool) -> Result<Vec<Write>, Problem> {
     let mut problems = Vec::new();
     let writes = objects::apply(observed, is_selected, &mut problems);
@@ -211,7 +206,7 @@ fn staying_members(observed: &Observed) -> impl Iterator<Item = String> + '_ {
     staying.map(|member| format!("{} ({})", member.name, member.id.as_deref().unwrap_or("no id")))
 }
 
-/// Whether its members are, or may be, in a cluster that outlives this Etcd.
+/// Whether the members are, or may be, in a cluster that outlives this Etcd.
 fn is_combined(observed: &Observed) -> bool {
     observed.etcd.sources() > 0 && !observed.etcd.status.members.is_empty()
 }
@@ -224,15 +219,6 @@ fn stays(observed: &Observed, member: &str) -> bool {
 fn delete_objects(observed: &Observed) -> DeletionPlan {
     let own = observed.objects.iter().filter(|object| observed.owns(object));
     let (sets, others): (Vec<_>, Vec<_>) = own.partition(|object| object.kind == Kind::StatefulSet);
-    let delete = |objects: Vec<&LiveObject>, which: &str| {
-        let remaining: Vec<_> =
-            objects.into_iter().filter(|object| !object.is_terminating).map(Write::delete).collect();
-        if remaining.is_empty() {
-            DeletionPlan::Terminating(format!("{which} are terminating"))
-        } else {
-            DeletionPlan::DeleteObjects(remaining)
-        }
-    };
 
     if let Err(why) = observed.check_retention()
         && sets.iter().any(|set| !set.is_terminating)
@@ -241,11 +227,22 @@ fn delete_objects(observed: &Observed) -> DeletionPlan {
         return DeletionPlan::RetainClaims(why.to_string(), writes.unwrap_or_default());
     }
     if !sets.is_empty() {
-        return delete(sets, "its pods");
+        return delete_all(sets, "its pods");
     }
     if let Some(pod) = observed.pods.first() {
         return DeletionPlan::Terminating(format!("{} is terminating", pod.name));
     }
 
-    if others.is_empty() { DeletionPlan::RemoveFinalizer } else { delete(others, "its objects") }
+    if others.is_empty() { DeletionPlan::RemoveFinalizer } else { delete_all(others, "its objects") }
+}
+
+/// Deletes the objects that aren't terminating yet. `title` names the objects in the message.
+fn delete_all(objects: Vec<&LiveObject>, title: &str) -> DeletionPlan {
+    let remaining: Vec<_> =
+        objects.into_iter().filter(|object| !object.is_terminating).map(Write::delete).collect();
+    if remaining.is_empty() {
+        DeletionPlan::Terminating(format!("{title} are terminating"))
+    } else {
+        DeletionPlan::DeleteObjects(remaining)
+    }
 }

@@ -1,8 +1,10 @@
-//! `syncAuthentication`: the cluster gets the users and passwords in the Secrets, and demands a user if the spec does.
+//! `syncAuthentication`: gives the cluster the users and passwords in the Secrets, and enables or disables authentication as the spec says.
 
 use serde::Deserialize;
 
-use super::kind::{Entry, Fault, Kind, NOT_READY, Next, available_pods, check_alone, end_with, follow_task};
+use super::kind::{
+    Fault, NOT_READY, Next, OperationKind, StageEntry, available_pods, check_alone, end_with, follow_task,
+};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::security::Security;
 use crate::controller::observe::{Derived, Observed, Pod};
@@ -35,8 +37,8 @@ pub(in crate::controller::change) fn shape_users(observed: &mut Derived, securit
         .map(|users| Users { revision: revision.clone(), ..users });
     let reported = observed.pods.iter().filter(|pod| pod.proves_quorum()).filter_map(logins);
     let latest = reported
-        .filter(|it| it.revision == *revision)
-        .max_by_key(|it| (it.auth_revision, it.rejected.is_some()))
+        .filter(|logins| logins.revision == *revision)
+        .max_by_key(|logins| (logins.auth_revision, logins.rejected.is_some()))
         .cloned();
     observed.target.users = users;
     security.logins = latest;
@@ -47,7 +49,7 @@ fn logins(pod: &Pod) -> Option<&Logins> {
     pod.security()?.logins.as_ref()
 }
 
-/// Identifies what the cluster has yet to get. The owner of a shared cluster decides about its users.
+/// Returns the revision of the users that the cluster has yet to get. In a shared cluster, only the cluster's owner changes users.
 pub(in crate::controller) fn pending_authentication(observed: &Observed) -> Option<&str> {
     let security = &observed.security;
     let applied = observed.etcd.status.authentication_revision.as_ref();
@@ -81,14 +83,14 @@ pub(in crate::controller) fn authentication_revision(
 ) -> Option<String> {
     let before = &observed.etcd.status;
     let was_active = |id: &String| before.active_operations().any(|before| before.id == *id);
-    let mut succeeded = records.iter().filter(|it| it.kind == NAME && it.is(State::Succeeded));
+    let mut succeeded = records.iter().filter(|record| record.kind == NAME && record.is(State::Succeeded));
     if succeeded.any(|operation| was_active(&operation.id)) {
         return observed.security.passwords.clone()?.ok();
     }
     before.authentication_revision.clone()
 }
 
-impl Kind for SyncAuthentication {
+impl OperationKind for SyncAuthentication {
     fn describe(&self) -> String {
         "the users get the passwords in their Secrets, and authentication is enabled or disabled as the spec says".to_owned()
     }
@@ -121,7 +123,7 @@ impl Kind for SyncAuthentication {
             return end_with(result);
         }
 
-        // An agent without the key would be locked out. One whose etcd is starting reports neither a role nor a key.
+        // An agent without the token key would be locked out. An agent whose etcd is starting reports neither a role nor a key.
         let lacks_key =
             |pod: &Pod| !has_key(pod) && (pod.is_voter() || observed.differs_in(pod, SECURITY_HASH));
         let has_all_pods = (0..observed.target.members)
@@ -143,7 +145,7 @@ impl Kind for SyncAuthentication {
         };
 
         let message = format!("{} is asked to change the users", pod.name);
-        let stage = Entry::new(Stage::Sync, Some(observed.etcd.member(pod.ordinal)), message);
+        let stage = StageEntry::new(Stage::Sync, Some(observed.etcd.member(pod.ordinal)), message);
         Next::Propose(stage, Proposal::new(Write::task(pod, occasion, action), Cost::Turn, Priority::Repair))
     }
 }
@@ -156,7 +158,7 @@ fn action_to_enable(observed: &Observed, root: &PasswordRef, revision: &str) -> 
     Action::EnableAuthentication { root: root.clone(), application }
 }
 
-/// Whether the agent in a pod signs its own tokens. Only such a one reports whether authentication is enabled.
+/// Whether the agent in a pod signs its own tokens. Only such an agent reports whether authentication is enabled.
 fn has_key(pod: &Pod) -> bool {
     let reported = pod.security().and_then(|report| report.authentication);
     matches!(reported, Some(Authentication::Enabled | Authentication::Disabled))

@@ -4,7 +4,7 @@ use std::num::NonZeroU64;
 
 use serde::Deserialize;
 
-use super::kind::{Entry, Kind, Next, available_pods, end_with, follow_task};
+use super::kind::{Next, OperationKind, StageEntry, available_pods, end_with, follow_task};
 use crate::controller::observe::{NOSPACE, Observed};
 use crate::controller::plan::{Cost, Priority, Proposal, Write};
 use crate::etcd::Operation;
@@ -13,15 +13,15 @@ use crate::member::{Action, Role};
 
 pub(super) const NAME: &str = "compact";
 
-/// Time limit in seconds. It is longer than the one for the agent's request.
-const TIME: u64 = 1020;
+/// Longer than the timeout of the agent's request to etcd.
+const TIMEOUT_SECONDS: u64 = 1020;
 
 #[derive(Debug, Deserialize)]
 pub(super) struct Compact {
     revision: Option<NonZeroU64>,
 }
 
-impl Kind for Compact {
+impl OperationKind for Compact {
     fn describe(&self) -> String {
         let revision = match self.revision {
             Some(revision) => format!("revision {revision}"),
@@ -45,9 +45,9 @@ impl Kind for Compact {
         };
 
         let message = format!("{} is asked to compact the history", pod.name);
-        let stage = Entry::new(Stage::Compact, Some(observed.etcd.member(pod.ordinal)), message);
+        let stage = StageEntry::new(Stage::Compact, Some(observed.etcd.member(pod.ordinal)), message);
         let task = Write::task(pod, occasion, Action::Compact { revision: self.revision });
         let priority = if observed.has_alarm(NOSPACE) { Priority::Remedy } else { Priority::Operation };
-        Next::Propose(stage.within(TIME), Proposal::new(task, Cost::Turn, priority))
+        Next::Propose(stage.within(TIMEOUT_SECONDS), Proposal::new(task, Cost::Turn, priority))
     }
 }

@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-use super::kind::{Entry, Kind, Next, end_with, follow_task, why_no_voter};
+use super::kind::{Next, OperationKind, StageEntry, end_with, follow_task, why_no_voter};
 use crate::controller::observe::{NOSPACE, Observed};
 use crate::controller::plan::{Cost, Priority, Proposal, Write};
 use crate::etcd::Operation;
@@ -12,15 +12,15 @@ use crate::member::{Action, Role, Task};
 
 pub(in crate::controller) const NAME: &str = "defragment";
 
-/// Time limit in seconds for one member, if the spec has none.
-const TIME: u64 = 900;
-/// Seconds that an agent gets on top, to find the request, send its clients to the others, and report.
-const MARGIN: u64 = 300;
+/// Time limit for one member, if the spec has none.
+const TIMEOUT_SECONDS: u64 = 900;
+/// Extra time for an agent to find the request, send its clients to the other members, and report.
+const MARGIN_SECONDS: u64 = 300;
 
 #[derive(Debug, Deserialize)]
 pub(super) struct Defragment {}
 
-impl Kind for Defragment {
+impl OperationKind for Defragment {
     fn describe(&self) -> String {
         "one member after the other rewrites its database, the leader last, and serves no clients meanwhile"
             .to_owned()
@@ -31,36 +31,40 @@ impl Kind for Defragment {
         if let Some(next) = follow_task(observed, operation, Stage::Defragment, &occasion) {
             return next;
         }
+
         let is_full = observed.has_alarm(NOSPACE);
-        let has_no_database = |member: &str| {
-            let Some(pod) = observed.pod_of(member) else { return false };
-            let cannot_join = is_full && pod.awaits_alarm();
-            let has_left = observed.is_to_leave(pod) && !pod.is_voter();
-            cannot_join || has_left
-        };
         let is_done =
             |member: &str| operation.results_of(Stage::Defragment).any(|result| result.member == member);
         let members = (0..observed.target.pods).map(|ordinal| observed.etcd.member(ordinal));
         let left: Vec<String> =
-            members.filter(|member| !is_done(member) && !has_no_database(member)).collect();
-        let Some(first) = left.first() else { return end(observed, operation) };
+            members.filter(|member| !is_done(member) && !has_no_database(observed, member)).collect();
+        let Some(first) = left.first() else { return conclude(observed, operation) };
 
         let voters = left.iter().filter_map(|member| observed.pod_of(member)).filter(|pod| pod.is_voter());
-        // The leader is the last one: while it defragments, no lease is renewed.
+        // The leader comes last: no lease is renewed while the leader defragments.
         let Some(pod) = voters.min_by_key(|pod| (pod.role() == Some(Role::Leader), pod.ordinal)) else {
             return Next::Waits(why_no_voter(observed, first));
         };
-        let seconds = Duration::limit(&observed.etcd.spec.etcd.etcd_defrag_timeout).unwrap_or(TIME).max(1);
+
+        let seconds =
+            Duration::limit(&observed.etcd.spec.etcd.etcd_defrag_timeout).unwrap_or(TIMEOUT_SECONDS).max(1);
         let message = format!("{} is asked to defragment its database", pod.name);
-        let stage = Entry::new(Stage::Defragment, Some(observed.etcd.member(pod.ordinal)), message);
+        let stage = StageEntry::new(Stage::Defragment, Some(observed.etcd.member(pod.ordinal)), message);
         let task = Write::task(pod, occasion, Action::Task(Task::Defragment { seconds }));
         let priority = if is_full { Priority::Remedy } else { Priority::Operation };
         let proposal = Proposal::new(task, Cost::Voter, priority);
-        Next::Propose(stage.within(seconds.saturating_add(MARGIN)), proposal)
+        Next::Propose(stage.within(seconds.saturating_add(MARGIN_SECONDS)), proposal)
     }
 }
 
-fn end(observed: &Observed, operation: &Operation) -> Next {
+fn has_no_database(observed: &Observed, member: &str) -> bool {
+    let Some(pod) = observed.pod_of(member) else { return false };
+    let cannot_join = observed.has_alarm(NOSPACE) && pod.awaits_alarm();
+    let has_left = observed.is_to_leave(pod) && !pod.is_voter();
+    cannot_join || has_left
+}
+
+fn conclude(observed: &Observed, operation: &Operation) -> Next {
     if let Some(failure) = operation.results.iter().find(|result| result.failed) {
         return end_with(failure);
     }

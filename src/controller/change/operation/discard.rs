@@ -1,8 +1,8 @@
-//! `discard`: the members delete what they have set aside of a former cluster, and of members that were replaced.
+//! `discard`: the members delete the data that they have set aside, of a former cluster or of a replaced member.
 
 use serde::Deserialize;
 
-use super::kind::{Entry, Fault, Kind, Next, end_with, follow_task, why_no_voter};
+use super::kind::{Fault, Next, OperationKind, StageEntry, end_with, follow_task, why_no_voter};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::membership::has_quorum;
 use crate::controller::observe::{Observed, Pod};
@@ -19,7 +19,7 @@ pub(super) struct Discard {
 }
 
 /// Finds a former cluster whose data is kept.
-pub(super) fn former(etcd: &Etcd, cluster: ClusterId) -> Result<&FormerCluster, Fault> {
+pub(super) fn find_former_cluster(etcd: &Etcd, cluster: ClusterId) -> Result<&FormerCluster, Fault> {
     let kept = || etcd.status.former_clusters.iter().filter(|former| !former.discarded);
     if let Some(former) = kept().find(|former| former.id == cluster.to_string()) {
         return Ok(former);
@@ -40,7 +40,7 @@ impl Discard {
     }
 }
 
-impl Kind for Discard {
+impl OperationKind for Discard {
     fn describe(&self) -> String {
         match self.cluster {
             Some(cluster) => format!("the members delete their data of the former cluster {cluster}"),
@@ -50,7 +50,7 @@ impl Kind for Discard {
 
     fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), Fault> {
         if let Some(cluster) = self.cluster {
-            former(etcd, cluster)?;
+            find_former_cluster(etcd, cluster)?;
         }
         Ok(())
     }
@@ -73,8 +73,11 @@ impl Kind for Discard {
         };
         let Some(pod) = able_pod(&member) else { return Next::Waits(why_no_voter(observed, &member)) };
 
-        let stage =
-            Entry::new(Stage::Discard, Some(member), format!("{} is asked to delete the data", pod.name));
+        let stage = StageEntry::new(
+            Stage::Discard,
+            Some(member),
+            format!("{} is asked to delete the data", pod.name),
+        );
 
         // No cluster has the id 0.
         let task =
@@ -83,8 +86,8 @@ impl Kind for Discard {
     }
 }
 
-/// Whether a member votes, or waits for the very room that this frees while the others serve. Any other one may not have set its
-/// data aside yet.
+/// Whether a member votes, or waits for the space that a discard frees while the other members serve. Any other member may not
+/// have set its data aside yet.
 fn can_discard(observed: &Observed, pod: &Pod) -> bool {
     if pod.proves_quorum() {
         return true;

@@ -10,7 +10,9 @@ use jiff::{SignedDuration, Timestamp};
 use serde::Deserialize;
 
 use super::compat::minor_in_snapshot_result;
-use super::kind::{Entry, Fault, Kind, NOT_READY, Next, SHARED, available_pods, end_with, follow_task};
+use super::kind::{
+    Fault, NOT_READY, Next, OperationKind, SHARED, StageEntry, available_pods, end_with, follow_task,
+};
 use crate::controller::change::image::{DOWNGRADE, downgrade_target};
 use crate::controller::change::snapshot_first::{awaited_snapshot, snapshot_task};
 use crate::controller::etcd::Etcd;
@@ -24,16 +26,16 @@ use crate::etcd::{Minor, Operation};
 use crate::member::Action;
 
 pub(super) const NAME: &str = DOWNGRADE;
-/// The parameter with the earlier minor, once the snapshot is taken.
-const MINOR: &str = "minor";
+/// The parameter that holds the earlier minor version, once the snapshot is taken.
+const MINOR_PARAMETER: &str = "minor";
 
-/// Seconds for the rollout. Until it ends, the former image in the spec takes the downgrade back.
-const ROLLOUT: u64 = 7 * 24 * 3600;
+/// Time limit of the rollout. Until the rollout ends, the former image in the spec cancels the downgrade.
+const ROLLOUT_SECONDS: u64 = 7 * 24 * 3600;
 
 #[derive(Debug, Deserialize)]
 pub(super) struct Downgrade {}
 
-impl Kind for Downgrade {
+impl OperationKind for Downgrade {
     fn describe(&self) -> String {
         "after a full snapshot, the members convert their data, and restart with the earlier minor in spec.etcd.image".to_owned()
     }
@@ -72,21 +74,19 @@ impl Kind for Downgrade {
         }
         let Some(enabled) = operation.results_of(Stage::Enable).next() else {
             let action = Action::EnableDowngrade { minor: minor.to_string() };
-            return ask(observed, operation, Stage::Enable, action);
+            return request_task(observed, operation, Stage::Enable, action);
         };
         if enabled.failed || !is_wanted || operation.stage() == Some(Stage::Cancel) {
             return match operation.results_of(Stage::Cancel).next() {
-                None => ask(observed, operation, Stage::Cancel, Action::CancelDowngrade),
+                None => request_task(observed, operation, Stage::Cancel, Action::CancelDowngrade),
                 Some(_) if enabled.failed => end_with(enabled),
                 Some(cancelled) if cancelled.failed => end_with(cancelled),
                 Some(_) => Next::Failed(Fault::new("ERR_CANCELLED", "the downgrade was taken back")),
             };
         }
 
-        let is_done = |ordinal: &u32| {
-            observed.pod(*ordinal).is_some_and(|pod| pod.proves_quorum() && pod.minor() == Some(minor))
-        };
-        let done = (0..observed.target.members).filter(is_done).count();
+        let pods = (0..observed.target.members).filter_map(|ordinal| observed.pod(ordinal));
+        let done = pods.filter(|pod| pod.proves_quorum() && pod.minor() == Some(minor)).count();
 
         let all = observed.target.members;
         if all > 0 && u32::try_from(done) == Ok(all) {
@@ -94,19 +94,19 @@ impl Kind for Downgrade {
         }
 
         let message = format!("{done} of {all} members run etcd {minor}");
-        Next::Enter(Entry::new(Stage::Replace, None, message).within(ROLLOUT), None)
+        Next::Enter(StageEntry::new(Stage::Replace, None, message).within(ROLLOUT_SECONDS), None)
     }
 }
 
 /// Returns the minor that an operation goes back to. The spec may have changed again.
 fn recorded_minor(operation: &Operation) -> Option<Minor> {
-    match operation.parameter(MINOR) {
+    match operation.parameter(MINOR_PARAMETER) {
         Some(minor) => Minor::of_version(&minor),
         None => minor_in_snapshot_result(operation),
     }
 }
 
-/// Waits for the snapshot that precedes each change of the minor. Unlike an update, a downgrade doesn't go on without it.
+/// Waits for the snapshot that precedes each change of the minor version. Unlike an update, a downgrade never skips the snapshot.
 fn await_snapshot(observed: &Observed, operation: &Operation, earlier: &[Operation]) -> Next {
     let Some(minor) = downgrade_target(observed) else {
         let message = "no downgrade is due: set spec.etcd.allowDowngrade, and an image of the minor before";
@@ -124,7 +124,7 @@ fn await_snapshot(observed: &Observed, operation: &Operation, earlier: &[Operati
             && other.requested_at >= operation.requested_at
     });
 
-    let done = Next::Remember(MINOR, minor.to_string());
+    let done = Next::Remember(MINOR_PARAMETER, minor.to_string());
     if is_made_up_for || !Safeguard::DowngradeSnapshot.is_on() {
         return done;
     }
@@ -144,7 +144,7 @@ fn await_snapshot(observed: &Observed, operation: &Operation, earlier: &[Operati
     done
 }
 
-fn ask(observed: &Observed, operation: &Operation, stage: Stage, action: Action) -> Next {
+fn request_task(observed: &Observed, operation: &Operation, stage: Stage, action: Action) -> Next {
     let occasion = format!("{}, {stage}", operation.occasion());
     if let Some(next) = follow_task(observed, operation, stage, &occasion) {
         return next;
@@ -153,14 +153,14 @@ fn ask(observed: &Observed, operation: &Operation, stage: Stage, action: Action)
         return Next::Waits("no member has a quorum".to_owned());
     };
 
-    // All members must answer to convert their data. One that is down may wait for the cancellation.
+    // All members must answer to convert their data. A member that is down may be waiting for the cancellation.
     let cost = if stage == Stage::Enable { Cost::Voter } else { Cost::Turn };
     let message = format!("{} is asked to {} the downgrade", pod.name, stage.to_string().to_lowercase());
-    let stage = Entry::new(stage, Some(observed.etcd.member(pod.ordinal)), message);
+    let stage = StageEntry::new(stage, Some(observed.etcd.member(pod.ordinal)), message);
     Next::Propose(stage, Proposal::new(Write::task(pod, occasion, action), cost, Priority::Operation))
 }
 
-/// Names the task for the snapshot that is due after a downgrade: the earlier etcd may not read those from before.
+/// Names the task for the snapshot that is due after a downgrade: the earlier etcd may not read older snapshots.
 pub(in crate::controller::change) fn snapshot_after_downgrade(observed: &Observed) -> Option<String> {
     let last = observed.etcd.status.operations.iter().rfind(|operation| operation.kind == NAME)?;
     if !last.is(State::Succeeded) {

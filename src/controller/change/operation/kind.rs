@@ -17,40 +17,40 @@ pub(super) const SHARED: &str = "ERR_SHARED_CLUSTER";
 /// Code of a task that a member has failed at.
 pub(super) const MEMBER_FAILED: &str = "ERR_MEMBER_FAILED";
 
-/// The parameters of one kind of operation, with its decisions. All of them are pure.
-pub(super) trait Kind {
+/// The parameters of one kind of operation, with that kind's decisions. All decisions are pure.
+pub(super) trait OperationKind {
     /// Says what will happen, for a person.
     fn describe(&self) -> String;
 
-    /// Whether a new cluster succeeds the present one by it. Such an operation wakes a hibernated Etcd.
+    /// Whether the operation replaces the present cluster by a new cluster. Such an operation wakes a hibernated Etcd.
     fn is_succession(&self) -> bool {
         false
     }
 
-    /// Checks that it is possible with so many pods. This is repeated for as long as it can be cancelled.
+    /// Checks that the operation is possible with `pods` pods. The check is repeated for as long as the operation can be cancelled.
     fn admit(&self, _etcd: &Etcd, _pods: u32) -> Result<(), Fault> {
         Ok(())
     }
 
-    /// Decides what is next. `earlier` are the operations that were requested before it.
+    /// Decides the next step. `earlier` are the operations that were requested before `operation`.
     fn next(&self, observed: &Observed, operation: &Operation, earlier: &[Operation]) -> Next;
 
-    /// Says why it can't be cancelled any more.
+    /// Says why the operation can't be cancelled any more.
     fn committed(&self, _operation: &Operation) -> Option<String> {
         None
     }
 
-    /// Whether the step that has committed it may turn out to have had no effect.
+    /// Whether the step that has committed the operation may turn out to have had no effect.
     fn awaits_effect(&self, _operation: &Operation) -> bool {
         false
     }
 
-    /// Whether that step has had none, so that it can be cancelled after all.
+    /// Whether the committing step has had no effect, so that the operation can be cancelled after all.
     fn has_had_no_effect(&self, _observed: &Observed, _operation: &Operation) -> bool {
         false
     }
 
-    /// Returns its failure at its deadline, given what it has waited for.
+    /// Returns the failure of an operation that has reached its deadline while it waited for `wait`.
     fn expired(&self, _observed: &Observed, wait: &str) -> Fault {
         Fault::new("ERR_DEADLINE_EXCEEDED", format!("no progress until its deadline: {wait}"))
     }
@@ -58,21 +58,21 @@ pub(super) trait Kind {
 
 /// What is next in an operation.
 pub(super) enum Next {
-    /// It has ended, with this result.
+    /// The operation has succeeded, with this message.
     Succeeded(String),
     Failed(Fault),
-    /// Nothing can be done now: what it waits for.
+    /// Nothing can be done now. The text says what the operation waits for.
     Waits(String),
-    /// The same for something that probably needs a person.
+    /// The operation waits for something that probably needs a person.
     Stalled(String),
     /// A member has a result, which is recorded before anything else is decided.
     Note(OperationResult),
-    /// It is in a stage that needs no grant, perhaps with a write that takes no voter away.
-    Enter(Entry, Option<Write>),
-    /// It stores a parameter for its later stages, before anything else is decided.
+    /// The operation enters a stage that needs no grant, perhaps with a write that takes no voter away.
+    Enter(StageEntry, Option<Write>),
+    /// The operation stores a parameter for later stages, before anything else is decided.
     Remember(&'static str, String),
-    /// It enters a stage if the gate grants this.
-    Propose(Entry, Proposal),
+    /// The operation enters a stage if the gate grants the proposal.
+    Propose(StageEntry, Proposal),
 }
 
 impl From<Progress> for Next {
@@ -84,27 +84,27 @@ impl From<Progress> for Next {
     }
 }
 
-/// The entry into a stage. Each has a deadline of its own.
+/// The entry into a stage. Each stage has its own deadline.
 #[derive(Debug)]
-pub(super) struct Entry {
+pub(super) struct StageEntry {
     pub(super) name: Stage,
-    /// The member that it is about.
+    /// The member that the stage is about.
     pub(super) member: Option<String>,
-    /// The id that it removes from the cluster.
+    /// The member id that the stage removes from the cluster.
     pub(super) removes: Option<MemberId>,
-    /// The UID of the claim that it deletes.
+    /// The UID of the PVC that the stage deletes.
     pub(super) deletes: Option<String>,
-    /// The cluster that it prepares.
+    /// The cluster that the stage prepares.
     pub(super) prepares: Option<ClusterId>,
-    /// How many members run for that.
+    /// How many members run during a succession.
     pub(super) replicas: Option<u32>,
-    /// How long it may take, if not as long as the operation may wait.
+    /// The stage's time limit, if it differs from the operation's timeout.
     pub(super) seconds: Option<u64>,
-    /// What happens in it.
+    /// What happens in the stage.
     pub(super) message: String,
 }
 
-impl Entry {
+impl StageEntry {
     pub(super) const fn new(name: Stage, member: Option<String>, message: String) -> Self {
         Self {
             name,
@@ -126,7 +126,7 @@ impl Entry {
 /// Why an operation comes to nothing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Fault {
-    /// For programs. Those that etcd-druid has are the same.
+    /// The error code, for programs. Where etcd-druid has a code for the same failure, the codes are equal.
     pub(crate) code: &'static str,
     pub(crate) message: String,
 }
@@ -136,20 +136,20 @@ impl Fault {
         Self { code, message: message.into() }
     }
 
-    /// Says with whom an Etcd shares its cluster, and what would happen to them.
+    /// Says with whom an Etcd shares its cluster, and what would happen to those members.
     pub(super) fn shared(etcd: &Etcd, others: &str, consequence: &str) -> Self {
         Self::new(SHARED, format!("{} shares its cluster with {others}, {consequence}", etcd.name))
     }
 }
 
-/// Checks what every kind needs, and what this one does.
-pub(super) fn admit(kind: &dyn Kind, etcd: &Etcd, pods: u32) -> Result<(), Fault> {
+/// Checks the preconditions of every operation, and then the preconditions of this kind.
+pub(super) fn admit(kind: &dyn OperationKind, etcd: &Etcd, pods: u32) -> Result<(), Fault> {
     check_running(kind, etcd, pods)?;
     kind.admit(etcd, pods)
 }
 
 /// Checks that an Etcd is meant to have running members.
-pub(super) fn check_running(kind: &dyn Kind, etcd: &Etcd, pods: u32) -> Result<(), Fault> {
+pub(super) fn check_running(kind: &dyn OperationKind, etcd: &Etcd, pods: u32) -> Result<(), Fault> {
     if etcd.is_terminating {
         return Err(Fault::new("ERR_GET_ETCD", format!("{} is being deleted", etcd.name)));
     }
@@ -181,7 +181,7 @@ pub(super) fn ordinal(etcd: &Etcd, pods: u32, member: &str) -> Result<u32, Fault
     Err(Fault::new(NO_MEMBER, format!("{member:?} is no member: {}", members.join(", "))))
 }
 
-/// Follows the task that members were given in a stage. Returns `None` if none is at it, and all results are recorded.
+/// Follows the task that members were given in a stage. Returns `None` if no member works on the task, and all results are recorded.
 pub(super) fn follow_task(
     observed: &Observed,
     operation: &Operation,
@@ -224,7 +224,7 @@ pub(super) fn available_pods(observed: &Observed) -> impl Iterator<Item = &Pod> 
     observed.pods.iter().filter(is_able).filter(|pod| !observed.is_to_leave(pod))
 }
 
-/// Whether no other member could give the data to a replaced one.
+/// Whether no other member could give the data to a replaced member.
 pub(super) const fn has_only_one_member(etcd: &Etcd, pods: u32) -> bool {
     pods == 1 && etcd.status.other_voters.is_empty()
 }
@@ -241,7 +241,7 @@ pub(super) fn why_no_voter(observed: &Observed, member: &str) -> String {
             command_to_replace(&observed.etcd, member),
             pod.waits_for().unwrap_or_default()
         ),
-        // The kubelet may not have noticed it yet.
+        // The kubelet may not have noticed the failing disk yet.
         Some(pod) if is_replaceable && pod.stamp.disk_fails && pod.role().is_none() => format!(
             "if the volume of {member} stays unusable, run {} ({})",
             command_to_replace(&observed.etcd, member),

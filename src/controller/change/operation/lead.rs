@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-use super::kind::{Entry, Fault, Kind, Next, end_with, follow_task, ordinal, why_no_voter};
+use super::kind::{Fault, Next, OperationKind, StageEntry, end_with, follow_task, ordinal, why_no_voter};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::Observed;
 use crate::controller::plan::{Cost, Priority, Proposal, Write};
@@ -12,15 +12,15 @@ use crate::member::{Action, Task};
 
 pub(super) const NAME: &str = "lead";
 
-/// Seconds in which an agent finds the request and carries it out, also if its container restarts.
-const TIME: u64 = 180;
+/// Time for an agent to find the request and carry it out, even if the agent's container restarts.
+const TIMEOUT_SECONDS: u64 = 180;
 
 #[derive(Debug, Deserialize)]
 pub(super) struct Lead {
     member: String,
 }
 
-impl Kind for Lead {
+impl OperationKind for Lead {
     fn describe(&self) -> String {
         format!("{} takes over leadership", self.member)
     }
@@ -42,8 +42,8 @@ impl Kind for Lead {
         };
 
         let stage =
-            Entry::new(Stage::Lead, Some(self.member.clone()), format!("{} is asked to lead", pod.name));
+            StageEntry::new(Stage::Lead, Some(self.member.clone()), format!("{} is asked to lead", pod.name));
         let task = Write::task(pod, occasion, Action::Task(Task::Lead));
-        Next::Propose(stage.within(TIME), Proposal::new(task, Cost::Voter, Priority::Operation))
+        Next::Propose(stage.within(TIMEOUT_SECONDS), Proposal::new(task, Cost::Voter, Priority::Operation))
     }
 }

@@ -1,16 +1,9 @@
 //! Operations: what is requested of a cluster once, by an `EtcdOpsTask`, an annotation, a schedule, an alarm or the spec.
 //!
-//! A kind of operation is one file and one row of [`KINDS`]. It decides what is next from what is observed, and from the record
-//! in `status.operations`, which is written before each step. So any controller can go on after a crash.
+//! Each kind of operation has one file and one row of [`KINDS`]. A kind decides the next step from the observed state, and from the
+//! record in `status.operations`, which is written before each step. So any controller can go on after a crash.
 //!
 //! The record is in the Etcd, so that one conditional write stores stage and deadline. A task's own status is a copy.
-//!
-//! | file | what is in it |
-//! |---|---|
-//! | `kind` | what a kind has to decide |
-//! | `sources` | which operations are requested now |
-//! | `records` | the records: admission, stages, deadlines, cancellation, history |
-//! | `succession` | the stages that `restore`, `recover` and `revert` share |
 
 mod authenticate;
 mod compact;
@@ -41,7 +34,7 @@ use crate::controller::observe::{Derived, Observed, replacement};
 use crate::controller::plan::{Plan, Progress};
 use crate::etcd::operation::{Stage, State};
 use crate::etcd::{Operation, OwnedStatus};
-use kind::Kind;
+use kind::OperationKind;
 
 pub(in crate::controller) use authenticate::{
     NAME as SYNC_AUTHENTICATION, authentication_revision, pending_authentication,
@@ -57,10 +50,10 @@ pub(crate) use sources::annotation_of;
 pub(in crate::controller) use sources::unusable_requests;
 
 /// Reads the parameters of a kind.
-type Read = fn(&Value) -> serde_json::Result<Box<dyn Kind>>;
+type ReadParameters = fn(&Value) -> serde_json::Result<Box<dyn OperationKind>>;
 
 /// Every kind of operation, by its name in `spec.config` of an `EtcdOpsTask`.
-const KINDS: &[(&str, Read)] = &[
+const KINDS: &[(&str, ReadParameters)] = &[
     (compact::NAME, read::<compact::Compact>),
     (defragment::NAME, read::<defragment::Defragment>),
     (discard::NAME, read::<discard::Discard>),
@@ -78,7 +71,9 @@ const KINDS: &[(&str, Read)] = &[
     (authenticate::NAME, read::<authenticate::SyncAuthentication>),
 ];
 
-fn read<K: Kind + DeserializeOwned + 'static>(parameters: &Value) -> serde_json::Result<Box<dyn Kind>> {
+fn read<K: OperationKind + DeserializeOwned + 'static>(
+    parameters: &Value,
+) -> serde_json::Result<Box<dyn OperationKind>> {
     Ok(Box::new(K::deserialize(parameters)?))
 }
 
@@ -87,10 +82,10 @@ pub fn operation_kinds() -> impl Iterator<Item = &'static str> {
     KINDS.iter().map(|(name, _)| *name)
 }
 
-/// An operation as it is requested.
+/// The request for an operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Request {
-    /// The name of its kind.
+    /// The name of the operation's kind.
     pub(crate) kind: String,
     pub(crate) parameters: Value,
 }
@@ -104,7 +99,7 @@ impl Request {
         Self::new(&operation.kind, serde_json::from_str(&operation.parameters).unwrap_or_default())
     }
 
-    fn read(&self) -> Result<Box<dyn Kind>, Fault> {
+    fn read(&self) -> Result<Box<dyn OperationKind>, Fault> {
         let unsupported = |why: String| Fault::new("ERR_UNSUPPORTED_TASK", why);
         let Some((name, read)) = KINDS.iter().find(|(name, _)| *name == self.kind) else {
             let known = operation_kinds().collect::<Vec<_>>().join(", ");
@@ -115,7 +110,7 @@ impl Request {
             .map_err(|error| unsupported(format!("spec.config.{name} can't be read: {error}")))
     }
 
-    /// Checks that it is possible for an Etcd, and returns what would happen.
+    /// Checks that the operation is possible for an Etcd, and returns what would happen.
     pub(crate) fn admit(&self, etcd: &Etcd) -> Result<String, Fault> {
         // During a scale-in, the members that have yet to leave keep their pods.
         let replicas = etcd.spec.replicas;
@@ -134,13 +129,15 @@ pub(super) fn shape(observed: &mut Derived) {
     let etcd = &observed.etcd;
     let succession = observed.succession();
     let moving = replacement::find_replacement(etcd)
-        .filter(|it| it.is_at(&[Stage::Spare, Stage::Remove, Stage::Join]));
+        .filter(|operation| operation.is_at(&[Stage::Spare, Stage::Remove, Stage::Join]));
     let has_spare = moving.is_some_and(|operation| replacement::needs_spare(etcd, operation));
     let spare = u32::from(has_spare && etcd.spec.replicas > 0 && !etcd.is_terminating);
     let members = succession::unstoppable_pods(observed).or_else(|| observed.held_pods());
     let members = members.unwrap_or(etcd.spec.replicas + spare);
-    let restores = succession
-        .is_some_and(|it| it.operation.kind == restore::NAME && it.operation.is_at(&[Stage::Prepare]));
+    let restores = succession.is_some_and(|succession| {
+        succession.operation.kind == restore::NAME && succession.operation.is_at(&[Stage::Prepare])
+    });
+
     observed.target.resize(members);
     observed.target.restores |= restores;
 }
@@ -152,7 +149,10 @@ pub(in crate::controller) fn is_maintenance(operation: &Operation) -> bool {
 
 pub(super) fn progress(plan: &Plan) -> Progress {
     let is_stalled = |operation: &Operation| plan.stalled_operations.contains(&operation.id);
-    let first = plan.status.active_operations().min_by_key(|it| (!is_stalled(it), !is_maintenance(it)));
+    let first = plan
+        .status
+        .active_operations()
+        .min_by_key(|operation| (!is_stalled(operation), !is_maintenance(operation)));
     let message = |operation: &Operation| format!("{}: {}", operation.title(), operation.message);
     match first {
         None => Progress::Done,
@@ -188,7 +188,10 @@ pub(super) fn rescue(observed: &Observed, plan: &Plan) -> Progress {
 
 /// Whether all members have deleted their data of a former cluster.
 pub(super) fn has_discarded(status: &OwnedStatus, cluster: &str) -> bool {
-    let mut done = status.operations.iter().filter(|it| it.kind == discard::NAME && it.is(State::Succeeded));
+    let mut done = status
+        .operations
+        .iter()
+        .filter(|operation| operation.kind == discard::NAME && operation.is(State::Succeeded));
     done.any(|operation| operation.parameter("cluster").as_deref() == Some(cluster))
 }
 

@@ -1,11 +1,11 @@
-//! The records of operations: their admission, stages, deadlines and cancellation, and how long they are kept.
+//! Keeps the records of operations: admission, stages, deadlines, cancellation and history.
 
 use jiff::{SignedDuration, Timestamp};
 
 use super::Request;
 use super::downgrade::snapshot_after_downgrade;
-use super::kind::{Entry, Fault, Kind, Next, admit, check_running};
-use super::sources::{Requested, is_withdrawn, requested};
+use super::kind::{Fault, Next, OperationKind, StageEntry, admit, check_running};
+use super::sources::{RequestedOperation, is_withdrawn, requested};
 use crate::controller::observe::succession::Succession;
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Draft, Write};
@@ -14,18 +14,18 @@ use crate::etcd::operation::{MESSAGE_MAX, Source, State};
 use crate::etcd::{Operation, OperationResult};
 use crate::text::{escaped, shortened};
 
-/// How long an operation may wait without progress, in seconds, unless its task says otherwise.
-const TIMEOUT: u32 = 3600;
-/// So many operations of one kind may be queued.
+/// How long an operation may wait without progress, unless the task sets a timeout.
+const DEFAULT_TIMEOUT_SECONDS: u32 = 3600;
+/// How many operations of one kind may be queued.
 const QUEUE_MAX: usize = 20;
-/// So many operations are admitted or rejected in one write of the status.
+/// How many operations are admitted or rejected in one write of the status.
 const BATCH_MAX: usize = 20;
-/// So many operations stay in the status after their end.
-const HISTORY: usize = 5;
+/// How many ended operations stay in the status.
+const ENDED_MAX: usize = 5;
 
-/// Advances the stored operations, and records new ones. Those do nothing before their record is read back.
+/// Advances the stored operations, and records new requests. A new operation does nothing before its record is read back.
 pub(in crate::controller::change) fn advance(observed: &Observed, draft: &mut Draft) {
-    // In the order of their admission.
+    // The records are in the order of admission.
     let mut records = Vec::new();
     for mut operation in std::mem::take(&mut draft.status.operations) {
         if operation.is_active() {
@@ -35,12 +35,13 @@ pub(in crate::controller::change) fn advance(observed: &Observed, draft: &mut Dr
     }
 
     let requested = requested(observed);
-    let new: Vec<&Requested> = requested.iter().filter(|new| is_new(new, &records)).take(BATCH_MAX).collect();
+    let new: Vec<&RequestedOperation> =
+        requested.iter().filter(|new| is_new(new, &records)).take(BATCH_MAX).collect();
     for new in new {
-        records.push(record(observed, new, &records));
+        records.push(create_record(observed, new, &records));
     }
 
-    forget(observed, &requested, &mut records);
+    forget_old_records(observed, &requested, &mut records);
     draft.status.operations = records;
     if !observed.etcd.is_terminating {
         draft.write(snapshot_after_downgrade(observed).map(Write::CreateOpsTask));
@@ -48,16 +49,15 @@ pub(in crate::controller::change) fn advance(observed: &Observed, draft: &mut Dr
 }
 
 /// Whether a request has no record yet. A schedule, an alarm or the spec asks for nothing more until its last operation has ended.
-fn is_new(new: &Requested, records: &[Operation]) -> bool {
+fn is_new(new: &RequestedOperation, records: &[Operation]) -> bool {
     let is_automatic = matches!(new.source, Source::Schedule | Source::Alarm | Source::Spec);
-    let covers = |known: &Operation| {
-        is_automatic && known.is_active() && known.is_from(new.source) && known.kind == new.request.kind
-    };
-    records.iter().all(|known| known.id != new.id && !covers(known))
+    let mut running = records.iter().filter(|known| known.is_active() && known.is_from(new.source));
+    let is_covered = is_automatic && running.any(|known| known.kind == new.request.kind);
+    !is_covered && records.iter().all(|known| known.id != new.id)
 }
 
 /// Creates the record of a request, which is queued or rejected.
-fn record(observed: &Observed, new: &Requested, records: &[Operation]) -> Operation {
+fn create_record(observed: &Observed, new: &RequestedOperation, records: &[Operation]) -> Operation {
     let mut operation = Operation {
         id: new.id.clone(),
         kind: new.request.kind.clone(),
@@ -66,8 +66,8 @@ fn record(observed: &Observed, new: &Requested, records: &[Operation]) -> Operat
         task: new.task.clone(),
         state: State::Pending.name().to_owned(),
         message: "is queued".to_owned(),
-        timeout_seconds: new.timeout_seconds.unwrap_or(TIMEOUT),
-        requested_at: time(new.time),
+        timeout_seconds: new.timeout_seconds.unwrap_or(DEFAULT_TIMEOUT_SECONDS),
+        requested_at: format_time(new.time),
         ..Operation::default()
     };
 
@@ -78,7 +78,7 @@ fn record(observed: &Observed, new: &Requested, records: &[Operation]) -> Operat
     operation
 }
 
-/// Checks that the controller would accept a request now: its admission, and then its first step.
+/// Checks that the controller would accept a request now: first the admission, and then the operation's first step.
 pub(in crate::controller) fn preflight(observed: &Observed, request: &Request) -> Result<(), Fault> {
     check_admission(observed, request)?;
     if observed.succession().is_some_and(Succession::is_stopped) {
@@ -107,8 +107,8 @@ fn check_admission(observed: &Observed, request: &Request) -> Result<(), Fault> 
     Ok(())
 }
 
-/// Checks that a request is possible, and that its queue has room.
-fn check_request(observed: &Observed, new: &Requested, records: &[Operation]) -> Result<(), Fault> {
+/// Checks that a request is possible, and that the queue of its kind has room.
+fn check_request(observed: &Observed, new: &RequestedOperation, records: &[Operation]) -> Result<(), Fault> {
     check_admission(observed, &new.request)?;
     let queued = records.iter().filter(|other| other.is_active() && other.kind == new.request.kind).count();
     if new.source == Source::Task && queued >= QUEUE_MAX {
@@ -124,6 +124,7 @@ fn advance_one(observed: &Observed, draft: &mut Draft, operation: &mut Operation
         Ok(kind) => kind,
         Err(fault) => return operation.fail(State::Failed, &fault, now),
     };
+
     let stops = |other: &Succession<'_>| other.is_stopped() && other.operation.id != operation.id;
     if let Some(other) = observed.succession().filter(stops).map(|other| other.operation.title()) {
         if operation.is(State::InProgress) {
@@ -159,7 +160,7 @@ fn advance_one(observed: &Observed, draft: &mut Draft, operation: &mut Operation
     let is_late = !has_moved_on && deadline.is_none_or(|time| now >= time);
 
     if let Some((state, fault)) = reason_to_stop(&*kind, observed, operation) {
-        // A member that is at work counts as absent only while its request stands.
+        // A member that is at work counts as absent only while the member's request stands.
         if is_late || kind.is_succession() || !is_at_work(observed, operation) {
             return operation.fail(state, &fault, now);
         }
@@ -187,24 +188,33 @@ fn advance_one(observed: &Observed, draft: &mut Draft, operation: &mut Operation
     }
 }
 
-/// Drops old records. One stays while its request does, which would otherwise count as new.
-fn forget(observed: &Observed, requested: &[Requested], records: &mut Vec<Operation>) {
+/// Drops the records of old operations. A record stays as long as its request, which would otherwise count as new.
+fn forget_old_records(observed: &Observed, requested: &[RequestedOperation], records: &mut Vec<Operation>) {
     let mut ended: Vec<&Operation> = records.iter().filter(|operation| !operation.is_active()).collect();
     ended.sort_by_key(|operation| &operation.ended_at);
-    let is_needed = |operation: &&Operation| {
-        let may_have_task = operation.is_from(Source::Task) && observed.requests().is_none();
-        may_have_task
-            || requested.iter().any(|requested| requested.id == operation.id)
-            || observed.pods.iter().any(|pod| holds_request_of(pod, operation))
-    };
 
-    let old = ended.into_iter().rev().skip(HISTORY).filter(|operation| !is_needed(operation));
+    let old = ended
+        .into_iter()
+        .rev()
+        .skip(ENDED_MAX)
+        .filter(|operation| !is_record_needed(observed, requested, operation));
     let old: Vec<String> = old.map(|operation| operation.id.clone()).collect();
     records.retain(|operation| !old.contains(&operation.id));
 }
 
+fn is_record_needed(observed: &Observed, requested: &[RequestedOperation], operation: &Operation) -> bool {
+    let may_have_task = operation.is_from(Source::Task) && observed.requests().is_none();
+    may_have_task
+        || requested.iter().any(|requested| requested.id == operation.id)
+        || observed.pods.iter().any(|pod| holds_request_of(pod, operation))
+}
+
 /// Returns how an operation ends that must not go on.
-fn reason_to_stop(kind: &dyn Kind, observed: &Observed, operation: &Operation) -> Option<(State, Fault)> {
+fn reason_to_stop(
+    kind: &dyn OperationKind,
+    observed: &Observed,
+    operation: &Operation,
+) -> Option<(State, Fault)> {
     let is_cancelled_in_time = is_withdrawn(observed, operation)
         && kind.awaits_effect(operation)
         && kind.has_had_no_effect(observed, operation);
@@ -231,7 +241,7 @@ fn holds_request_of(pod: &Pod, operation: &Operation) -> bool {
     occasions.any(|occasion| operation.has_requested(occasion))
 }
 
-fn time(moment: Timestamp) -> String {
+fn format_time(moment: Timestamp) -> String {
     format!("{moment:.0}")
 }
 
@@ -241,16 +251,16 @@ impl Operation {
         let seconds =
             i32::try_from(seconds.unwrap_or_else(|| self.timeout_seconds.into())).unwrap_or(i32::MAX);
         let deadline = now.checked_add(SignedDuration::from_secs(seconds.into())).unwrap_or(Timestamp::MAX);
-        self.deadline = Some(time(deadline));
+        self.deadline = Some(format_time(deadline));
     }
 
-    fn enter(&mut self, stage: &Entry, now: Timestamp) {
+    fn enter(&mut self, stage: &StageEntry, now: Timestamp) {
         if self.stage() != Some(stage.name) || self.member != stage.member {
             self.renew(now, stage.seconds);
         }
 
         State::InProgress.name().clone_into(&mut self.state);
-        self.started_at.get_or_insert_with(|| time(now));
+        self.started_at.get_or_insert_with(|| format_time(now));
         self.stage = Some(stage.name.to_string());
         self.member.clone_from(&stage.member);
 
@@ -277,7 +287,7 @@ impl Operation {
 
     fn end(&mut self, state: State, message: &str, now: Timestamp) {
         state.name().clone_into(&mut self.state);
-        self.ended_at = Some(time(now));
+        self.ended_at = Some(format_time(now));
         self.deadline = None;
         self.member = None;
         self.say(message);

@@ -3,7 +3,7 @@
 use serde::Deserialize;
 
 use super::kind::{Fault, NOT_READY};
-use super::succession::{Origin, Successor};
+use super::succession::{DataOrigin, Successor};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::Observed;
 use crate::controller::observe::membership::has_quorum;
@@ -16,7 +16,7 @@ pub(super) struct Recover {
     member: Option<String>,
 }
 
-fn quorate(etcd: &Etcd) -> Fault {
+fn quorate_fault(etcd: &Etcd) -> Fault {
     let message = format!("{} has a quorum, so that lost members join again by themselves", etcd.name);
     Fault::new("ERR_QUORATE", message)
 }
@@ -38,13 +38,13 @@ impl Successor for Recover {
             );
             return Err(Fault::new(NOT_READY, message));
         }
-        if etcd.status.is_true("Ready") { Err(quorate(etcd)) } else { Ok(()) }
+        if etcd.status.is_true("Ready") { Err(quorate_fault(etcd)) } else { Ok(()) }
     }
 
-    fn origin(&self, observed: &Observed, present: ClusterId) -> Result<Origin, Fault> {
+    fn origin(&self, observed: &Observed, present: ClusterId) -> Result<DataOrigin, Fault> {
         if has_quorum(observed) {
-            return Err(quorate(&observed.etcd));
+            return Err(quorate_fault(&observed.etcd));
         }
-        Ok(Origin::Volumes { cluster: present, needed: 1 })
+        Ok(DataOrigin::Volumes { cluster: present, needed: 1 })
     }
 }

@@ -17,7 +17,7 @@ pub(in crate::controller) enum Remedy<'a> {
 }
 
 impl Remedy<'_> {
-    /// Returns the command, or why the controller would refuse it now.
+    /// Returns the command, or why the controller would reject the operation now.
     pub(in crate::controller) fn command(self, observed: &Observed) -> Result<String, Fault> {
         let request = match self {
             Self::Restore => Request::new(restore::NAME, json!({"moment": "latest"})),

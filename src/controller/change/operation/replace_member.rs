@@ -3,15 +3,15 @@
 //! | stage | what happens |
 //! |---|---|
 //! | `Compare` | after the alarm `CORRUPT`: the other voters must have the same keys, or the wrong member was named |
-//! | `Remove` | it leaves, and sets its data aside. For a new volume, it keeps the data, and another member removes it if it is down |
-//! | `ClearAlarm` | `CORRUPT` is cleared, since no member joins while it is raised |
-//! | `Join` | its agent joins again. For a new volume, its claim is deleted first: by a person, or with `deleteVolume` |
+//! | `Remove` | the member leaves, and sets its data aside. For a new volume, the data stays, and another member removes a member that is down |
+//! | `ClearAlarm` | `CORRUPT` is cleared, since no member joins while the alarm is raised |
+//! | `Join` | the member joins again. For a new volume, the PVC is deleted first: by a person, or with `deleteVolume` |
 
 use jiff::SignedDuration;
 use serde::Deserialize;
 
 use super::kind::{
-    Entry, Fault, Kind, NO_MEMBER, NOT_READY, Next, available_pods, end_with, follow_task,
+    Fault, NO_MEMBER, NOT_READY, Next, OperationKind, StageEntry, available_pods, end_with, follow_task,
     has_only_one_member, ordinal, why_no_voter,
 };
 use crate::controller::change::tls::failed_handshake;
@@ -27,8 +27,8 @@ use crate::member::{Action, EvictionRequest, MemberId, RemovalRequest};
 pub(super) const NAME: &str = "replaceMember";
 
 /// Seconds in which the voters hash their databases.
-const COMPARE_TIME: u64 = 900;
-/// An agent that can carry out a removal has done so by then, including the time for its clients.
+const COMPARE_SECONDS: u64 = 900;
+/// How long an agent needs at most for a removal, including the time for its clients to move.
 const REMOVED_WITHIN: SignedDuration = SignedDuration::from_mins(2);
 
 #[derive(Debug, Deserialize)]
@@ -41,7 +41,7 @@ pub(super) struct ReplaceMember {
     delete_volume: bool,
 }
 
-impl Kind for ReplaceMember {
+impl OperationKind for ReplaceMember {
     fn describe(&self) -> String {
         let member = &self.member;
         if self.delete_volume {
@@ -106,7 +106,7 @@ impl Kind for ReplaceMember {
             return self.begin(observed, operation, ordinal);
         };
         if operation.stage() == Some(Stage::Remove) && !is_removed(observed, ordinal, former) {
-            // A member that crashes just after its removal can't say so. Only the others' lists can.
+            // A member that crashes just after its removal can't report the removal. Only the other members' lists show it.
             if let Some(pod) = observed.pod(ordinal)
                 && pod.is_unresponsive()
                 && !pod.stamp.disk_fails
@@ -140,13 +140,13 @@ impl ReplaceMember {
             return Next::Waits(why_no_voter(observed, &self.member));
         };
 
-        // An earlier operation has removed it.
+        // An earlier operation has removed the member.
         if self.delete_volume
             && observed.is_evicted(id)
             && let Some(pod) = observed.pod(ordinal)
             && observed.is_broken(pod)
         {
-            let mut stage = Entry::new(
+            let mut stage = StageEntry::new(
                 Stage::Remove,
                 Some(self.member.clone()),
                 format!("{} is out of the cluster", self.member),
@@ -162,7 +162,7 @@ impl ReplaceMember {
         self.remove(observed, ordinal, id)
     }
 
-    /// Gives a new volume to a member that the cluster doesn't have: after a recovery, its pod waits for the lost one.
+    /// Gives a new volume to a member that the cluster doesn't list. After a recovery, such a member's pod waits for the lost volume.
     fn replace_unlisted(&self, observed: &Observed, operation: &Operation, ordinal: u32) -> Option<Next> {
         if operation.is_at(&[Stage::Join]) {
             return Some(self.join(observed, operation, ordinal, None));
@@ -176,8 +176,8 @@ impl ReplaceMember {
         }
 
         let message = format!("{} isn't in the cluster", self.member);
-        let stage = Entry::new(Stage::Join, Some(self.member.clone()), message);
-        Some(Next::Enter(Entry { deletes: pod.claim_uid().cloned(), ..stage }, None))
+        let stage = StageEntry::new(Stage::Join, Some(self.member.clone()), message);
+        Some(Next::Enter(StageEntry { deletes: pod.claim_uid().cloned(), ..stage }, None))
     }
 
     /// Returns what has to happen before the member is removed.
@@ -203,7 +203,7 @@ impl ReplaceMember {
             return Some(next);
         }
 
-        // The others can't defragment while a voter is down for good.
+        // The other members can't defragment while a voter is down for good.
         let is_down =
             observed.pod_of(&self.member).is_some_and(|pod| observed.is_stranded(pod) || pod.runs_no_etcd());
         if observed.has_alarm(NOSPACE) && !is_down {
@@ -213,7 +213,7 @@ impl ReplaceMember {
         None
     }
 
-    /// Has another member compare the voters, if the alarm is raised. Returns `None` once they agree.
+    /// Asks another member to compare the voters, if `CORRUPT` is raised. Returns `None` once the voters agree.
     fn compare(
         &self,
         observed: &Observed,
@@ -232,13 +232,14 @@ impl ReplaceMember {
         if !observed.has_alarm(CORRUPT) {
             return None;
         }
-        let Some(pod) = self.helper(observed) else { return Some(self.no_helper()) };
+        let Some(pod) = self.find_helper(observed) else { return Some(self.wait_for_helper()) };
 
-        // The member that has left waits for this.
+        // The member that has left can't join again until the alarm is cleared.
         let priority = if stage == Stage::ClearAlarm { Priority::Remedy } else { Priority::Operation };
         let cost = if stage == Stage::ClearAlarm { Cost::Nothing } else { Cost::Turn };
         let message = format!("{} compares the keys of the other voters", pod.name);
-        let stage = Entry::new(stage, Some(observed.etcd.member(pod.ordinal)), message).within(COMPARE_TIME);
+        let stage =
+            StageEntry::new(stage, Some(observed.etcd.member(pod.ordinal)), message).within(COMPARE_SECONDS);
         Some(Next::Propose(stage, Proposal::new(Write::task(pod, occasion, action), cost, priority)))
     }
 
@@ -259,12 +260,7 @@ impl ReplaceMember {
             return Next::Failed(Fault::new(NOT_READY, message));
         }
 
-        let is_asked = |pod: &&Pod| {
-            let is_leaving = pod.removal_requested == Some(id) && !pod.is_unresponsive();
-            is_leaving || pod.eviction_requested == Some(id)
-        };
-
-        if let Some(asked) = observed.pods.iter().find(is_asked) {
+        if let Some(asked) = observed.pods.iter().find(|pod| is_asked_to_remove(pod, id)) {
             let eviction = asked.report().and_then(|report| report.eviction.as_ref()?.waiting.clone());
             let wait = eviction.or_else(|| asked.waits_for());
             return Next::Waits(wait.unwrap_or_else(|| format!("{name} is being removed from the cluster")));
@@ -276,8 +272,8 @@ impl ReplaceMember {
         }
 
         let write = if gets_volume {
-            let Some(remover) = self.remover(observed, ordinal) else { return self.no_helper() };
-            let Some(config) = observed.config() else { return self.no_helper() };
+            let Some(remover) = self.choose_remover(observed, ordinal) else { return self.wait_for_helper() };
+            let Some(config) = observed.config() else { return self.wait_for_helper() };
             let request =
                 EvictionRequest { member: id, name: name.clone(), peer_urls: config.peer_urls(ordinal) };
             Write::RequestEviction(remover.into(), request)
@@ -290,7 +286,7 @@ impl ReplaceMember {
         };
 
         let message = format!("{name} is being removed from the cluster");
-        let mut stage = Entry::new(Stage::Remove, Some(name.clone()), message);
+        let mut stage = StageEntry::new(Stage::Remove, Some(name.clone()), message);
         stage.removes = Some(id);
         if self.delete_volume {
             let Some(claim) = observed.claims.get(&observed.etcd.pod_name(ordinal)) else {
@@ -310,14 +306,14 @@ impl ReplaceMember {
         Next::Propose(stage, proposal)
     }
 
-    /// Chooses the pod that removes the member. `None` unless another member could.
-    fn remover<'a>(&self, observed: &'a Observed, ordinal: u32) -> Option<&'a Pod> {
-        let helper = self.helper(observed)?;
+    /// Chooses the pod that removes the member. Returns `None` unless another member could do the removal.
+    fn choose_remover<'a>(&self, observed: &'a Observed, ordinal: u32) -> Option<&'a Pod> {
+        let helper = self.find_helper(observed)?;
         if observed.has_alarm(CORRUPT) {
             return Some(helper);
         }
 
-        // Only the member itself can send its clients to the others first.
+        // Only the member itself can send its clients to the other members first.
         let itself = available_pods(observed).find(|pod| pod.ordinal == ordinal && pod.open_task().is_none());
         Some(itself.unwrap_or(helper))
     }
@@ -339,7 +335,7 @@ impl ReplaceMember {
             return Next::Succeeded(format!("{name} votes again, as member {id}"));
         }
 
-        let stage = |message| Entry::new(Stage::Join, Some(name.clone()), message);
+        let stage = |message| StageEntry::new(Stage::Join, Some(name.clone()), message);
         let Some(pod) = pod else { return Next::Enter(stage(format!("{name} joins again")), None) };
         if self.delete_volume {
             let has_new_member = id.is_some() && id != former;
@@ -357,7 +353,7 @@ impl ReplaceMember {
             return Next::Enter(stage(message), None);
         }
 
-        // A pod that can't start reports nothing. Its volume is of no use unless a new member was seen on it.
+        // A pod that can't start reports nothing. The pod's volume is of no use unless a new member was seen on that volume.
         let is_stuck = pod.trouble.is_some() && observed.member_id(ordinal) == former;
         if self.new_volume && (id == former || is_stuck) {
             let command = command_to_delete(&observed.etcd, &pod.name, pod.placement);
@@ -365,7 +361,7 @@ impl ReplaceMember {
             return Next::Enter(stage(message), None);
         }
 
-        // Its pod was replaced before it could note that it has left, and takes the removal for a person's.
+        // The pod was replaced before the agent could record the departure. The new agent assumes that a person has removed the member.
         if let Some(former) = former
             && id == Some(former)
             && !pod.has_left()
@@ -382,18 +378,23 @@ impl ReplaceMember {
     }
 
     /// Returns another member that can act for the cluster.
-    fn helper<'a>(&self, observed: &'a Observed) -> Option<&'a Pod> {
+    fn find_helper<'a>(&self, observed: &'a Observed) -> Option<&'a Pod> {
         let is_free = |pod: &&Pod| pod.open_task().is_none();
         available_pods(observed).filter(is_free).find(|pod| observed.etcd.member(pod.ordinal) != self.member)
     }
 
-    fn no_helper(&self) -> Next {
+    fn wait_for_helper(&self) -> Next {
         Next::Waits(format!("no other member of this Etcd than {} has a quorum and is free", self.member))
     }
 }
 
-/// Whether the cluster is known to have no member with this id any more. Only its own list counts: that of another member may
-/// be older than its join.
+fn is_asked_to_remove(pod: &Pod, id: MemberId) -> bool {
+    let is_leaving = pod.removal_requested == Some(id) && !pod.is_unresponsive();
+    is_leaving || pod.eviction_requested == Some(id)
+}
+
+/// Whether the cluster is known to have no member with this id any more. Only the member's own list counts: another member's list
+/// may be older than the member's join.
 pub(super) fn is_removed(observed: &Observed, ordinal: u32, id: MemberId) -> bool {
     if observed.is_evicted(id) {
         return true;
@@ -405,7 +406,7 @@ pub(super) fn is_removed(observed: &Observed, ordinal: u32, id: MemberId) -> boo
     is_unlisted || has_left
 }
 
-/// Keeps a working member's pod while the TLS settings that its successor would get fail for another member.
+/// Keeps a working member's pod while the TLS settings of the next pod fail for another member.
 pub(super) fn await_handshake(observed: &Observed, pod: &Pod) -> Option<Next> {
     if !pod.is_ready {
         return None;

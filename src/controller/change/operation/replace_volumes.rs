@@ -4,15 +4,15 @@
 //!
 //! | stage | what happens |
 //! |---|---|
-//! | `Renew` | the StatefulSet gets the template for the new claims |
-//! | `Spare` | a further member joins, or the next one to move is chosen |
-//! | `Remove`, `Join` | that member is removed, its claim is deleted, and it joins on a new one |
-//! | `Retire` | the further member leaves, and its claim is deleted |
+//! | `Renew` | the StatefulSet gets the template for the new PVCs |
+//! | `Spare` | a spare member joins, or the next member to move is chosen |
+//! | `Remove`, `Join` | the chosen member is removed, its PVC is deleted, and the member joins on a new PVC |
+//! | `Retire` | the spare member leaves, and its PVC is deleted |
 
 use jiff::SignedDuration;
 use serde::Deserialize;
 
-use super::kind::{Entry, Fault, Kind, NOT_READY, Next, why_no_voter};
+use super::kind::{Fault, NOT_READY, Next, OperationKind, StageEntry, why_no_voter};
 use super::replace_member::{ReplaceMember, await_handshake, is_removed};
 use crate::controller::change::objects::renewed_set;
 use crate::controller::etcd::Etcd;
@@ -29,13 +29,13 @@ pub(super) const NAME: &str = REPLACE_VOLUMES;
 
 /// How long a storage class may take to provide the spare member's volume.
 const PROVIDED_WITHIN: SignedDuration = SignedDuration::from_mins(10);
-/// Seconds in which a member that was removed has to be back. The spare one stays meanwhile.
-const BACK_WITHIN: u64 = 24 * 3600;
+/// How long a removed member has to join again. The spare member stays meanwhile.
+const REJOIN_SECONDS: u64 = 24 * 3600;
 
 #[derive(Debug, Deserialize)]
 pub(super) struct ReplaceVolumes {}
 
-impl Kind for ReplaceVolumes {
+impl OperationKind for ReplaceVolumes {
     fn describe(&self) -> String {
         "a spare member joins, each member moves to a new volume and its former PVC is deleted, and the spare one leaves".to_owned()
     }
@@ -56,7 +56,7 @@ impl Kind for ReplaceVolumes {
 
         let stage = operation.stage().unwrap_or(Stage::Renew);
         if stage == Stage::Retire {
-            return retire(observed, operation);
+            return retire_spare(observed, operation);
         }
         if stage == Stage::Renew
             && let Some(wait) = why_not_yet(observed)
@@ -64,8 +64,8 @@ impl Kind for ReplaceVolumes {
             return Next::Waits(wait);
         }
 
-        let stay = |message| Entry::new(stage, operation.member.clone(), message);
-        if let Some(next) = renew(observed, stay).or_else(|| delete_unused(observed, stay)) {
+        let stay = |message| StageEntry::new(stage, operation.member.clone(), message);
+        if let Some(next) = renew_stateful_set(observed, stay).or_else(|| delete_unused(observed, stay)) {
             return next;
         }
         if stage == Stage::Renew && !observed.wants_other_volumes() {
@@ -78,7 +78,7 @@ impl Kind for ReplaceVolumes {
 #[derive(Debug, Deserialize)]
 pub(super) struct RescueVolumes {}
 
-impl Kind for RescueVolumes {
+impl OperationKind for RescueVolumes {
     fn describe(&self) -> String {
         "each member whose PVC is deleted leaves the cluster, and joins again on a new volume. With fewer than three members, a \
          spare one joins first, and leaves afterwards"
@@ -94,7 +94,7 @@ impl Kind for RescueVolumes {
             return wait;
         }
         match operation.stage() {
-            Some(Stage::Retire) => retire(observed, operation),
+            Some(Stage::Retire) => retire_spare(observed, operation),
             None if let Some(next) = before_rescue(observed) => next,
             _ => move_members(observed, operation, |pod| {
                 observed.on_deleted_claims().any(|other| other.ordinal == pod.ordinal)
@@ -129,7 +129,7 @@ fn committed(operation: &Operation) -> Option<String> {
     is_moving.then(|| "a member is being moved, and has to join again".to_owned())
 }
 
-fn result(operation: &Operation) -> String {
+fn describe_success(operation: &Operation) -> String {
     let who = if operation.kind == NAME { "all members" } else { "the members whose PVCs were deleted" };
     format!("{who} have moved to new volumes")
 }
@@ -139,12 +139,12 @@ fn await_earlier(earlier: &[Operation]) -> Option<Next> {
     Some(Next::Waits(format!("{} is carried out first", first.title())))
 }
 
-/// Moves one of the selected members after the other.
+/// Moves the selected members, one after the other.
 fn move_members(observed: &Observed, operation: &Operation, is_selected: impl Fn(&Pod) -> bool) -> Next {
     match operation.stage().filter(|stage| *stage != Stage::Renew) {
-        Some(Stage::Spare) => choose(observed, operation, is_selected),
+        Some(Stage::Spare) => choose_next_member(observed, operation, is_selected),
         Some(stage) if let Some(next) = move_member(observed, operation, stage) => next,
-        _ => Next::Enter(Entry::new(Stage::Spare, None, "the next member is chosen".to_owned()), None),
+        _ => Next::Enter(StageEntry::new(Stage::Spare, None, "the next member is chosen".to_owned()), None),
     }
 }
 
@@ -161,8 +161,8 @@ fn why_incomplete(observed: &Observed) -> Option<String> {
     is_incomplete.then(|| "the cluster isn't complete yet".to_owned())
 }
 
-/// Gives the StatefulSet the template for the new claims, which Kubernetes doesn't let change.
-fn renew(observed: &Observed, stay: impl Fn(String) -> Entry) -> Option<Next> {
+/// Recreates the StatefulSet with the template for the new PVCs, since Kubernetes doesn't let that template change.
+fn renew_stateful_set(observed: &Observed, stay: impl Fn(String) -> StageEntry) -> Option<Next> {
     let Some(set) = observed.stateful_set().filter(|set| !set.is_terminating) else {
         return Some(Next::Waits("the StatefulSet is being renewed".to_owned()));
     };
@@ -179,8 +179,8 @@ fn renew(observed: &Observed, stay: impl Fn(String) -> Entry) -> Option<Next> {
     })
 }
 
-/// Deletes a claim that has never got a volume, and doesn't fit any more.
-fn delete_unused(observed: &Observed, stay: impl Fn(String) -> Entry) -> Option<Next> {
+/// Deletes a PVC that has never got a volume, and doesn't fit the spec any more.
+fn delete_unused(observed: &Observed, stay: impl Fn(String) -> StageEntry) -> Option<Next> {
     observed.pods.iter().filter(|pod| !pod.is_running).find_map(|pod| {
         let claim = observed.claim_to_replace(&pod.name).filter(|claim| claim.capacity.is_none())?;
         let write = Some(Write::DeleteClaim { claim: claim.into(), pod: Some(pod.into()), by_force: false });
@@ -188,7 +188,7 @@ fn delete_unused(observed: &Observed, stay: impl Fn(String) -> Entry) -> Option<
     })
 }
 
-/// Returns the spare member's pod once it votes, and until then what it waits for.
+/// Returns the spare member's pod once the member votes. Until then, the error says what the member waits for.
 #[allow(clippy::result_large_err, reason = "an `Err` is the decision that comes first")]
 fn await_spare(observed: &Observed) -> Result<&Pod, Next> {
     let last = observed.target.members.saturating_sub(1);
@@ -209,15 +209,19 @@ fn await_spare(observed: &Observed) -> Result<&Pod, Next> {
         if observed.now.duration_since(since) >= PROVIDED_WITHIN {
             return Err(Next::Failed(Fault::new("ERR_NO_VOLUME", why)));
         }
-        return Err(Next::Enter(Entry::new(Stage::Spare, Some(spare), why), None));
+        return Err(Next::Enter(StageEntry::new(Stage::Spare, Some(spare), why), None));
     }
 
     let message = format!("the spare member joins: {why}");
-    Err(Next::Enter(Entry::new(Stage::Spare, Some(spare), message), None))
+    Err(Next::Enter(StageEntry::new(Stage::Spare, Some(spare), message), None))
 }
 
-/// Proposes to remove the next member: one that is down first, then the spare one, and the leader last.
-fn choose(observed: &Observed, operation: &Operation, is_selected: impl Fn(&Pod) -> bool) -> Next {
+/// Proposes to remove the next member: a member that is down first, then the spare member, and the leader last.
+fn choose_next_member(
+    observed: &Observed,
+    operation: &Operation,
+    is_selected: impl Fn(&Pod) -> bool,
+) -> Next {
     let spare = if needs_spare(&observed.etcd, operation) {
         match await_spare(observed) {
             Ok(spare) => Some(spare),
@@ -235,11 +239,11 @@ fn choose(observed: &Observed, operation: &Operation, is_selected: impl Fn(&Pod)
         if let Some(ordinal) = (0..observed.target.members).find(lacks_claim) {
             return Next::Waits(why_no_voter(observed, &observed.etcd.member(ordinal)));
         }
-        let Some(spare) = spare else { return Next::Succeeded(result(operation)) };
+        let Some(spare) = spare else { return Next::Succeeded(describe_success(operation)) };
 
         let member = Some(observed.etcd.member(spare.ordinal));
-        let stage = Entry::new(Stage::Retire, member, "the spare member leaves".to_owned());
-        return Next::Enter(Entry { deletes: spare.claim_uid().cloned(), ..stage }, None);
+        let stage = StageEntry::new(Stage::Retire, member, "the spare member leaves".to_owned());
+        return Next::Enter(StageEntry { deletes: spare.claim_uid().cloned(), ..stage }, None);
     };
     if let Some(alarm) = [CORRUPT, NOSPACE].into_iter().find(|alarm| observed.has_alarm(alarm)) {
         return Next::Waits(format!(
@@ -258,17 +262,17 @@ fn choose(observed: &Observed, operation: &Operation, is_selected: impl Fn(&Pod)
 
 fn remove(observed: &Observed, ordinal: u32, id: MemberId, deletes: Option<String>) -> Next {
     match ReplaceMember::with_new_volume(observed.etcd.member(ordinal)).remove(observed, ordinal, id) {
-        Next::Propose(stage, proposal) => Next::Propose(Entry { deletes, ..stage }, proposal),
+        Next::Propose(stage, proposal) => Next::Propose(StageEntry { deletes, ..stage }, proposal),
         next => next,
     }
 }
 
-/// Goes on with the member that is being moved. Returns `None` once it is back, or isn't wanted any more.
+/// Goes on with the member that is being moved. Returns `None` once the member is back, or isn't wanted any more.
 fn move_member(observed: &Observed, operation: &Operation, stage: Stage) -> Option<Next> {
     let member = operation.member.as_ref()?;
     let former = operation.member_id.as_ref()?.parse().ok()?;
     let ordinal = observed.etcd.ordinal(member).filter(|ordinal| *ordinal < observed.target.members)?;
-    let joins = |message| Entry::new(Stage::Join, Some(member.clone()), message).within(BACK_WITHIN);
+    let joins = |message| StageEntry::new(Stage::Join, Some(member.clone()), message).within(REJOIN_SECONDS);
 
     if stage == Stage::Remove {
         return Some(if is_removed(observed, ordinal, former) {
@@ -281,7 +285,7 @@ fn move_member(observed: &Observed, operation: &Operation, stage: Stage) -> Opti
     let pod = observed.pod(ordinal);
     let is_another = |pod: &Pod| pod.report().and_then(|report| report.id).is_some_and(|id| id != former);
 
-    // Only this claim is known to hold nothing that the cluster needs.
+    // Only the recorded PVC is known to hold nothing that the cluster needs.
     let is_former = |pod: &&Pod| pod.claim_uid() == operation.claim_uid.as_ref() && !is_another(pod);
     if let Some(pod) = pod.filter(is_former)
         && let Some(claim) = &pod.claim
@@ -292,7 +296,7 @@ fn move_member(observed: &Observed, operation: &Operation, stage: Stage) -> Opti
         return Some(Next::Enter(joins(message), write));
     }
 
-    // Its PVC is gone already, or another one has the name. The next pod gets a lasting volume.
+    // The pod's PVC is gone already, or another PVC has the name. The next pod gets a lasting volume.
     if let Some(pod) = pod
         && pod.claim.is_none()
         && pod.has_deleted_claim()
@@ -313,8 +317,8 @@ fn move_member(observed: &Observed, operation: &Operation, stage: Stage) -> Opti
     Some(Next::Enter(joins(message), None))
 }
 
-fn retire(observed: &Observed, operation: &Operation) -> Next {
-    let done = || Next::Succeeded(result(operation));
+fn retire_spare(observed: &Observed, operation: &Operation) -> Next {
+    let done = || Next::Succeeded(describe_success(operation));
     let ordinal = operation.member.as_ref().and_then(|member| observed.etcd.ordinal(member));
     let Some(ordinal) = ordinal.filter(|ordinal| *ordinal >= observed.target.members) else { return done() };
     if ordinal < observed.target.pods || observed.pod(ordinal).is_some() {
@@ -326,6 +330,6 @@ fn retire(observed: &Observed, operation: &Operation) -> Next {
     }
 
     let message = "the spare member's PVC is deleted".to_owned();
-    let stage = Entry::new(Stage::Retire, operation.member.clone(), message);
+    let stage = StageEntry::new(Stage::Retire, operation.member.clone(), message);
     Next::Enter(stage, Some(Write::DeleteClaim { claim: claim.into(), pod: None, by_force: false }))
 }

@@ -3,7 +3,7 @@
 use jiff::{SignedDuration, Timestamp};
 use serde::Deserialize;
 
-use super::kind::{Entry, Kind, Next, why_no_voter};
+use super::kind::{Next, OperationKind, StageEntry, why_no_voter};
 use crate::controller::change::restart::{check_replaceable, next_pod, propose};
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Priority, Write};
@@ -15,21 +15,18 @@ pub(super) const NAME: &str = "restart";
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Restart {
-    /// The time in an annotation. A task is about the pods that existed when it was created.
+    /// The time in the annotation. Without this time, the pods restart that existed when the task was created.
     created_before: Option<String>,
 }
 
-impl Kind for Restart {
+impl OperationKind for Restart {
     fn describe(&self) -> String {
         "the members restart one after the other, the leader last".to_owned()
     }
 
     fn next(&self, observed: &Observed, operation: &Operation, _: &[Operation]) -> Next {
         let since = self.since(operation);
-        let is_old = |pod: &Pod| {
-            let Some(since) = since else { return false };
-            pod.created.is_some_and(|created| created < since)
-        };
+        let is_old = |pod: &Pod| since.is_some_and(|since| was_created_before(pod, since));
         let is_back = |member: &str| observed.pod_of(member).is_some_and(|pod| !is_old(pod) && pod.is_ready);
         if let Some(member) = operation.member.clone().filter(|member| is_back(member)) {
             let stage = Stage::Restart.to_string();
@@ -53,7 +50,7 @@ impl Kind for Restart {
             Ok(pod) => {
                 let member = observed.etcd.member(pod.ordinal);
                 let stage =
-                    Entry::new(Stage::Restart, Some(member), format!("{} is being replaced", pod.name));
+                    StageEntry::new(Stage::Restart, Some(member), format!("{} is being replaced", pod.name));
                 let restart = Write::restart(pod, "a restart was requested");
                 Next::Propose(stage, propose(observed, pod, restart, Priority::Operation))
             }
@@ -61,8 +58,12 @@ impl Kind for Restart {
     }
 }
 
+fn was_created_before(pod: &Pod, time: Timestamp) -> bool {
+    pod.created.is_some_and(|created| created < time)
+}
+
 impl Restart {
-    /// Returns the time before which the pods were created that have to restart.
+    /// Returns the cut-off: every pod that was created before this time has to restart.
     fn since(&self, operation: &Operation) -> Option<Timestamp> {
         if let Some(time) = &self.created_before {
             return time.parse().ok();

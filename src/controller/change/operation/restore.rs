@@ -3,7 +3,7 @@
 use serde::Deserialize;
 
 use super::kind::{Fault, NOT_READY};
-use super::succession::{NO_DATA, Origin, Successor};
+use super::succession::{DataOrigin, NO_DATA, Successor};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::Observed;
 use crate::controller::render::{backup_store, has_local_store};
@@ -34,18 +34,18 @@ impl Successor for Restore {
         }
 
         backup_store(etcd).map_err(|why| Fault::new(NO_DATA, why))?;
-        // The pod would mount that directory instead of its own.
+        // The pod would mount the annotation's directory instead of its own backup directory.
         if has_local_store(etcd) && etcd.annotations.contains_key(RESTORE_PREFIX) {
             return Err(Fault::new(NOT_READY, format!("remove the annotation {RESTORE_PREFIX} first")));
         }
         Ok(())
     }
 
-    fn origin(&self, observed: &Observed, _: ClusterId) -> Result<Origin, Fault> {
+    fn origin(&self, observed: &Observed, _: ClusterId) -> Result<DataOrigin, Fault> {
         if let Some(why) = &observed.target.refused_store {
             return Err(Fault::new(NO_DATA, why.clone()));
         }
         let store = backup_store(&observed.etcd).map_err(|why| Fault::new(NO_DATA, why))?;
-        Ok(Origin::Backup(store.request(&self.moment)))
+        Ok(DataOrigin::Backup(store.request(&self.moment)))
     }
 }

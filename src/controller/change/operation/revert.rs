@@ -1,11 +1,11 @@
-//! `revert`: a new cluster begins with the data of a former one. That one doesn't run again, since its revisions are lower than
-//! those which clients have seen since.
+//! `revert`: a new cluster begins with the data of a former cluster. The former cluster doesn't run again, since its revisions are
+//! lower than the revisions that clients have seen since.
 
 use serde::Deserialize;
 
-use super::discard::former;
+use super::discard::find_former_cluster;
 use super::kind::Fault;
-use super::succession::{Origin, Successor};
+use super::succession::{DataOrigin, Successor};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::Observed;
 use crate::member::{ClusterId, quorum};
@@ -28,12 +28,13 @@ impl Successor for Revert {
     }
 
     fn check(&self, etcd: &Etcd, _: u32) -> Result<(), Fault> {
-        former(etcd, self.cluster).map(drop)
+        find_former_cluster(etcd, self.cluster).map(drop)
     }
 
-    fn origin(&self, observed: &Observed, _: ClusterId) -> Result<Origin, Fault> {
+    fn origin(&self, observed: &Observed, _: ClusterId) -> Result<DataOrigin, Fault> {
         // Each acknowledged write is in the newest log of any quorum.
-        let members = usize::try_from(former(&observed.etcd, self.cluster)?.members).unwrap_or(usize::MAX);
-        Ok(Origin::Volumes { cluster: self.cluster, needed: quorum(members) })
+        let members =
+            usize::try_from(find_former_cluster(&observed.etcd, self.cluster)?.members).unwrap_or(usize::MAX);
+        Ok(DataOrigin::Volumes { cluster: self.cluster, needed: quorum(members) })
     }
 }

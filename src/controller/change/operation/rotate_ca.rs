@@ -1,11 +1,11 @@
-//! `rotateCA`: new CAs succeed the present ones, which are trusted no more after an overlap.
+//! `rotateCA`: new CAs succeed the present CAs, which lose their trust after an overlap.
 //!
 //! The stage says what `change::secrets` does. The members restart by a rollout whenever the trusted CAs change.
 
 use jiff::{SignedDuration, Timestamp};
 use serde::Deserialize;
 
-use super::kind::{Entry, Fault, Kind, NOT_READY, Next, check_alone};
+use super::kind::{Fault, NOT_READY, Next, OperationKind, StageEntry, check_alone};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::Observed;
 use crate::controller::observe::secrets::{CERTIFICATE, Secrets, authority};
@@ -34,15 +34,15 @@ const fn default_overlap() -> u32 {
 /// What a rotation asks of the CAs.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::controller::change) enum Rotation {
-    /// Each must be from this time or later.
+    /// Each CA must be from this time or later.
     Issue(Timestamp),
     Overlap,
-    /// The former ones go.
+    /// The former CAs are removed.
     Retire,
 }
 
 impl Rotation {
-    /// Returns the one that is under way, by the stored status.
+    /// Returns the rotation that is under way according to the stored status.
     pub(in crate::controller::change) fn from_etcd(etcd: &Etcd) -> Option<Self> {
         let mut running = etcd.status.active_operations().filter(|operation| operation.kind == NAME);
         running.find_map(|operation| match operation.stage()? {
@@ -53,7 +53,7 @@ impl Rotation {
     }
 }
 
-impl Kind for RotateCa {
+impl OperationKind for RotateCa {
     fn describe(&self) -> String {
         format!(
             "new CAs issue all certificates, and the members restart. {} s later they stop trusting the former CAs, and restart again",
@@ -82,7 +82,7 @@ impl Kind for RotateCa {
             return Next::Waits(format!("waits: {} comes first", other.title()));
         }
 
-        let stage = |name, message: &str| Entry::new(name, None, message.to_owned());
+        let stage = |name, message: &str| StageEntry::new(name, None, message.to_owned());
         match operation.stage() {
             None => enter_once_in_force(observed, stage(Stage::Issue, "new CAs are created"), &|_| true),
             Some(Stage::Issue) => {
@@ -99,13 +99,13 @@ impl Kind for RotateCa {
             Some(_) if is_in_force(observed, &|ca| ca.former.is_empty()) => {
                 Next::Succeeded("only the new CAs are trusted".to_owned())
             }
-            Some(_) => waits(observed),
+            Some(_) => explain_wait(observed),
         }
     }
 }
 
-fn enter_once_in_force(observed: &Observed, stage: Entry, is_done: &dyn Fn(&Authority) -> bool) -> Next {
-    if is_in_force(observed, is_done) { Next::Enter(stage, None) } else { waits(observed) }
+fn enter_once_in_force(observed: &Observed, stage: StageEntry, is_done: &dyn Fn(&Authority) -> bool) -> Next {
+    if is_in_force(observed, is_done) { Next::Enter(stage, None) } else { explain_wait(observed) }
 }
 
 /// Records when the overlap ends, and waits until then.
@@ -127,7 +127,7 @@ fn parse_time(time: Option<&str>) -> Option<Timestamp> {
     time?.parse().ok()
 }
 
-fn waits(observed: &Observed) -> Next {
+fn explain_wait(observed: &Observed) -> Next {
     if let Some(fault) = observed.security.faults.first().or(observed.secrets_fault.as_ref()) {
         return Next::Waits(fault.clone());
     }
@@ -137,7 +137,7 @@ fn waits(observed: &Observed) -> Next {
     }
 }
 
-/// Whether each CA is as it should be, has signed all certificates, and all members run with it.
+/// Whether each CA satisfies `is_done` and has signed all certificates, and all members run with the CAs.
 fn is_in_force(observed: &Observed, is_done: &dyn Fn(&Authority) -> bool) -> bool {
     let etcd = &observed.etcd;
     let security = &observed.security;
@@ -153,17 +153,19 @@ fn is_in_force(observed: &Observed, is_done: &dyn Fn(&Authority) -> bool) -> boo
     })
 }
 
-/// Whether each Secret of a port has this CA, and a certificate that it has signed.
+/// Whether each Secret of a port has this CA, and a certificate that the CA has signed.
 fn has_signed_all(observed: &Observed, secrets: Secrets<'_>, port: Port, ca: &Authority) -> bool {
     let Some(names) = observed.security.next.side(port).secrets() else { return false };
     if observed.security.is_switching(port) {
         return false;
     }
 
-    let is_signed = |name: &String| {
-        let Some(secret) = secrets.find(name) else { return false };
-        secret.text(CA_KEY) == ca.bundle() && ca.has_signed(secret.text(CERTIFICATE))
-    };
     let binding = (port == Port::Clients).then(|| OwnSecret::Binding.name(&observed.etcd.name));
-    [&names.server].into_iter().chain(&names.client).chain(&binding).all(is_signed)
+    let mut all = [&names.server].into_iter().chain(&names.client).chain(&binding);
+    all.all(|name| has_signed(secrets, name, ca))
+}
+
+fn has_signed(secrets: Secrets<'_>, name: &str, ca: &Authority) -> bool {
+    let Some(secret) = secrets.find(name) else { return false };
+    secret.text(CA_KEY) == ca.bundle() && ca.has_signed(secret.text(CERTIFICATE))
 }

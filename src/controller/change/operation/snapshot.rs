@@ -1,9 +1,9 @@
-//! `onDemandSnapshot`: the backup process of one member takes a snapshot, a follower's if possible. While it fails, another one
-//! is asked, too. It disrupts nothing, and only waits for earlier snapshots.
+//! `onDemandSnapshot`: the backup process of one member takes a snapshot, a follower's if possible. While that process fails, another
+//! member is asked too. A snapshot disrupts nothing, and only waits for earlier snapshots.
 
 use serde::Deserialize;
 
-use super::kind::{Entry, Fault, Kind, Next};
+use super::kind::{Fault, Next, OperationKind, StageEntry};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::Write;
@@ -15,10 +15,10 @@ use crate::member::{Role, SnapshotRequest};
 pub(super) const NAME: &str = "onDemandSnapshot";
 const FAILED: &str = "ERR_CREATE_SNAPSHOT";
 
-/// How long a full snapshot may take, in seconds, if its task doesn't say so.
-const FULL_TIME: u64 = 900;
-/// The same for the upload of changes.
-const DELTA_TIME: u64 = 60;
+/// How long a full snapshot may take, unless the task sets a timeout.
+const FULL_SECONDS: u64 = 900;
+/// How long the upload of the WAL may take, unless the task sets a timeout.
+const DELTA_SECONDS: u64 = 60;
 
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -29,7 +29,7 @@ pub(super) struct Snapshot {
     timeout_seconds_delta: Option<u64>,
 }
 
-impl Kind for Snapshot {
+impl OperationKind for Snapshot {
     fn describe(&self) -> String {
         if self.is_full() { "a member takes a full snapshot" } else { "a member uploads its WAL" }.to_owned()
     }
@@ -64,8 +64,8 @@ impl Kind for Snapshot {
 
         // Reading the whole database costs the leader more than a follower.
         let best = others.into_iter().min_by_key(|pod| (pod.role() == Some(Role::Leader), pod.ordinal));
-        let stage =
-            Entry::new(Stage::Snapshot, None, "a member is asked for it".to_owned()).within(self.time());
+        let stage = StageEntry::new(Stage::Snapshot, None, "a member is asked for it".to_owned())
+            .within(self.timeout_seconds());
 
         if asked.is_empty()
             && let Some(pod) = best
@@ -80,7 +80,10 @@ impl Kind for Snapshot {
         let fault = observed.pods.iter().find_map(|pod| Some((&pod.name, pod.backup.as_ref()?.failure()?)));
         let because = fault.map(|(pod, fault)| format!(": {pod}: {fault}")).unwrap_or_default();
         let name = &observed.etcd.name;
-        Fault::new(FAILED, format!("no member of {name} has taken it within {} s{because}", self.time()))
+        Fault::new(
+            FAILED,
+            format!("no member of {name} has taken it within {} s{because}", self.timeout_seconds()),
+        )
     }
 }
 
@@ -89,11 +92,11 @@ impl Snapshot {
         self.kind.as_deref() != Some("delta")
     }
 
-    fn time(&self) -> u64 {
+    fn timeout_seconds(&self) -> u64 {
         if self.is_full() {
-            self.timeout_seconds_full.unwrap_or(FULL_TIME)
+            self.timeout_seconds_full.unwrap_or(FULL_SECONDS)
         } else {
-            self.timeout_seconds_delta.unwrap_or(DELTA_TIME)
+            self.timeout_seconds_delta.unwrap_or(DELTA_SECONDS)
         }
     }
 }

@@ -8,7 +8,7 @@ use serde_json::json;
 use super::{Request, authenticate, defragment, downgrade, lead, replace_volumes, restart};
 use crate::controller::change::autoscaling::wants_defragmentation;
 use crate::controller::change::image::downgrade_target;
-use crate::controller::change::source_stop::{Transfer, transfer};
+use crate::controller::change::source_stop::{LeadershipTransfer, transfer};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::{NOSPACE, Observed};
 use crate::controller::ops_task::OpsTask;
@@ -18,31 +18,31 @@ use crate::etcd::{DEFRAGMENT, LEAD, Operation, RESTART};
 use crate::member::MemberId;
 use crate::text::sha256;
 
-/// How long an annotation for `lead` or `defragment` counts, and a time of the schedule. Nothing is made up for later.
-const RECENT: SignedDuration = SignedDuration::from_hours(1);
+/// How long an annotation for `lead` or `defragment`, or a time of the schedule, counts. A missed request isn't repeated later.
+const REQUEST_LIFETIME: SignedDuration = SignedDuration::from_hours(1);
 
 /// An operation that a source asks for.
-pub(super) struct Requested {
+pub(super) struct RequestedOperation {
     pub(super) id: String,
     pub(super) request: Request,
     pub(super) source: Source,
     pub(super) time: Timestamp,
-    /// Name of its `EtcdOpsTask`.
+    /// The name of the `EtcdOpsTask` that requests the operation.
     pub(super) task: Option<String>,
     pub(super) timeout_seconds: Option<u32>,
 }
 
-impl Requested {
+impl RequestedOperation {
     const fn new(source: Source, id: String, request: Request, time: Timestamp) -> Self {
         Self { id, request, source, time, task: None, timeout_seconds: None }
     }
 }
 
 /// Lists what is requested now, the oldest first.
-pub(super) fn requested(observed: &Observed) -> Vec<Requested> {
+pub(super) fn requested(observed: &Observed) -> Vec<RequestedOperation> {
     let tasks = observed.requests().unwrap_or_default();
-    let mut all: Vec<Requested> =
-        tasks.iter().filter(|task| task.is_active() && !task.is_copy()).map(of_task).collect();
+    let mut all: Vec<RequestedOperation> =
+        tasks.iter().filter(|task| task.is_active() && !task.is_copy()).map(task_request).collect();
     if observed.target.pods > 0 && !observed.etcd.is_terminating {
         all.extend(annotated(&observed.etcd).filter(|requested| is_due(observed, requested)));
         if observed.cluster().is_some() {
@@ -58,7 +58,7 @@ pub(super) fn requested(observed: &Observed) -> Vec<Requested> {
     all
 }
 
-/// Whether the request for an operation was taken back. That by an alarm can't be.
+/// Whether the request for an operation was withdrawn. A request by an alarm or by the spec can't be withdrawn.
 pub(super) fn is_withdrawn(observed: &Observed, operation: &Operation) -> bool {
     let etcd = &observed.etcd;
     let tasks = observed.requests();
@@ -71,20 +71,20 @@ pub(super) fn is_withdrawn(observed: &Observed, operation: &Operation) -> bool {
     }
 }
 
-fn of_task(task: &OpsTask) -> Requested {
+fn task_request(task: &OpsTask) -> RequestedOperation {
     let (kind, parameters) = task.spec.config.clone().into_iter().next().unwrap_or_default();
-    Requested {
+    RequestedOperation {
         task: Some(task.name.clone()),
         timeout_seconds: task.spec.timeout_seconds,
-        ..Requested::new(Source::Task, task.uid.clone(), Request { kind, parameters }, task.created)
+        ..RequestedOperation::new(Source::Task, task.uid.clone(), Request { kind, parameters }, task.created)
     }
 }
 
 /// Lists what the annotations ask for, whatever their times.
-fn annotated(etcd: &Etcd) -> impl Iterator<Item = Requested> {
+fn annotated(etcd: &Etcd) -> impl Iterator<Item = RequestedOperation> {
     let mut all = Vec::new();
     let mut add = |id, kind, parameters, time| {
-        all.push(Requested::new(Source::Annotation, id, Request::new(kind, parameters), time));
+        all.push(RequestedOperation::new(Source::Annotation, id, Request::new(kind, parameters), time));
     };
     if let Some(Ok(time)) = request_time(etcd, RESTART) {
         let parameters = json!({"createdBefore": time.to_string()});
@@ -112,29 +112,33 @@ pub(crate) fn annotation_of(kind: &str) -> Option<&'static str> {
     }
 }
 
-/// Whether an annotation counts now. It stays in the manifest, and must not count again in a later cluster.
-fn is_due(observed: &Observed, requested: &Requested) -> bool {
+/// Whether an annotation counts now. An annotation stays in the manifest, and must not count again in a later cluster.
+fn is_due(observed: &Observed, requested: &RequestedOperation) -> bool {
     let age = observed.now.duration_since(requested.time);
     if requested.request.kind == restart::NAME {
         let is_older = |created: Option<Timestamp>| created.is_some_and(|created| created < requested.time);
         return !age.is_negative() && observed.pods.iter().any(|pod| is_older(pod.created));
     }
-    (SignedDuration::ZERO..RECENT).contains(&age) && observed.cluster().is_some()
+    (SignedDuration::ZERO..REQUEST_LIFETIME).contains(&age) && observed.cluster().is_some()
 }
 
-fn scheduled(observed: &Observed) -> Option<Requested> {
+fn scheduled(observed: &Observed) -> Option<RequestedOperation> {
     let schedule = Schedule::read(observed.etcd.spec.etcd.defragmentation_schedule.as_deref()?)?;
-    let first = schedule.next(observed.now.checked_sub(RECENT).ok()?);
+    let first = schedule.next(observed.now.checked_sub(REQUEST_LIFETIME).ok()?);
     let times = std::iter::successors(first, |time| schedule.next(*time));
     let time = times.take_while(|time| *time <= observed.now).last()?;
     let request = Request::new(defragment::NAME, json!({}));
-    Some(Requested::new(Source::Schedule, format!("schedule of {time}"), request, time))
+    Some(RequestedOperation::new(Source::Schedule, format!("schedule of {time}"), request, time))
 }
 
-/// Asks for a defragmentation once an hour, since etcd compacts its history meanwhile; and after pods were replaced, since
-/// they may have a higher quota. One that fails is repeated once.
-fn for_full_database(observed: &Observed) -> Option<Requested> {
-    let hour = observed.now.as_second().div_euclid(RECENT.as_secs()).saturating_mul(RECENT.as_secs());
+/// Asks for a defragmentation once an hour, since etcd compacts its history meanwhile. Also asks after pods were replaced, since
+/// new pods may have a higher quota. A failed defragmentation is repeated once.
+fn for_full_database(observed: &Observed) -> Option<RequestedOperation> {
+    let hour = observed
+        .now
+        .as_second()
+        .div_euclid(REQUEST_LIFETIME.as_secs())
+        .saturating_mul(REQUEST_LIFETIME.as_secs());
     let hour = Timestamp::from_second(hour).ok()?;
     let request = Request::new(defragment::NAME, json!({}));
     if !observed.has_alarm(NOSPACE) {
@@ -142,7 +146,7 @@ fn for_full_database(observed: &Observed) -> Option<Requested> {
             return None;
         }
         let id = format!("the database is mostly unused at {hour}");
-        return Some(Requested::new(Source::Alarm, id, request, observed.now));
+        return Some(RequestedOperation::new(Source::Alarm, id, request, observed.now));
     }
 
     let mut pods = sha256(observed.pods.iter().map(|pod| pod.uid.as_str()).collect::<String>().as_bytes());
@@ -154,11 +158,11 @@ fn for_full_database(observed: &Observed) -> Option<Requested> {
     if known.any(|known| known.id == again || (known.id == id && known.is(State::Failed))) {
         id = again;
     }
-    Some(Requested::new(Source::Alarm, id, request, observed.now))
+    Some(RequestedOperation::new(Source::Alarm, id, request, observed.now))
 }
 
-/// Asks for the changes of the spec that need an operation. One that fails is repeated with the next generation.
-fn changes_of_spec(observed: &Observed) -> Vec<Requested> {
+/// Asks for the operations that changes of the spec need. A failed operation is repeated with the next generation.
+fn changes_of_spec(observed: &Observed) -> Vec<RequestedOperation> {
     let mut all = Vec::new();
     if observed.succession().is_some() {
         return all;
@@ -173,28 +177,33 @@ fn changes_of_spec(observed: &Observed) -> Vec<Requested> {
     all
 }
 
-fn for_generation(observed: &Observed, kind: &str) -> Requested {
+fn for_generation(observed: &Observed, kind: &str) -> RequestedOperation {
     let generation = observed.etcd.generation;
-    // An operation that the replacement of its cluster has ended begins again in the new one.
+    // An operation that has ended because the cluster was replaced begins again in the new cluster.
     let id = match observed.etcd.status.former_clusters.last() {
         Some(former) => format!("{kind} for generation {generation} after cluster {}", former.id),
         None => format!("{kind} for generation {generation}"),
     };
-    Requested::new(Source::Spec, id, Request::new(kind, json!({})), observed.now)
+    RequestedOperation::new(Source::Spec, id, Request::new(kind, json!({})), observed.now)
 }
 
-fn before_source_stop(observed: &Observed) -> Option<Requested> {
-    let Transfer { id, to } = transfer(observed)?;
-    Some(Requested::new(Source::Spec, id, Request::new(lead::NAME, json!({"member": to})), observed.now))
+fn before_source_stop(observed: &Observed) -> Option<RequestedOperation> {
+    let LeadershipTransfer { id, to } = transfer(observed)?;
+    Some(RequestedOperation::new(
+        Source::Spec,
+        id,
+        Request::new(lead::NAME, json!({"member": to})),
+        observed.now,
+    ))
 }
 
 /// Asks for the users of the spec. An attempt that fails is repeated in the next minute.
-fn authentication(observed: &Observed) -> Option<Requested> {
+fn authentication(observed: &Observed) -> Option<RequestedOperation> {
     let revision = authenticate::pending_authentication(observed)?;
     let minute = Timestamp::from_second(observed.now.as_second().div_euclid(60).saturating_mul(60)).ok()?;
     let id =
         format!("generation {} at {minute}, {:.8}", observed.etcd.generation, sha256(revision.as_bytes()));
-    Some(Requested::new(Source::Spec, id, Request::new(authenticate::NAME, json!({})), observed.now))
+    Some(RequestedOperation::new(Source::Spec, id, Request::new(authenticate::NAME, json!({})), observed.now))
 }
 
 /// Why the request in an annotation can't be read.
@@ -214,7 +223,7 @@ fn request_time(etcd: &Etcd, annotation: &'static str) -> Option<Result<Timestam
     Some(text.parse().map_err(|_| AnnotationError::NoTime { annotation, text: text.clone() }))
 }
 
-/// Returns the member that is to lead, and when that was requested.
+/// Returns the member that is to lead, and the time of the request.
 fn lead_requested(etcd: &Etcd) -> Option<Result<(String, Timestamp), AnnotationError>> {
     let text = etcd.annotations.get(LEAD)?;
     if let Some((member, time)) = text.split_once(' ')
@@ -227,7 +236,7 @@ fn lead_requested(etcd: &Etcd) -> Option<Result<(String, Timestamp), AnnotationE
     Some(Err(AnnotationError::NoMemberWithTime { text: text.clone(), etcd: etcd.name.clone() }))
 }
 
-/// Lists requests in annotations that can't be read. One that a member was to lead is done with once that member has left.
+/// Lists the requests in annotations that can't be read. A request for a leader doesn't count once the named member has left.
 pub(in crate::controller) fn unusable_requests(
     etcd: &Etcd,
     departed: &BTreeMap<String, MemberId>,

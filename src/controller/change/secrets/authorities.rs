@@ -1,10 +1,10 @@
-//! The CAs of peers and of clients. They are in one Secret that no pod mounts.
+//! Creates and rotates the CAs of peers and of clients. Both CAs are in one Secret that no pod mounts.
 //!
 //! A CA certifies its successor, so members and clients can change over in any order.
 
 use std::time::Duration;
 
-use super::{Planner, data};
+use super::{SecretPlanner, data};
 use crate::controller::change::operation::Rotation;
 use crate::controller::change::tls::advice_to_interrupt;
 use crate::controller::observe::secrets::{authority, authority_keys};
@@ -14,14 +14,14 @@ use crate::etcd::checks;
 use crate::etcd::desired::Port;
 use crate::pki::cluster::Authority;
 
-/// Type of that Secret.
+/// The type of the Secret with the CAs.
 pub(super) const TYPE: &str = "etcd-warden.dev/ca";
 
 /// The shortest lifetimes of what the controller issues.
 pub(super) const CERTIFICATE_MINUTES_MIN: u64 = 10;
 pub(super) const CA_MINUTES_MIN: u64 = 30;
 
-/// Parses a lifetime. One that admission would reject counts as the shortest.
+/// Parses a lifetime. A lifetime that admission would reject counts as the shortest.
 pub(super) fn lifetime(text: &str, least_minutes: u64) -> Duration {
     const LONGEST: Duration = Duration::from_hours(100 * 8760);
     let seconds = checks::Duration::read_with_days(text).and_then(checks::Duration::seconds);
@@ -35,8 +35,8 @@ pub(super) struct Authorities {
     pub(super) clients: Option<Authority>,
 }
 
-impl Planner<'_> {
-    /// Returns the CAs of peers and of clients, as they are after this plan.
+impl SecretPlanner<'_> {
+    /// Returns the CAs of peers and of clients that are in force after this plan.
     pub(super) fn authorities(&mut self) -> Authorities {
         let name = self.observed.etcd.desired().ca_secret();
         let stored = self.secrets.find(&name);
@@ -59,7 +59,7 @@ impl Planner<'_> {
         if self.faults.len() == faults { Authorities { peers, clients } } else { Authorities::default() }
     }
 
-    /// Returns the next CA of a port, and adds it to the values of the Secret.
+    /// Returns the next CA of a port, and adds the CA to the values of the Secret.
     fn plan_authority(
         &mut self,
         port: Port,
@@ -104,7 +104,7 @@ impl Planner<'_> {
         }
     }
 
-    /// Whether running peers trust only a CA that no Secret has any more. One that restarts with a new CA couldn't return.
+    /// Whether running peers trust only a CA that no Secret has any more. A peer that restarts with a new CA couldn't return.
     fn runs_with_lost_ca(&self) -> bool {
         let security = &self.observed.security;
         let peers = &security.next.peers;
@@ -119,7 +119,7 @@ impl Planner<'_> {
             && pods.iter().any(|pod| pod.is_ready)
     }
 
-    /// Whether the CAs must be those that the source cluster has.
+    /// Whether the CAs must be the source cluster's.
     fn needs_ca_of_source(&self) -> bool {
         let desired = self.observed.etcd.desired();
         let is_named = desired.spec.security.tls.as_ref().is_some_and(|tls| tls.ca_secret_name.is_some());
@@ -141,7 +141,7 @@ impl Planner<'_> {
         let title = format!("etcd {} CA", port.name());
         let life = lifetime(&tls.ca_lifetime, CA_MINUTES_MIN);
         let Some(stored) = stored else {
-            // If the Secret was lost, members and clients still have certificates of the CA that it had.
+            // If the Secret was lost, members and clients still have certificates of the lost CA.
             let names = self.observed.security.wanted.side(port).secrets()?;
             let former = self.secrets.find(&names.ca).map(|secret| secret.text(&names.ca_key));
             return Some(Authority::create(&title, former.unwrap_or_default(), None, now, life));

@@ -1,10 +1,11 @@
-//! The Secret with which an application connects: the address, its certificate and its password.
+//! The binding: the Secret with the address, the certificate and the password with which an application connects.
 
 use std::collections::BTreeMap;
 
+use jiff::Timestamp;
 use zeroize::Zeroizing;
 
-use super::{Planner, data, random};
+use super::{SecretPlanner, data, random};
 use crate::controller::observe::secrets::{CERTIFICATE, KEY};
 use crate::controller::observe::security::ChangeoverStage;
 use crate::controller::render::protection::binding_host;
@@ -18,7 +19,14 @@ use crate::pki::check::Pair;
 const GATEWAY_CERTIFICATE: &str = "gateway.crt";
 const GATEWAY_KEY: &str = "gateway.key";
 
-impl Planner<'_> {
+/// Whether a Secret's data has a client certificate and key that are valid for the trusted CAs.
+fn is_valid_client(data: &Data, trusted: &str, now: Timestamp) -> bool {
+    let Some(certificate) = data.get(CERTIFICATE) else { return false };
+    let Some(key) = data.get(KEY) else { return false };
+    Pair { certificate, key, authorities: trusted.as_bytes() }.check_client(now).is_ok()
+}
+
+impl SecretPlanner<'_> {
     /// Plans the Secret for an application, given the issued certificates.
     pub(super) fn binding(&mut self, binding: Binding<'_>, issued: &BTreeMap<String, Data>) {
         let etcd = &self.observed.etcd;
@@ -49,7 +57,7 @@ impl Planner<'_> {
         {
             values.extend(self.issued_tls(application, issued.get(Holder::Gateway.as_ref())));
         } else {
-            // While other Secrets wait for their turn, applications need what works with the present ones.
+            // While the wanted Secrets wait for their turn, applications need what works with the members' present Secrets.
             values.extend(self.present_tls(before));
         }
 
@@ -74,7 +82,7 @@ impl Planner<'_> {
         present.is_none() || present == security.wanted.clients.secrets()
     }
 
-    /// Whether the members reject what cert-manager has issued for an application, and accept what its binding has.
+    /// Whether the members reject what cert-manager has issued for an application, and accept the certificate in the binding.
     fn is_premature(&self, issued: &Data, binding: Option<&Secret>) -> bool {
         if self.observed.etcd.desired().has_own_ca(Port::Clients) {
             return false;
@@ -82,12 +90,7 @@ impl Planner<'_> {
         let Some(names) = self.observed.security.next.clients.secrets() else { return false };
         let Some(trusted) = self.value(&names.ca, &names.ca_key) else { return false };
 
-        let works = |data: &Data| {
-            let Some(certificate) = data.get(CERTIFICATE) else { return false };
-            let Some(key) = data.get(KEY) else { return false };
-            let pair = Pair { certificate, key, authorities: trusted.as_bytes() };
-            pair.check_client(self.observed.now).is_ok()
-        };
+        let works = |data: &Data| is_valid_client(data, &trusted, self.observed.now);
         !works(issued) && binding.is_some_and(|binding| works(&binding.data))
     }
 
@@ -106,7 +109,7 @@ impl Planner<'_> {
         values
     }
 
-    /// Returns the members' present CA, and the certificates and keys of the binding unless they are for another CA.
+    /// Returns the members' present CA. Keeps the binding's certificates and keys, unless these belong to another CA.
     fn present_tls(&self, before: Option<&Secret>) -> Data {
         const KEYS: [&str; 5] = [CA_KEY, CERTIFICATE, KEY, GATEWAY_CERTIFICATE, GATEWAY_KEY];
 
@@ -129,7 +132,7 @@ impl Planner<'_> {
         values
     }
 
-    /// Returns the stored password, or that of the source's binding, or a new one.
+    /// Returns the stored password, or else the password in the source's binding, or else a new password.
     fn password(&self, binding: Binding<'_>, secret: &str) -> Option<Zeroizing<String>> {
         if let Some(stored) = self.value(secret, PASSWORD) {
             return Some(stored);

@@ -1,18 +1,18 @@
-//! cert-manager replaces a certificate and its CA in one step, which would split the peers. So they mount a copy, which follows in
-//! three rollouts: both CAs are trusted, the certificate changes, and the former CA goes.
+//! cert-manager replaces a certificate and its CA in one step, which would split the peers. So the peers mount a copy, which follows in
+//! three rollouts: both CAs are trusted, the certificate changes, and the former CA is dropped.
 
-use jiff::SignedDuration;
+use jiff::{SignedDuration, Timestamp};
 
-use super::{Planner, data};
+use super::{SecretPlanner, data};
 use crate::controller::observe::secrets::{CERTIFICATE, KEY};
 use crate::controller::secret::Secret;
 use crate::etcd::desired::{CA_KEY, OwnSecret};
 use crate::pki::check::Pair;
 
 /// A certificate that expires this soon is replaced in any case.
-pub(super) const MARGIN: SignedDuration = SignedDuration::from_mins(10);
+pub(super) const EXPIRY_MARGIN: SignedDuration = SignedDuration::from_mins(10);
 
-impl Planner<'_> {
+impl SecretPlanner<'_> {
     /// Plans the copy of the Secret that cert-manager has issued for peers.
     pub(super) fn bundle(&mut self, issued: &str) {
         let observed = self.observed;
@@ -31,17 +31,11 @@ impl Planner<'_> {
         let copy = if observed.pods.is_empty() { issued } else { copy.unwrap_or(issued) };
         let new = issued.text(CA_KEY);
         let trusted = copy.text(CA_KEY);
-        let accepts = |authorities: &str, secret: &Secret| {
-            let [certificate, key] = [CERTIFICATE, KEY].map(|key| secret.text(key).as_bytes());
-            let soon = observed.now.saturating_add(MARGIN).unwrap_or(observed.now);
-            Pair { certificate, key, authorities: authorities.as_bytes() }.check_client(soon).is_ok()
-        };
+        let soon = observed.now.saturating_add(EXPIRY_MARGIN).unwrap_or(observed.now);
+        let accepts = |authorities: &str, secret: &Secret| is_trusted_at(soon, authorities, secret);
 
         // Members of others don't take part in these rollouts.
         let is_settled = observed.security.is_rolled_out && !observed.security.is_shared;
-        let joined = |first: &str, second: &str| {
-            format!("{}\n{}\n", first.trim(), second.replace(first.trim(), "").trim())
-        };
         let is_issued_trusted = accepts(trusted, issued);
         let (authorities, pair) = if accepts(new, copy) {
             let keeps_former_ca = is_issued_trusted && !is_settled;
@@ -49,15 +43,26 @@ impl Planner<'_> {
             (authorities.to_owned(), issued)
         } else if (is_issued_trusted && is_settled) || !accepts(trusted, copy) {
             // Another order of the CAs begins the next rollout.
-            (joined(new, trusted), issued)
+            (join_cas(new, trusted), issued)
         } else if is_issued_trusted || trusted.contains(new.trim()) {
             (trusted.to_owned(), copy)
         } else {
-            (joined(trusted, new), copy)
+            (join_cas(trusted, new), copy)
         };
 
         let values =
             data([(CA_KEY, &authorities), (CERTIFICATE, pair.text(CERTIFICATE)), (KEY, pair.text(KEY))]);
         self.put(&name, "kubernetes.io/tls", values);
     }
+}
+
+fn is_trusted_at(time: Timestamp, authorities: &str, secret: &Secret) -> bool {
+    let certificate = secret.text(CERTIFICATE).as_bytes();
+    let key = secret.text(KEY).as_bytes();
+    Pair { certificate, key, authorities: authorities.as_bytes() }.check_client(time).is_ok()
+}
+
+/// Concatenates two bundles of CAs, without repeating the first bundle.
+fn join_cas(first: &str, second: &str) -> String {
+    format!("{}\n{}\n", first.trim(), second.replace(first.trim(), "").trim())
 }

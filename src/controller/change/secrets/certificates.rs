@@ -6,8 +6,8 @@ use std::net::IpAddr;
 use serde_json::{Value, json};
 
 use super::authorities::{CERTIFICATE_MINUTES_MIN, lifetime};
-use super::{Planner, data};
-use crate::controller::change::client_ca::{ISSUER, is_of, issuer_title};
+use super::{SecretPlanner, data};
+use crate::controller::change::client_ca::{ISSUER, is_from_issuer, issuer_title};
 use crate::controller::diff::with_hash;
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::condition::Condition;
@@ -22,7 +22,7 @@ use crate::member::security::{APPLICATION, ROOT};
 use crate::pki::check::Pair;
 use crate::pki::cluster::{Authority, Subject};
 
-/// Lists the certificates of a port, each with the part of its Secret's name.
+/// Lists the certificates of a port, each with the suffix of its Secret's name.
 fn subjects(etcd: &Etcd, pods: u32, port: Port, tls: &OwnedIssuedTls) -> Vec<(String, Subject)> {
     let subject = |common_name: &str, hosts| Subject { common_name: common_name.to_owned(), hosts };
     if port == Port::Peers {
@@ -30,7 +30,7 @@ fn subjects(etcd: &Etcd, pods: u32, port: Port, tls: &OwnedIssuedTls) -> Vec<(St
     }
 
     let mut all = vec![
-        // Without a common name it is no user. etcd's gRPC proxy and JSON gateway need that to pass on their clients' tokens.
+        // A certificate without a common name is no user. etcd's gRPC proxy and JSON gateway need such a certificate to pass on their clients' tokens.
         (Holder::Server.as_ref().to_owned(), subject("", server_hosts(etcd, tls))),
         (Holder::Agent.as_ref().to_owned(), subject(ROOT, BTreeSet::new())),
     ];
@@ -46,11 +46,11 @@ fn subjects(etcd: &Etcd, pods: u32, port: Port, tls: &OwnedIssuedTls) -> Vec<(St
 }
 
 fn peer_hosts(etcd: &Etcd, pods: u32) -> BTreeSet<String> {
-    /// Most clusters can grow with the certificate that they have.
+    /// Most clusters can grow without a new certificate.
     const MEMBERS: u32 = 7;
 
     let Etcd { name, namespace, .. } = etcd;
-    // etcd looks these names up, and compares them with the address of a peer. It can't do that with a wildcard.
+    // etcd resolves these names, and compares the results with a peer's address. etcd can't resolve a wildcard.
     let own = (0..pods.max(MEMBERS)).map(|ordinal| format!("{name}-{ordinal}.{name}-peer.{namespace}.svc"));
     let further = etcd.spec.etcd.additional_advertise_peer_urls.iter().flat_map(|entry| &entry.urls);
     let further = further.map(|url| MemberUrl::read(url).host().trim_matches(['[', ']']).to_owned());
@@ -69,13 +69,13 @@ fn server_hosts(etcd: &Etcd, tls: &OwnedIssuedTls) -> BTreeSet<String> {
     ];
 
     let hosts = services.iter().flat_map(|service| ends.iter().map(move |end| format!("{service}{end}")));
-    // A wildcard needs two labels after it.
+    // A wildcard must be followed by two labels.
     let hosts = hosts.filter(|host| !host.starts_with('*') || host.contains(".svc"));
     let hosts = hosts.chain(["localhost", "127.0.0.1"].map(str::to_owned)).chain(tls.extra_names.clone());
     hosts.map(canonical).collect()
 }
 
-/// Returns a host as it is read back from a certificate.
+/// Returns a host in the form that is read back from a certificate.
 fn canonical(host: String) -> String {
     host.parse::<IpAddr>().map_or(host, |address| address.to_string())
 }
@@ -90,8 +90,8 @@ pub(in crate::controller) fn certificate_names(etcd: &Etcd) -> Vec<String> {
     names
 }
 
-impl Planner<'_> {
-    /// Plans the certificates of a port. Returns those that are issued, by their part, each with its key and its CAs.
+impl SecretPlanner<'_> {
+    /// Plans the certificates of a port. Returns the issued certificates with their keys and CAs, by the suffix of the Secret's name.
     pub(super) fn certificates(
         &mut self,
         port: Port,
@@ -127,7 +127,7 @@ impl Planner<'_> {
         by_part
     }
 
-    /// Returns what a Secret is to contain: its certificate, or a new one if that is due.
+    /// Returns the next content of a Secret: the present certificate, or a new certificate if a renewal is due.
     fn issue(
         &mut self,
         name: &str,
@@ -144,7 +144,7 @@ impl Planner<'_> {
         let pair =
             Pair { certificate: certificate.as_bytes(), key: key.as_bytes(), authorities: bundle.as_bytes() };
 
-        // Members accept a CA without a link to theirs only after they have restarted with it.
+        // Members accept a CA that isn't cross-signed by their present CA only after a restart.
         let have_restarted = self.observed.security.is_rolled_out || self.observed.pods.is_empty();
         let is_trusted = !authority.links.is_empty() || (ca == bundle && have_restarted);
         let stays = if authority.has_signed(certificate) {
@@ -173,10 +173,10 @@ impl Planner<'_> {
         let security = &self.observed.security;
         let Some(names) = security.next.clients.secrets() else { return false };
         let is_used = names.server == secret || names.client.as_deref() == Some(secret);
-        is_used && security.changeover.as_ref().is_some_and(|it| it.keeps_certificates)
+        is_used && security.changeover.as_ref().is_some_and(|changeover| changeover.keeps_certificates)
     }
 
-    /// Plans a Certificate of cert-manager. Returns what that has issued.
+    /// Plans a Certificate of cert-manager. Returns what cert-manager has issued.
     fn request(
         &mut self,
         name: &str,
@@ -214,7 +214,7 @@ impl Planner<'_> {
             Some(live) if !was_created_for(live, etcd) => {
                 self.faults.push(format!("the Certificate {name} exists, and isn't this Etcd's: delete it"));
             }
-            Some(live) if self.keeps_issuer(name) && !is_of(live, issuer) => {}
+            Some(live) if self.keeps_issuer(name) && !is_from_issuer(live, issuer) => {}
             Some(live) if self.observed.adjustments.is_applied(&wanted, live) => {
                 self.faults.extend(unready(name, live));
             }

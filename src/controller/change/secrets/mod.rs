@@ -1,12 +1,4 @@
 //! The Secrets that the controller creates and renews. Apart from the new keys and passwords, which are random, the plan is pure.
-//!
-//! | file | what is in it |
-//! |---|---|
-//! | `authorities` | the CAs, and their rotation |
-//! | `certificates` | what they or cert-manager issue |
-//! | `binding` | the Secret with which an application connects |
-//! | `bundle` | how peers change over to another CA of cert-manager |
-//! | `renewal` | when the next certificate is due |
 
 mod authorities;
 mod binding;
@@ -30,8 +22,8 @@ pub(in crate::controller) use renewal::time_to_renewal;
 
 const OPAQUE: &str = "Opaque";
 
-/// Makes the plan, with the Secrets as they are.
-struct Planner<'a> {
+/// Plans the writes to an Etcd's Secrets.
+struct SecretPlanner<'a> {
     observed: &'a Observed,
     secrets: Secrets<'a>,
     writes: Vec<Write>,
@@ -54,7 +46,7 @@ fn plan_secrets(observed: &Observed, plan: &mut Plan) -> Progress {
     }
     let Some(secrets) = Secrets::from_inputs(observed) else { return Progress::Done };
 
-    let mut planner = Planner { observed, secrets, writes: Vec::new(), faults: Vec::new() };
+    let mut planner = SecretPlanner { observed, secrets, writes: Vec::new(), faults: Vec::new() };
     let authorities = planner.authorities();
     planner.certificates(Port::Peers, authorities.peers.as_ref());
     let issued = planner.certificates(Port::Clients, authorities.clients.as_ref());
@@ -82,25 +74,24 @@ fn data<const N: usize>(values: [(&str, &str); N]) -> Data {
     values.into_iter().map(|(key, value)| (key.to_owned(), value.as_bytes().to_vec().into())).collect()
 }
 
-/// Returns so many random bytes, in hexadecimal.
+/// Returns `N` random bytes, in hexadecimal.
 fn random<const N: usize>() -> Option<Zeroizing<String>> {
     let mut bytes = Zeroizing::new([0; N]);
     aws_lc_rs::rand::fill(&mut *bytes).ok().map(|()| hexadecimal(&*bytes).into())
 }
 
-impl Planner<'_> {
-    /// Writes a Secret unless it has this content, or another owner.
+impl SecretPlanner<'_> {
+    /// Writes a Secret, unless the Secret has this content already, or has another owner.
     fn put(&mut self, name: &str, kind: &str, data: Data) {
         let etcd = &self.observed.etcd.name;
-        let new = || Secret {
+        let secret = self.secrets.find(name).cloned().unwrap_or_else(|| Secret {
             name: name.to_owned(),
             version: None,
             etcd: Some(etcd.clone()),
             kind: kind.to_owned(),
             data: Data::new(),
-        };
+        });
 
-        let secret = self.secrets.find(name).cloned().unwrap_or_else(new);
         // Etcds of one cluster share their CAs.
         let is_shared = kind == authorities::TYPE && secret.kind == kind;
         let is_own = secret.etcd.as_ref().is_some_and(|owner| owner == etcd || is_shared);
@@ -118,7 +109,7 @@ impl Planner<'_> {
         (!value.is_empty()).then(|| value.to_owned().into())
     }
 
-    /// Generates the key that signs tokens, and the password of root unless the spec names one.
+    /// Generates the key that signs tokens, and root's password unless the spec names a password.
     fn credentials(&mut self) {
         let etcd = &self.observed.etcd;
         let security = &self.observed.security;

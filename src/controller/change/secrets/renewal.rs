@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use super::authorities::{CA_MINUTES_MIN, CERTIFICATE_MINUTES_MIN, lifetime};
-use super::bundle::MARGIN;
+use super::bundle::EXPIRY_MARGIN;
 use crate::controller::observe::Inputs;
 use crate::pki::cluster::milestones;
 
-/// Returns the time until a certificate in the Etcd's Secrets becomes valid, is due, or expires. Waking for one that needs no renewal
-/// costs no request.
+/// Returns the time until a certificate in the Etcd's Secrets becomes valid, is due, or expires. Waking for a certificate that needs no
+/// renewal costs no request.
 pub(in crate::controller) fn time_to_renewal(inputs: &Inputs) -> Option<Duration> {
     let mut lives = Vec::new();
     if let Some(tls) = &inputs.etcd.spec.security.tls {
@@ -19,7 +19,7 @@ pub(in crate::controller) fn time_to_renewal(inputs: &Inputs) -> Option<Duration
     let values = inputs.secrets.iter().flatten().flat_map(|secret| secret.data.values());
     let now = inputs.now.as_second();
     let next = values
-        .flat_map(|pem| milestones(pem, &lives, MARGIN.as_secs()))
+        .flat_map(|pem| milestones(pem, &lives, EXPIRY_MARGIN.as_secs()))
         .filter(|second| *second >= now)
         .min()?;
     Some(Duration::from_secs(next.abs_diff(now)))

@@ -1,9 +1,9 @@
-//! The stages of the way back, from any stage of a takeover. The pods keep running, with etcd-druid's labels and without a
-//! StatefulSet. etcd-druid creates its own, which adopts and replaces them.
+//! Hands a cluster back to etcd-druid, from any stage of a takeover. The pods keep running, with etcd-druid's labels and without a
+//! StatefulSet. etcd-druid creates its own StatefulSet, which adopts and replaces the pods.
 
 use serde_json::json;
 
-use super::{Stage, Takeover, hand_over, interim_role, relabel};
+use super::{Takeover, TakeoverStage, hand_over, interim_role, relabel};
 use crate::controller::kind::{Kind, Resource};
 use crate::controller::observe::LiveObject;
 use crate::controller::plan::Write;
@@ -14,22 +14,22 @@ use crate::member::ClusterRecord;
 
 impl Takeover<'_> {
     /// Returns the first stage that isn't done.
-    pub(super) fn back(self) -> Option<Stage> {
+    pub(super) fn back(self) -> Option<TakeoverStage> {
         let own = || self.observed.objects.iter().filter(|object| object.belongs_to(&self.etcd.uid));
         let finalizer = self.etcd.has_finalizer().then_some(Write::RemoveFinalizer);
-        Stage::writing("Services and budget serve old and new pods", own().filter_map(widen))
+        TakeoverStage::writing("Services and budget serve old and new pods", own().filter_map(widen_selector))
             .or_else(|| self.observed.stateful_set().map(Self::orphan))
             .or_else(|| self.return_pods())
             .or_else(|| self.return_objects())
-            .or_else(|| Stage::writing("the controller's finalizer is removed", finalizer))
+            .or_else(|| TakeoverStage::writing("the controller's finalizer is removed", finalizer))
     }
 
-    fn return_pods(self) -> Option<Stage> {
-        Stage::writing("the pods get etcd-druid's label", relabel(Resource::Pod, self.pods(), DRUID))
+    fn return_pods(self) -> Option<TakeoverStage> {
+        TakeoverStage::writing("the pods get etcd-druid's label", relabel(Resource::Pod, self.pods(), DRUID))
     }
 
     /// Relabels the PVCs and the objects, and deletes the objects that etcd-druid doesn't know.
-    fn return_objects(self) -> Option<Stage> {
+    fn return_objects(self) -> Option<TakeoverStage> {
         let name = &self.etcd.name;
         let unknown = [members_service(name), ClusterRecord::name(name), interim_role(name)];
         let patch = json!({"metadata": {"labels": {MANAGED_BY: DRUID}, "annotations": {BELONGS_TO: null}}});
@@ -42,12 +42,12 @@ impl Takeover<'_> {
             }
         }
 
-        Stage::writing("the objects get etcd-druid's label", writes)
+        TakeoverStage::writing("the objects get etcd-druid's label", writes)
     }
 }
 
 /// Lets a selector match the pods of both managers.
-fn widen(live: &LiveObject) -> Option<Write> {
+fn widen_selector(live: &LiveObject) -> Option<Write> {
     let (field, patch) = match live.kind {
         Kind::Service => ("spec.selector", json!({MANAGED_BY: null})),
         Kind::PodDisruptionBudget => {

@@ -13,14 +13,14 @@ use crate::etcd::raw::{at, items_of};
 use crate::etcd::{Minor, OwnedSecurity};
 use crate::member::{Config, TlsFiles};
 
-/// What is checked, and why it doesn't hold.
+/// What is checked, and the fault if the check fails.
 pub(crate) type Check = (&'static str, Option<String>);
 
 pub(super) fn first_fault(checks: Vec<Check>) -> Option<String> {
     checks.into_iter().find_map(|(_, fault)| fault)
 }
 
-fn unless(holds: bool, fault: &str) -> Option<String> {
+fn fault_unless(holds: bool, fault: &str) -> Option<String> {
     (!holds).then(|| fault.to_owned())
 }
 
@@ -35,13 +35,15 @@ impl Takeover<'_> {
         let spec = &self.etcd.spec;
         let mut objects = self.observed.objects.iter();
         let foreign = objects.find(|object| !self.is_druids(object) && !object.belongs_to(&self.etcd.uid));
-        let foreign =
-            foreign.map(|it| format!("the {} {} has another owner: rename it", it.kind.name(), it.name));
+        let foreign = foreign
+            .map(|object| format!("the {} {} has another owner: rename it", object.kind.name(), object.name));
         let druid = self.inventory.druid.as_ref();
         let druid = druid.map(|pod| format!("the pod {pod} runs: scale etcd-druid's Deployment to 0"));
         let is_alone = spec.source().is_none() && spec.externally_managed_member_addresses.is_empty();
-        let join =
-            unless(is_alone, "the spec names members of others: end the join, and remove them from the spec");
+        let join = fault_unless(
+            is_alone,
+            "the spec names members of others: end the join, and remove them from the spec",
+        );
 
         vec![
             ("etcd-druid is stopped", druid),
@@ -66,7 +68,7 @@ impl Takeover<'_> {
                 return Some(format!("{name} is not ready: let etcd-druid repair it first"));
             };
 
-            // The policies haven't protected them.
+            // The admission policies haven't protected the annotations of etcd-druid's pods.
             let mut annotations = at(pod, "metadata.annotations").as_object().into_iter().flatten();
             if has_agent(pod) || annotations.any(|(key, _)| key.starts_with(PREFIX)) {
                 return Some(format!(
@@ -78,7 +80,7 @@ impl Takeover<'_> {
         None
     }
 
-    /// etcd-druid applies a change only on request.
+    /// Names a field that etcd-druid hasn't applied. etcd-druid applies a change only on request.
     fn unapplied(self) -> Option<String> {
         let Some(set) = self.observed.object(Kind::StatefulSet, &self.etcd.name).map(|set| &set.object)
         else {
@@ -153,14 +155,15 @@ impl Takeover<'_> {
             }
             Destination::Store(..) => self.observed.refused_store.clone().or_else(|| {
                 let works = self.etcd.status.is_true("BackupReady");
-                unless(works, "BackupReady isn't True: let etcd-druid take a snapshot first")
+                fault_unless(works, "BackupReady isn't True: let etcd-druid take a snapshot first")
             }),
         }
     }
 
     /// Checks that etcd-druid can run the cluster.
     pub(super) fn checks_of_way_back(self) -> Vec<Check> {
-        let others = unless(self.etcd.status.other_voters.is_empty(), "let the other members leave first");
+        let others =
+            fault_unless(self.etcd.status.other_voters.is_empty(), "let the other members leave first");
         vec![
             ("etcd-druid knows the spec", self.unknown_to_druid().map(str::to_owned)),
             ("the cluster has no members of others", others),
@@ -190,10 +193,10 @@ impl Takeover<'_> {
             return Some(format!("{} hasn't ended", operation.title()));
         }
         let is_idle = status.condition("Reconciling").is_none_or(|condition| condition.status == "False");
-        unless(is_idle, "a change of the spec is being carried out")
+        fault_unless(is_idle, "a change of the spec is being carried out")
     }
 
-    /// etcd-druid's rollout begins with the last pod that isn't its own, whatever the earlier ones do.
+    /// Names an unready pod that makes etcd-druid's rollout unsafe. That rollout begins with the last pod that has an agent, whatever the state of the earlier pods.
     fn unsafe_rollout(self) -> Option<String> {
         let replicas = self.etcd.spec.replicas;
         let down = (0..replicas).find(|ordinal| !self.pod(*ordinal).is_some_and(is_ready))?;

@@ -1,9 +1,10 @@
-//! The stages of a takeover. Old pods keep their configuration and their permissions until the last of them is gone.
+//! The stages of a takeover. Old pods keep their configuration and their permissions until the last old pod is gone.
 
 use serde_json::{Value, json};
 
 use super::{
-    DRUID_FINALIZER, Stage, Takeover, hand_over, has_agent, has_druid_finalizer, interim_role, relabel,
+    DRUID_FINALIZER, Takeover, TakeoverStage, hand_over, has_agent, has_druid_finalizer, interim_role,
+    relabel,
 };
 use crate::controller::change::restart::propose;
 use crate::controller::change::returning::progress_of_member;
@@ -21,13 +22,13 @@ use crate::member::ClusterId;
 const DRUID_CONFIG: &str = "etcd.conf.yaml";
 
 impl Takeover<'_> {
-    /// Returns the id of the cluster: the recorded one, or else the requested one.
+    /// Returns the recorded cluster id, or else the id in the annotation.
     pub(super) fn cluster(self) -> Option<ClusterId> {
         self.observed.cluster().or_else(|| self.etcd.annotations.get(TAKEOVER)?.parse().ok())
     }
 
     /// Returns the first stage that isn't done.
-    pub(super) fn forward(self, cluster: ClusterId, plan: &mut Plan) -> Option<Stage> {
+    pub(super) fn forward(self, cluster: ClusterId, plan: &mut Plan) -> Option<TakeoverStage> {
         let mut target = Target {
             has_voter: true,
             refused_store: self.observed.refused_store.clone(),
@@ -40,7 +41,9 @@ impl Takeover<'_> {
 
         let rendered = match render_for(&self.observed.installation, self.etcd, &target) {
             Ok(rendered) => rendered,
-            Err(error) => return Some(Stage::without_writes(Progress::Stalled(format!("waits: {error}")))),
+            Err(error) => {
+                return Some(TakeoverStage::without_writes(Progress::Stalled(format!("waits: {error}"))));
+            }
         };
         let (sets, others): (Vec<Rendered>, Vec<Rendered>) =
             rendered.into_iter().partition(|object| object.kind == Kind::StatefulSet);
@@ -50,12 +53,14 @@ impl Takeover<'_> {
             .or_else(|| self.orphan_old_pods())
             .or_else(|| self.relabel_pods())
             .or_else(|| self.adopt_pods(sets))
-            .or_else(|| self.replace_pod(cluster, plan).map(Stage::without_writes))
+            .or_else(|| self.replace_pod(cluster, plan).map(TakeoverStage::without_writes))
             .or_else(|| self.narrow_objects(&others))
-            .or_else(|| Stage::writing("what is left of etcd-druid is removed", self.leftovers(&others)))
+            .or_else(|| {
+                TakeoverStage::writing("what is left of etcd-druid is removed", self.leftovers(&others))
+            })
     }
 
-    fn record_cluster(self, cluster: ClusterId) -> Option<Stage> {
+    fn record_cluster(self, cluster: ClusterId) -> Option<TakeoverStage> {
         let mut writes = Vec::new();
         if !self.etcd.has_finalizer() {
             writes.push(Write::AddFinalizer);
@@ -63,41 +68,44 @@ impl Takeover<'_> {
         if self.record().is_none() {
             writes.push(Write::RecordCluster(cluster));
         }
-        Stage::writing(&format!("cluster {cluster} is recorded"), writes)
+        TakeoverStage::writing(&format!("cluster {cluster} is recorded"), writes)
     }
 
-    fn share_objects(self, objects: &[Rendered]) -> Option<Stage> {
+    fn share_objects(self, objects: &[Rendered]) -> Option<TakeoverStage> {
         if self.observed.stateful_set().is_some() && self.pods().all(has_agent) {
             return None;
         }
         let shared = objects.iter().filter_map(|object| self.shared(object.clone()));
-        Stage::writing("Services, budget and configuration serve old and new pods", self.apply(shared))
+        TakeoverStage::writing(
+            "Services, budget and configuration serve old and new pods",
+            self.apply(shared),
+        )
     }
 
-    fn orphan_old_pods(self) -> Option<Stage> {
+    fn orphan_old_pods(self) -> Option<TakeoverStage> {
         if self.observed.stateful_set().is_some() {
             return None;
         }
         self.observed.object(Kind::StatefulSet, &self.etcd.name).map(Self::orphan)
     }
 
-    fn relabel_pods(self) -> Option<Stage> {
-        Stage::writing("the pods get their new label", relabel(Resource::Pod, self.pods(), MANAGER))
+    fn relabel_pods(self) -> Option<TakeoverStage> {
+        TakeoverStage::writing("the pods get their new label", relabel(Resource::Pod, self.pods(), MANAGER))
     }
 
-    fn adopt_pods(self, sets: Vec<Rendered>) -> Option<Stage> {
+    fn adopt_pods(self, sets: Vec<Rendered>) -> Option<TakeoverStage> {
         let exists = self.observed.object(Kind::StatefulSet, &self.etcd.name).is_some();
         if exists && !Safeguard::CorrectedTakeover.is_on() {
             return None;
         }
-        Stage::writing("a new StatefulSet adopts the pods", self.apply(sets.into_iter()))
+        TakeoverStage::writing("a new StatefulSet adopts the pods", self.apply(sets.into_iter()))
     }
 
-    fn narrow_objects(self, objects: &[Rendered]) -> Option<Stage> {
-        Stage::writing("the objects serve the new pods alone", self.apply(objects.iter().cloned()))
+    fn narrow_objects(self, objects: &[Rendered]) -> Option<TakeoverStage> {
+        TakeoverStage::writing("the objects serve the new pods alone", self.apply(objects.iter().cloned()))
     }
 
-    /// Returns an object as it serves both kinds of pods. `None` if etcd-druid's does.
+    /// Returns the form of an object that serves both old and new pods. `None` if etcd-druid's object already serves both.
     fn shared(self, mut wanted: Rendered) -> Option<Rendered> {
         let role = interim_role(&self.etcd.name);
         let change = match wanted.kind {
@@ -117,13 +125,26 @@ impl Takeover<'_> {
         Some(wanted)
     }
 
-    /// Applies the objects that differ, over those of etcd-druid.
+    /// Applies the objects that differ, also over etcd-druid's objects.
     fn apply(self, all: impl Iterator<Item = Rendered>) -> Vec<Write> {
-        let may_change = |wanted: &Rendered| {
-            let live = self.observed.object(wanted.kind, &wanted.name);
-            live.is_none_or(|live| live.belongs_to(&self.etcd.uid) || self.is_druids(live))
-        };
-        all.filter(may_change).filter_map(|wanted| Write::apply(self.observed, &wanted)).collect()
+        all.filter(|wanted| self.may_change(wanted))
+            .filter_map(|wanted| Write::apply(self.observed, &wanted))
+            .collect()
+    }
+
+    fn may_change(self, wanted: &Rendered) -> bool {
+        let Some(live) = self.observed.object(wanted.kind, &wanted.name) else { return true };
+        live.belongs_to(&self.etcd.uid) || self.is_druids(live)
+    }
+
+    /// Whether the status shows a member as the leader.
+    fn is_leader(self, ordinal: u32) -> bool {
+        let name = self.etcd.member(ordinal);
+        self.etcd
+            .status
+            .members
+            .iter()
+            .any(|member| member.name == name && member.role.as_deref() == Some("Leader"))
     }
 
     /// Replaces the next old pod: from the first, since etcd-druid's rollout repairs from the last. The leader comes at the end.
@@ -135,11 +156,6 @@ impl Takeover<'_> {
         let is_old = |ordinal: &u32| self.pod(*ordinal).is_some_and(|pod| !has_agent(pod));
         let replaced = all.clone().filter(|ordinal| !is_old(ordinal)).count();
         let preface = format!("{replaced} of {} pods are replaced; ", all.len());
-        let leads = |ordinal: u32| {
-            let mut members = etcd.status.members.iter();
-            members
-                .any(|member| member.name == etcd.member(ordinal) && member.role.as_deref() == Some("Leader"))
-        };
 
         let is_broken = |pod: &&Pod| {
             !is_old(&pod.ordinal) && pod.outdated.is_some() && !pod.is_ready && !pod.is_terminating
@@ -149,7 +165,7 @@ impl Takeover<'_> {
         } else if let Some(wait) = all.clone().find_map(|ordinal| self.why_unconfirmed(ordinal, cluster)) {
             return Some(wait.after(&format!("{preface}waits: ")));
         } else {
-            let next = all.filter(is_old).min_by_key(|ordinal| (leads(*ordinal), *ordinal))?;
+            let next = all.filter(is_old).min_by_key(|ordinal| (self.is_leader(*ordinal), *ordinal))?;
             let pod = observed.pod(next)?;
             // An Etcd that is being deleted needs no quorum.
             let cost = if etcd.is_terminating { Cost::Nothing } else { Cost::Voter };
@@ -163,7 +179,7 @@ impl Takeover<'_> {
         Some(progress.after(&preface))
     }
 
-    /// Says why a pod isn't adopted yet, or why a new one doesn't confirm the cluster that was requested.
+    /// Says why a pod isn't adopted yet, or why a new pod doesn't confirm the requested cluster.
     fn why_unconfirmed(self, ordinal: u32, cluster: ClusterId) -> Option<Progress> {
         let name = self.etcd.pod_name(ordinal);
         let observed = self.observed;
@@ -191,7 +207,7 @@ impl Takeover<'_> {
         Some(Progress::Stalled(why))
     }
 
-    /// Removes what an apply leaves, since another manager has written it.
+    /// Removes the fields that an apply leaves, because another field manager has written them.
     fn leftovers(self, rendered: &[Rendered]) -> Vec<Write> {
         let etcd = self.etcd;
         let mut writes = relabel(Resource::Claim, self.claims(), MANAGER);

@@ -1,11 +1,5 @@
-//! An Etcd of etcd-druid is left alone, taken over in place, or handed back. Nothing else is done about it
-//! meanwhile. Each stage follows from what is observed, and the condition `TakenOver` only stores the direction.
-//!
-//! | file | what is in it |
-//! |---|---|
-//! | `checks` | what must hold before either begins |
-//! | `forward` | the stages of a takeover |
-//! | `back` | those of the way back |
+//! Leaves an Etcd of etcd-druid alone, takes it over in place, or hands it back. No other mechanism acts on the Etcd
+//! meanwhile. Each stage follows from the observed objects, and the condition `TakenOver` only stores the direction.
 
 mod back;
 mod checks;
@@ -27,12 +21,12 @@ use crate::member::Config;
 
 pub(crate) use checks::Check;
 
-/// The condition.
+/// The type of the condition that stores the state of a takeover.
 pub(crate) const TAKEN_OVER: &str = "TakenOver";
 /// etcd-druid's finalizer, on Etcds and on their Secrets.
 pub(crate) const DRUID_FINALIZER: &str = "druid.gardener.cloud/etcd-druid";
 
-/// The reason of the condition.
+/// The reason of the condition `TakenOver`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display, strum::EnumString, strum::EnumIter)]
 pub(crate) enum State {
     ManagedByDruid,
@@ -46,19 +40,19 @@ pub(crate) enum State {
 }
 
 impl State {
-    /// Reads it from an Etcd's status.
+    /// Reads the state from an Etcd's status.
     pub(crate) fn from_etcd(etcd: &Etcd) -> Option<Self> {
         etcd.status.condition(TAKEN_OVER)?.reason.parse().ok()
     }
 }
 
 /// A stage that isn't done.
-struct Stage {
+struct TakeoverStage {
     progress: Progress,
     writes: Vec<Write>,
 }
 
-impl Stage {
+impl TakeoverStage {
     /// Returns `None` once nothing is left to write.
     fn writing(message: &str, writes: impl IntoIterator<Item = Write>) -> Option<Self> {
         let writes: Vec<Write> = writes.into_iter().collect();
@@ -97,11 +91,11 @@ pub(in crate::controller) fn shape(observed: &mut Derived) {
     observed.target.resize(present.unwrap_or(pods));
 }
 
-/// Decides what is next. Returns `None` for an Etcd that the controller runs as any other.
+/// Decides the next stage. Returns `None` for an Etcd that the controller runs like any other Etcd.
 pub(in crate::controller) fn next(observed: &Derived) -> Option<(State, Plan)> {
     let takeover = Takeover { etcd: &observed.etcd, inventory: observed.inventory.as_ref()?, observed };
     let mut plan = Plan::new(observed);
-    let (state, Stage { mut progress, writes }) = takeover.next(&mut plan)?;
+    let (state, TakeoverStage { mut progress, writes }) = takeover.next(&mut plan)?;
     plan.write(writes);
 
     if !plan.writes().is_empty()
@@ -153,8 +147,8 @@ fn wants_back(etcd: &Etcd) -> bool {
     etcd.annotations.get(HAND_BACK).is_some_and(|value| value == "true")
 }
 
-/// Returns the name of the Role and the `RoleBinding` that agents have until etcd-druid's can be changed. The controller can't write
-/// a Role with the permissions of both.
+/// Returns the name of the Role and the `RoleBinding` that agents have until etcd-druid's Role can be changed. The controller can't write
+/// a Role with the permissions of both old and new pods.
 fn interim_role(etcd: &str) -> String {
     format!("{}:takeover", role_name(etcd))
 }
@@ -181,7 +175,7 @@ fn hand_over(live: &LiveObject, patch: Value) -> Write {
     Write::HandOver(MergePatch::for_object(Resource::Object(live.kind), &live.object, patch))
 }
 
-/// Gives pods or claims to a manager.
+/// Labels pods or PVCs as managed by `manager`.
 fn relabel<'v>(resource: Resource, all: impl IntoIterator<Item = &'v Value>, manager: &str) -> Vec<Write> {
     let patch = json!({"metadata": {"labels": {MANAGED_BY: manager}}});
     let others = all.into_iter().filter(|object| label(object, MANAGED_BY) != manager);
@@ -189,8 +183,8 @@ fn relabel<'v>(resource: Resource, all: impl IntoIterator<Item = &'v Value>, man
 }
 
 impl<'a> Takeover<'a> {
-    /// A state is stored before its first write.
-    fn next(self, plan: &mut Plan) -> Option<(State, Stage)> {
+    /// Returns the next state and stage. A state is stored before the state's first write.
+    fn next(self, plan: &mut Plan) -> Option<(State, TakeoverStage)> {
         let before = State::from_etcd(self.etcd);
         if before == Some(State::HandingBack)
             && let Some(stage) = self.back()
@@ -220,16 +214,18 @@ impl<'a> Takeover<'a> {
         Some((State::ManagedByDruid, self.leave_alone()))
     }
 
-    fn begin_takeover(self) -> (State, Stage) {
+    fn begin_takeover(self) -> (State, TakeoverStage) {
         match checks::first_fault(self.checks()) {
-            None => (State::InProgress, Stage::waiting("the takeover begins")),
-            Some(fault) => (State::ChecksFailed, Stage::waiting(&format!("nothing has changed: {fault}"))),
+            None => (State::InProgress, TakeoverStage::waiting("the takeover begins")),
+            Some(fault) => {
+                (State::ChecksFailed, TakeoverStage::waiting(&format!("nothing has changed: {fault}")))
+            }
         }
     }
 
-    fn continue_takeover(self, plan: &mut Plan) -> (State, Stage) {
+    fn continue_takeover(self, plan: &mut Plan) -> (State, TakeoverStage) {
         let Some(cluster) = self.cluster() else {
-            return (State::ManagedByDruid, Stage::waiting("the takeover was withdrawn"));
+            return (State::ManagedByDruid, TakeoverStage::waiting("the takeover was withdrawn"));
         };
         match self.forward(cluster, plan) {
             Some(stage) => (State::InProgress, stage),
@@ -237,22 +233,22 @@ impl<'a> Takeover<'a> {
         }
     }
 
-    fn complete() -> (State, Stage) {
-        (State::Complete, Stage::waiting("the controller runs the cluster"))
+    fn complete() -> (State, TakeoverStage) {
+        (State::Complete, TakeoverStage::waiting("the controller runs the cluster"))
     }
 
-    fn begin_way_back(self, before: Option<State>) -> (State, Stage) {
+    fn begin_way_back(self, before: Option<State>) -> (State, TakeoverStage) {
         let Some(fault) = checks::first_fault(self.checks_of_way_back()) else {
-            return (State::HandingBack, Stage::waiting("the way back begins"));
+            return (State::HandingBack, TakeoverStage::waiting("the way back begins"));
         };
         let is_taking_over = before == Some(State::InProgress);
         let state = if is_taking_over { State::InProgress } else { State::HandBackWaits };
-        (state, Stage::waiting(&format!("the way back waits: {fault}")))
+        (state, TakeoverStage::waiting(&format!("the way back waits: {fault}")))
     }
 
-    fn leave_alone(self) -> Stage {
+    fn leave_alone(self) -> TakeoverStage {
         let Etcd { name, namespace, .. } = self.etcd;
-        let mut stage = Stage::waiting(&format!(
+        let mut stage = TakeoverStage::waiting(&format!(
             "etcd-druid has created this cluster, and the controller leaves it alone: etcd-warden takeover {name} -n \
              {namespace} --dry-run"
         ));
@@ -279,7 +275,7 @@ impl<'a> Takeover<'a> {
         (0..self.observed.target.pods).filter_map(move |ordinal| self.pod(ordinal))
     }
 
-    /// Lists the members' claims, also those of members that have left.
+    /// Lists the members' PVCs, including the PVCs of members that have left.
     fn claims(self) -> impl Iterator<Item = &'a Value> {
         let prefix = crate::controller::render::claim_name(self.etcd, &format!("{}-", self.etcd.name));
         self.inventory.claims.iter().filter(move |claim| {
@@ -288,11 +284,11 @@ impl<'a> Takeover<'a> {
     }
 
     /// Deletes a StatefulSet without its pods.
-    fn orphan(set: &LiveObject) -> Stage {
+    fn orphan(set: &LiveObject) -> TakeoverStage {
         let progress = Progress::Working("the StatefulSet is deleted, and its pods stay".to_owned());
         if set.is_terminating {
-            return Stage::without_writes(progress);
+            return TakeoverStage::without_writes(progress);
         }
-        Stage { progress, writes: vec![Write::OrphanPods { uid: set.uid.clone(), successor: None }] }
+        TakeoverStage { progress, writes: vec![Write::OrphanPods { uid: set.uid.clone(), successor: None }] }
     }
 }

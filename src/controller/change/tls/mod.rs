@@ -1,8 +1,7 @@
-//! A port goes from plain to TLS, or back, by way of a level with both. It takes the next step when all pods have taken the last,
+//! Switches a port between plain and TLS, by way of a level with both. The port takes the next step when all pods have taken the last step,
 //! so any two members can work together at any time. Each step is a rollout.
 //!
 //! At the middle level, a member has certificates and still listens without TLS. The members' ConfigMap stores the level.
-//! The file `port` decides the next step of one port.
 
 mod compat;
 mod port;
@@ -15,13 +14,13 @@ use crate::controller::plan::Progress;
 use crate::controller::render::protection::{Credentials, Level, Protection, SECURITY_HASH};
 use crate::controller::render::{config, selector};
 use crate::controller::safeguard::Safeguard;
-use crate::etcd::desired::Port;
+use crate::etcd::desired::{Port, SecretNames};
 use crate::member::Authentication;
-use port::Switch;
+use port::PortSwitch;
 
 pub(in crate::controller) use compat::DORMANT;
 
-/// Gives the target its next protection.
+/// Sets the target's next TLS and authentication settings.
 pub(super) fn shape(observed: &mut Derived) -> Security {
     let security = Security::from_observed(observed);
     observed.target.protection = security.next.clone();
@@ -47,7 +46,7 @@ pub(super) fn next(observed: &Observed) -> Progress {
     Progress::Waits(format!("TLS for {} is being changed", port.name()))
 }
 
-/// Says why no Etcd may join this one yet: authentication can't be enabled once the cluster has members of others.
+/// Says why no Etcd may join `source` yet: authentication can't be enabled once the cluster has members of other owners.
 pub(in crate::controller) fn why_not_joinable(source: &Etcd) -> Option<String> {
     let Etcd { name, namespace, status, .. } = source;
     let is_to_enable = match status.condition("AuthenticationReady") {
@@ -70,14 +69,14 @@ fn has_former_tls(observed: &Derived, pod: &Pod) -> bool {
     observed.differs_in(pod, SECURITY_HASH) || pod.report().is_some_and(|report| report.ca_changed)
 }
 
-/// Names a member that has the next TLS settings, and no peer handshake with another one. One working direction is enough for
-/// etcd, so such a member is ready, and the cluster would fail only when the last one follows.
+/// Names a member that has the next TLS settings, and no handshake with a peer. One working direction is enough for
+/// etcd, so such a member is ready, and the cluster would fail only when the last member follows.
 pub(in crate::controller) fn failed_handshake(observed: &Observed) -> Option<String> {
     let (former, changed): (Vec<&Pod>, Vec<&Pod>) =
         observed.pods.iter().partition(|pod| has_former_tls(observed, pod));
     let peers = &observed.security.next.peers;
 
-    // After a change is taken back, the only member with other settings is the one that fails.
+    // After a change is reverted, the only member with other settings is the failing member.
     let is_taken_back =
         peers.before == Level::Tls && matches!(former[..], [pod] if pod.failed_handshake().is_some());
     if peers.level != Level::Tls || former.is_empty() || is_taken_back || !Safeguard::PeerHandshake.is_on() {
@@ -91,7 +90,7 @@ pub(in crate::controller) fn failed_handshake(observed: &Observed) -> Option<Str
     ))
 }
 
-/// Completes the advice to put Secrets back with the other way to a new CA, if that is safe: all pods start again at once.
+/// Returns the alternative to restoring the Secrets, if it is safe: all pods restart at once with the new CA.
 pub(super) fn advice_to_interrupt(observed: &Derived, is_shared: bool) -> String {
     let Etcd { name, namespace, .. } = &observed.etcd;
     if is_shared {
@@ -138,7 +137,7 @@ impl Security {
             None => None,
         };
 
-        let switch = |port| Switch { observed, port, secrets, was_rolled_out };
+        let switch = |port| PortSwitch { observed, port, secrets, was_rolled_out };
         let peers = security.next_side(&switch(Port::Peers));
         let clients = security.next_side(&switch(Port::Clients));
         security.next.peers = peers;
@@ -161,8 +160,8 @@ impl Security {
         security
     }
 
-    /// Says that the running members would reject one that starts with the present Secret for peers. Their agents find that too,
-    /// but only when the kubelet has brought the Secret, which can take longer than a restart.
+    /// Says that the running members would reject a member that starts with the present peer Secret. The agents detect that too,
+    /// but only when the kubelet has synced the Secret, which can take longer than a restart.
     fn distrust(&self, observed: &Derived) -> Option<String> {
         let peers = &self.next.peers;
         let secrets = Secrets::from_inputs(observed)?;
@@ -172,16 +171,10 @@ impl Security {
         }
 
         let is_of_user = !observed.etcd.desired().has_own_bundle(Port::Peers);
-        let distrusts = |pod: &&Pod| {
-            let Some(report) = pod.report() else { return false };
-            let Some(security) = pod.security() else { return false };
-            // A user's certificate can lead to a CA that its Secret doesn't have any more. The agent then accepts it.
-            let has_accepted = is_of_user && report.ca_changed && security.rejected.is_none();
-            !has_accepted && !security.peer_cas.is_empty() && secrets.is_distrusted(names, &security.peer_cas)
-        };
+        let distrusts = |pod: &&Pod| distrusts_certificate(pod, secrets, names, is_of_user);
 
         let serving = observed.pods.iter().filter(|pod| pod.is_ready && !pod.is_terminating);
-        // For the last such member of a cluster, its own restart is the remedy.
+        // If only one member of a cluster distrusts the certificate, restarting that member is the remedy.
         let is_alone_with_others = self.is_shared && observed.pods.len() == 1;
         let pod = serving.filter(distrusts).nth(usize::from(!is_alone_with_others))?;
 
@@ -222,6 +215,16 @@ impl Security {
     }
 }
 
+/// Whether a pod's member would reject the peer certificate in the Secrets. With `is_of_user`, a user supplies these Secrets.
+fn distrusts_certificate(pod: &Pod, secrets: Secrets<'_>, names: &SecretNames, is_of_user: bool) -> bool {
+    let Some(report) = pod.report() else { return false };
+    let Some(security) = pod.security() else { return false };
+
+    // A user's certificate can chain to a CA that the Secret doesn't have any more. The agent then accepts the certificate.
+    let has_accepted = is_of_user && report.ca_changed && security.rejected.is_none();
+    !has_accepted && !security.peer_cas.is_empty() && secrets.is_distrusted(names, &security.peer_cas)
+}
+
 /// Whether all members are healthy, and have this protection.
 fn is_rolled_out(observed: &Derived, protection: &Protection) -> bool {
     let Some(set) = observed.stateful_set().map(|set| &set.object) else { return false };
@@ -235,7 +238,7 @@ fn is_rolled_out(observed: &Derived, protection: &Protection) -> bool {
         && observed.pods.iter().all(is_back)
 }
 
-/// Returns `Denied` if a voter reports it, and otherwise what all agree on. Members notice a change one after the other.
+/// Returns `Denied` if a voter reports `Denied`, and otherwise the state on which all voters agree. Members notice a change one after the other.
 fn reported_authentication(observed: &Derived) -> Option<Authentication> {
     let voters = observed.pods.iter().filter(|pod| pod.is_voter());
     let all: Vec<Authentication> = voters.filter_map(|pod| pod.security()?.authentication).collect();

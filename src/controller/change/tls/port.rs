@@ -12,7 +12,7 @@ use crate::etcd::desired::{Certificates, Port};
 use crate::member::{Config, Scheme};
 
 impl Side {
-    /// Takes a step towards a level, if the last one is complete. A step that is under way can be taken back.
+    /// Takes a step towards a level, if the last step is complete. A step that is under way can be reverted.
     fn advance(&mut self, target: Level) {
         let direction = target.cmp(&self.level);
         if self.level == self.before {
@@ -27,7 +27,7 @@ impl Side {
 }
 
 /// What the next step of a port depends on.
-pub(super) struct Switch<'a> {
+pub(super) struct PortSwitch<'a> {
     pub(super) observed: &'a Derived,
     pub(super) port: Port,
     /// `None` if the Secrets can't be read, or the members' configuration can't be rendered.
@@ -35,14 +35,14 @@ pub(super) struct Switch<'a> {
     pub(super) was_rolled_out: bool,
 }
 
-impl Switch<'_> {
+impl PortSwitch<'_> {
     fn check(&self, side: &Side) -> Result<(), SecretError> {
         let Some(names) = side.secrets() else { return Ok(()) };
         let Some((secrets, config)) = self.secrets else { return Ok(()) };
         secrets.check(self.port, names, config)
     }
 
-    /// Checks that the port can go from its present certificates to the wanted ones.
+    /// Checks that the port can go from the present certificates to the wanted certificates.
     fn check_changeover(&self, present: &Side, wanted: &Side) -> Result<(), SecretError> {
         if present.certificates == wanted.certificates {
             return Ok(());
@@ -61,8 +61,8 @@ impl Switch<'_> {
         if work_now { Err(why) } else { Ok(()) }
     }
 
-    /// Checks that peers accept each other while they change over. Those whose present Secrets don't work, or aren't used by all
-    /// yet, have nothing to lose.
+    /// Checks that peers accept each other while they change over. Peers have nothing to lose if their present Secrets don't work,
+    /// or aren't used by all peers yet.
     fn check_mutual_trust(&self, present: &Side, wanted: &Side) -> Result<(), SecretError> {
         let has_both = present.certificates.is_some() && wanted.certificates.is_some();
         let is_broken = || self.check(present).is_err() || has_lost_quorum(self.observed);
@@ -94,7 +94,7 @@ impl Switch<'_> {
     }
 }
 
-/// Returns a side with the checks that etcd applies. On the way back to plain, it doesn't compare a peer's address with its
+/// Returns a side with the checks that etcd applies. On the way back to plain, etcd doesn't compare a peer's address with the peer's
 /// certificate.
 fn as_verified_by_etcd(side: &Side) -> Side {
     let mut effective = side.clone();
@@ -105,12 +105,13 @@ fn as_verified_by_etcd(side: &Side) -> Side {
 }
 
 impl Security {
-    /// Returns the next level and certificates of a port, and notes what hinders them.
-    pub(super) fn next_side(&mut self, switch: &Switch<'_>) -> Side {
+    /// Returns the next level and certificates of a port, and records what hinders the change.
+    pub(super) fn next_side(&mut self, switch: &PortSwitch<'_>) -> Side {
         let port = switch.port;
         let etcd = &switch.observed.etcd;
         let wanted = self.wanted.side(port).clone();
         let mut side = self.next.side(port).clone();
+
         let is_issued = etcd.desired().issuer(port).is_some();
         let valid = if is_issued && switch.secrets.is_none() {
             Err(SecretError::Unreadable)
@@ -121,9 +122,11 @@ impl Security {
         if side.overlap.is_some() && switch.secrets.is_none() {
             return side;
         }
+
         if switch.was_rolled_out {
             side.before = side.level;
         }
+
         let usable = valid.clone().and_then(|()| switch.check_changeover(&side, &wanted));
         let target = self.next_level(switch, &side, valid.is_ok(), usable.is_ok());
         // Without pods, no two levels meet. Peer URLs stay registered, so peers still need their steps.
@@ -144,10 +147,12 @@ impl Security {
                 return side;
             }
         }
+
         let takes_wanted = usable.is_ok() && wanted.certificates.is_some();
         if takes_wanted || side.certificates.is_none() {
             side.certificates.clone_from(&wanted.certificates);
         }
+
         let has_wanted = side.certificates == wanted.certificates;
         let is_complete = switch.was_rolled_out && self.next.side(port).certificates == wanted.certificates;
         let is_unused = has_wanted && switch.observed.is_hibernated();
@@ -165,6 +170,7 @@ impl Security {
         {
             side.revision = revision;
         }
+
         if self.hazard.is_none() && (!has_wanted || usable.is_err()) {
             self.hazard = switch.check_restart(&side).err().map(|error| error.to_string());
         }
@@ -173,7 +179,7 @@ impl Security {
     }
 
     /// Returns the level towards which a port moves now.
-    fn next_level(&mut self, switch: &Switch<'_>, side: &Side, is_valid: bool, is_usable: bool) -> Level {
+    fn next_level(&mut self, switch: &PortSwitch<'_>, side: &Side, is_valid: bool, is_usable: bool) -> Level {
         let wanted = self.wanted.side(switch.port);
         let is_peers = switch.port == Port::Peers;
         let is_at_rest = side.level == side.before && side.level != Level::Both;
@@ -188,7 +194,7 @@ impl Security {
         let is_correcting = (changes_certificates && is_valid) || is_rolling_out_both;
         let is_last_step = side.level.min(side.before) == Level::Both && wanted.level == Level::Tls;
         if is_peers && is_last_step && is_correcting {
-            // All members get corrected certificates before one depends on them.
+            // All members get corrected certificates before any member depends on the certificates.
             return Level::Both;
         }
 

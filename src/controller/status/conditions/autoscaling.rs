@@ -1,4 +1,4 @@
-//! The condition about autoscaling. An Etcd has it only if its spec asks for that.
+//! The condition `Autoscaling`, which an Etcd has only if the spec enables autoscaling.
 
 use super::reason::Reason;
 use super::{Finding, finding};

@@ -1,4 +1,4 @@
-//! The conditions about backups: whether they are taken, and whether they are proved.
+//! The conditions about backups: whether backups are taken, and whether they are verified.
 
 use jiff::{SignedDuration, Timestamp};
 
@@ -13,13 +13,13 @@ use crate::etcd::OwnedBackup;
 use crate::etcd::checks::{Duration, Schedule};
 use crate::member::BackupReport;
 
-/// How late the newest recoverable moment may be. A backup reports it every five minutes.
+/// How late the newest recoverable moment may be. A backup process reports that moment every five minutes.
 const BACKUP_LATE: SignedDuration = SignedDuration::from_mins(15);
-/// After this time without another proof, the backup counts as unproved. People prove it every night, or every week.
+/// After this time without another verification, the backup counts as unverified. People verify backups every night, or every week.
 const VERIFIED_LONG_AGO: SignedDuration = SignedDuration::from_hours(8 * 24);
 
-/// An Etcd that names a store expects backups.
-/// They have failed if no member's backup works, or if the newest moment that can be recovered is too old.
+/// Checks the backups of an Etcd that names a store.
+/// The backups have failed if no member's backup works, or if the newest recoverable moment is too old.
 pub(super) fn backup_ready(observed: &Observed, _: &Plan) -> Option<Finding> {
     match Destination::from_etcd(&observed.etcd) {
         Destination::None => return None,
@@ -37,15 +37,15 @@ pub(super) fn backup_ready(observed: &Observed, _: &Plan) -> Option<Finding> {
     Some(check_reports(observed))
 }
 
-/// The time that a backup covers. The one that ends last is the greatest.
+/// The time that a backup covers. The span that ends last is the greatest.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct Span<'a> {
+struct CoveredSpan<'a> {
     until: Timestamp,
     from: &'a str,
 }
 
-fn covered_span(report: &BackupReport) -> Option<Span<'_>> {
-    Some(Span { until: report.until.as_ref()?.parse().ok()?, from: report.from.as_deref()? })
+fn covered_span(report: &BackupReport) -> Option<CoveredSpan<'_>> {
+    Some(CoveredSpan { until: report.until.as_ref()?.parse().ok()?, from: report.from.as_deref()? })
 }
 
 fn check_reports(observed: &Observed) -> Finding {
@@ -56,7 +56,7 @@ fn check_reports(observed: &Observed) -> Finding {
 
     let fault = reports().find_map(|report| report.failure());
     let because = fault.map(|fault| format!(": {fault}")).unwrap_or_default();
-    let Some(Span { from, until }) = reports().filter_map(covered_span).max() else {
+    let Some(CoveredSpan { from, until }) = reports().filter_map(covered_span).max() else {
         return match fault {
             Some(_) => finding(Reason::BackupFailed, format!("no member is backed up{because}")),
             None => finding(Reason::NotReported, "no member has reported a backup yet"),
@@ -102,7 +102,7 @@ pub(super) fn verification_scheduled(observed: &Observed, plan: &Plan) -> Option
     Some(finding(Reason::Scheduled, format!("the CronJob {name} verifies the backups")))
 }
 
-/// Only where the backup was ever proved, or its job has failed: a person who has set that up expects it to go on.
+/// Applies only if the backup was ever verified, or the job has failed: a person who has set up verification expects it to go on.
 pub(super) fn backup_verified(observed: &Observed, _: &Plan) -> Option<Finding> {
     let reports = observed.pods.iter().filter_map(|pod| pod.backup.as_ref());
     let times = reports.filter_map(|report| report.verified.as_ref()?.parse::<Timestamp>().ok());

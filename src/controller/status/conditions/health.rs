@@ -1,4 +1,4 @@
-//! The conditions about the health of a cluster: its quorum, its alarms, its members and their volumes.
+//! The conditions about the health of a cluster: quorum, alarms, members and volumes.
 #![allow(clippy::unnecessary_wraps, reason = "the checks are rows of one table")]
 
 use std::collections::BTreeSet;
@@ -14,10 +14,10 @@ use crate::controller::safeguard::Safeguard;
 use crate::etcd::operation::State;
 use crate::member::{Alarm, ClusterId, Volume, WaitReason, quorum};
 
-/// A member is ready only as a voter that answers a linearizable read, so that one ready member proves quorum. A member that
-/// reports otherwise itself proves nothing, even if its node hasn't noticed yet.
+/// A member is ready only as a voter that answers a linearizable read, so one ready member proves a quorum. A member that
+/// reports no quorum proves nothing, even if the kubelet hasn't noticed yet.
 pub(super) fn ready(observed: &Observed, plan: &Plan) -> Option<Finding> {
-    if let Some(succession) = observed.succession().filter(|it| it.is_between_clusters()) {
+    if let Some(succession) = observed.succession().filter(|succession| succession.is_between_clusters()) {
         let operation = succession.operation;
         return Some(finding(Reason::Restoring, format!("{}: {}", operation.title(), operation.message)));
     }
@@ -60,7 +60,7 @@ pub(super) fn ready(observed: &Observed, plan: &Plan) -> Option<Finding> {
     })
 }
 
-/// Names voters of others that don't answer: the cluster survives fewer further failures with them.
+/// Names the unhealthy voters of other owners. Each such voter reduces the number of failures that the cluster survives.
 fn describe_unhealthy_others(observed: &Observed) -> String {
     let unhealthy: Vec<String> =
         unhealthy_others(observed).iter().map(|(id, name)| format!("{name} ({id})")).collect();
@@ -156,7 +156,7 @@ pub(super) fn all_members_ready(observed: &Observed, plan: &Plan) -> Option<Find
     })
 }
 
-/// A container that runs has its volume, and the agent reports what is in it.
+/// A running container has its volume, and the agent reports the volume's content.
 pub(super) fn data_volumes_ready(observed: &Observed, _: &Plan) -> Option<Finding> {
     let wanted = observed.target.pods;
     if wanted == 0 {
@@ -176,12 +176,10 @@ pub(super) fn data_volumes_ready(observed: &Observed, _: &Plan) -> Option<Findin
     }
 
     // Until a new cluster answers, an empty volume looks lost.
-    let is_lost = |pod: &&Pod| {
-        matches!(pod.wait_reason(), Some(WaitReason::DataLost | WaitReason::ForeignData))
-            && observed.succession().is_none()
-    };
-
+    let is_lost =
+        |pod: &&Pod| matches!(pod.wait_reason(), Some(WaitReason::DataLost | WaitReason::ForeignData));
     if Safeguard::PresentEvidence.is_on()
+        && observed.succession().is_none()
         && let Some(lost) = observed.pods.iter().find(is_lost)
     {
         return Some(finding(Reason::DataLost, lost.waits_for()?));

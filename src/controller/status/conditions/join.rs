@@ -11,7 +11,7 @@ use crate::controller::plan::Plan;
 use crate::etcd::{MEMBERS_AGREE, SOURCES_LEFT};
 use crate::member::comparison::Verdict;
 
-/// `True` only on proof, and after the cluster is recorded. It stays so once the record of the join exists.
+/// `True` only on proof, and after the cluster is recorded. The condition stays `True` once the record of the join exists.
 pub(super) fn bootstrapped(observed: &Observed, _: &Plan) -> Option<Finding> {
     let done =
         || finding(Reason::BootstrapSucceeded, "All members have successfully joined the existing cluster");
@@ -33,7 +33,7 @@ pub(super) fn bootstrapped(observed: &Observed, _: &Plan) -> Option<Finding> {
     })
 }
 
-/// Keeps the last result of a migration, which a pod reports only for a while.
+/// Keeps the last comparison of a migration, which a pod reports only for a while.
 pub(super) fn members_agree(observed: &Observed, _: &Plan) -> Option<Finding> {
     let uncompared = explain_uncompared(observed);
     if let Some(difference) = observed.difference() {
@@ -46,11 +46,14 @@ pub(super) fn members_agree(observed: &Observed, _: &Plan) -> Option<Finding> {
         let difference = reported.as_deref().unwrap_or_else(|| without_uncompared_members(&difference));
         return Some(finding(reason, format!("{uncompared}{OF_THE_OTHERS}{difference}")));
     }
+
     let before = observed.etcd.status.condition(MEMBERS_AGREE);
     if let Some(message) = uncompared {
-        let others = observed.latest_comparison().map(|it| format!("{OF_THE_OTHERS}{}", it.message));
+        let others =
+            observed.latest_comparison().map(|comparison| format!("{OF_THE_OTHERS}{}", comparison.message));
         return Some(finding(Reason::LeftUncompared, message + &others.unwrap_or_default()));
     }
+
     let down = observed.held_and_down_sources();
     if !down.is_empty() {
         return Some(finding(Reason::NotCompared, format!("not compared, and down: {}", down.join(", "))));
@@ -68,7 +71,7 @@ pub(super) fn members_agree(observed: &Observed, _: &Plan) -> Option<Finding> {
     }
 }
 
-/// Names the members that leave or have left as dead. No later comparison says anything about them.
+/// Names the dead source members that leave or have left. No later comparison covers these members.
 fn explain_uncompared(observed: &Observed) -> Option<String> {
     let mut names = observed.dead_sources();
     if let Some(before) = observed.etcd.status.condition(MEMBERS_AGREE)

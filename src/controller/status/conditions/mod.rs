@@ -30,7 +30,7 @@ pub(in crate::controller) const STALLED: &str = "Stalled";
 pub(in crate::controller) const TLS_READY: &str = "TLSReady";
 pub(in crate::controller) const AUTHENTICATION_READY: &str = "AuthenticationReady";
 
-/// A condition's reason, which decides its status, and its message.
+/// A condition's reason and message. The reason decides the condition's status.
 struct Finding {
     reason: Reason,
     message: String,
@@ -40,10 +40,10 @@ fn finding(reason: Reason, message: impl Into<String>) -> Finding {
     Finding { reason, message: message.into() }
 }
 
-/// One condition: its type, and the function that checks it. The condition doesn't apply where that returns nothing.
+/// The function that checks one condition. Returns `None` if the condition doesn't apply to the Etcd.
 type Check = fn(&Observed, &Plan) -> Option<Finding>;
 
-/// Every condition that the controller writes. Conditions of others are left as they are.
+/// Every condition that the controller writes. Conditions of other controllers stay unchanged.
 const CONDITIONS: [(&str, Check); 20] = [
     ("AllMembersReady", all_members_ready),
     ("AllMembersUpdated", all_members_updated),
@@ -72,7 +72,7 @@ pub fn conditions_written() -> impl Iterator<Item = &'static str> {
     CONDITIONS.iter().map(|(kind, _)| *kind).chain([TAKEN_OVER])
 }
 
-/// Checks every condition, and keeps those of others.
+/// Checks every condition, and keeps the conditions of other controllers.
 pub(super) fn conditions(observed: &Observed, plan: &Plan) -> Vec<OwnedCondition> {
     let before = &observed.etcd.status;
     let is_foreign = |condition: &&OwnedCondition| CONDITIONS.iter().all(|(kind, _)| *kind != condition.kind);
@@ -87,7 +87,7 @@ pub(super) fn conditions(observed: &Observed, plan: &Plan) -> Vec<OwnedCondition
     conditions
 }
 
-/// Checks the only condition that holds during a takeover, too.
+/// Checks `Stalled`, the only condition that also applies during a takeover.
 pub(super) fn check_stalled(observed: &Derived, plan: &Plan) -> OwnedCondition {
     condition(observed, STALLED, stalled(observed, plan))
 }
@@ -99,7 +99,7 @@ fn condition(observed: &Derived, kind: &str, Finding { reason, message }: Findin
     dated_condition(kind, reason.status(), format!("{reason:?}"), &message, before, &time(observed.now))
 }
 
-/// Returns a condition. Its times change only if something else does.
+/// Returns a condition whose times change only if the status, the reason or the message changes.
 pub(super) fn dated_condition(
     kind: &str,
     status: &str,
@@ -136,7 +136,7 @@ fn stopped(observed: &Observed) -> Finding {
 }
 
 fn supported(observed: &Observed, _: &Plan) -> Option<Finding> {
-    // This comes first, since an earlier release reads the message back, and it may be shortened.
+    // Security comes first, since `tls::compat` and earlier releases read the message back, and a long message is cut at the end.
     let mut unsupported = unsupported_security(&observed.security);
     unsupported.extend(unsupported_fields(&observed.etcd, &observed.target));
     unsupported.extend(observed.installation.platform.refusals(&observed.etcd));

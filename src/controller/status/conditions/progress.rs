@@ -1,4 +1,4 @@
-//! The conditions about changes. They follow from how far the mechanisms are.
+//! The conditions about changes, which follow from the mechanisms' progress.
 #![allow(clippy::unnecessary_wraps, reason = "the checks are rows of one table")]
 
 use super::compat::quotes_learner_with_difference;
@@ -32,7 +32,7 @@ pub(super) fn all_members_updated(observed: &Observed, plan: &Plan) -> Option<Fi
 }
 
 /// For tools that wait until a change is carried out, such as `kubectl wait`, Flux and Argo CD: `Ready` stays `True` meanwhile.
-/// Flux doesn't read `Stalled` while this is `True`.
+/// Flux doesn't read `Stalled` while `Reconciling` is `True`.
 pub(super) fn reconciling(observed: &Observed, plan: &Plan) -> Option<Finding> {
     let phase = Phase::now(observed, plan, observed.is_joined());
     let has_stalled_growth = phase == Phase::Running && plan.is_open(Mechanism::Growth);
@@ -111,8 +111,8 @@ fn has_outlasted_patience(observed: &Derived) -> bool {
     }
 }
 
-/// Reasons and type are etcd-druid's, for programs that wait for it. It is there before any member leaves, since admission then
-/// knows that a controller takes members out.
+/// The type and the reasons are etcd-druid's, for programs that wait for this condition. The condition exists before any member leaves, since
+/// it tells admission that a controller removes members.
 pub(super) fn scale_operation_complete(observed: &Observed, plan: &Plan) -> Option<Finding> {
     if observed.etcd.is_terminating {
         return None;

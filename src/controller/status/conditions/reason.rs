@@ -1,7 +1,7 @@
-//! Why a condition has its status. Each reason belongs to one status, and has its explanation.
+//! Why a condition has its status. Each reason belongs to one status, and has an explanation.
 
 use crate::controller::status::explanation::{
-    BACKUP, CERTIFICATE, CHANGE, DISK, DOWN, Explanation, FULL, MEMBER,
+    BACKUP_PAGE, CERTIFICATE_PAGE, CHANGE_PAGE, DISK_PAGE, DOWN_PAGE, Explanation, FULL_PAGE, MEMBER_PAGE,
 };
 
 macro_rules! reasons {
@@ -27,73 +27,73 @@ macro_rules! reasons {
 reasons! {
     Quorate: "True", "Ready", "",
         "A member answers linearizable reads, so the cluster has a quorum.";
-    QuorumLost: "False", "Ready", DOWN,
+    QuorumLost: "False", "Ready", DOWN_PAGE,
         "Too few voters answer, so clients can neither read nor write. If their volumes won't return, run `etcd-warden recover NAME --dry-run`.";
     Restoring: "False", "Ready", "replace-cluster.md",
         "A restore, a recovery or a revert has stopped the members, and the new cluster hasn't started yet.";
-    NotQuorateYet: "Unknown", "Ready", MEMBER,
+    NotQuorateYet: "Unknown", "Ready", MEMBER_PAGE,
         "The cluster is being created or joined, and no member has answered yet.";
     NoMembersInStatus: "Unknown", "Ready AllMembersReady", "operate.md#create-a-cluster",
         "The Etcd has no cluster yet. The message says what the controller waits for.";
     Terminating: "Unknown", "Ready", "delete.md#delete",
         "The Etcd is being deleted.";
-    NotReported: "Unknown", "Ready DataVolumesReady BackupReady TLSReady AuthenticationReady", MEMBER,
+    NotReported: "Unknown", "Ready DataVolumesReady BackupReady TLSReady AuthenticationReady", MEMBER_PAGE,
         "The members that would know don't run, or haven't reported yet.";
     Hibernated: "Unknown", "Ready Writable AllMembersReady DataVolumesReady BackupReady ScaleOperationComplete", "operate.md#hibernate",
         "`spec.replicas` is 0, so no member runs.";
     NoAlarm: "True", "Writable", "",
         "A quorum answers, and no alarm is raised.";
-    NoSpace: "False", "Writable", FULL,
+    NoSpace: "False", "Writable", FULL_PAGE,
         "The database has reached its quota, so etcd has raised the alarm NOSPACE, and rejects writes. Raise `spec.etcd.quota`, or delete keys.", alarm "NOSPACE";
     MembersDiffer: "False", "Writable", "member-down.md#members-have-different-data",
         "etcd has raised the alarm CORRUPT, and rejects writes. Replace the member whose data differs.", alarm "CORRUPT";
-    NotQuorate: "Unknown", "Writable Ready AllMembersReady DataVolumesReady BackupReady ScaleOperationComplete", DOWN,
+    NotQuorate: "Unknown", "Writable Ready AllMembersReady DataVolumesReady BackupReady ScaleOperationComplete", DOWN_PAGE,
         "The condition can't be checked without a quorum.";
     AllMembersReady: "True", "AllMembersReady", "",
         "Every member has a vote, and answers.";
-    NotAllMembersReady: "False", "AllMembersReady", MEMBER,
+    NotAllMembersReady: "False", "AllMembersReady", MEMBER_PAGE,
         "A member has no vote, or doesn't answer. The word in brackets in the message is the member's own reason.";
     MembersPartitioned: "False", "AllMembersReady", "member-down.md#members-cant-reach-each-other",
         "All members serve, but some can't reach each other. Repair the network between them: evictions wait until then.";
     AllMembersUpdated: "True", "AllMembersUpdated", "",
         "Every pod is as the spec wants it, and its member has started in it.";
-    NotAllMembersUpdated: "False", "AllMembersUpdated", CHANGE,
+    NotAllMembersUpdated: "False", "AllMembersUpdated", CHANGE_PAGE,
         "A pod is being replaced or resized, or waits for that.";
     UpgradePending: "False", "AllMembersUpdated", "upgrade.md#members-restart",
         "The members still run the agent of an earlier etcd-warden, and wait for their turn or their maintenance window.";
-    StatefulSetNotFound: "Unknown", "AllMembersUpdated", CHANGE,
+    StatefulSetNotFound: "Unknown", "AllMembersUpdated", CHANGE_PAGE,
         "The StatefulSet doesn't exist. If that lasts, `status.lastErrors` says why.";
     VolumesMounted: "True", "DataVolumesReady", "",
         "Each member's etcd answers from its volume.";
     ClaimDeleted: "False", "DataVolumesReady", "deleted-pvc.md",
         "A member's PVC is deleted, and Kubernetes keeps its volume only until the pod ends. Delete no pod, and run `etcd-warden rescue-volumes NAME`.";
-    VolumeUnreadable: "False", "DataVolumesReady", DISK,
+    VolumeUnreadable: "False", "DataVolumesReady", DISK_PAGE,
         "The data in a volume can't be read. The message names the member and the error.";
-    DataLost: "False", "DataVolumesReady", DISK,
+    DataLost: "False", "DataVolumesReady", DISK_PAGE,
         "A volume has lost its data, or has that of another member or cluster.";
     NoClusterIDMismatchDetected: "False", "ClusterIDMismatch", "",
         "All members report the same cluster.";
-    MultipleClusterIDsDetected: "True", "ClusterIDMismatch", DISK,
+    MultipleClusterIDsDetected: "True", "ClusterIDMismatch", DISK_PAGE,
         "Members report different clusters, mostly because a PVC was swapped or reused. Find out whose data it has before you delete it.";
-    NoClusterIDDetected: "Unknown", "ClusterIDMismatch", MEMBER,
+    NoClusterIDDetected: "Unknown", "ClusterIDMismatch", MEMBER_PAGE,
         "No member reports a cluster.";
     NothingInProgress: "False", "Reconciling", "",
         "No change is under way.";
-    InProgress: "True", "Reconciling", CHANGE,
+    InProgress: "True", "Reconciling", CHANGE_PAGE,
         "The controller is carrying out a change.";
-    Stalled: "Unknown", "Reconciling", CHANGE,
+    Stalled: "Unknown", "Reconciling", CHANGE_PAGE,
         "A change makes no progress. The condition `Stalled` quotes the cause.";
     NotStalled: "False", "Stalled", "",
         "Nothing hinders the controller.";
-    Hindered: "Unknown", "Stalled", CHANGE,
+    Hindered: "Unknown", "Stalled", CHANGE_PAGE,
         "Something has hindered the controller for less than two minutes.";
-    NoProgress: "True", "Stalled", CHANGE,
+    NoProgress: "True", "Stalled", CHANGE_PAGE,
         "Something has hindered the controller for two minutes. Correct the cause in the message; the controller keeps trying.";
-    DeadlineExceeded: "True", "Stalled", CHANGE,
+    DeadlineExceeded: "True", "Stalled", CHANGE_PAGE,
         "A wait that normally ends by itself has passed its deadline. The message says what the Etcd waits for, and `etcd-warden status NAME` shows more.";
     MembersDisagree: "True", "Stalled", "members-differ.md",
         "A migration has stopped, because the members in the message have different keys.";
-    NotWritable: "True", "Stalled", FULL,
+    NotWritable: "True", "Stalled", FULL_PAGE,
         "etcd rejects writes, and the controller can't repair that. The condition `Writable` names the alarm.";
     AllFieldsSupported: "True", "Supported", "",
         "Every field of the spec has its effect.";
@@ -101,7 +101,7 @@ reasons! {
         "The fields in the message have no effect. Correct or remove them.";
     BackupSucceeded: "True", "BackupReady", "",
         "A member's backup works, and is at most 15 minutes behind.";
-    BackupFailed: "False", "BackupReady", BACKUP,
+    BackupFailed: "False", "BackupReady", BACKUP_PAGE,
         "The backups of all members fail, or the newest backup is over 15 minutes late. Later writes can't be restored.";
     OtherBackupsFound: "False", "BackupReady", "restore-new.md",
         "This cluster began empty, and its prefix has the backups of another cluster. Restore those, or back up to another prefix.";
@@ -109,9 +109,9 @@ reasons! {
         "No backups are taken, because the controller doesn't support or allow this store.";
     BackupVerified: "True", "BackupVerified", "",
         "The backup was verified in the last eight days.";
-    VerificationFailed: "False", "BackupVerified", BACKUP,
+    VerificationFailed: "False", "BackupVerified", BACKUP_PAGE,
         "The last verification has failed, so the backup may be corrupt. Read the log of its job.";
-    BackupVerifiedLongAgo: "False", "BackupVerified", BACKUP,
+    BackupVerifiedLongAgo: "False", "BackupVerified", BACKUP_PAGE,
         "The last successful verification is over eight days old.";
     Scheduled: "True", "VerificationScheduled", "",
         "The CronJob for `spec.backup.verificationSchedule` exists.";
@@ -119,9 +119,9 @@ reasons! {
         "The CronJob that verifies backups can't be created. The message says why.";
     AsWanted: "True", "TLSReady AuthenticationReady", "",
         "The cluster has what the spec wants, and its certificates or passwords work.";
-    Changing: "False", "TLSReady AuthenticationReady", CHANGE,
+    Changing: "False", "TLSReady AuthenticationReady", CHANGE_PAGE,
         "Certificates, passwords or users are being changed. If that lasts, the message quotes the error.";
-    InvalidSecret: "False", "TLSReady AuthenticationReady", CERTIFICATE,
+    InvalidSecret: "False", "TLSReady AuthenticationReady", CERTIFICATE_PAGE,
         "A Secret is missing or lacks a key, or its certificate has expired or doesn't fit. Correct the Secret in the message.";
     SharedCluster: "False", "TLSReady AuthenticationReady", "migrate.md#leave-the-source-behind",
         "The change waits until the members of the source, and of other Etcds, have left the cluster.";

@@ -1,4 +1,4 @@
-//! The conditions about TLS and authentication. An Etcd has each only if it uses the feature, or is to.
+//! The conditions about TLS and authentication. An Etcd has each condition only if the feature is used or wanted.
 
 use super::reason::Reason;
 use super::{Finding, finding};
@@ -16,7 +16,7 @@ use crate::etcd::desired::Port;
 use crate::etcd::operation::Source;
 use crate::member::Authentication;
 
-/// Returns why a Secret can't be read, written or issued. That is the cause of whatever is wrong with its content.
+/// Returns why a Secret can't be read, written or issued. Such an error is the cause of any fault in the Secret's content.
 fn secrets_error(plan: &Plan) -> Option<&String> {
     if let Progress::Stalled(why) = plan.progress(Mechanism::Secrets) { Some(why) } else { None }
 }
@@ -158,7 +158,8 @@ fn check_shared_users(observed: &Observed) -> Finding {
 fn check_own_users(observed: &Observed, plan: &Plan) -> Finding {
     let security = &observed.security;
     let mut operations = plan.status.operations.iter();
-    let last = operations.rfind(|it| it.is_from(Source::Spec) && it.kind == SYNC_AUTHENTICATION);
+    let last = operations
+        .rfind(|operation| operation.is_from(Source::Spec) && operation.kind == SYNC_AUTHENTICATION);
     let is_pending = pending_authentication(observed).is_some();
     let is_applied = authentication_revision(observed, &plan.status.operations)
         != observed.etcd.status.authentication_revision;

@@ -1,7 +1,7 @@
-//! The stages by which a new cluster succeeds the present one, in the same pods and volumes.
+//! The stages that `restore`, `recover` and `revert` share. A new cluster succeeds the present cluster, in the same pods and volumes.
 //!
-//! One member prepares the new cluster's data while the present one still runs. Then all pods end, the record of the cluster is
-//! replaced, and the pods return. The new cluster has another id, so that no member of the former one can disturb it. It can't
+//! One member prepares the new cluster's data while the present cluster still runs. Then all pods stop, the record of the cluster is
+//! replaced, and the pods return. The new cluster has another id, so that no former member can disturb it. The new cluster can't
 //! begin twice, since only one volume has its data.
 //!
 //! A former cluster never runs again, not even for `revert`, and etcd's `--force-new-cluster` isn't used. With the same id,
@@ -12,14 +12,14 @@
 //! | `Inspect` | the members say how far their data goes |
 //! | `Prepare` | one member creates the data of the new cluster |
 //! | `Stop`, `Switch` | all pods end, and the record is replaced |
-//! | `Start`, `Join` | the pods set their data aside. One starts the new cluster, and the others join it |
+//! | `Start`, `Join` | the pods set their data aside. One member starts the new cluster, and the other members join |
 
 mod prepare;
 mod switch;
 
 use jiff::SignedDuration;
 
-use super::kind::{Fault, Kind, Next, check_alone, ordinal};
+use super::kind::{Fault, Next, OperationKind, check_alone, ordinal};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::Derived;
 use crate::controller::observe::Observed;
@@ -31,16 +31,16 @@ use prepare::prepare;
 use switch::{start, switch};
 
 /// What would become of the members of others.
-const SPLIT: &str = "which would go on as a second cluster: `etcd-warden explain docs/restore-snapshot.md#a-shared-cluster` says what to do";
+const SPLIT_WARNING: &str = "which would go on as a second cluster: `etcd-warden explain docs/restore-snapshot.md#a-shared-cluster` says what to do";
 pub(super) const NO_DATA: &str = "ERR_NO_DATA";
 
-/// How long a member that may have data has to answer. An agent whose etcd keeps crashing looks once a minute.
-const ANSWER: SignedDuration = SignedDuration::from_secs(90);
+/// How long a member that may have data has to answer. An agent whose etcd keeps crashing checks for requests once a minute.
+const ANSWER_TIMEOUT: SignedDuration = SignedDuration::from_secs(90);
 
 /// Where the keys of the new cluster come from.
-pub(super) enum Origin {
+pub(super) enum DataOrigin {
     Backup(RestoreRequest),
-    /// What the members' volumes have of a cluster. So many of them must have some, unless a member is named.
+    /// The data of `cluster` on the members' volumes. Unless a member is named, `needed` volumes must have such data.
     Volumes {
         cluster: ClusterId,
         needed: usize,
@@ -52,17 +52,17 @@ pub(super) trait Successor {
     /// Says what the new cluster begins with.
     fn begins_with(&self) -> String;
 
-    /// Returns the member that is to prepare it, if one is named.
+    /// Returns the member that is to prepare the new cluster, if the request names a member.
     fn member(&self) -> Option<&str>;
 
-    /// Checks that it is possible.
+    /// Checks that the operation is possible.
     fn check(&self, etcd: &Etcd, pods: u32) -> Result<(), Fault>;
 
-    /// Returns its origin, or why the present cluster must not be stopped.
-    fn origin(&self, observed: &Observed, present: ClusterId) -> Result<Origin, Fault>;
+    /// Returns the origin of the new cluster's keys, or why the present cluster must not be stopped.
+    fn origin(&self, observed: &Observed, present: ClusterId) -> Result<DataOrigin, Fault>;
 }
 
-impl<S: Successor> Kind for S {
+impl<S: Successor> OperationKind for S {
     fn describe(&self) -> String {
         format!(
             "a new cluster is prepared from {}. Then all members stop, set their data aside, and start as that cluster",
@@ -76,12 +76,12 @@ impl<S: Successor> Kind for S {
 
     fn admit(&self, etcd: &Etcd, pods: u32) -> Result<(), Fault> {
         if etcd.spec.source().is_some() && etcd.status.bootstrap_with_existing_cluster.is_none() {
-            return Err(Fault::shared(etcd, "its source", SPLIT));
+            return Err(Fault::shared(etcd, "its source", SPLIT_WARNING));
         }
 
-        check_alone(etcd, SPLIT)?;
+        check_alone(etcd, SPLIT_WARNING)?;
         if let Some(member) = self.member() {
-            ordinal(etcd, size(etcd, pods), member)?;
+            ordinal(etcd, awake_size(etcd, pods), member)?;
         }
         self.check(etcd, pods)
     }
@@ -102,8 +102,9 @@ impl<S: Successor> Kind for S {
     }
 
     fn expired(&self, observed: &Observed, wait: &str) -> Fault {
-        let has_started =
-            observed.succession().is_some_and(|it| it.operation.is_at(&[Stage::Start, Stage::Join]));
+        let has_started = observed
+            .succession()
+            .is_some_and(|succession| succession.operation.is_at(&[Stage::Start, Stage::Join]));
         let state = if observed.is_new || has_started {
             "the new cluster is recorded, and its members keep trying"
         } else {
@@ -113,7 +114,7 @@ impl<S: Successor> Kind for S {
     }
 }
 
-/// Returns the number of pods that are to stop, and can't because a PVC has been deleted since that was decided.
+/// Returns the number of pods that must keep running because a PVC was deleted after the decision to stop them.
 pub(super) fn unstoppable_pods(observed: &Derived) -> Option<u32> {
     if !observed.succession()?.is_stopped() || observed.check_copies(Loss::Cluster).is_ok() {
         return None;
@@ -123,7 +124,7 @@ pub(super) fn unstoppable_pods(observed: &Derived) -> Option<u32> {
 }
 
 /// Returns how many members an Etcd has while it is awake.
-fn size(etcd: &Etcd, pods: u32) -> u32 {
+fn awake_size(etcd: &Etcd, pods: u32) -> u32 {
     let known = etcd.status.members.iter().filter_map(|member| etcd.ordinal(&member.name));
     if pods > 0 { pods } else { known.max().unwrap_or_default().saturating_add(1) }
 }

@@ -1,27 +1,27 @@
-//! The stages while the present cluster still runs: a member is chosen, and prepares the new one.
+//! The stages while the present cluster still runs: a member is chosen, and prepares the new cluster.
 #![allow(clippy::result_large_err, reason = "an `Err` is the decision that comes first")]
 
 use jiff::Timestamp;
 
-use super::{ANSWER, NO_DATA, Origin, SPLIT, Successor, size};
+use super::{ANSWER_TIMEOUT, DataOrigin, NO_DATA, SPLIT_WARNING, Successor, awake_size};
 use crate::controller::change::operation::Fault;
 use crate::controller::change::operation::compat::last_entry_in_result;
 use crate::controller::change::operation::kind::{
-    Entry, MEMBER_FAILED, NOT_READY, Next, follow_task, why_no_voter,
+    MEMBER_FAILED, NOT_READY, Next, StageEntry, follow_task, why_no_voter,
 };
 use crate::controller::change::size::advise_size;
 use crate::controller::observe::copies::Loss;
 use crate::controller::observe::node::command_to_delete;
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Cost, Priority, Proposal, Write};
-use crate::etcd::Operation;
 use crate::etcd::operation::Stage;
+use crate::etcd::{Operation, OperationResult};
 use crate::member::{Action, BootstrapPermit, ClusterId, LastEntry, Preparation, Role, Volume};
 
-const ASKED: &str = "the members are asked how far their data goes";
+const INSPECTION_MESSAGE: &str = "the members are asked how far their data goes";
 
 /// Seconds for the preparation, which reads a whole backup.
-const PREPARE_TIME: u64 = 6 * 3600;
+const PREPARE_SECONDS: u64 = 6 * 3600;
 
 /// Decides the stages before the members stop. An error is what comes first.
 pub(super) fn prepare(
@@ -30,10 +30,7 @@ pub(super) fn prepare(
     operation: &Operation,
     earlier: &[Operation],
 ) -> Result<Next, Next> {
-    let is_ahead = |other: &&Operation| {
-        other.is_active() && other.replicas.is_some() && !other.is_at(&[Stage::Start, Stage::Join])
-    };
-    if let Some(other) = earlier.iter().find(is_ahead) {
+    if let Some(other) = earlier.iter().find(|other| is_unstarted_succession(other)) {
         return Err(Next::Waits(format!("waits: {} comes first", other.title())));
     }
 
@@ -43,15 +40,15 @@ pub(super) fn prepare(
     observed.check_nodes().map_err(|why| Next::Stalled(format!("waits: {why}")))?;
     check_preparer(observed, operation).map_err(Next::Failed)?;
 
-    let replicas = size(&observed.etcd, observed.target.pods);
+    let replicas = awake_size(&observed.etcd, observed.target.pods);
     if operation.stage.is_none() {
-        let inspects = kind.member().is_none() && matches!(origin, Origin::Volumes { .. });
+        let inspects = kind.member().is_none() && matches!(origin, DataOrigin::Volumes { .. });
         let stage = if inspects {
-            Entry::new(Stage::Inspect, None, ASKED.to_owned())
+            StageEntry::new(Stage::Inspect, None, INSPECTION_MESSAGE.to_owned())
         } else {
-            Entry::new(Stage::Prepare, None, "a member is chosen to prepare the new cluster".to_owned())
+            StageEntry::new(Stage::Prepare, None, "a member is chosen to prepare the new cluster".to_owned())
         };
-        return Ok(Next::Enter(Entry { replicas: Some(replicas), ..stage }, None));
+        return Ok(Next::Enter(StageEntry { replicas: Some(replicas), ..stage }, None));
     }
     if let Some(result) = operation.results_of(Stage::Prepare).next() {
         if result.failed {
@@ -71,8 +68,8 @@ pub(super) fn prepare(
         }
 
         let least = observed.etcd.ordinal(&result.member).unwrap_or_default().saturating_add(1);
-        let stage = Entry::new(Stage::Stop, None, "all members stop".to_owned());
-        return Ok(Next::Enter(Entry { replicas: Some(replicas.max(least)), ..stage }, None));
+        let stage = StageEntry::new(Stage::Stop, None, "all members stop".to_owned());
+        return Ok(Next::Enter(StageEntry { replicas: Some(replicas.max(least)), ..stage }, None));
     }
     if let Some(next) = follow_task(observed, operation, Stage::Prepare, &operation.occasion()) {
         return Ok(next);
@@ -83,19 +80,28 @@ pub(super) fn prepare(
         (Some(member), _) => {
             observed.pod_of(member).ok_or_else(|| Next::Waits(why_no_voter(observed, member)))?
         }
-        (None, Origin::Backup(_)) => least_needed(observed).ok_or_else(|| why_none_can_restore(observed))?,
-        (None, Origin::Volumes { cluster, needed }) => newest(observed, operation, *cluster, *needed)?,
+        (None, DataOrigin::Backup(_)) => {
+            least_needed(observed).ok_or_else(|| why_none_can_restore(observed))?
+        }
+        (None, DataOrigin::Volumes { cluster, needed }) => {
+            find_newest_pod(observed, operation, *cluster, *needed)?
+        }
     };
     ask_to_prepare(observed, operation, pod, origin)
 }
 
-/// Checks that the chosen member hasn't lost its node or its disk. Its replacement would wait for this operation.
+/// Whether an operation is a succession whose new cluster has yet to start.
+fn is_unstarted_succession(operation: &Operation) -> bool {
+    operation.is_active() && operation.replicas.is_some() && !operation.is_at(&[Stage::Start, Stage::Join])
+}
+
+/// Checks that the chosen member hasn't lost its node or its disk. The member's replacement would wait for this operation.
 fn check_preparer(observed: &Observed, operation: &Operation) -> Result<(), Fault> {
     let has_prepared = operation.results_of(Stage::Prepare).map(|result| &result.member).next();
     let pod = operation.member.as_ref().or(has_prepared).and_then(|member| observed.pod_of(member));
     let Some(pod) = pod else { return Ok(()) };
 
-    let is_old = pod.created.is_some_and(|created| observed.now.duration_since(created) >= ANSWER);
+    let is_old = pod.created.is_some_and(|created| observed.now.duration_since(created) >= ANSWER_TIMEOUT);
     let has_lost_node = observed.is_stranded(pod) && is_old;
     if pod.has_failing_disk() || has_lost_node {
         let why = pod.waits_for().unwrap_or_default();
@@ -104,20 +110,20 @@ fn check_preparer(observed: &Observed, operation: &Operation) -> Result<(), Faul
     Ok(())
 }
 
-/// Checks that the volumes outlast their pods. They have both the prepared data and the present data.
+/// Checks that the volumes outlast their pods. The volumes hold both the prepared data and the present data.
 pub(super) fn check_claims(observed: &Observed) -> Result<(), Fault> {
     let Err(why) = observed.check_copies(Loss::Cluster) else { return Ok(()) };
     Err(Fault::new(NOT_READY, format!("the cluster wasn't replaced, since {why}")))
 }
 
-/// Returns the present cluster, if it has no other members than this Etcd's.
+/// Returns the present cluster, if all its members belong to this Etcd.
 fn present_cluster(observed: &Observed) -> Result<ClusterId, Fault> {
     let etcd = &observed.etcd;
     if let Some(related) = observed.sharing_etcd() {
-        return Err(Fault::shared(etcd, &format!("the Etcd {}", related.etcd), SPLIT));
+        return Err(Fault::shared(etcd, &format!("the Etcd {}", related.etcd), SPLIT_WARNING));
     }
     if observed.target.others.all > 0 {
-        return Err(Fault::shared(etcd, "its source, or other voters", SPLIT));
+        return Err(Fault::shared(etcd, "its source, or other voters", SPLIT_WARNING));
     }
 
     match &observed.record {
@@ -142,7 +148,7 @@ fn can_work(pod: &Pod) -> bool {
     !pod.is_terminating && pod.report().is_some()
 }
 
-/// A backup is recovered on a member's volume. Only a person may give up the last ones with the present data.
+/// A backup is restored on a member's volume. Only a person may give up the last volumes with the present data.
 fn why_none_can_restore(observed: &Observed) -> Next {
     let is_lost = |pod: &Pod| observed.is_stranded(pod) || pod.has_failing_disk();
     match observed.pods.first() {
@@ -157,22 +163,21 @@ fn why_none_can_restore(observed: &Observed) -> Next {
 
 /// Returns the pod that the present cluster can best do without.
 fn least_needed(observed: &Observed) -> Option<&Pod> {
-    let is_usable = |pod: &&Pod| {
-        // One that isn't ready and doesn't say why may be on a node that is lost.
-        let answers = pod.is_ready || pod.wait_reason().is_some();
-        can_work(pod)
-            && answers
-            && pod.report().is_some_and(|report| !matches!(report.volume, Volume::Unreadable(_)))
-    };
-
-    let usable = observed.pods.iter().filter(is_usable).filter(|pod| !observed.is_to_leave(pod));
+    let usable = observed.pods.iter().filter(|pod| can_restore_backup(pod) && !observed.is_to_leave(pod));
     usable.min_by_key(|pod| {
         (pod.has_unusable_volume(), pod.is_ready, pod.role() == Some(Role::Leader), pod.ordinal)
     })
 }
 
-/// Asks each member where its log of a cluster ends. Returns the pod with the newest one.
-fn newest<'a>(
+fn can_restore_backup(pod: &Pod) -> bool {
+    // A pod that isn't ready and reports no reason may be on a lost node.
+    let answers = pod.is_ready || pod.wait_reason().is_some();
+    let is_readable = pod.report().is_some_and(|report| !matches!(report.volume, Volume::Unreadable(_)));
+    can_work(pod) && answers && is_readable
+}
+
+/// Asks each member where its WAL of a cluster ends. Returns the pod with the newest WAL.
+fn find_newest_pod<'a>(
     observed: &'a Observed,
     operation: &Operation,
     cluster: ClusterId,
@@ -184,25 +189,18 @@ fn newest<'a>(
         return Err(note);
     }
 
-    let has_answered = |ordinal: u32| {
-        operation.results_of(Stage::Inspect).any(|result| result.member == etcd.member(ordinal))
-    };
-    let is_unasked = |pod: &&Pod| {
-        can_work(pod) && !has_answered(pod.ordinal) && pod.task_requested.as_ref() != Some(&occasion)
-    };
-    if let Some(pod) = observed.pods.iter().find(is_unasked) {
-        let stage = Entry::new(Stage::Inspect, None, ASKED.to_owned());
-        // An agent of an earlier release doesn't know the task, and no rollout replaces it without a quorum.
+    let has_answered = |ordinal: u32| find_inspection(observed, operation, ordinal).is_some();
+    let mut silent = observed.pods.iter().filter(|pod| can_work(pod) && !has_answered(pod.ordinal));
+    if let Some(pod) = silent.find(|pod| pod.task_requested.as_ref() != Some(&occasion)) {
+        let stage = StageEntry::new(Stage::Inspect, None, INSPECTION_MESSAGE.to_owned());
+        // An agent of an earlier release doesn't know the task, and no rollout replaces that agent without a quorum.
         let task = Write::task(pod, occasion, Action::Inspect { cluster });
-        return Err(ask(observed, operation, pod, stage, task, !pod.proves_quorum()));
+        return Err(propose_task(observed, operation, pod, stage, task, !pod.proves_quorum()));
     }
 
-    let is_expected = |ordinal: &u32| {
-        !has_answered(*ordinal)
-            && observed.pod(*ordinal).is_none_or(|pod| pod.trouble.is_none() && !pod.has_failing_disk())
-    };
-
-    if let Some(ordinal) = (0..observed.target.pods).find(is_expected)
+    let may_answer = |pod: &Pod| pod.trouble.is_none() && !pod.has_failing_disk();
+    let mut unanswered = (0..observed.target.pods).filter(|ordinal| !has_answered(*ordinal));
+    if let Some(ordinal) = unanswered.find(|ordinal| observed.pod(*ordinal).is_none_or(may_answer))
         && !has_waited(observed, operation)
     {
         return Err(Next::Waits(format!("{} has not answered yet", etcd.member(ordinal))));
@@ -210,6 +208,16 @@ fn newest<'a>(
 
     let member = member_with_newest_log(operation, cluster, needed).map_err(Next::Failed)?;
     observed.pod_of(member).ok_or_else(|| Next::Waits(why_no_voter(observed, member)))
+}
+
+/// Returns a member's answer to the question where its WAL ends.
+fn find_inspection<'o>(
+    observed: &Observed,
+    operation: &'o Operation,
+    ordinal: u32,
+) -> Option<&'o OperationResult> {
+    let member = observed.etcd.member(ordinal);
+    operation.results_of(Stage::Inspect).find(|result| result.member == member)
 }
 
 /// Compares the members' answers, of which `needed` must show data.
@@ -236,37 +244,38 @@ fn member_with_newest_log(operation: &Operation, cluster: ClusterId, needed: usi
 }
 
 /// Checks that no member with data has returned since the members were compared.
-fn check_complete(observed: &Observed, operation: &Operation, origin: &Origin) -> Result<(), Fault> {
-    let Origin::Volumes { cluster, .. } = origin else { return Ok(()) };
+fn check_complete(observed: &Observed, operation: &Operation, origin: &DataOrigin) -> Result<(), Fault> {
+    let DataOrigin::Volumes { cluster, .. } = origin else { return Ok(()) };
     let were_compared = operation.results_of(Stage::Inspect).next().is_some();
     if !were_compared {
         return Ok(());
     }
 
-    let has_returned = |pod: &&Pod| {
-        let has_data = pod.report().is_some_and(
-            |report| matches!(report.volume, Volume::Data { cluster: of, .. } if of == *cluster),
-        );
-        let mut answers = operation
-            .results_of(Stage::Inspect)
-            .filter(|result| result.member == observed.etcd.member(pod.ordinal));
-        let was_missed = match answers.next() {
-            Some(answer) => answer.failed,
-            // One that is still asked is on a node that doesn't answer.
-            None => pod.open_task().is_none(),
-        };
-        has_data && was_missed
-    };
-    let Some(pod) = observed.pods.iter().find(has_returned) else { return Ok(()) };
+    let mut missed = observed.pods.iter().filter(|pod| was_missed(observed, operation, pod));
+    let Some(pod) = missed.find(|pod| has_data_of(pod, *cluster)) else { return Ok(()) };
 
     Err(Fault::new(NOT_READY, format!("{} has returned with data: the cluster wasn't replaced", pod.name)))
+}
+
+/// Whether the inspection has got no usable answer from a pod.
+fn was_missed(observed: &Observed, operation: &Operation, pod: &Pod) -> bool {
+    match find_inspection(observed, operation, pod.ordinal) {
+        Some(answer) => answer.failed,
+        // A pod that still has the request is on a node that doesn't answer.
+        None => pod.open_task().is_none(),
+    }
+}
+
+fn has_data_of(pod: &Pod, wanted: ClusterId) -> bool {
+    let Some(report) = pod.report() else { return false };
+    matches!(report.volume, Volume::Data { cluster, .. } if cluster == wanted)
 }
 
 fn ask_to_prepare(
     observed: &Observed,
     operation: &Operation,
     pod: &Pod,
-    origin: Origin,
+    origin: DataOrigin,
 ) -> Result<Next, Next> {
     let member = observed.etcd.member(pod.ordinal);
     let config = match observed.config() {
@@ -274,11 +283,11 @@ fn ask_to_prepare(
         _ => return Err(Next::Waits(why_no_voter(observed, &member))),
     };
     let (restore, from) = match origin {
-        Origin::Backup(_) if let Some(why) = &observed.refusal => {
+        DataOrigin::Backup(_) if let Some(why) = &observed.refusal => {
             return Err(Next::Waits(format!("waits: no pod can get access to the backup: {why}")));
         }
-        Origin::Backup(backup) => (Some(backup), None),
-        Origin::Volumes { cluster, .. } => (None, Some(cluster)),
+        DataOrigin::Backup(backup) => (Some(backup), None),
+        DataOrigin::Volumes { cluster, .. } => (None, Some(cluster)),
     };
 
     let permit = BootstrapPermit {
@@ -286,19 +295,20 @@ fn ask_to_prepare(
         initial_cluster: config.initial_entries(pod.ordinal),
         restore,
     };
-    let stage = Entry::new(Stage::Prepare, Some(member), format!("{} prepares the new cluster", pod.name));
-    let stage = Entry { prepares: permit.cluster(), ..stage }.within(PREPARE_TIME);
+    let stage =
+        StageEntry::new(Stage::Prepare, Some(member), format!("{} prepares the new cluster", pod.name));
+    let stage = StageEntry { prepares: permit.cluster(), ..stage }.within(PREPARE_SECONDS);
     let action = Action::Prepare(Box::new(Preparation { permit, from }));
     let task = Write::task(pod, operation.occasion(), action);
-    Ok(ask(observed, operation, pod, stage, task, true))
+    Ok(propose_task(observed, operation, pod, stage, task, true))
 }
 
-/// Proposes a task. With `needs_template`, an outdated pod is replaced first: only the template gives it access to the backup.
-fn ask(
+/// Proposes a task. With `needs_template`, an outdated pod is replaced first: only the present template has access to the backup.
+fn propose_task(
     observed: &Observed,
     operation: &Operation,
     pod: &Pod,
-    stage: Entry,
+    stage: StageEntry,
     task: Write,
     needs_template: bool,
 ) -> Next {
@@ -325,11 +335,11 @@ fn ask(
     // A member that is down may never return, and the cluster is about to stop anyway.
     let all = (0..observed.target.pods).map(|ordinal| observed.etcd.member(ordinal));
     let excused = if has_waited(observed, operation) { all.collect() } else { Vec::new() };
-    let stage = Entry { message: format!("{} restarts first", pod.name), ..stage };
+    let stage = StageEntry { message: format!("{} restarts first", pod.name), ..stage };
     Next::Propose(stage, Proposal { excused, ..Proposal::new(restart, cost, Priority::Succession) })
 }
 
-/// Keeps serving members from being given up for a template with which no pod has started, and one can't.
+/// Keeps serving members running while no pod has started from the present template, and one such pod can't start.
 fn failing_template(observed: &Observed) -> Option<Next> {
     let current = || observed.pods.iter().filter(|pod| observed.is_current(pod));
     if current().any(|pod| pod.report().is_some()) {
@@ -342,5 +352,5 @@ fn failing_template(observed: &Observed) -> Option<Next> {
 /// Whether the members have had their time to answer.
 fn has_waited(observed: &Observed, operation: &Operation) -> bool {
     let began = operation.started_at.as_ref().and_then(|time| time.parse::<Timestamp>().ok());
-    began.is_none_or(|began| observed.now.duration_since(began) >= ANSWER)
+    began.is_none_or(|began| observed.now.duration_since(began) >= ANSWER_TIMEOUT)
 }

@@ -1,10 +1,10 @@
-//! The stages from the end of the former cluster's pods until all members have joined the new one.
+//! The stages from the stop of the former cluster's pods until all members have joined the new cluster.
 
 use jiff::SignedDuration;
 
 use super::prepare::check_claims;
 use super::unstoppable_pods;
-use crate::controller::change::operation::kind::{Entry, Next, why_no_voter};
+use crate::controller::change::operation::kind::{Next, StageEntry, why_no_voter};
 use crate::controller::observe::node::Placement;
 use crate::controller::observe::{LiveObject, Observed, Pod};
 use crate::controller::render::current_revision;
@@ -14,7 +14,7 @@ use crate::member::WaitReason;
 
 const SCHEDULED_WITHIN: SignedDuration = SignedDuration::from_secs(30);
 
-/// Waits until no pod can run the former cluster, and until the new one is recorded.
+/// Waits until no pod can run the former cluster, and until the new cluster is recorded.
 pub(super) fn switch(observed: &Observed, operation: &Operation) -> Next {
     let cluster = operation.cluster_id.as_deref().unwrap_or_default();
     if unstoppable_pods(observed).is_some()
@@ -26,9 +26,9 @@ pub(super) fn switch(observed: &Observed, operation: &Operation) -> Next {
     let is_off = |set: &LiveObject| current_revision(&set.object).is_some() && set.replicas() == Some(0);
     if observed.stateful_set().is_some_and(is_off) && observed.pods.is_empty() {
         let stage = if observed.is_new {
-            Entry::new(Stage::Start, None, format!("cluster {cluster} starts"))
+            StageEntry::new(Stage::Start, None, format!("cluster {cluster} starts"))
         } else {
-            Entry::new(Stage::Switch, None, format!("cluster {cluster} is being recorded"))
+            StageEntry::new(Stage::Switch, None, format!("cluster {cluster} is being recorded"))
         };
         return Next::Enter(stage, None);
     }
@@ -41,19 +41,14 @@ pub(super) fn switch(observed: &Observed, operation: &Operation) -> Next {
 
 pub(super) fn start(observed: &Observed, operation: &Operation) -> Next {
     let cluster = operation.cluster_id.as_deref().unwrap_or_default();
-    let votes = |member: &str| {
-        let pod = observed.pod_of(member).filter(|pod| pod.proves_quorum());
-        pod.and_then(Pod::report)
-            .and_then(|report| report.cluster)
-            .is_some_and(|of| of.to_string() == cluster)
-    };
+    let votes = |member: &str| votes_in(observed, member, cluster);
 
     if operation.is_at(&[Stage::Start]) {
         let first = operation.results_of(Stage::Prepare).next().map_or("", |result| &result.member);
         if !votes(first) {
             return Next::Waits(format!("cluster {cluster} starts: {}", progress_of(observed, first)));
         }
-        return Next::Enter(Entry::new(Stage::Join, None, format!("cluster {cluster} serves")), None);
+        return Next::Enter(StageEntry::new(Stage::Join, None, format!("cluster {cluster} serves")), None);
     }
 
     let absent: Vec<String> = (0..observed.target.members)
@@ -61,15 +56,10 @@ pub(super) fn start(observed: &Observed, operation: &Operation) -> Next {
         .filter(|member| !votes(member))
         .collect();
 
-    // A member without a node or a usable volume needs a person, who would otherwise wait for this operation.
-    let needs_person = |pod: &Pod| {
-        (observed.is_broken(pod) || pod.placement == Placement::Unschedulable)
-            && pod.created.is_some_and(|created| observed.now.duration_since(created) > SCHEDULED_WITHIN)
-    };
-
     let Some(first) = absent.first() else {
         return Next::Succeeded(format!("cluster {cluster} runs with all members"));
     };
+    let needs_person = |pod: &Pod| needs_person(observed, pod);
     if absent.iter().all(|member| observed.pod_of(member).is_some_and(needs_person)) {
         let why = why_no_voter(observed, first);
         return Next::Succeeded(format!("cluster {cluster} serves without {}: {why}", absent.join(", ")));
@@ -77,16 +67,30 @@ pub(super) fn start(observed: &Observed, operation: &Operation) -> Next {
 
     let message =
         format!("cluster {cluster} serves, and the others join it: {}", progress_of(observed, first));
-    Next::Enter(Entry::new(Stage::Join, Some(first.clone()), message), None)
+    Next::Enter(StageEntry::new(Stage::Join, Some(first.clone()), message), None)
 }
 
-/// Says what a member waits for, unless that is part of every start. Until the new cluster answers, an empty volume looks lost.
+fn votes_in(observed: &Observed, member: &str, cluster: &str) -> bool {
+    let Some(pod) = observed.pod_of(member) else { return false };
+    let reported = pod.report().and_then(|report| report.cluster);
+    pod.proves_quorum() && reported.is_some_and(|reported| reported.to_string() == cluster)
+}
+
+/// A member without a node or a usable volume needs a person, who would otherwise wait for this operation.
+fn needs_person(observed: &Observed, pod: &Pod) -> bool {
+    let is_stuck = observed.is_broken(pod) || pod.placement == Placement::Unschedulable;
+    is_stuck && pod.created.is_some_and(|created| observed.now.duration_since(created) > SCHEDULED_WITHIN)
+}
+
+/// Whether a pod waits only for what every start waits for. Until the new cluster answers, an empty volume looks lost.
+fn is_starting_normally(pod: &Pod) -> bool {
+    pod.trouble.is_none()
+        && matches!(pod.wait_reason(), None | Some(WaitReason::CatchingUp | WaitReason::DataLost))
+}
+
+/// Says what a member waits for, unless the wait is part of every start.
 fn progress_of(observed: &Observed, member: &str) -> String {
-    let is_usual = |pod: &Pod| {
-        pod.trouble.is_none()
-            && matches!(pod.wait_reason(), None | Some(WaitReason::CatchingUp | WaitReason::DataLost))
-    };
-    if observed.pod_of(member).is_some_and(is_usual) {
+    if observed.pod_of(member).is_some_and(is_starting_normally) {
         format!("{member} is next")
     } else {
         why_no_voter(observed, member)
