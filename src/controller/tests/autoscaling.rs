@@ -43,7 +43,7 @@ fn quota_rises_after_the_volumes_and_up_to_its_bound() {
             .any(|step| matches!(step, Write::GrowVolume { size, .. } if size == "21Gi"))
     );
     world.failures.push(Problem::new(ProblemCode::GrowVolume(1), "no resize"));
-    assert_eq!(world.condition("Autoscaling").1, "VolumeNotGrown");
+    assert_eq!(world.condition("Autoscaling").reason, "VolumeNotGrown");
 
     world.failures.clear();
     for claim in world.pods.iter_mut().flat_map(|pod| &mut pod.claim) {
@@ -51,9 +51,9 @@ fn quota_rises_after_the_volumes_and_up_to_its_bound() {
     }
     world.settle();
     assert!(world.object_text("main-config", Config::KEY).contains(&(10 * 1024 * MI).to_string()));
-    assert_eq!(world.condition("Autoscaling").2, "in force: quota 10Gi, volumes 21Gi");
+    assert_eq!(world.condition("Autoscaling").message, "in force: quota 10Gi, volumes 21Gi");
     world.has_database(6200, 6200);
-    assert_eq!(world.condition("Autoscaling").1, "AtUpperBound");
+    assert_eq!(world.condition("Autoscaling").reason, "AtUpperBound");
 
     // The spec's quota would stop the cluster.
     world.etcd.spec.autoscaling.storage = None;
@@ -147,7 +147,7 @@ fn lower_requests_wait_for_the_window_and_a_vpa_wins() {
     world.pods[1].has_vertical_autoscaler = true;
     world.settle();
     assert_eq!(
-        (world.condition("Autoscaling").1.as_str(), world.etcd.status.autoscaling),
+        (world.condition("Autoscaling").reason.as_str(), world.etcd.status.autoscaling),
         ("OtherAutoscaler", None)
     );
 }

@@ -67,7 +67,7 @@ fn unready_pod_blocks_permit_and_is_named() {
         hinder(&mut world);
         assert_eq!(given(&world.settle()), [], "{expected}");
         assert_eq!(world.etcd.status.bootstrap_attempt, None, "{expected}");
-        let (_, _, message) = world.condition("Ready");
+        let ConditionState { message, .. } = world.condition("Ready");
         assert!(message.contains(expected) || message.contains("no member"), "{expected}: {message}");
     }
 }
@@ -104,7 +104,7 @@ fn used_permit_blocks_next_attempt() {
     assert_eq!(world.settle(), []);
     assert_eq!(world.etcd.status.bootstrap_attempt, Some(1));
 
-    let (_, _, message) = world.condition("Ready");
+    let ConditionState { message, .. } = world.condition("Ready");
     assert!(message.contains("main-0 is about to start"), "{message}");
 
     // The attempt failed: the volume is still empty, and the agent waits for a permit again.
@@ -222,7 +222,7 @@ fn members_lost_with_their_disks_block_new_cluster() {
     assert!(given(&steps).iter().all(|(pod, token)| pod == "main-2" && token == "5d1c/1"), "{steps:?}");
     assert_eq!(world.etcd.status.bootstrap_attempt, Some(1));
 
-    let message = world.condition("Ready").2;
+    let message = world.condition("Ready").message;
     assert!(message.contains("the PVCs of main-0, main-1 were replaced"), "{message}");
 }
 
@@ -236,7 +236,7 @@ fn attempt_is_valid_only_for_its_volumes() {
     assert_eq!(world.decide().status.bootstrap_attempt, Some(2), "its member may have voted by the first");
     world.pods[1].claim = None;
     assert_eq!(given(&world.settle()), []);
-    assert!(world.condition("Ready").2.contains("the PVC of main-1 is not seen yet"));
+    assert!(world.condition("Ready").message.contains("the PVC of main-1 is not seen yet"));
 }
 
 /// The claims were replaced before the members had a quorum.
@@ -247,7 +247,7 @@ fn bootstrap_without_quorum_names_how_to_restart() {
     world.settle();
     assert_eq!(world.etcd.status.phase.as_deref(), Some("Bootstrapping"));
 
-    let ready_message = |world: &World| world.condition("Ready").2;
+    let ready_message = |world: &World| world.condition("Ready").message;
     assert!(
         !ready_message(&world).contains("kubectl delete"),
         "the others have the word still: {}",
@@ -349,7 +349,7 @@ fn backup_is_recovered_by_the_first_member_alone() {
     world.pods[0].permit = Some(HeldPermit::Valid(permit.clone()));
     report_mut(&mut world.pods[0]).waiting = waits(WaitReason::Restoring);
     assert_eq!(world.settle(), []);
-    assert_eq!(world.condition("Ready").2, "main-0: because of Restoring [Restoring]");
+    assert_eq!(world.condition("Ready").message, "main-0: because of Restoring [Restoring]");
 
     // Another moment needs another permit. This one is unused, so that it is the same attempt.
     world.etcd.annotations.insert(crate::etcd::RESTORE.to_owned(), "latest".to_owned());
@@ -375,7 +375,7 @@ fn no_empty_cluster_begins_in_place_of_a_backup_that_is_not_named_well() {
     ] {
         let mut world = restoring(moment, &store);
         assert_eq!(world.settle(), []);
-        let message = world.condition("Ready").2;
+        let message = world.condition("Ready").message;
         assert!(message.contains(words), "{message}");
     }
 }

@@ -75,7 +75,7 @@ fn compared(kept: &[&str], verdict: Verdict, groups: &[&[u64]]) -> World {
 fn difference_keeps_the_source_until_a_person_chooses() {
     let mut world = compared(&[], Verdict::Different, SRC_0_DIFFERS);
     assert_eq!(world.next_to_go(), None);
-    assert_eq!(world.condition("Stalled").1, "MembersDisagree");
+    assert_eq!(world.condition("Stalled").reason, "MembersDisagree");
     assert_eq!(world.etcd.status.ready, Some(false));
 
     world.allow("src-9, src-1");
@@ -96,8 +96,8 @@ fn edit_from_before_a_difference_is_no_choice() {
 fn source_without_a_hash_leaves_by_the_advised_command() {
     let mut world = compared(&[], Verdict::NoHash, &[&[0, 1, 2]]);
     assert_eq!(world.next_to_go(), None);
-    assert_eq!(world.condition("MembersAgree").1, "NotCompared");
-    let advice = world.condition("Stalled").2;
+    assert_eq!(world.condition("MembersAgree").reason, "NotCompared");
+    let advice = world.condition("Stalled").message;
     world.allow(advice.rsplit_once('=').unwrap().1);
     assert_eq!(world.next_to_go().unwrap(), "src-0");
 }
@@ -149,9 +149,9 @@ fn difference_lasts_until_the_members_are_found_equal() {
     world.pods[2].set_task(None);
     world.pods.iter_mut().for_each(|pod| report_mut(pod).members.truncate(3));
 
-    assert_eq!(world.condition("MembersAgree").0, "False");
+    assert_eq!(world.condition("MembersAgree").status, "False");
     world.find_members_equal();
-    assert_eq!(world.condition("MembersAgree").0, "True");
+    assert_eq!(world.condition("MembersAgree").status, "True");
 }
 
 #[test]
@@ -178,7 +178,7 @@ fn learner_that_differs_stalls_the_join_at_once() {
 
     // Its pod restarts.
     world.pods[2].report_state = ReportState::Missing;
-    assert_eq!(world.condition("Stalled").1, "MembersDisagree");
+    assert_eq!(world.condition("Stalled").reason, "MembersDisagree");
 }
 
 #[test]
@@ -191,7 +191,7 @@ fn member_with_an_alias_is_known_by_its_url_alone() {
             pod.stamp.peer_checksums.insert(MemberId(3), vec![url_checksum(url)]);
             pod.use_aliases(&world.etcd);
         }
-        assert_eq!(world.condition("BootstrappedWithExistingCluster").0, joined);
+        assert_eq!(world.condition("BootstrappedWithExistingCluster").status, joined);
     }
 }
 
@@ -227,7 +227,7 @@ fn join_without_a_hash_of_one_source_is_not_green() {
     answer(&mut world.pods[0], Verdict::NoHash, &[&[0]]);
     // The source was unhealthy when the last learner compared.
     answer(&mut world.pods[2], Verdict::Equal, &[&[0, 1, 2, 3]]);
-    assert_ne!(world.condition("MembersAgree").0, "True");
+    assert_ne!(world.condition("MembersAgree").status, "True");
 }
 
 #[test]
@@ -238,7 +238,7 @@ fn difference_does_not_hide_the_advice_for_no_hash() {
     answer(&mut world.pods[2], Verdict::NoHash, &[&[0, 1, 2]]);
     world.settle();
     let stalled = world.condition("Stalled");
-    assert!(stalled.2.contains(ALLOW_SOURCE_REMOVAL), "{stalled:?}");
+    assert!(stalled.message.contains(ALLOW_SOURCE_REMOVAL), "{stalled:?}");
 }
 
 #[test]
@@ -250,7 +250,7 @@ fn comparison_that_never_decides_is_a_stall() {
     world.waits = world.decide().waits;
     world.pass(3600);
     world.settle();
-    assert_eq!(world.condition("Stalled").0, "True");
+    assert_eq!(world.condition("Stalled").status, "True");
 }
 
 #[test]
@@ -286,7 +286,7 @@ fn difference_does_not_hide_the_way_out_of_a_stateful_set() {
     let next = world.next_to_go();
     let stalled = world.condition("Stalled");
     assert!(next.is_none(), "{stalled:?}");
-    assert!(stalled.2.contains("from the spec"), "{stalled:?}");
+    assert!(stalled.message.contains("from the spec"), "{stalled:?}");
 }
 
 pub(super) fn go_down(world: &mut World, member: usize) {
@@ -306,7 +306,7 @@ fn dead_or_stopped_source_stays_during_a_difference() {
     world.pass(3600);
 
     assert_eq!(world.next_to_go(), None);
-    assert!(world.condition("Stalled").2.contains(ALLOW_SOURCE_REMOVAL));
+    assert!(world.condition("Stalled").message.contains(ALLOW_SOURCE_REMOVAL));
     world.allow("src-1");
     assert_eq!(world.next_to_go().unwrap(), "src-1");
 }
@@ -319,14 +319,14 @@ fn source_is_dead_five_minutes_after_the_last_observer() {
 
     world.pass(290);
     assert_eq!(world.next_to_go(), None);
-    assert_eq!(world.condition("MembersAgree").1, "NotCompared");
+    assert_eq!(world.condition("MembersAgree").reason, "NotCompared");
     world.pass(20);
     assert_eq!(world.next_to_go().unwrap(), "src-0");
 
     world.pods.iter_mut().for_each(|pod| drop(report_mut(pod).members.remove(3)));
     answer(&mut world.pods[2], Verdict::Equal, &[&[0, 1, 2, 4]]);
     assert_eq!(world.next_to_go().unwrap(), "src-1");
-    assert_eq!(world.condition("MembersAgree").1, "LeftUncompared");
+    assert_eq!(world.condition("MembersAgree").reason, "LeftUncompared");
 }
 
 #[test]
@@ -347,10 +347,10 @@ fn annotation_requests_a_comparison_and_allows_its_pause() {
 
         let [Write::RequestTask(_, request)] = &world.settle()[..] else { panic!("nothing is requested") };
         assert_eq!(request.task, action);
-        assert_eq!(world.condition("ScaleOperationComplete").1, "NoScaleOperation");
+        assert_eq!(world.condition("ScaleOperationComplete").reason, "NoScaleOperation");
         agree(&mut world.pods[2], request.occasion.clone());
         assert_eq!(world.settle(), []);
-        assert_eq!(world.condition("MembersAgree").1, "EqualOnRequest");
+        assert_eq!(world.condition("MembersAgree").reason, "EqualOnRequest");
     }
 }
 
@@ -508,12 +508,12 @@ fn difference_outlasts_a_comparison_without_its_member() {
     answer(&mut world.pods[2], Verdict::Different, SRC_0_DIFFERS);
     report_mut(&mut world.pods[2]).role = Some(Role::Learner);
     world.settle();
-    assert_eq!(world.condition("MembersAgree").0, "False");
+    assert_eq!(world.condition("MembersAgree").status, "False");
 
     // A learner compares itself only with the healthy voters.
     go_down(&mut world, 3);
     answer(&mut world.pods[2], Verdict::Equal, &[&[0, 1, 2, 4]]);
-    assert_eq!(world.condition("MembersAgree").0, "False");
+    assert_eq!(world.condition("MembersAgree").status, "False");
 }
 
 #[test]
@@ -521,9 +521,9 @@ fn later_difference_does_not_hide_an_uncompared_member() {
     let mut world = without_dead_source(&[]);
     answer(&mut world.pods[2], Verdict::Different, &[&[4], &[0, 1, 2]]);
     world.settle();
-    assert_eq!(world.condition("MembersAgree").0, "False");
+    assert_eq!(world.condition("MembersAgree").status, "False");
 
     unlist(&mut world, "src-1");
     answer(&mut world.pods[2], Verdict::Equal, &[&[0, 1, 2]]);
-    assert_eq!(world.condition("MembersAgree").1, "LeftUncompared");
+    assert_eq!(world.condition("MembersAgree").reason, "LeftUncompared");
 }

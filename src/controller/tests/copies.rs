@@ -18,7 +18,7 @@ fn pvc_that_is_newer_than_the_mount_is_another_one() {
     {
         let mut world = mounted();
         world.pods[0].set_claim(Some(Claim { created: created.parse().ok(), ..claim("any") }));
-        assert_eq!(world.condition("DataVolumesReady").1, reason);
+        assert_eq!(world.condition("DataVolumesReady").reason, reason);
     }
 }
 
@@ -44,7 +44,7 @@ fn etcd_that_never_formed_has_no_data_to_keep() {
         pod.report_state = ReportState::Missing;
         pod.claim.as_mut().unwrap().is_deleted = true;
     }
-    assert_eq!(world.condition("DataVolumesReady").1, "NotReported");
+    assert_eq!(world.condition("DataVolumesReady").reason, "NotReported");
 }
 
 #[test]
@@ -76,7 +76,7 @@ fn deletion_waits_while_a_pvc_has_an_owner() {
     world.etcd.is_terminating = true;
     world.claims.insert("main-0".to_owned(), Claim { has_owner: true, ..claim("main-0") });
     assert_eq!(world.settle(), []);
-    assert!(world.condition("Stalled").2.contains("kubectl patch pvc main-main-0 -n shop"));
+    assert!(world.condition("Stalled").message.contains("kubectl patch pvc main-main-0 -n shop"));
 }
 
 #[test]

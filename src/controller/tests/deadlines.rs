@@ -22,7 +22,7 @@ fn member_that_stops_answering_stalls_its_etcd() {
     world.pods[1].is_ready = false;
     assert_eq!(after(&mut world, 9), "NotStalled");
     assert_eq!(after(&mut world, 1), "DeadlineExceeded");
-    assert_eq!(world.condition("Stalled").2, "no progress for over 10m: main-1 is not ready");
+    assert_eq!(world.condition("Stalled").message, "no progress for over 10m: main-1 is not ready");
 
     world.waits = Waits::default();
     assert_eq!(after(&mut world, 0), "DeadlineExceeded", "after a restart of the controller");
@@ -73,7 +73,7 @@ fn deletion_names_the_lost_node_that_it_waits_for() {
     world.pods[2].node = Some("node-2".to_owned());
     world.pods[2].placement = Placement::Lost;
     assert_eq!(after(&mut world, 2), "NoProgress");
-    assert!(world.condition("Stalled").2.contains("kubectl taint node node-2"));
+    assert!(world.condition("Stalled").message.contains("kubectl taint node node-2"));
 }
 
 #[test]
@@ -90,7 +90,7 @@ fn restore_is_named_only_with_a_store_and_without_any_data() {
         }
 
         assert_eq!(after(&mut world, 3), "NoProgress");
-        let message = world.condition("Stalled").2;
+        let message = world.condition("Stalled").message;
         assert_eq!(message.ends_with("etcd-warden restore main -n shop"), is_named, "{message}");
 
         let advice = json!(world.etcd.status.recommendations).to_string();

@@ -13,7 +13,11 @@ fn hibernated_etcd_keeps_its_members_in_status() {
     assert_eq!(world.settle(), []);
     assert_eq!(
         world.condition("Ready"),
-        ("Unknown".to_owned(), "Hibernated".to_owned(), "hibernated: spec.replicas is 0".to_owned())
+        ConditionState {
+            status: "Unknown".to_owned(),
+            reason: "Hibernated".to_owned(),
+            message: "hibernated: spec.replicas is 0".to_owned()
+        }
     );
 
     let members: Vec<(&str, &str)> = world
@@ -111,7 +115,7 @@ fn members_leave_only_after_joins_have_stopped() {
 
     world.make();
     assert_eq!(world.decide().writes, []);
-    let (_, _, message) = world.condition("Left");
+    let ConditionState { message, .. } = world.condition("Left");
     assert!(message.contains("main-1"), "{message}");
     assert!(message.contains("no member joins any more"), "{message}");
 
@@ -160,7 +164,7 @@ fn members_leave_one_by_one_before_anything_is_deleted() {
         world.pods[at].removal_requested = report_mut(&mut world.pods[at]).id;
         assert_eq!(world.decide().writes, [], "one at a time");
 
-        let message = world.condition("Left").2;
+        let message = world.condition("Left").message;
         assert!(message.ends_with(" is leaving"), "it is on its way, and nothing else is advised: {message}");
 
         // The pod keeps running, without etcd.
@@ -187,7 +191,7 @@ fn unnamed_member_waits_for_missing_pod() {
         (0..2).map(|ordinal| pod(ordinal, Report { members: members.clone(), ..empty.clone() })).collect();
 
     assert_eq!(world.decide().writes, []);
-    assert!(world.condition("Left").2.contains("main-2 has no pod"), "{:?}", world.condition("Left"));
+    assert!(world.condition("Left").message.contains("main-2 has no pod"), "{:?}", world.condition("Left"));
     world.pods.iter_mut().for_each(|pod| report_mut(pod).members.truncate(1));
     assert!(matches!(&world.decide().writes[..], [Write::Delete { kind: Kind::StatefulSet, .. }]));
 }
@@ -215,7 +219,7 @@ fn member_reported_only_by_its_former_pod_stays_until_it_has_left() {
 
     world.make();
     assert_eq!(world.decide().writes, []);
-    assert_eq!(world.condition("Left").2, "main-2 is still in the cluster, by the id 102");
+    assert_eq!(world.condition("Left").message, "main-2 is still in the cluster, by the id 102");
 
     world.etcd.status = world.decide().status;
     assert_eq!(world.etcd.status.members.len(), 1);
@@ -304,7 +308,7 @@ fn member_removed_by_others_leaves_at_once() {
     report_mut(&mut world.pods[0]).left = true;
     world.etcd.status = world.decide().status;
     assert_eq!(world.decide().writes, []);
-    assert!(world.condition("Left").2.contains("main-1 is not ready"));
+    assert!(world.condition("Left").message.contains("main-1 is not ready"));
     world.pods[1].is_ready = true;
     assert_eq!(asked_to_leave(&world).as_deref(), Some("main-2"));
 
@@ -392,7 +396,7 @@ fn unsafe_leave_waits_and_names_the_reason() {
         hinder(&mut world);
         assert_eq!(world.decide().writes, [], "{expected}");
 
-        let (status, reason, message) = world.condition("Left");
+        let ConditionState { status, reason, message } = world.condition("Left");
         assert_eq!((status.as_str(), reason.as_str()), ("False", "LeaveInProgress"));
         assert!(message.contains(expected), "{expected}: {message}");
         assert!(
@@ -429,7 +433,7 @@ fn members_leave_even_if_quorum_loss_is_allowed() {
     }
     assert_eq!(world.decide().writes, []);
     world.etcd.status = world.decide().status;
-    let (_, reason, message) = world.condition("Left");
+    let ConditionState { reason, message, .. } = world.condition("Left");
     assert_eq!(reason, "GivingUp", "{reason}: {message}");
     assert!(message.starts_with("main-1 (1) can't leave"), "{reason}: {message}");
     let at = |now: &str| decide(World { now: now.parse().unwrap(), ..world.clone() });
@@ -498,7 +502,7 @@ fn members_without_pods_are_given_up_with_namespace() {
     }
 
     assert_eq!(world.decide().writes, []);
-    assert_eq!(world.condition("Left").1, "GivingUp");
+    assert_eq!(world.condition("Left").reason, "GivingUp");
     world.etcd.status = world.decide().status;
     world.pods.clear();
     assert!(given_up(&world.decide()).contains("main-1 (1) stay"));
@@ -514,8 +518,8 @@ fn deleted_namespace_never_waits_without_a_way_out() {
             pod.node = node.map(str::to_owned);
         }
 
-        assert_eq!(world.condition("Left").1 == "GivingUp", node.is_none());
-        assert_eq!(world.condition("Stalled").2.contains("kubectl annotate"), node.is_some());
+        assert_eq!(world.condition("Left").reason == "GivingUp", node.is_none());
+        assert_eq!(world.condition("Stalled").message.contains("kubectl annotate"), node.is_some());
     }
 }
 
@@ -553,7 +557,7 @@ fn pod_without_member_does_not_block_others() {
         // If the cluster has the member, the others wait for it, no matter which of them lists it.
         report_mut(&mut world.pods[0]).members = list(&["main-0", "main-1", "main-2", "src-0"]);
         assert_eq!(world.decide().writes, [], "{expected}");
-        assert!(world.condition("Left").2.contains("main-2"), "{expected}");
+        assert!(world.condition("Left").message.contains("main-2"), "{expected}");
     }
 }
 
@@ -564,7 +568,7 @@ fn stuck_pod_is_replaced_after_spec_is_corrected() {
     (stuck.is_running, stuck.is_ready, stuck.report_state) = (false, false, ReportState::Stale);
     stuck.trouble = Some("can't start its container etcd: ImagePullBackOff: no such image".to_owned());
     assert_eq!(world.decide().writes, []);
-    let (_, _, message) = world.condition("Left");
+    let ConditionState { message, .. } = world.condition("Left");
     assert!(message.contains("main-2 can't start its container etcd: ImagePullBackOff"), "{message}");
 
     world.etcd.spec.etcd.image = Some("etcd:v3.6.5".to_owned());
@@ -595,7 +599,7 @@ fn deletion_tries_a_pod_before_it_changes_the_template() {
     world.trials =
         untried.into_iter().map(|untried| (untried.template, Err("it is denied".to_owned()))).collect();
     assert_eq!(world.decide().writes, []);
-    assert!(world.condition("Left").2.ends_with("new ones wouldn't start: it is denied"));
+    assert!(world.condition("Left").message.ends_with("new ones wouldn't start: it is denied"));
 }
 
 /// When the definition is deleted, the API server deletes its Etcds without calling a webhook. A controller that
@@ -607,7 +611,7 @@ fn clusters_outlive_crd_until_deletion_is_confirmed() {
         world.definition_ends = true;
         assert_eq!(world.decide().writes, []);
 
-        let (status, _, message) = world.condition("Left");
+        let ConditionState { status, message, .. } = world.condition("Left");
         assert_eq!(status, "False");
         assert!(
             message.contains("annotate crd etcds.druid.gardener.cloud etcd-warden.dev/allow-deletion=true")

@@ -17,7 +17,7 @@ fn shrinking() -> World {
     world
 }
 
-fn scaling(world: &World) -> (String, String, String) {
+fn scaling(world: &World) -> ConditionState {
     world.condition("ScaleOperationComplete")
 }
 
@@ -36,7 +36,10 @@ fn members_leave_before_their_pods_go() {
     let mut world = shrinking();
     let mut order = Vec::new();
     while let [Write::RequestRemoval(pod, request)] = &world.settle()[..] {
-        assert_eq!((scaling(&world).1.as_str(), replicas(&world)), ("ScalingIn", world.pods.len() as u64));
+        assert_eq!(
+            (scaling(&world).reason.as_str(), replicas(&world)),
+            ("ScalingIn", world.pods.len() as u64)
+        );
         let at = world.pods.iter().position(|other| other.name == pod.name).unwrap();
         world.pods[at].removal_requested = Some(request.member);
         assert_eq!(world.decide().writes, [], "one at a time");
@@ -55,7 +58,7 @@ fn members_leave_before_their_pods_go() {
 
     assert_eq!(order, ["main-2", "main-1"]);
     assert_eq!((replicas(&world), world.etcd.status.members.len()), (1, 1));
-    assert_eq!(scaling(&world).1, "NoScaleOperation");
+    assert_eq!(scaling(&world).reason, "NoScaleOperation");
 
     let config = Config::read(world.object_text("main-config", Config::KEY)).unwrap();
     assert_eq!((config.replicas, config.remaining), (1, None));
@@ -65,7 +68,7 @@ fn members_leave_before_their_pods_go() {
     for (member, supported) in [("main-2", "True"), ("main-3", "False")] {
         let request = format!("{member} 2026-11-29T20:09:00Z");
         world.etcd.annotations.insert(crate::etcd::LEAD.to_owned(), request);
-        assert_eq!(world.condition("Supported").0, supported, "{member}");
+        assert_eq!(world.condition("Supported").status, supported, "{member}");
     }
 }
 
@@ -101,7 +104,7 @@ fn scale_out_is_complete_when_the_new_member_votes() {
     world.etcd.spec.replicas = 4;
     world.settle();
 
-    assert_eq!(scaling(&world).1, "ScalingOut");
+    assert_eq!(scaling(&world).reason, "ScalingOut");
     let mut new = voter(3);
     new.is_ready = false;
 
@@ -111,22 +114,22 @@ fn scale_out_is_complete_when_the_new_member_votes() {
     world.pods.push(new);
     world.settle();
 
-    assert_eq!(scaling(&world).1, "ScalingOut");
+    assert_eq!(scaling(&world).reason, "ScalingOut");
     report_mut(&mut world.pods[3]).role = Some(Role::Learner);
     world.settle();
-    assert_eq!(scaling(&world).1, "ScalingOut");
+    assert_eq!(scaling(&world).reason, "ScalingOut");
 
     world.pods[3].is_ready = true;
     report_mut(&mut world.pods[3]).role = Some(Role::Voter);
     list_all(&mut world, &["main-0", "main-1", "main-2", "main-3"]);
     world.settle();
 
-    assert_eq!(scaling(&world).1, "NoScaleOperation");
+    assert_eq!(scaling(&world).reason, "NoScaleOperation");
     // A voter that isn't seen for a while keeps its vote.
     world.pods[3].is_ready = false;
     report_mut(&mut world.pods[3]).role = None;
     world.settle();
-    assert_eq!(scaling(&world).1, "NoScaleOperation");
+    assert_eq!(scaling(&world).reason, "NoScaleOperation");
 }
 
 #[test]
@@ -134,7 +137,7 @@ fn voter_leaves_only_while_all_others_are_healthy() {
     let mut world = shrinking();
     world.pods[0].is_ready = false;
     assert_eq!(world.settle(), []);
-    assert!(scaling(&world).2.contains("main-0 is not ready"), "{:?}", scaling(&world));
+    assert!(scaling(&world).message.contains("main-0 is not ready"), "{:?}", scaling(&world));
 }
 
 #[test]
@@ -154,7 +157,7 @@ fn dead_member_is_removed_by_one_that_remains() {
     report_mut(&mut world.pods[0]).eviction = Some(Eviction { member: evicted, waiting });
 
     assert_eq!(world.settle(), []);
-    assert!(scaling(&world).2.contains("1 of the 2 other voters"), "{:?}", scaling(&world));
+    assert!(scaling(&world).message.contains("1 of the 2 other voters"), "{:?}", scaling(&world));
     report_mut(&mut world.pods[0]).eviction = Some(Eviction { member: evicted, waiting: None });
     unlist(&mut world, evicted);
 
@@ -273,7 +276,7 @@ fn members_of_the_source_leave_when_the_spec_no_longer_lists_them() {
 
     assert_eq!((pod.name.as_str(), request.name.as_str()), ("main-0", "src-0"));
     assert_eq!(request.peer_urls, ["http://10.0.0.1:2380"]);
-    assert_eq!(scaling(&world).1, "BootstrapMembersRemoval");
+    assert_eq!(scaling(&world).reason, "BootstrapMembersRemoval");
     assert!(!world.etcd.status.is_true("SourcesLeft"));
 
     world.pods[0].eviction_requested = Some(request.member);
@@ -288,7 +291,7 @@ fn members_of_the_source_leave_when_the_spec_no_longer_lists_them() {
     assert_eq!(world.settle(), []);
     assert!(world.etcd.status.is_true("SourcesLeft"));
     assert!(world.etcd.status.is_true("MembersAgree"));
-    assert_eq!(scaling(&world).1, "NoScaleOperation");
+    assert_eq!(scaling(&world).reason, "NoScaleOperation");
 }
 
 /// An address that leads nowhere, or to another cluster later, is no reason for a restart, but isn't kept for ever either.
@@ -320,7 +323,7 @@ fn source_stays_while_a_member_is_unhealthy() {
     world.pods[2].is_ready = false;
     assert_eq!(world.settle(), []);
     assert!(
-        scaling(&world).2.contains("src-0 is removed once all others are healthy: main-2"),
+        scaling(&world).message.contains("src-0 is removed once all others are healthy: main-2"),
         "{:?}",
         scaling(&world)
     );
@@ -339,7 +342,7 @@ fn listed_source_members_stay() {
     world.etcd.spec.etcd.bootstrap_with_existing_cluster =
         World::new(&joining()).etcd.spec.etcd.bootstrap_with_existing_cluster.clone();
     assert_eq!(world.settle(), []);
-    assert_eq!(scaling(&world).1, "NoScaleOperation");
+    assert_eq!(scaling(&world).reason, "NoScaleOperation");
 }
 
 /// Returns an Etcd that may stop `src-0`, the last of these members.
@@ -363,7 +366,12 @@ fn source_member_is_stopped_only_if_a_quorum_remains() {
     for (members, is_stopped) in [(&["main-0", "src-0"][..], false), (&["main-0", "main-1", "src-0"], true)] {
         let mut world = replacing(members);
         assert_eq!(matches!(world.settle()[..], [Write::StopSource(..)]), is_stopped, "{members:?}");
-        assert_eq!(scaling(&world).2.contains("raise spec.replicas"), !is_stopped, "{:?}", scaling(&world));
+        assert_eq!(
+            scaling(&world).message.contains("raise spec.replicas"),
+            !is_stopped,
+            "{:?}",
+            scaling(&world)
+        );
     }
 }
 

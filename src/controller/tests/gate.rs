@@ -26,11 +26,11 @@ fn nothing_restarts_while_a_member_defragments() {
     world.pods[2].revision = "main-old".to_owned();
     assert_eq!(world.settle(), []);
     assert!(
-        world.operation("restart").1.starts_with("waits: main-1 is at work"),
+        world.operation("restart").message.starts_with("waits: main-1 is at work"),
         "{:?}",
         world.operation("restart")
     );
-    assert!(world.condition("AllMembersUpdated").2.starts_with("waits: main-1 is at work"));
+    assert!(world.condition("AllMembersUpdated").message.starts_with("waits: main-1 is at work"));
     assert_eq!(world.budget()["spec"]["minAvailable"], 3);
 }
 
@@ -43,7 +43,10 @@ fn nothing_restarts_while_a_member_leaves() {
     world.pods[2].removal_requested = Some(MemberId(2));
     world.request("restart", &json!({"restart": {}}));
     assert_eq!(world.settle(), []);
-    assert_eq!(world.operation("restart"), ("Pending", "waits: main-2 is leaving"));
+    assert_eq!(
+        world.operation("restart"),
+        OperationState { state: "Pending", message: "waits: main-2 is leaving" }
+    );
 }
 
 #[test]
@@ -59,7 +62,7 @@ fn evictions_are_held_back_before_a_voter_is_taken() {
 
     world.budget()["status"] = json!({"disruptedPods": {"main-0": "2026-11-29T20:10:00Z"}});
     assert_eq!(world.settle(), []);
-    assert_eq!(world.operation("restart").1, "waits: main-0 is being evicted");
+    assert_eq!(world.operation("restart").message, "waits: main-0 is being evicted");
     assert_eq!(world.budget()["spec"]["minAvailable"], 2, "what waits keeps no node from being drained");
 }
 
@@ -87,7 +90,10 @@ fn other_etcds_of_the_cluster_hold_evictions_back_too() {
     relate(&mut world, &mut other);
     assert_eq!(world.settle(), []);
     assert!(
-        world.operation("restart").1.contains("other/main, of the same cluster, doesn't hold evictions back")
+        world
+            .operation("restart")
+            .message
+            .contains("other/main, of the same cluster, doesn't hold evictions back")
     );
 
     other.make();
@@ -167,7 +173,7 @@ fn rollout_waits_for_clients_and_a_repair_does_not() {
     let mut world = with_new_pod();
     world.pods[1].revision = "main-old".to_owned();
     assert_eq!(world.settle(), []);
-    assert_eq!(world.condition("AllMembersUpdated").2, "waits: clients get 30 s to connect to main-2");
+    assert_eq!(world.condition("AllMembersUpdated").message, "waits: clients get 30 s to connect to main-2");
 
     let mut broken = world.clone();
     broken.pods[1].is_ready = false;

@@ -41,9 +41,16 @@ fn hibernation_says_why_it_waits_until_it_is_allowed() {
     assert!(!hibernates(&mut world));
     let why = "the members keep running: the other 3 of 6 voters would be no quorum: set spec.replicas to 3, or let the \
                cluster stop: kubectl annotate etcd main -n shop etcd-warden.dev/allow-quorum-loss=true";
-    let expected = ("False".to_owned(), "VotesNeeded".to_owned(), why.to_owned());
+    let expected = ConditionState {
+        status: "False".to_owned(),
+        reason: "VotesNeeded".to_owned(),
+        message: why.to_owned(),
+    };
     assert_eq!(world.condition(SCALE_OPERATION_COMPLETE), expected);
-    assert_eq!((world.condition("Stalled").2.as_str(), world.condition("Ready").0.as_str()), (why, "True"));
+    assert_eq!(
+        (world.condition("Stalled").message.as_str(), world.condition("Ready").status.as_str()),
+        (why, "True")
+    );
     assert_eq!(world.etcd.status.phase.as_deref(), Some("Hibernating"));
     assert_eq!(world.budget()["spec"]["minAvailable"], 2, "what waits keeps no node from being drained");
 
@@ -97,7 +104,7 @@ fn deletion_keeps_the_members_that_joiners_need() {
             is_deleted,
             "{writes:?}"
         );
-        assert_eq!(world.condition("Left").1 == "VotesNeeded", !is_deleted);
+        assert_eq!(world.condition("Left").reason == "VotesNeeded", !is_deleted);
     }
 }
 

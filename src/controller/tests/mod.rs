@@ -289,9 +289,9 @@ impl World {
     }
 
     /// Returns state and message of the operation of a task.
-    fn operation(&self, name: &str) -> (&str, &str) {
+    fn operation(&self, name: &str) -> OperationState<'_> {
         let operation = self.etcd.status.operations.iter().find(|operation| operation.id == name).unwrap();
-        (&operation.state, &operation.message)
+        OperationState { state: &operation.state, message: &operation.message }
     }
 
     /// Lets every member report this usage.
@@ -320,11 +320,26 @@ impl World {
         panic!("the status never settles");
     }
 
-    fn condition(&self, kind: &str) -> (String, String, String) {
+    fn condition(&self, kind: &str) -> ConditionState {
         let status = self.decide().status;
         let found = status.condition(kind).unwrap_or_else(|| panic!("no {kind}")).clone();
-        (found.status, found.reason, found.message)
+        ConditionState { status: found.status, reason: found.reason, message: found.message }
     }
+}
+
+/// A condition without its type and its times.
+#[derive(Debug, PartialEq, Eq)]
+struct ConditionState {
+    status: String,
+    reason: String,
+    message: String,
+}
+
+/// How far an operation is, according to its record in the status.
+#[derive(Debug, PartialEq, Eq)]
+struct OperationState<'a> {
+    state: &'a str,
+    message: &'a str,
 }
 
 /// Returns a recorded cluster of three, in which nothing is to be done.

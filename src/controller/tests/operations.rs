@@ -67,13 +67,13 @@ fn full_databases_are_defragmented_before_a_person_is_asked() {
 
     world.etcd.status = world.decide().status;
     assert!(
-        world.condition("Writable").2.contains("main-1 is asked to defragment"),
+        world.condition("Writable").message.contains("main-1 is asked to defragment"),
         "{:?}",
         world.condition("Writable")
     );
     assert_eq!(carried_out(&mut world).0, ["main-1", "main-2", "main-0"]);
     assert!(
-        world.condition("Writable").2.contains("Raise spec.etcd.quota"),
+        world.condition("Writable").message.contains("Raise spec.etcd.quota"),
         "{:?}",
         world.condition("Writable")
     );
@@ -118,7 +118,7 @@ fn unusable_requests_are_named() {
         [(RESTART, "now"), (DEFRAGMENT, "yes"), (LEAD, "main-7 2026-11-29T20:09:00Z"), (LEAD, "main-1")]
     {
         annotate(&mut world, annotation, value);
-        let (status, _, message) = world.condition("Supported");
+        let ConditionState { status, message, .. } = world.condition("Supported");
         assert_eq!(status, "False", "{message}");
         assert!(message.contains(annotation), "{message}");
         assert!(message.contains(value), "{message}");
@@ -159,7 +159,7 @@ fn impossible_request_is_rejected_at_once() {
         let mut world = World::new(&json!({"replicas": replicas}));
         world.request("a", &config);
         world.etcd.status = world.decide().status;
-        let (state, message) = world.operation("a");
+        let OperationState { state, message } = world.operation("a");
         assert_eq!(state, "Rejected", "{config}: {state} {message}");
         assert!(message.contains(why), "{config}: {state} {message}");
     }
@@ -174,12 +174,12 @@ fn cancelled_operation_ends_after_the_member_at_work() {
     world.pods[1].task_requested = Some(request.occasion.clone());
     world.tasks = Some(Vec::new());
     assert_eq!(world.settle(), []);
-    assert_eq!(world.operation("a").0, "InProgress");
+    assert_eq!(world.operation("a").state, "InProgress");
 
     let (kind, occasion, message) = (String::new(), request.occasion.clone(), "done".to_owned());
     report_mut(&mut world.pods[1]).tasks = vec![TaskResult { kind, occasion, message, failed: false }];
     assert!(matches!(&world.settle()[..], [Write::RevokeRequests(_)]));
-    assert_eq!(world.operation("a").0, "Cancelled");
+    assert_eq!(world.operation("a").state, "Cancelled");
 }
 
 #[test]
@@ -190,13 +190,19 @@ fn operation_fails_at_its_deadline_and_says_why() {
     world.request("a", &json!({"lead": {"member": "main-1"}}));
 
     assert_eq!(world.settle(), []);
-    assert_eq!(world.operation("a"), ("Pending", "waits: main-2 is not ready"));
+    assert_eq!(
+        world.operation("a"),
+        OperationState { state: "Pending", message: "waits: main-2 is not ready" }
+    );
     world.pass(3600);
     world.settle();
 
     assert_eq!(
         world.operation("a"),
-        ("Failed", "no progress until its deadline: waits: main-2 is not ready")
+        OperationState {
+            state: "Failed",
+            message: "no progress until its deadline: waits: main-2 is not ready"
+        }
     );
     assert!(world.etcd.status.operations.iter().all(|operation| operation.state == "Failed"));
 }
@@ -249,13 +255,13 @@ fn replacement_goes_on_once_the_removal_has_begun() {
     world.pods[0].eviction_requested = Some(MemberId(1));
     world.tasks = Some(Vec::new());
     assert_eq!(world.settle(), []);
-    assert!(!world.operation("a").1.contains("kubectl delete"), "its data may still be needed");
+    assert!(!world.operation("a").message.contains("kubectl delete"), "its data may still be needed");
 
     report_mut(&mut world.pods[0]).eviction =
         Some(crate::member::Eviction { member: MemberId(1), waiting: None });
     assert_eq!(world.settle(), []);
 
-    let (state, message) = world.operation("a");
+    let OperationState { state, message } = world.operation("a");
     assert_eq!(state, "InProgress", "{message}");
     assert!(message.contains("kubectl delete pvc/main-main-1 pod/main-1"), "{message}");
 }

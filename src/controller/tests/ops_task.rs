@@ -119,7 +119,10 @@ fn snapshots_of_an_etcd_wait_for_each_other() {
     let (_, request) = ask(&mut world).unwrap();
 
     assert_eq!(ask(&mut world), None);
-    assert_eq!(world.operation("later"), ("Pending", "a is carried out first"));
+    assert_eq!(
+        world.operation("later"),
+        OperationState { state: "Pending", message: "a is carried out first" }
+    );
     answer(&mut world, 1, &request.occasion, false);
     assert_eq!(ask(&mut world).unwrap().1.occasion, "EtcdOpsTask later (later)");
 }
@@ -143,7 +146,7 @@ fn another_member_is_asked_if_the_first_one_fails_or_goes() {
     world.pass(60);
     world.settle();
     let why = "no member of main has taken it within 60 s: main-0: the store doesn't answer";
-    assert_eq!(world.operation("a"), ("Failed", why));
+    assert_eq!(world.operation("a"), OperationState { state: "Failed", message: why });
 
     let mut world = backed_up_world();
     world.request("a", &full());
@@ -221,7 +224,7 @@ fn full_snapshot_is_taken_before_a_hibernation_and_before_another_minor() {
 
         assert_eq!(world.settle(), []);
         assert_eq!(set(&world), (3, "etcd:v3.6.4"));
-        let (status, _, message) = world.condition("AllMembersUpdated");
+        let ConditionState { status, message, .. } = world.condition("AllMembersUpdated");
         assert_eq!(
             (status.as_str(), message),
             ("False", format!("waits: a full snapshot is taken before {what}: EtcdOpsTask {name}"))
@@ -291,5 +294,7 @@ fn no_snapshot_is_taken_while_another_minor_cannot_read_a_log() {
     report_mut(&mut world.pods[1]).holds_v2 = Some(true);
     world.etcd.spec.etcd.image = Some("etcd:v3.7.1".to_owned());
     assert_eq!(world.settle(), []);
-    assert!(world.condition("AllMembersUpdated").2.contains("the log of main-1 holds what etcd 3.5 wrote"));
+    assert!(
+        world.condition("AllMembersUpdated").message.contains("the log of main-1 holds what etcd 3.5 wrote")
+    );
 }

@@ -144,9 +144,9 @@ fn new_pod_that_is_not_found_yet_is_no_partition() {
     world.pods[2].ready_since = Some(world.now);
     world.pass(30);
 
-    assert_eq!(world.condition("AllMembersReady").1, "AllMembersReady");
+    assert_eq!(world.condition("AllMembersReady").reason, "AllMembersReady");
     world.pass(15);
-    assert_eq!(world.condition("AllMembersReady").1, "MembersPartitioned");
+    assert_eq!(world.condition("AllMembersReady").reason, "MembersPartitioned");
 }
 
 #[test]
@@ -156,7 +156,7 @@ fn pvc_deletion_is_not_advised_for_a_needed_voter() {
     silence_node(&mut world, 0);
     world.related_etcds =
         vec![RelatedEtcd { serving: ["old-0".to_owned()].into(), ..RelatedEtcd::default() }];
-    let message = world.condition("Stalled").2;
+    let message = world.condition("Stalled").message;
     assert!(!message.contains("kubectl delete pvc"), "{message}");
 }
 
@@ -167,7 +167,7 @@ fn pvc_deletion_is_not_advised_for_the_last_lasting_copy() {
     let others = || ["old-0", "old-1"].map(str::to_owned);
     world.related_etcds =
         vec![RelatedEtcd { serving: others().into(), endangered: others().into(), ..RelatedEtcd::default() }];
-    let message = world.condition("Stalled").2;
+    let message = world.condition("Stalled").message;
     assert!(!message.contains("kubectl delete pvc"), "{message}");
 }
 
@@ -179,7 +179,7 @@ fn new_volume_is_not_advised_for_a_low_quota() {
     report_mut(&mut world.pods[2]).waiting.as_mut().unwrap().message =
         "raise it in spec.etcd.quota".to_owned();
 
-    let message = world.condition("Stalled").2;
+    let message = world.condition("Stalled").message;
     assert!(message.contains("spec.etcd.quota"), "{message}");
     assert!(!message.contains("--delete-volume"), "{message}");
 }
@@ -258,14 +258,14 @@ fn replacement_is_cancelled_only_while_its_member_is_listed() {
         world.pass(119);
         world.settle();
 
-        assert_eq!(world.operation("a").0, "InProgress");
+        assert_eq!(world.operation("a").state, "InProgress");
         if has_left {
             report_mut(&mut world.pods[0]).members.remove(1);
         }
 
         world.pass(2);
         world.settle();
-        assert_eq!(world.operation("a").0, state);
+        assert_eq!(world.operation("a").state, state);
     }
 }
 
@@ -297,7 +297,7 @@ fn advised_replacement_goes_on_after_an_earlier_removal() {
     carry_out_eviction(&mut world);
 
     assert_eq!(world.settle(), []);
-    assert!(world.condition("Stalled").2.contains("--delete-volume"));
+    assert!(world.condition("Stalled").message.contains("--delete-volume"));
     request_new_volume(&mut world, 2);
     assert!(deletes_by_force(&mut world), "{:?}", world.operation("new"));
 }
@@ -327,7 +327,7 @@ fn deleted_joiner_has_a_way_past_a_lost_node() {
     lose_node(&mut world, 2);
 
     let is_removed = evicts(&mut world);
-    let message = world.condition("Stalled").2;
+    let message = world.condition("Stalled").message;
     assert!(is_removed || message.contains("etcdctl member remove"), "{message}");
 }
 
@@ -374,7 +374,7 @@ fn crash_just_after_a_removal_fails_no_replacement() {
     assert!(pod.is_unresponsive());
 
     world.settle();
-    assert_eq!(world.operation("a").0, "InProgress");
+    assert_eq!(world.operation("a").state, "InProgress");
 }
 
 #[test]
@@ -423,7 +423,7 @@ fn scale_in_onto_a_dead_disk_is_first_taken_back() {
 
     world.settle();
 
-    let message = world.condition("Stalled").2;
+    let message = world.condition("Stalled").message;
     assert!(message.contains("kubectl scale etcd main -n shop --replicas=3"), "{message}");
 }
 
@@ -560,7 +560,7 @@ fn scaling_is_named_before_an_agents_advice_to_recover() {
 
     world.settle();
     world.pass(120);
-    let message = world.condition("Stalled").2;
+    let message = world.condition("Stalled").message;
     assert!(message.split("etcd-warden recover").next().unwrap().contains("--replicas=3"), "{message}");
 }
 
@@ -623,7 +623,7 @@ fn only_member_without_room_is_advised_to_request_less() {
 
     let advice = &world.etcd.status.recommendations[0];
     assert!(advice.action.contains("spec.etcd.resources"), "{advice:?}");
-    let message = world.condition("Stalled").2;
+    let message = world.condition("Stalled").message;
     assert!(message.contains("lower the memory"), "{message}");
 }
 

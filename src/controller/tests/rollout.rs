@@ -24,7 +24,7 @@ fn pods_are_replaced_one_at_a_time_and_the_leader_last() {
 
         let back = world.pods.remove(at);
         assert_eq!(replaced(&mut world), None, "one at a time");
-        assert_eq!(world.condition("AllMembersUpdated").0, "False", "{name} isn't there");
+        assert_eq!(world.condition("AllMembersUpdated").status, "False", "{name} isn't there");
 
         world.pods.insert(
             at,
@@ -37,9 +37,9 @@ fn pods_are_replaced_one_at_a_time_and_the_leader_last() {
     }
 
     assert_eq!(order, ["main-2", "main-1", "main-0"]);
-    assert_eq!(world.condition("AllMembersUpdated").0, "True");
+    assert_eq!(world.condition("AllMembersUpdated").status, "True");
     world.pods.remove(1);
-    let (status, _, message) = world.condition("AllMembersUpdated");
+    let ConditionState { status, message, .. } = world.condition("AllMembersUpdated");
     assert_eq!((status.as_str(), message.as_str()), ("False", "2 of 3 pods exist as the spec wants them"));
 }
 
@@ -119,7 +119,7 @@ fn leader_with_changed_ca_is_restarted_last() {
     report_mut(&mut world.pods[0]).ca_changed = true;
 
     assert_eq!(replaced(&mut world), None);
-    let (status, _, message) = world.condition("AllMembersUpdated");
+    let ConditionState { status, message, .. } = world.condition("AllMembersUpdated");
     assert_eq!(status, "False", "{message}");
     assert!(message.contains("main-0 leads"), "{message}");
     assert!(message.contains("after main-1"), "{message}");
@@ -129,7 +129,7 @@ fn leader_with_changed_ca_is_restarted_last() {
     let config = world.objects.iter().position(|object| object.name == "main-config").unwrap();
     let config = world.objects.remove(config);
 
-    assert_eq!(world.condition("AllMembersUpdated").0, "False");
+    assert_eq!(world.condition("AllMembersUpdated").status, "False");
     world.objects.push(config);
 
     // The wait is limited: a member that has started since the Secret changed has no change to report.
@@ -237,7 +237,7 @@ fn pod_with_permit_is_replaced_only_if_etcd_fails() {
     let (mut world, _) = World::with_the_word();
     world.pods.iter_mut().for_each(|pod| pod.revision = "main-old".to_owned());
     assert_eq!(replaced(&mut world), None);
-    assert!(world.condition("AllMembersUpdated").2.starts_with("waits: main-0"));
+    assert!(world.condition("AllMembersUpdated").message.starts_with("waits: main-0"));
     report_mut(&mut world.pods[1]).waiting = waits(WaitReason::EtcdCrashLooping);
     assert_eq!(replaced(&mut world).as_deref(), Some("main-1"));
 }
@@ -267,7 +267,7 @@ fn image_is_kept_until_next_one_can_read_all_logs() {
         assert_eq!(image(&world), "etcd:v3.6.4", "{expected}");
         assert_eq!(world.decide().writes, [], "{expected}");
 
-        let (status, _, message) = world.condition("AllMembersUpdated");
+        let ConditionState { status, message, .. } = world.condition("AllMembersUpdated");
         assert_eq!(status, "False", "{expected}: {message}");
         assert!(message.contains(expected), "{expected}: {message}");
         assert!(message.ends_with("until then etcd:v3.6.4 stays"), "{message}");
@@ -279,7 +279,7 @@ fn image_is_kept_until_next_one_can_read_all_logs() {
     let awake = std::mem::take(&mut world.pods);
     world.hibernate();
     assert_eq!(image(&world), "etcd:v3.6.4");
-    assert!(world.condition("AllMembersUpdated").2.contains("no member runs"));
+    assert!(world.condition("AllMembersUpdated").message.contains("no member runs"));
 
     (world.etcd.spec.replicas, world.pods) = (3, awake);
     world.make();

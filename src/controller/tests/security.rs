@@ -5,7 +5,7 @@ use rcgen::ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
 use serde_json::{Value, json};
 
 use super::effects::issuers::{secret, signed};
-use super::{Kind, World, Write, list, report_mut};
+use super::{ConditionState, Kind, World, Write, list, report_mut};
 use crate::controller::change::tls::DORMANT;
 use crate::controller::secret::Secret;
 use crate::etcd::OwnedCondition;
@@ -90,7 +90,7 @@ fn joining_etcd_waits_for_the_named_ca_and_creates_none() {
     assert!(!creates_pods(&world));
 
     for kind in ["TLSReady", "Stalled"] {
-        let (_, _, message) = world.condition(kind);
+        let ConditionState { message, .. } = world.condition(kind);
         assert!(message.contains("odl-ca doesn't exist"), "{message}");
         assert!(message.contains("caSecretName"), "{message}");
     }
@@ -110,12 +110,12 @@ fn replaced_secrets_that_members_reject_are_reported_during_a_rollout() {
     world.record("9");
     world.make();
 
-    assert_eq!(world.condition("TLSReady").0, "True");
+    assert_eq!(world.condition("TLSReady").status, "True");
     let mut other = secured(&json!({"tls": {}, "authentication": {}}));
     write_secrets(&mut other);
     world.secrets = other.secrets;
     world.pods[0].security.rejected = Some("another CA".to_owned());
-    let (status, _, message) = world.condition("TLSReady");
+    let ConditionState { status, message, .. } = world.condition("TLSReady");
     assert_eq!((&*status, &*message), ("False", "main-0 keeps its former certificates: another CA"));
 }
 
@@ -150,15 +150,15 @@ fn no_member_restarts_with_secrets_of_a_ca_that_the_others_have_not_read() {
             pod.security.peer_cas = [&own.1[..], if at < trusting { &other.1 } else { &[] }].concat();
         }
 
-        assert_eq!(world.condition("TLSReady").0, "True");
+        assert_eq!(world.condition("TLSReady").status, "True");
         world.secrets = other.0;
-        let (status, _, message) = world.condition("TLSReady");
+        let ConditionState { status, message, .. } = world.condition("TLSReady");
         assert_eq!(status == "False", is_held, "{replicas} {trusting}: {message}");
         assert_eq!(message.contains("main-peer-tls: put back the former Secrets"), is_held, "{message}");
         assert_eq!(message.contains("kubectl delete pods"), is_held && members == replicas, "{message}");
 
         world.secrets = own.0;
-        assert_eq!(world.condition("TLSReady").0, "True");
+        assert_eq!(world.condition("TLSReady").status, "True");
     }
 }
 
@@ -243,7 +243,7 @@ fn shared_cluster_says_that_authentication_is_off() {
         pod.security.authentication = Some(Authentication::Disabled);
     }
 
-    let (status, reason, message) = world.condition("AuthenticationReady");
+    let ConditionState { status, reason, message } = world.condition("AuthenticationReady");
     assert_eq!((status.as_str(), reason.as_str()), ("False", "SharedCluster"));
     assert!(message.starts_with("authentication is off"), "{message}");
     assert_eq!(world.decide().status.ready, Some(false));
@@ -304,7 +304,7 @@ fn peers_get_no_certificate_that_etcd_would_reject() {
 
         assert_eq!(!world.decide().writes.is_empty(), is_used, "{other_name}");
         assert_eq!(
-            world.condition("TLSReady").2.contains("add the name of each pod"),
+            world.condition("TLSReady").message.contains("add the name of each pod"),
             !is_used,
             "{other_name}"
         );
@@ -334,6 +334,6 @@ fn gateway_needs_a_server_certificate_for_clients_too() {
         world.secrets = Some(vec![issue("server", ServerAuth), issue("client", ClientAuth)]);
         world.record("9");
         world.make();
-        assert!(world.condition("TLSReady").2.contains(expected), "{:?}", world.condition("TLSReady"));
+        assert!(world.condition("TLSReady").message.contains(expected), "{:?}", world.condition("TLSReady"));
     }
 }

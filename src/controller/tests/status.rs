@@ -14,10 +14,10 @@ fn a_cluster_is_recorded_once_it_has_quorum() {
     world.record("9");
     assert_eq!(world.settle(), []);
     for kind in ["Ready", "AllMembersReady", "AllMembersUpdated", "DataVolumesReady", "Supported"] {
-        assert_eq!(world.condition(kind).0, "True", "{kind}");
+        assert_eq!(world.condition(kind).status, "True", "{kind}");
     }
 
-    assert_eq!(world.condition("ClusterIDMismatch").0, "False");
+    assert_eq!(world.condition("ClusterIDMismatch").status, "False");
     assert_eq!((world.etcd.status.ready, world.etcd.status.observed_generation), (Some(true), Some(2)));
     assert_eq!(world.etcd.status.members.len(), 3);
     assert_eq!(
@@ -39,7 +39,7 @@ fn clusters_that_differ_are_never_recorded() {
     report_mut(&mut world.pods[1]).cluster = Some(ClusterId(8));
     assert_eq!(world.settle(), []);
 
-    let (status, _, message) = world.condition("ClusterIDMismatch");
+    let ConditionState { status, message, .. } = world.condition("ClusterIDMismatch");
     assert_eq!(status, "True");
     assert!(message.contains('8'), "{message}");
     assert!(message.contains('9'), "{message}");
@@ -76,7 +76,7 @@ fn join_completes_only_with_proof() {
         hinder(&mut world);
         assert_eq!(world.settle(), [], "{expected}");
 
-        let (status, reason, message) = world.condition(crate::etcd::BOOTSTRAPPED);
+        let ConditionState { status, reason, message } = world.condition(crate::etcd::BOOTSTRAPPED);
         assert_eq!((status.as_str(), reason.as_str()), ("False", "BootstrapInProgress"));
         assert!(message.contains(expected), "{expected}: {message}");
 
@@ -88,7 +88,7 @@ fn join_completes_only_with_proof() {
 
     let mut world = World::running(&joining());
     assert_eq!(world.settle(), [Write::RecordCluster(ClusterId(9))]);
-    assert_eq!(world.condition(crate::etcd::BOOTSTRAPPED).0, "False");
+    assert_eq!(world.condition(crate::etcd::BOOTSTRAPPED).status, "False");
 
     world.record("9");
     let decision = world.decide();
@@ -101,21 +101,21 @@ fn join_completes_only_with_proof() {
     world.etcd.status = decision.status;
     world.etcd.spec.etcd.bootstrap_with_existing_cluster = None;
     world.pods.clear();
-    assert_eq!(world.condition(crate::etcd::BOOTSTRAPPED).0, "True");
+    assert_eq!(world.condition(crate::etcd::BOOTSTRAPPED).status, "True");
 }
 
 #[test]
 fn quorum_is_lost_only_after_it_was_reached() {
     let mut world = World::running(&three());
     world.pods.iter_mut().for_each(|pod| pod.is_ready = false);
-    assert_eq!(world.condition("Ready").1, "NotQuorateYet");
+    assert_eq!(world.condition("Ready").reason, "NotQuorateYet");
 
     world.record("9");
-    let (status, reason, _) = world.condition("Ready");
+    let ConditionState { status, reason, .. } = world.condition("Ready");
     assert_eq!((status.as_str(), reason.as_str()), ("False", "QuorumLost"));
 
     world.etcd.is_terminating = true;
-    assert_eq!(world.condition("Ready").1, "Terminating");
+    assert_eq!(world.condition("Ready").reason, "Terminating");
 }
 
 /// A pod that was ready a moment ago doesn't prove that there is a quorum if other pods are gone.
@@ -124,10 +124,10 @@ fn quorum_is_lost_if_too_few_voters_are_available() {
     let mut world = World::running(&three());
     world.record("9");
     world.pods.remove(1);
-    assert_eq!(world.condition("Ready").0, "True", "3 of 4 voters, one of them another's");
+    assert_eq!(world.condition("Ready").status, "True", "3 of 4 voters, one of them another's");
 
     world.pods[1].is_running = false;
-    let (status, reason, message) = world.condition("Ready");
+    let ConditionState { status, reason, message } = world.condition("Ready");
     assert_eq!((status.as_str(), reason.as_str()), ("False", "QuorumLost"));
     assert!(
         message.starts_with("quorum needs 3 voters, and only 2 are available; main-1 has no pod"),
@@ -146,8 +146,8 @@ fn expired_reports_prove_no_loss_of_quorum() {
             }
 
             world.pass(400);
-            assert_ne!(world.condition("Ready").0, "False", "{expired:?} {is_first_ready}");
-            assert_eq!(world.condition("AllMembersReady").0, "False");
+            assert_ne!(world.condition("Ready").status, "False", "{expired:?} {is_first_ready}");
+            assert_eq!(world.condition("AllMembersReady").status, "False");
         }
     }
 }
@@ -186,7 +186,7 @@ fn etcd_is_hibernated_once_all_pods_are_gone() {
     assert_eq!(phase(&world), "Hibernating");
 
     world.hibernate();
-    assert!(world.condition("AllMembersUpdated").2.contains("there are 3 pods, of which 0 stay"));
+    assert!(world.condition("AllMembersUpdated").message.contains("there are 3 pods, of which 0 stay"));
     world.pods.clear();
     assert_eq!(phase(&world), "Hibernated");
 }
@@ -197,7 +197,7 @@ fn alarm_has_its_own_condition() {
     let mut world = World::running(&three());
     world.record("9");
     world.settle();
-    assert_eq!(world.condition("Writable").0, "True");
+    assert_eq!(world.condition("Writable").status, "True");
 
     let alarm = |kind: &str| Alarm { kind: kind.to_owned(), member: MemberId(1) };
     for (kind, reason, words) in [
@@ -224,7 +224,7 @@ fn ready_pods_without_quorum_prove_no_quorum() {
         report_mut(pod).waiting = waits(WaitReason::Unhealthy);
     }
 
-    let (status, reason, _) = world.condition("Ready");
+    let ConditionState { status, reason, .. } = world.condition("Ready");
     assert_eq!((status.as_str(), reason.as_str()), ("False", "QuorumLost"));
 }
 
@@ -243,7 +243,7 @@ fn dead_other_voters_are_named_and_count_as_lost() {
     world.settle();
     assert_eq!(least(&world), 3, "3 of 4 voters are a quorum");
 
-    let (status, _, message) = world.condition("Ready");
+    let ConditionState { status, message, .. } = world.condition("Ready");
     assert_eq!(status, "True", "{message}");
     assert!(message.contains("src-0 (3). Each counts against the quorum"), "{message}");
 }
@@ -253,10 +253,10 @@ fn a_pod_that_starts_is_not_updated_yet() {
     let mut world = World::running(&three());
     world.record("9");
     world.settle();
-    assert_eq!(world.condition("AllMembersUpdated").0, "True");
+    assert_eq!(world.condition("AllMembersUpdated").status, "True");
 
     world.pods[2] = Pod { is_running: false, is_ready: false, report_state: ReportState::Stale, ..voter(2) };
-    let (status, _, message) = world.condition("AllMembersUpdated");
+    let ConditionState { status, message, .. } = world.condition("AllMembersUpdated");
     assert_eq!((status.as_str(), message.as_str()), ("False", "main-2 is starting"));
 
     // Right after the spec has changed, the change isn't applied yet.
@@ -298,7 +298,7 @@ fn configuration_of_a_later_release_is_kept_on_deletion() {
     config.object["data"]["member.json"] = r#"{"format":2}"#.into();
     assert_eq!(world.decide().writes, []);
 
-    let (status, _, message) = world.condition("Left");
+    let ConditionState { status, message, .. } = world.condition("Left");
     assert_eq!(status, "False", "{message}");
     assert!(message.contains("format 2"), "{message}");
 }
@@ -334,37 +334,37 @@ fn newest_recoverable_moment_decides_whether_backups_are_ready() {
         |provider: &str| Some(OwnedStore { provider: Some(provider.to_owned()), ..OwnedStore::default() });
     world.etcd.spec.backup.store = store("openstack");
 
-    let (status, reason, message) = world.condition("BackupReady");
+    let ConditionState { status, reason, message } = world.condition("BackupReady");
     assert_eq!(status, "False", "{message}");
     assert_eq!(reason, "NotSupported", "{message}");
     assert!(message.contains("openstack"), "{message}");
 
     world.etcd.spec.backup.store = store("aws");
-    assert_eq!(world.condition("BackupReady").1, "NotReported");
+    assert_eq!(world.condition("BackupReady").reason, "NotReported");
     let text = |text: &str| Some(text.to_owned());
     let fault = text("the store doesn't answer");
     world.pods[0].backup = Some(BackupReport { fault, ..BackupReport::default() });
 
-    let (status, _, message) = world.condition("BackupReady");
+    let ConditionState { status, message, .. } = world.condition("BackupReady");
     assert_eq!(status, "False", "{message}");
     assert!(message.ends_with("no member is backed up: the store doesn't answer"), "{message}");
 
     // Another member has taken its place.
     let (from, until) = (text("2026-11-29T18:00:00Z"), text("2026-11-29T20:00:00Z"));
     world.pods[1].backup = Some(BackupReport { from: from.clone(), until, ..BackupReport::default() });
-    let (status, _, message) = world.condition("BackupReady");
+    let ConditionState { status, message, .. } = world.condition("BackupReady");
     assert_eq!(status, "True", "{message}");
     assert!(message.contains("from 2026-11-29T18:00:00Z to 2026-11-29T20:00:00Z"), "{message}");
 
     // It fails, too, right after an upload.
     world.pods[1].backup.as_mut().unwrap().fault = text("the store's endpoint is invalid");
-    let (status, _, message) = world.condition("BackupReady");
+    let ConditionState { status, message, .. } = world.condition("BackupReady");
     assert_eq!(status, "False", "{message}");
     assert!(message.starts_with("no member is backed up"), "{message}");
 
     world.pods[1].backup =
         Some(BackupReport { from, until: text("2026-11-29T19:50:00Z"), ..BackupReport::default() });
-    let (status, reason, message) = world.condition("BackupReady");
+    let ConditionState { status, reason, message } = world.condition("BackupReady");
     assert_eq!(status, "False", "{message}");
     assert_eq!(reason, "BackupFailed", "{message}");
     assert!(message.starts_with("nothing after 2026-11-29T19:50:00Z"), "{message}");
@@ -373,7 +373,7 @@ fn newest_recoverable_moment_decides_whether_backups_are_ready() {
 
     for (verified, expected) in [("2026-11-22T21:00:00Z", "True"), ("2026-11-21T20:00:00Z", "False")] {
         world.pods[0].backup = Some(BackupReport { verified: text(verified), ..BackupReport::default() });
-        let (status, _, message) = world.condition("BackupVerified");
+        let ConditionState { status, message, .. } = world.condition("BackupVerified");
         assert_eq!(status, expected, "{message}");
         assert!(message.contains(verified), "{message}");
     }
@@ -381,7 +381,7 @@ fn newest_recoverable_moment_decides_whether_backups_are_ready() {
     // It is uploaded so seldom, or only once a day.
     for period in ["1h", "0s"] {
         world.etcd.spec.backup.delta_snapshot_period = text(period);
-        assert_eq!(world.condition("BackupReady").0, "True", "{period}");
+        assert_eq!(world.condition("BackupReady").status, "True", "{period}");
     }
 }
 
@@ -389,11 +389,11 @@ fn newest_recoverable_moment_decides_whether_backups_are_ready() {
 fn volumes_have_a_condition() {
     let mut world = World::running(&three());
     report_mut(&mut world.pods[1]).volume = Volume::Unreadable("half a log".to_owned());
-    let (status, _, message) = world.condition("DataVolumesReady");
+    let ConditionState { status, message, .. } = world.condition("DataVolumesReady");
     assert_eq!((status.as_str(), message.as_str()), ("False", "the volume of main-1: half a log"));
 
     world.pods[1].report_state = ReportState::Missing;
-    let (status, _, message) = world.condition("DataVolumesReady");
+    let ConditionState { status, message, .. } = world.condition("DataVolumesReady");
     assert_eq!(status, "Unknown", "{status}: {message}");
     assert!(message.contains("main-1"), "{status}: {message}");
 }

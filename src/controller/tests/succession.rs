@@ -61,7 +61,7 @@ fn recovery_ends_if_the_quorum_or_more_data_returns() {
             "its etcd runs again"
         );
 
-        let (state, message) = world.operation("it");
+        let OperationState { state, message } = world.operation("it");
         assert_eq!(state, "Failed", "{message}");
         assert!(message.contains(words), "{message}");
     }
@@ -77,7 +77,7 @@ fn way_back_needs_the_copies_of_a_quorum() {
             vec![FormerCluster { id: "7".to_owned(), members: 3, ..FormerCluster::default() }];
         world.request("it", &json!({"revert": {"cluster": "7"}}));
         assert_eq!(inspect(&mut world, logs).as_deref(), chosen);
-        assert!(chosen.is_some() || world.operation("it").1.contains("--from main-1"));
+        assert!(chosen.is_some() || world.operation("it").message.contains("--from main-1"));
     }
 }
 

@@ -43,7 +43,8 @@ fn upgrade_waits_for_its_turn_and_the_window_only() {
     for ((wait, why), end) in waits.into_iter().flat_map(|wait| ends.map(|end| (wait, end))) {
         let mut world = upgraded(wait);
         assert!(!restarts(&mut world));
-        let (status, (_, reason, message)) = (&world.etcd.status, world.condition("AllMembersUpdated"));
+        let status = &world.etcd.status;
+        let ConditionState { reason, message, .. } = world.condition("AllMembersUpdated");
         assert_eq!(reason, "UpgradePending", "{message}");
         assert!(message.contains(why), "{message}");
         assert_eq!((status.ready, status.phase.as_deref()), (Some(true), Some("Running")));

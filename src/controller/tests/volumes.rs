@@ -36,7 +36,7 @@ fn volumes_grow_one_at_a_time_and_the_leaders_last() {
         claim_of(&mut world, ordinal).requested = "32Gi".to_owned();
         assert_eq!(grown(&world), None, "one at a time");
 
-        let (status, _, message) = world.condition("AllMembersUpdated");
+        let ConditionState { status, message, .. } = world.condition("AllMembersUpdated");
         assert_eq!(
             (status.as_str(), message),
             ("False", format!("the volume of main-{ordinal} grows to 32Gi"))
@@ -45,7 +45,7 @@ fn volumes_grow_one_at_a_time_and_the_leaders_last() {
     }
 
     assert_eq!(grown(&world), None);
-    assert_eq!(world.condition("AllMembersUpdated").0, "True");
+    assert_eq!(world.condition("AllMembersUpdated").status, "True");
 }
 
 /// A full disk may be why no member serves.
@@ -84,10 +84,10 @@ fn rejected_growth_is_told_and_hinders_nothing_else() {
 
     assert_eq!(ordinals(&world.decide().writes), [2, 1], "the next, and the rejected one again");
     world.failures = (0..3).map(|ordinal| Problem::new(ProblemCode::GrowVolume(ordinal), why)).collect();
-    let (status, _, message) = world.condition("Supported");
+    let ConditionState { status, message, .. } = world.condition("Supported");
     assert_eq!(status, "False", "{message}");
     assert!(message.contains("main-1 stays 16Gi: only dynamically"), "{message}");
-    assert_eq!(world.condition("AllMembersUpdated").0, "True");
+    assert_eq!(world.condition("AllMembersUpdated").status, "True");
     assert_eq!(world.decide().status.last_errors, []);
 
     world.pods.iter_mut().for_each(|pod| pod.revision = "main-old".to_owned());
@@ -106,7 +106,7 @@ fn driver_that_fails_harms_one_member() {
     failing.fault = Some("resize2fs has failed".to_owned());
 
     assert_eq!(world.decide().writes, [], "neither another volume nor another pod");
-    assert!(world.condition("AllMembersUpdated").2.ends_with("grows to 32Gi: resize2fs has failed"));
+    assert!(world.condition("AllMembersUpdated").message.ends_with("grows to 32Gi: resize2fs has failed"));
 }
 
 #[test]
@@ -120,13 +120,13 @@ fn too_large_request_can_be_lowered_until_the_volume_has_grown() {
         claim_of(&mut world, ordinal).capacity = Some("20Gi".to_owned());
     }
     assert_eq!(grown(&world), None);
-    assert!(world.condition("Supported").2.contains("main-2 stays 10Ti: volumes can't shrink"));
+    assert!(world.condition("Supported").message.contains("main-2 stays 10Ti: volumes can't shrink"));
 
     // A request that can't be lowered any more keeps nothing waiting.
     claim_of(&mut world, 2).capacity = Some("20Gi".to_owned());
     assert_eq!(grown(&world), None);
-    assert_eq!(world.condition("AllMembersUpdated").0, "True");
-    assert!(world.condition("Supported").2.contains("goes on requesting 10Ti"));
+    assert_eq!(world.condition("AllMembersUpdated").status, "True");
+    assert!(world.condition("Supported").message.contains("goes on requesting 10Ti"));
 }
 
 #[test]
@@ -205,7 +205,7 @@ fn cpu_and_memory_change_without_a_restart_one_pod_at_a_time() {
         });
 
         assert_eq!(world.decide().writes, [], "one at a time");
-        assert_eq!(world.condition("AllMembersUpdated").0, "False");
+        assert_eq!(world.condition("AllMembersUpdated").status, "False");
         edit(&mut world, ordinal, |pod| pod["status"]["conditions"] = Value::Null);
         let steps = world.decide().writes;
         assert!(
@@ -216,7 +216,7 @@ fn cpu_and_memory_change_without_a_restart_one_pod_at_a_time() {
         world.pods[ordinal].revision = TEMPLATE.to_owned();
     }
 
-    assert_eq!(world.condition("AllMembersUpdated").0, "True");
+    assert_eq!(world.condition("AllMembersUpdated").status, "True");
 }
 
 #[test]

@@ -72,7 +72,11 @@ fn clients_have_an_hour_also_if_the_change_is_taken_back() {
                 }
             }
 
-            assert_eq!(cluster.world.condition("TLSReady").0, "True", "{from:?} to {to:?}, back at {back:?}");
+            assert_eq!(
+                cluster.world.condition("TLSReady").status,
+                "True",
+                "{from:?} to {to:?}, back at {back:?}"
+            );
             assert_eq!(accepts(&members[0], &of_client(&before), cluster.world.now), back.is_some());
         }
     }
@@ -103,7 +107,7 @@ fn certificate_without_the_host_of_the_bindings_is_named() {
             cluster.step();
         }
 
-        let (status, _, message) = cluster.world.condition("TLSReady");
+        let ConditionState { status, message, .. } = cluster.world.condition("TLSReady");
         assert_eq!((of_member(&cluster) != before, status == "True"), (is_used, is_ready), "{message}");
         assert_eq!(message.contains("isn't valid for main-client.shop.svc"), !is_ready, "{message}");
     }
