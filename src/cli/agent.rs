@@ -211,7 +211,7 @@ fn root_user(api: ApiServer, place: PasswordRef) -> User {
     let password = move || {
         let api = api.clone();
         let place = place.clone();
-        async move { api.password(&place).await }.boxed()
+        async move { Ok(api.read_password(&place).await?) }.boxed()
     };
     User { name: ROOT.to_owned(), password: Box::new(password) }
 }

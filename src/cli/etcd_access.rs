@@ -7,7 +7,7 @@ use super::values::duration;
 use super::{Failure, usage};
 use crate::etcd_client::tls::Files;
 use crate::etcd_client::{Clients, User};
-use crate::import::{Dialler, discover};
+use crate::import::{Dialler, discover_endpoints};
 
 const CONNECTION: &str = "Connection, as for etcdctl";
 
@@ -65,9 +65,9 @@ impl EtcdAccess {
                     "--endpoints and --discovery-srv are both set, perhaps by variables: give one",
                 ));
             }
-            Some(domain) => {
-                discover(domain, self.discovery_srv_name.as_deref()).await.map_err(Failure::Failed)?
-            }
+            Some(domain) => discover_endpoints(domain, self.discovery_srv_name.as_deref())
+                .await
+                .map_err(|error| Failure::Failed(error.to_string()))?,
             None => {
                 if given.is_empty() {
                     given.push("127.0.0.1:2379");

@@ -141,9 +141,9 @@ async fn in_pod_command(etcd: &str, password: &[String]) -> Result<Command, Fail
         };
 
         let password = ApiServer::new(cluster.client, identity)
-            .password(&PasswordRef::new(secret, key))
+            .read_password(&PasswordRef::new(secret, key))
             .await
-            .map_err(Failure::Failed)?;
+            .map_err(|error| Failure::Failed(error.to_string()))?;
         command.envs([("ETCDCTL_USER", ROOT), ("ETCDCTL_PASSWORD", &password)]);
     }
 

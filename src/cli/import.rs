@@ -81,10 +81,10 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
         let reported = Mutex::new(Instant::now());
         let progress = |done, all| show_comparison(done, all, &reported);
         let options = Options { allows_pause: args.allow_pause, proved: &[], progress: &progress };
-        let survey = Survey::take(&endpoints, Some((&dialler, options))).await;
+        let survey = Survey::collect(&endpoints, Some((&dialler, options))).await;
         end_progress();
 
-        let survey = survey.map_err(|fault| Failure::Failed(escaped(&fault)))?;
+        let survey = survey.map_err(|error| Failure::Failed(escaped(&error.to_string())))?;
         let peers = survey.members.iter().flat_map(|member| &member.peer_urls);
         let wish = Wish {
             peer_auto_tls: if args.peer_auto_tls { Some(true) } else { detect_automatic_tls(peers).await },

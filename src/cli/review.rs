@@ -76,6 +76,7 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
 
 pub(super) fn read(file: &Path) -> Result<Source, Failure> {
     let input = Input::from_path(file);
-    let text = input.read().map_err(|why| Failure::Unreadable(format!("{}: {why}", escaped(&input.name))))?;
+    let text =
+        input.read_text().map_err(|why| Failure::Unreadable(format!("{}: {why}", escaped(&input.name))))?;
     Ok(Source::new(input.name, text))
 }

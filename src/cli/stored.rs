@@ -14,7 +14,7 @@ use crate::stored_etcds::Watched;
 /// Reads Etcds that are YAML documents, items of a `List`, or items of an array.
 pub(super) fn read(file: &Path) -> Result<Vec<Watched>, Failure> {
     let unreadable = |why: &str| Failure::Unreadable(format!("--stored-etcds {}: {why}", file.display()));
-    let text = Input::from_path(file).read().map_err(|why| unreadable(&why))?;
+    let text = Input::from_path(file).read_text().map_err(|why| unreadable(&why.to_string()))?;
     let read = manifest::read(&text);
     if let Some(error) = read.errors.first() {
         return Err(unreadable(&error.message));

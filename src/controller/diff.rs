@@ -57,16 +57,23 @@ impl Difference {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Adjustments(BTreeMap<String, Vec<Difference>>);
 
+/// A mutating webhook has changed an essential field of an applied object.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error("a webhook changes {path} of the {title}, which the controller must decide: exempt it")]
+pub(super) struct EssentialChange {
+    path: String,
+    /// The object's kind and name.
+    title: String,
+}
+
 impl Adjustments {
     /// Notes the answer to an apply. Returns a warning if the answer differs in a new way, and an error if an essential field differs.
-    pub(super) fn note(&mut self, wanted: &Value, answer: &Value) -> Result<Option<String>, String> {
+    pub(super) fn note(&mut self, wanted: &Value, answer: &Value) -> Result<Option<String>, EssentialChange> {
         let title = kind_and_name(wanted);
         let found = differences(wanted, answer);
         let before = self.0.remove(&title);
         if let Some(path) = found.iter().find(|difference| difference.is_essential()).map(Difference::path) {
-            return Err(format!(
-                "a webhook changes {path} of the {title}, which the controller must decide: exempt it"
-            ));
+            return Err(EssentialChange { path, title });
         }
         if found.is_empty() {
             return Ok(None);
@@ -282,7 +289,7 @@ mod tests {
 
         answer["spec"]["cpu"] = "1".into();
         assert!(!all.is_applied(&wanted, &answer));
-        assert!(all.note(&wanted, &set("50m", 2)).unwrap_err().contains("/spec/replicas"));
+        assert!(all.note(&wanted, &set("50m", 2)).unwrap_err().to_string().contains("/spec/replicas"));
     }
 
     #[test]
@@ -292,7 +299,10 @@ mod tests {
             Adjustments::default().note(&object("a"), &object("b"))
         };
         assert!(
-            note(APPLIED_ANNOTATION).unwrap_err().contains("/metadata/annotations/etcd-warden.dev/applied")
+            note(APPLIED_ANNOTATION)
+                .unwrap_err()
+                .to_string()
+                .contains("/metadata/annotations/etcd-warden.dev/applied")
         );
         assert!(note("example.com/owner").is_ok());
     }

@@ -217,7 +217,9 @@ impl Memory {
             Write::Apply { object, .. }
             | Write::Hibernate { object, .. }
             | Write::ApplyCertificate(object)
-            | Write::ApplyJob(object, _) => self.adjustments.note(object, answer).map_err(WriteError::Failed),
+            | Write::ApplyJob(object, _) => {
+                self.adjustments.note(object, answer).map_err(|change| WriteError::Failed(change.to_string()))
+            }
             _ => Ok(None),
         }
     }

@@ -48,7 +48,8 @@ impl Endpoint {
             (answer, _) => return answer,
         };
 
-        let password = (login.user.password)().await.map_err(|why| Fault::of_login(self.url(), &why))?;
+        let password =
+            (login.user.password)().await.map_err(|why| Fault::of_login(self.url(), &why.to_string()))?;
         let token = self.log_in(&login.user.name, &password).await?;
         login.token.store(Some(Arc::new(token.clone())));
         attempt(Some(token)).await
@@ -57,7 +58,8 @@ impl Endpoint {
     /// Checks the client's password, if there is one. Ordinary requests skip the password if the client certificate names a user.
     pub(crate) async fn check_password(&self) -> Result<(), Fault> {
         let Some(login) = &self.login else { return Ok(()) };
-        let password = (login.user.password)().await.map_err(|why| Fault::of_login(self.url(), &why))?;
+        let password =
+            (login.user.password)().await.map_err(|why| Fault::of_login(self.url(), &why.to_string()))?;
         self.log_in(&login.user.name, &password).await.map(drop)
     }
 

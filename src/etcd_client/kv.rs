@@ -12,8 +12,6 @@ use crate::pb::walpb::{DeleteRange, Empty, LeaseGrant, Put};
 
 /// Number of keys in a page. With values of etcd's default maximum, that is 192 MiB.
 const PAGE_KEYS: i64 = 128;
-/// The cause of the fault for a revision that etcd has dropped.
-pub(crate) const COMPACTED: Cause = Cause::Compacted;
 /// A page may come through a slow tunnel.
 pub(super) const KV_TIMEOUT: Duration = Duration::from_secs(30);
 

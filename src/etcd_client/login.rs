@@ -17,9 +17,11 @@ use zeroize::Zeroizing;
 
 use crate::member::security::ROOT;
 
-/// Reads the current password. The error says why there is none.
+/// Reads the current password.
 pub(crate) type ReadPassword =
-    Box<dyn Fn() -> BoxFuture<'static, Result<Zeroizing<String>, String>> + Send + Sync>;
+    Box<dyn Fn() -> BoxFuture<'static, Result<Zeroizing<String>, NoPassword>> + Send + Sync>;
+/// Why a password can't be read from its source.
+type NoPassword = Box<dyn std::error::Error + Send + Sync>;
 
 /// A user of etcd with a password.
 pub(crate) struct User {

@@ -9,6 +9,6 @@ mod wish;
 
 pub(crate) use dialler::Dialler;
 pub(crate) use plan::{Import, faults, image_for, plan};
-pub(crate) use srv::discover;
+pub(crate) use srv::discover_endpoints;
 pub(crate) use survey::{Survey, has_automatic_tls};
 pub(crate) use wish::Wish;

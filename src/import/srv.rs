@@ -26,11 +26,6 @@ pub(crate) enum DiscoveryError {
     NoRecords { domain: String, suffix: String, last_error: Option<io::Error> },
 }
 
-/// Like [`discover_endpoints`], with the error as text.
-pub(crate) async fn discover(domain: &str, name: Option<&str>) -> Result<Vec<String>, String> {
-    discover_endpoints(domain, name).await.map_err(|error| error.to_string())
-}
-
 /// Returns the URLs in the records of a domain. `name` is the suffix of `--discovery-srv-name`.
 pub(crate) async fn discover_endpoints(
     domain: &str,

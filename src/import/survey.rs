@@ -81,14 +81,6 @@ impl From<Fault> for SurveyError {
 }
 
 impl Survey {
-    /// Like [`Self::collect`], with the error as text.
-    pub(crate) async fn take(
-        endpoints: &[Endpoint],
-        dial: Option<(&dyn Dial, Options<'_>)>,
-    ) -> Result<Self, String> {
-        Self::collect(endpoints, dial).await.map_err(|error| error.to_string())
-    }
-
     /// Asks these endpoints. With `dial`, also asks the members that no endpoint leads to, and compares all members.
     pub(crate) async fn collect(
         endpoints: &[Endpoint],

@@ -66,11 +66,6 @@ pub(crate) fn check_version(text: &str) -> Result<(), LaterFormat> {
     }
 }
 
-/// Like [`check_version`], with the error as text.
-pub(crate) fn refuse_later(text: &str) -> Result<(), String> {
-    check_version(text).map_err(|error| error.to_string())
-}
-
 /// Reads a field that may have a value which only later releases know. Such a value counts as missing.
 pub fn known<'de, D: Deserializer<'de>, T: DeserializeOwned + Default>(
     deserializer: D,

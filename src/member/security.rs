@@ -29,7 +29,7 @@ pub struct PasswordRef {
 }
 
 /// Why a Secret has no usable password. The message names the Secret, and never the value.
-#[derive(Debug, thiserror::Error)]
+#[derive(Clone, Debug, thiserror::Error)]
 pub(crate) enum UnusablePassword {
     #[error("the Secret {} has no key {}", .0.secret, .0.key)]
     Missing(PasswordRef),
@@ -58,11 +58,6 @@ impl PasswordRef {
             Ok(text) if text.len() > PASSWORD_BYTES_MAX => Err(UnusablePassword::TooLong(self.clone())),
             Ok(text) => Ok(Zeroizing::new(text.to_owned())),
         }
-    }
-
-    /// Like [`Self::parse_password`], with the error as text.
-    pub(crate) fn read(&self, value: Option<&[u8]>) -> Result<Zeroizing<String>, String> {
-        self.parse_password(value).map_err(|error| error.to_string())
     }
 }
 

@@ -169,14 +169,6 @@ pub(crate) enum NotWithdrawable {
     QuotaAlarm,
 }
 
-/// Like [`withdraw_request`], with the inner error as text.
-pub(crate) async fn withdraw(
-    named: &Named,
-    operation: &Operation,
-) -> Result<Result<(), String>, RemoteError> {
-    Ok(withdraw_request(named, operation).await?.map_err(|why| why.to_string()))
-}
-
 /// Removes the request for an operation.
 pub(crate) async fn withdraw_request(
     named: &Named,

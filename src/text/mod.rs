@@ -9,8 +9,6 @@ use std::fmt::{Display, Write as _};
 
 use aws_lc_rs::digest::{SHA256, digest};
 
-pub(crate) use typos::nearest;
-
 /// Maximum length of a value in a message, in characters. Longer values are cut in the middle, where the text matters
 /// least.
 pub const VALUE_MAX: usize = 160;

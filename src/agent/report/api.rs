@@ -219,11 +219,6 @@ impl ApiServer {
         Ok(place.parse_password(value.as_ref().map(|value| value.as_slice()))?)
     }
 
-    /// Like [`Self::read_password`], with the error as text.
-    pub(crate) async fn password(&self, place: &PasswordRef) -> Result<Zeroizing<String>, String> {
-        self.read_password(place).await.map_err(|error| error.to_string())
-    }
-
     /// Reads this agent's own pod.
     pub async fn own_pod(&self) -> Result<OwnPod, ApiFault> {
         let name = &self.identity.pod;

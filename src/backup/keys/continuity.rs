@@ -3,8 +3,8 @@
 use super::live::Running;
 use super::state::{Keys, State, Version};
 use super::trail::Trail;
-use crate::etcd_client::kv::{COMPACTED, KeyValue};
-use crate::etcd_client::{Fault, Kind};
+use crate::etcd_client::kv::KeyValue;
+use crate::etcd_client::{Cause, Fault, Kind};
 use crate::member::ClusterId;
 use crate::text::printable;
 
@@ -141,7 +141,9 @@ impl Running {
     /// Checks a key at an earlier revision. Returns `false` if that revision can't be read.
     async fn remembers(&self, key: &[u8], version: &Version, revision: i64) -> Result<bool, Discontinuity> {
         let found = match self.endpoint.get_at(key, revision).await {
-            Err(fault) if fault.kind == Kind::Authentication || fault.says(COMPACTED) => return Ok(false),
+            Err(fault) if fault.kind == Kind::Authentication || fault.says(Cause::Compacted) => {
+                return Ok(false);
+            }
             found => found?.as_ref().map(|pair| Version::from_pair(pair.into())),
         };
         let is_same = found

@@ -8,8 +8,12 @@ use crate::controller::Etcd;
 use crate::controller::operation::{awaits_effect, check_cancellable};
 use crate::etcd::Operation;
 use crate::etcd::operation::State;
-use crate::remote::operations::{with_all_operations, withdraw};
+use crate::remote::operations::{with_all_operations, withdraw_request};
 use crate::text::escaped;
+
+fn too_late(title: &str, why: &dyn std::fmt::Display) -> Failure {
+    Failure::Failed(format!("{title} can't be cancelled: {}", escaped(&why.to_string())))
+}
 
 pub(super) async fn cancel(etcd: &EtcdArgs, which: Option<&str>, wait: &WaitArgs) -> Result<(), Failure> {
     let named = etcd.connect().await?;
@@ -24,12 +28,11 @@ pub(super) async fn cancel(etcd: &EtcdArgs, which: Option<&str>, wait: &WaitArgs
 
     let operation = choose_operation(&etcd, which)?;
     let title = escaped(&operation.title());
-    let too_late = |why: String| Failure::Failed(format!("{title} can't be cancelled: {}", escaped(&why)));
     if wait.no_wait || !awaits_effect(operation) {
-        check_cancellable(operation).map_err(too_late)?;
+        check_cancellable(operation).map_err(|why| too_late(&title, &why))?;
     }
 
-    withdraw(&named, operation).await?.map_err(too_late)?;
+    withdraw_request(&named, operation).await?.map_err(|why| too_late(&title, &why))?;
     if wait.no_wait {
         wait.say(&format!("the request for {title} is taken back\n"))?;
         return wait.conclude(&named, operation.task.as_deref(), &operation.state, &operation.message);
@@ -44,7 +47,9 @@ pub(super) async fn cancel(etcd: &EtcdArgs, which: Option<&str>, wait: &WaitArgs
             wait.say(&format!("{title} is cancelled\n"))?;
             wait.conclude(&named, operation.task.as_deref(), State::Cancelled.name(), &message)
         }
-        (state, message) => Err(too_late(format!("it has ended first, as {}: {message}", state.name()))),
+        (state, message) => {
+            Err(too_late(&title, &format!("it has ended first, as {}: {message}", state.name())))
+        }
     }
 }
 

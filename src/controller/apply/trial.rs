@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::client::Namespaced;
 use crate::controller::kind::Resource;
-use crate::controller::observe::quota::{Rejection, Trial, Verdict};
+use crate::controller::observe::quota::{Rejection, Trial, TrialError, Verdict};
 use crate::controller::observe::trial::{Reference, references};
 use crate::etcd::raw::at;
 
@@ -15,13 +15,13 @@ impl Namespaced<'_> {
             let title = format!("the {} {name}", resource.api_resource().kind);
             let found = match self.get(resource, name).await {
                 Ok(Some(found)) => found,
-                Ok(None) => return Err(format!("{title} doesn't exist")),
+                Ok(None) => return Err(TrialError::MissingObject { title }),
                 Err(error) if error.is_forbidden() => continue,
-                Err(error) => return Err(error.to_string()),
+                Err(error) => return Err(TrialError::RequestFailed(error.to_string())),
             };
 
             if let Some(key) = keys.into_iter().find(|key| !has_key(&found.data, key)) {
-                return Err(format!("{title} has no key {key}"));
+                return Err(TrialError::MissingKey { title, key: key.to_string() });
             }
         }
 
@@ -32,10 +32,10 @@ impl Namespaced<'_> {
                 Ok(Verdict::Unknown)
             }
             Err(error) => {
-                let answer = error.answer().ok_or_else(|| error.to_string())?;
+                let answer = error.answer().ok_or_else(|| TrialError::RequestFailed(error.to_string()))?;
                 match Rejection::read(answer) {
                     Some(rejection) => Ok(Verdict::OverQuota(rejection)),
-                    None => Err(format!("in a dry run, {answer}")),
+                    None => Err(TrialError::Rejected(answer.to_string())),
                 }
             }
         }

@@ -121,7 +121,7 @@ fn decide<'a>(observed: &'a Observed, config: &Config) -> BootstrapPlan<'a> {
             return BootstrapPlan::Waits(vec![why.clone()]);
         }
         Ok(restore) => restore,
-        Err(why) => return BootstrapPlan::Waits(vec![why]),
+        Err(why) => return BootstrapPlan::Waits(vec![why.to_string()]),
     };
 
     let waits = explain_unready_members(observed);

@@ -27,7 +27,7 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
         Some(Ok(wanted)) => wanted,
         Some(Err(why)) => {
             plan.write(uid.map(Write::DeleteJob));
-            return Progress::Waits(why);
+            return Progress::Waits(why.to_string());
         }
         None if own.is_none() && observed.verification_fault.is_none() => return Progress::Done,
         None => {

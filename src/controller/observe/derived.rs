@@ -225,7 +225,8 @@ fn read_frozen(inputs: &Inputs) -> Result<Option<Frozen>, UnreadableConfig> {
 
     let unreadable = |cause| UnreadableConfig { name: name.clone(), cause };
     let starts = config.object.get("data").and_then(|data| data.get(Starts::KEY)?.as_str());
-    crate::member::format::refuse_later(starts.unwrap_or_default()).map_err(unreadable)?;
+    crate::member::format::check_version(starts.unwrap_or_default())
+        .map_err(|later| unreadable(later.to_string()))?;
     Frozen::of(&config.object, set).map(Some).map_err(unreadable)
 }
 

@@ -207,8 +207,23 @@ pub(in crate::controller) enum Verdict {
     Unknown,
 }
 
-/// The result of trying a pod. The error says why the pod can't be created or started.
-pub(in crate::controller) type Trial = Result<Verdict, String>;
+/// Why a tried pod can't be created or started. `title` is the kind and name of a Secret or a ConfigMap.
+#[derive(Clone, Debug, PartialEq, thiserror::Error)]
+pub(in crate::controller) enum TrialError {
+    #[error("{title} doesn't exist")]
+    MissingObject { title: String },
+    #[error("{title} has no key {key}")]
+    MissingKey { title: String, key: String },
+    /// The API server has rejected the pod with this answer.
+    #[error("in a dry run, {0}")]
+    Rejected(String),
+    /// A request to the API server has failed with this message.
+    #[error("{0}")]
+    RequestFailed(String),
+}
+
+/// The result of trying a pod.
+pub(in crate::controller) type Trial = Result<Verdict, TrialError>;
 
 /// Writes bytes as a quantity, in the largest unit that is exact.
 pub(in crate::controller) fn quantity(bytes: u64) -> String {

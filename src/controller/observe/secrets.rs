@@ -9,10 +9,12 @@ use zeroize::Zeroizing;
 use super::inputs::Inputs;
 use crate::controller::etcd::Etcd;
 use crate::controller::render::protection::{Protection, Side, binding_host, overlapping_cas};
+use crate::controller::render::users::InvalidUser;
 use crate::controller::render::users::{binding_of_source, wanted_users};
 use crate::controller::secret::Secret;
 use crate::etcd::MemberUrl;
 use crate::etcd::desired::{Holder, Issuer, OwnSecret, Port, SecretNames};
+use crate::member::security::UnusablePassword;
 use crate::member::security::{ROOT, TOKEN_KEY, without_line_end};
 use crate::member::users::Users;
 use crate::member::{Config, PasswordRef};
@@ -51,12 +53,10 @@ pub(in crate::controller) enum SecretError {
     MixedWithAutomaticTls,
     #[error("the Secret {secret} has another username than {ROOT}: correct it, or remove that key")]
     OtherUsername { secret: String },
-    /// The users in the spec are invalid.
-    #[error("{0}")]
-    Users(String),
-    /// A password is missing or invalid.
-    #[error("{0}")]
-    Password(String),
+    #[error(transparent)]
+    Users(InvalidUser),
+    #[error(transparent)]
+    Password(UnusablePassword),
 }
 
 impl SecretError {
@@ -282,7 +282,7 @@ impl<'a> Secrets<'a> {
     }
 
     fn password(self, place: &PasswordRef) -> Result<Zeroizing<String>, SecretError> {
-        place.read(self.existing(&place.secret)?.get(&place.key)).map_err(SecretError::Password)
+        place.parse_password(self.existing(&place.secret)?.get(&place.key)).map_err(SecretError::Password)
     }
 
     fn keyed_hash(self, parts: &[&[u8]]) -> Result<String, SecretError> {

@@ -73,8 +73,8 @@ pub(in crate::controller) enum PodRefusal {
     #[error("the StatefulSet {name} is being deleted, and is created again once it is gone. If that lasts, remove its finalizers: {}", .finalizers.join(", "))]
     TerminatingSet { name: String, finalizers: Vec<String> },
     /// The dry run has failed, or the pod refers to a Secret, a ConfigMap or a key that is missing.
-    #[error("{0}")]
-    FailedTrial(String),
+    #[error(transparent)]
+    FailedTrial(super::quota::TrialError),
     #[error("the ResourceQuota {quota} lacks {lack} of {resource}: raise it, or request less")]
     OverQuota { quota: String, resource: String, lack: String },
 }

@@ -121,7 +121,7 @@ pub struct BackupStore {
 /// An Etcd names no store that this program supports.
 #[derive(Debug, thiserror::Error)]
 #[error("spec.backup.store of {etcd} names no store of aws, azure, gcp or Local: write where the backup is")]
-pub(super) struct NoSupportedStore {
+pub(in crate::controller) struct NoSupportedStore {
     etcd: String,
 }
 
@@ -148,14 +148,23 @@ fn store_with_prefix(
     })
 }
 
-/// Returns the request to restore a new cluster, if the Etcd has the annotation for that. The error says why no restore is possible.
-pub(in crate::controller) fn restore_request(etcd: &Etcd) -> Result<Option<RestoreRequest>, String> {
+/// Why the restore that an Etcd's annotation requests is impossible.
+#[derive(Debug, thiserror::Error)]
+pub(in crate::controller) enum RestoreError {
+    #[error("its annotation {RESTORE} is {moment:?}: {cause}")]
+    InvalidMoment { moment: String, cause: <Moment as std::str::FromStr>::Err },
+    #[error(transparent)]
+    NoStore(#[from] NoSupportedStore),
+}
+
+/// Returns the request to restore a new cluster, if the Etcd has the annotation for that.
+pub(in crate::controller) fn restore_request(etcd: &Etcd) -> Result<Option<RestoreRequest>, RestoreError> {
     let Some(moment) = etcd.annotations.get(RESTORE) else { return Ok(None) };
-    if let Err(error) = moment.parse::<Moment>() {
-        return Err(format!("its annotation {RESTORE} is {moment:?}: {error}"));
+    if let Err(cause) = moment.parse::<Moment>() {
+        return Err(RestoreError::InvalidMoment { moment: moment.clone(), cause });
     }
 
-    let store = store_with_prefix(etcd, restored_prefix).map_err(|error| error.to_string())?;
+    let store = store_with_prefix(etcd, restored_prefix)?;
     Ok(Some(store.request(moment)))
 }
 

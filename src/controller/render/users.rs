@@ -21,10 +21,23 @@ pub(in crate::controller) fn binding_of_source(etcd: &Etcd, binding: Binding<'_>
     })
 }
 
+/// A field of the spec's users has a value that admission would have rejected.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("{field}: {}: {why}", quoted(.value))]
+pub(in crate::controller) struct InvalidUser {
+    field: String,
+    value: String,
+    why: String,
+}
+
 /// Returns the wanted users, without a revision. A list that admission would have rejected must delete no user.
-pub(in crate::controller) fn wanted_users(etcd: &Etcd, root: &PasswordRef) -> Result<Users, String> {
+pub(in crate::controller) fn wanted_users(etcd: &Etcd, root: &PasswordRef) -> Result<Users, InvalidUser> {
     if let Some(fault) = faults(etcd.desired().users()).first() {
-        return Err(format!("{}: {}: {}", fault.field, quoted(&fault.value), fault.why));
+        return Err(InvalidUser {
+            field: fault.field.clone(),
+            value: fault.value.clone(),
+            why: fault.why.to_string(),
+        });
     }
 
     let declared = etcd.desired().users().iter().map(|user| DeclaredUser {

@@ -36,7 +36,7 @@ const SCRATCH_VOLUME: &str = "scratch";
 
 /// Why an Etcd can't have the `CronJob` that it asks for.
 #[derive(Debug, thiserror::Error)]
-enum VerificationError {
+pub(in crate::controller) enum VerificationError {
     #[error("spec.backup.verificationSchedule is never due: write one such as \"0 3 * * *\"")]
     NeverDue,
     #[error("a Local store is on the members' nodes: run etcd-warden backup verify there")]
@@ -57,14 +57,14 @@ pub(crate) fn verification_name(etcd: &str) -> String {
     }
 }
 
-/// Returns the `CronJob`, or `None` if the Etcd has no verification schedule. The error says why no job can run.
+/// Returns the `CronJob`, or `None` if the Etcd has no verification schedule.
 pub(in crate::controller) fn verification(
     installation: &Installation,
     etcd: &Etcd,
     target: &Target,
-) -> Option<Result<Value, String>> {
+) -> Option<Result<Value, VerificationError>> {
     let schedule = etcd.spec.backup.verification_schedule.as_deref()?;
-    Some(cron_job(installation, etcd, target, schedule).map_err(|error| error.to_string()))
+    Some(cron_job(installation, etcd, target, schedule))
 }
 
 fn cron_job(

@@ -596,8 +596,15 @@ fn deletion_tries_a_pod_before_it_changes_the_template() {
     assert!(matches!(&writes[..], [Write::Apply { kind: Kind::StatefulSet, .. }]), "{writes:?}");
     assert_eq!(untried.len(), 2, "the next template and the present one");
 
-    world.trials =
-        untried.into_iter().map(|untried| (untried.template, Err("it is denied".to_owned()))).collect();
+    world.trials = untried
+        .into_iter()
+        .map(|untried| {
+            (
+                untried.template,
+                Err(crate::controller::observe::quota::TrialError::RequestFailed("it is denied".to_owned())),
+            )
+        })
+        .collect();
     assert_eq!(world.decide().writes, []);
     assert!(world.condition("Left").message.ends_with("new ones wouldn't start: it is denied"));
 }

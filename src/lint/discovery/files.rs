@@ -119,11 +119,6 @@ impl Input {
         real.unwrap_or_else(|| PathBuf::from(&self.name))
     }
 
-    /// Reads the text, and returns an error as its message.
-    pub(crate) fn read(&self) -> Result<String, String> {
-        self.read_text().map_err(|error| error.to_string())
-    }
-
     /// Reads and decodes the text, within the limits for a file.
     pub(crate) fn read_text(&self) -> Result<String, ReadError> {
         let bytes = match &self.origin {

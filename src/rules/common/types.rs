@@ -7,8 +7,8 @@ use crate::etcd::{Decode as _, Int32, Int64, IntOrText, Operator, Path, Text, Wr
 use crate::rules::finding::{Cause, Draft, Finding, Report, forbidden, required};
 use crate::rules::input::Settings;
 use crate::rules::input::node::JsonNode;
-use crate::text::nearest;
 use crate::text::phrase::{Phrase, bare, key, phrase, quote, removal, value};
+use crate::text::typos::nearest;
 
 /// Returns the finding about a value whose JSON type isn't that of its field.
 pub(crate) fn wrong_type(path: &Path<'_>, wrong: &Wrong) -> Finding {

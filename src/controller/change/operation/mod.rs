@@ -195,10 +195,17 @@ pub(super) fn has_discarded(status: &OwnedStatus, cluster: &str) -> bool {
     done.any(|operation| operation.parameter("cluster").as_deref() == Some(cluster))
 }
 
-/// Checks that an operation can still be cancelled. The error says why not.
-pub(crate) fn check_cancellable(operation: &Operation) -> Result<(), String> {
+/// An operation has taken a step that can't be undone. Each kind of operation describes its own step.
+#[derive(Debug, thiserror::Error)]
+#[error("{step}")]
+pub(crate) struct Committed {
+    step: String,
+}
+
+/// Checks that an operation can still be cancelled.
+pub(crate) fn check_cancellable(operation: &Operation) -> Result<(), Committed> {
     let Ok(kind) = Request::from_operation(operation).read() else { return Ok(()) };
-    kind.committed(operation).map_or(Ok(()), Err)
+    kind.committed(operation).map_or(Ok(()), |step| Err(Committed { step }))
 }
 
 /// Whether the step that forbids a cancellation may still come to nothing. The controller then cancels after all.

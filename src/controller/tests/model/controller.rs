@@ -14,7 +14,7 @@ use super::run::pause;
 use super::world::{Shared, World};
 use crate::controller::change::takeover::may_concern;
 use crate::controller::decide::{Outcome, decide};
-use crate::controller::observe::quota::Trial;
+use crate::controller::observe::quota::{Trial, TrialError};
 use crate::controller::observe::{Inputs, RelatedEtcd, connected};
 use crate::controller::plan::Write;
 use crate::controller::reconcile::{Again, Environment, Memory, WriteError, reconcile};
@@ -191,7 +191,9 @@ impl Environment for Controller {
     }
 
     async fn try_pod(&mut self, pod: &Value) -> Trial {
-        check_limit(pod).map(|()| self.world.borrow().sites[self.site].dry_run(pod))
+        check_limit(pod)
+            .map_err(TrialError::RequestFailed)
+            .map(|()| self.world.borrow().sites[self.site].dry_run(pod))
     }
 
     async fn lock(&mut self) -> Alone {
