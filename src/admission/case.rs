@@ -1,7 +1,7 @@
 //! The operation and the objects of an AdmissionReview that is about an Etcd.
 
 use super::review::{Boxed, GroupVersionKind, Request};
-use super::target::{Target, explain_unknown_target};
+use super::target::{RequestTarget, explain_unknown_target};
 use crate::etcd::{self, Etcd, Field, GROUP, Int32, Spec, Text, VERSION};
 use crate::text::phrase::{Mistake, Phrase, plain};
 use crate::text::quoted;
@@ -34,7 +34,7 @@ pub(super) struct Change<'a> {
 
 impl<'a> Case<'a> {
     /// Returns the request, or an error if the request is incomplete or isn't about an Etcd.
-    pub(super) fn from_request(request: Request<'a>, target: Target) -> Result<Self, Mistake> {
+    pub(super) fn from_request(request: Request<'a>, target: RequestTarget) -> Result<Self, Mistake> {
         let reader = ObjectReader { request_kind: &request.kind, operation: target.operation };
         match (target.operation, target.resource) {
             ("CREATE", "etcds") => reader.read(request.object, ETCD, "object").map(Self::Create),

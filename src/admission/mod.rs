@@ -6,13 +6,13 @@
 //!
 //! The API server checks the CRD's schema and CEL rules between `/mutate` and `/validate`. A request that the CRD rejects never reaches `/validate`, so `/mutate` runs the catalogue too, and records the violations.
 
-mod about;
 mod annotate;
 mod answer;
 mod bare;
 mod case;
 mod complete;
 mod compose;
+mod context;
 mod hibernation;
 mod hint;
 mod managed_fields;

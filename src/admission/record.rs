@@ -2,8 +2,8 @@
 
 use json_patch::PatchOperation;
 
-use super::about::About;
 use super::answer::{INVALID, PrintedViolation, Rejection};
+use super::context::ReviewContext;
 use super::manifest::{self, Manifests};
 use crate::audit::{self, Before, Decision, FullFinding, FullRecord, Manifest, Object, RecordedLevels, User};
 use crate::rules::{Finding, Level, Levels, Warning};
@@ -50,7 +50,11 @@ pub(super) struct DecidedReview<'f> {
 }
 
 /// Returns the record, without time and duration.
-pub(super) fn record(mut about: About<'_>, decided: DecidedReview<'_>, levels: &Levels) -> FullRecord {
+pub(super) fn record(
+    mut context: ReviewContext<'_>,
+    decided: DecidedReview<'_>,
+    levels: &Levels,
+) -> FullRecord {
     let DecidedReview {
         decision,
         is_provisional,
@@ -61,8 +65,8 @@ pub(super) fn record(mut about: About<'_>, decided: DecidedReview<'_>, levels: &
         as_warnings,
         warnings,
     } = decided;
-    let manifests = about.manifests.take().unwrap_or_else(|| Manifests::from_body(about.parsed_text));
-    let objects = Objects::clean(manifests, &about.patch, about.scaled.as_deref());
+    let manifests = context.manifests.take().unwrap_or_else(|| Manifests::from_body(context.parsed_text));
+    let objects = Objects::clean(manifests, &context.patch, context.scaled.as_deref());
 
     let found = violations.len() + left_out;
     let violations = record_violations(violations, &objects);
@@ -78,7 +82,7 @@ pub(super) fn record(mut about: About<'_>, decided: DecidedReview<'_>, levels: &
     if manifest_bytes.is_some() {
         manifest = None;
     } else {
-        before = objects.before.filter(|before| !exceeds_record_size(before, about.body));
+        before = objects.before.filter(|before| !exceeds_record_size(before, context.body));
     }
 
     let is_or_would_be_rejected = is_invalid && decision != Decision::Found;
@@ -86,25 +90,25 @@ pub(super) fn record(mut about: About<'_>, decided: DecidedReview<'_>, levels: &
     let name = |text: String| shortened(&text, RECORDED_NAME_MAX);
     FullRecord {
         time: String::new(),
-        stage: about.stage,
+        stage: context.stage,
         decision,
         provisional: is_provisional,
-        uid: about.uid,
-        operation: name(about.operation),
-        subresource: about.subresource.map(name),
-        levels: changed_levels(levels, &about.namespace, &violations),
+        uid: context.uid,
+        operation: name(context.operation),
+        subresource: context.subresource.map(name),
+        levels: changed_levels(levels, &context.namespace, &violations),
         object: Object {
-            namespace: name(about.namespace),
-            name: name(about.name),
-            uid: about.object_uid.map(name),
-            generation: about.generation,
+            namespace: name(context.namespace),
+            name: name(context.name),
+            uid: context.object_uid.map(name),
+            generation: context.generation,
             hash,
         },
         user: User {
-            name: name(about.user.name),
-            groups: about.user.groups.into_iter().take(RECORDED_GROUPS_MAX).map(name).collect(),
+            name: name(context.user.name),
+            groups: context.user.groups.into_iter().take(RECORDED_GROUPS_MAX).map(name).collect(),
         },
-        dry_run: about.dry_run,
+        dry_run: context.dry_run,
         enforcement: (decision == Decision::Warned && is_invalid).then_some("warn"),
         code: is_or_would_be_rejected.then_some(code),
         message: rejection.map(|rejection| rejection.why.to_string()),

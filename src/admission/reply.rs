@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use super::about::About;
 use super::answer::{Answer, PrintedViolation, Rejection, distinct, rejecting_rules};
+use super::context::ReviewContext;
 use super::hint::hint;
 use super::record::{DecidedReview, PrefixedFinding, record};
 use super::reinvocation::{AuditAction, AuditStep};
@@ -66,9 +66,9 @@ pub(crate) fn reply(
     stored: Option<&dyn Stored>,
 ) -> Result<Reply, NoReview> {
     let body = Body::read(body)?;
-    let (request, mut about) = About::read(stage, &body)?;
-    let result = validate(request, &mut about, settings, stored);
-    Ok(build_reply(result, about, settings))
+    let (request, mut context) = ReviewContext::read(stage, &body)?;
+    let result = validate(request, &mut context, settings, stored);
+    Ok(build_reply(result, context, settings))
 }
 
 /// Answers a review that wasn't validated within `limit`.
@@ -79,22 +79,26 @@ pub(crate) fn reply_too_late(
     settings: &ReviewSettings,
 ) -> Result<Reply, NoReview> {
     let body = Body::read(body)?;
-    let (_, about) = About::read(stage, &body)?;
-    Ok(build_reply(Err(Rejection::timed_out(limit)), about, settings))
+    let (_, context) = ReviewContext::read(stage, &body)?;
+    Ok(build_reply(Err(Rejection::timed_out(limit)), context, settings))
 }
 
-fn build_reply(result: Result<Findings, Rejection>, about: About<'_>, settings: &ReviewSettings) -> Reply {
+fn build_reply(
+    result: Result<Findings, Rejection>,
+    context: ReviewContext<'_>,
+    settings: &ReviewSettings,
+) -> Reply {
     let mut found = Findings::default();
     let mut rejection = None;
     match result {
         Ok(findings) => found = findings,
         // `/mutate` allows what it can't validate, because only `/validate` decides.
-        Err(_) if about.stage == Stage::Mutate => {}
+        Err(_) if context.stage == Stage::Mutate => {}
         Err(error) => rejection = Some(error),
     }
 
     let is_invalid = rejection.is_some() || found.rejects();
-    let decision = decide(about.stage, is_invalid, &found, settings.enforcement);
+    let decision = decide(context.stage, is_invalid, &found, settings.enforcement);
     let not_validated = rejection.as_ref().map(not_validated_warning);
     let as_warnings = list_warnings(&found, not_validated.as_ref(), decision);
     let warnings: Vec<Warning> =
@@ -102,23 +106,23 @@ fn build_reply(result: Result<Findings, Rejection>, about: About<'_>, settings: 
     let violations: Vec<PrintedViolation<'_>> =
         found.violations().map(PrintedViolation::from_finding).collect();
 
-    let audit = if settings.audits_after_mutation && about.has_metadata {
-        AuditStep::with_reinvocation(about.stage, decision, about.body)
+    let audit = if settings.audits_after_mutation && context.has_metadata {
+        AuditStep::with_reinvocation(context.stage, decision, context.body)
     } else {
-        AuditStep::without_reinvocation(about.stage)
+        AuditStep::without_reinvocation(context.stage)
     };
     let is_deferred = audit.action == AuditAction::Defer;
-    let patch: Vec<_> = about.patch.iter().cloned().chain(audit.patch).collect();
+    let patch: Vec<_> = context.patch.iter().cloned().chain(audit.patch).collect();
 
     let answer = match (decision, &rejection) {
-        (Decision::Rejected, Some(rejection)) => Answer::rejected(&about.name, rejection),
-        (Decision::Rejected, None) => Answer::invalid(&about.name, &found, &violations),
+        (Decision::Rejected, Some(rejection)) => Answer::rejected(&context.name, rejection),
+        (Decision::Rejected, None) => Answer::invalid(&context.name, &found, &violations),
         _ => Answer::allowed(&patch),
     };
     let reported = if is_deferred { Decision::Allowed } else { decision };
-    let facts = Facts::new(&about, reported, answer.code(), &found, &warnings);
+    let facts = Facts::new(&context, reported, answer.code(), &found, &warnings);
     let hint = hint(decision, &rejecting_rules(&found), settings.docs_url.as_deref());
-    let body = answer.into_body(&about.uid, &warnings, hint);
+    let body = answer.into_body(&context.uid, &warnings, hint);
 
     let decided = DecidedReview {
         decision,
@@ -131,7 +135,7 @@ fn build_reply(result: Result<Findings, Rejection>, about: About<'_>, settings: 
         warnings: &warnings,
     };
     let record = if !is_deferred && is_audited(decision, settings.audited) {
-        Some(Box::new(record(about, decided, &settings.levels)))
+        Some(Box::new(record(context, decided, &settings.levels)))
     } else {
         None
     };
@@ -189,20 +193,26 @@ fn list_warnings<'f>(
 }
 
 impl Facts {
-    fn new(about: &About<'_>, decision: Decision, code: u16, found: &Findings, warnings: &[Warning]) -> Self {
+    fn new(
+        context: &ReviewContext<'_>,
+        decision: Decision,
+        code: u16,
+        found: &Findings,
+        warnings: &[Warning],
+    ) -> Self {
         let logged = |text: &str| shortened(&escaped(text), LOGGED_MAX);
         Self {
-            stage: about.stage,
-            operation: about.target.operation,
-            resource: about.target.resource,
+            stage: context.stage,
+            operation: context.target.operation,
+            resource: context.target.resource,
             decision,
             code,
             rules: distinct(found.violations().map(|finding| finding.id)),
             warnings: distinct(warnings.iter().map(|warning| warning.id)),
-            uid: logged(&about.uid),
-            namespace: logged(&about.namespace),
-            name: logged(&about.name),
-            user: logged(&about.user.name),
+            uid: logged(&context.uid),
+            namespace: logged(&context.namespace),
+            name: logged(&context.name),
+            user: logged(&context.user.name),
         }
     }
 }

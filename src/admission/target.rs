@@ -7,14 +7,14 @@ use crate::text::quoted;
 
 /// Operation and resource of a request, each from a closed set of values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Target {
+pub(super) struct RequestTarget {
     /// `CREATE`, `UPDATE`, `DELETE`, or `other`.
     pub(super) operation: &'static str,
     /// `etcds`, `etcds/status`, `etcds/scale`, or `other`.
     pub(super) resource: &'static str,
 }
 
-impl Target {
+impl RequestTarget {
     /// Returns the operation and the resource of a request.
     pub(super) fn from_request(request: &Request<'_>) -> Self {
         Self { operation: operation(request), resource: resource(request) }
@@ -51,7 +51,7 @@ fn resource(request: &Request<'_>) -> &'static str {
 
 /// Explains a request with another operation or resource. The webhook configuration is only to blame for a request that an API
 /// server may have sent.
-pub(super) fn explain_unknown_target(request: &Request<'_>, target: Target) -> Mistake {
+pub(super) fn explain_unknown_target(request: &Request<'_>, target: RequestTarget) -> Mistake {
     if let Some(problem) = describe_missing_resource(request) {
         return Mistake::new(plain(problem), suggest_resource());
     }
@@ -106,7 +106,7 @@ fn explain_operation(request: &Request<'_>) -> Mistake {
     )
 }
 
-fn describe_target(request: &Request<'_>, target: Target) -> String {
+fn describe_target(request: &Request<'_>, target: RequestTarget) -> String {
     let resource = request.resource.get();
     let name = resource.and_then(|resource| resource.resource.text()).unwrap_or_default();
     let group = resource.and_then(|resource| resource.group.text()).unwrap_or_default();

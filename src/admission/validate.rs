@@ -1,9 +1,9 @@
 //! Runs the rules on the request of a review.
 
-use super::about::About;
 use super::answer::Rejection;
 use super::bare::bare_keys;
 use super::case::{Case, Change};
+use super::context::ReviewContext;
 use super::mutate::{Rewrite, rewrite};
 use super::review::{Body, NoReview, Request};
 use super::settings::{Enforcement, ReviewSettings};
@@ -27,26 +27,26 @@ pub(crate) fn check_review(
     stored: Option<&dyn Stored>,
 ) -> Result<Findings, Unchecked> {
     let body = Body::read(body).map_err(Unchecked::NoReview)?;
-    let (request, mut about) = About::read(Stage::Validate, &body).map_err(Unchecked::NoReview)?;
-    validate(request, &mut about, settings, stored).map_err(Unchecked::Rejected)
+    let (request, mut context) = ReviewContext::read(Stage::Validate, &body).map_err(Unchecked::NoReview)?;
+    validate(request, &mut context, settings, stored).map_err(Unchecked::Rejected)
 }
 
 /// Mutates the object at `/mutate`, and validates the request.
 pub(super) fn validate(
     request: Request<'_>,
-    about: &mut About<'_>,
+    context: &mut ReviewContext<'_>,
     settings: &ReviewSettings,
     stored: Option<&dyn Stored>,
 ) -> Result<Findings, Rejection> {
-    let mut case = Case::from_request(request, about.target).map_err(Rejection::bad_request)?;
+    let mut case = Case::from_request(request, context.target).map_err(Rejection::bad_request)?;
     if let Case::UpdateScale(change) = &case {
-        about.scaled = look_up(change, &about.namespace, stored)?;
+        context.scaled = look_up(change, &context.namespace, stored)?;
     }
 
-    if about.stage == Stage::Mutate {
+    if context.stage == Stage::Mutate {
         let Rewrite { patch, warnings, .. } = mutate(&mut case);
-        about.patch = patch;
-        let mut found = run_rules(&case, about, settings, stored)?;
+        context.patch = patch;
+        let mut found = run_rules(&case, context, settings, stored)?;
 
         // Only `/validate`, which decides, returns the other warnings, so that each is given once.
         found.all.retain(Finding::is_violation);
@@ -54,8 +54,8 @@ pub(super) fn validate(
         return Ok(found);
     }
 
-    let mut found = run_rules(&case, about, settings, stored)?;
-    if found.has_ratcheted() && about.keeps_spec() {
+    let mut found = run_rules(&case, context, settings, stored)?;
+    if found.has_ratcheted() && context.keeps_spec() {
         found.remove_ratcheted();
     }
     if settings.enforcement == Enforcement::Deny {
@@ -63,7 +63,7 @@ pub(super) fn validate(
     }
 
     // Warnings about the review itself come first: they may explain the other findings, and the last warnings may find no room.
-    found.all.splice(..0, typed::check(&case, about));
+    found.all.splice(..0, typed::check(&case, context));
     Ok(found)
 }
 
@@ -77,46 +77,50 @@ fn mutate(case: &mut Case<'_>) -> Rewrite {
 
 fn run_rules(
     case: &Case<'_>,
-    about: &About<'_>,
+    context: &ReviewContext<'_>,
     settings: &ReviewSettings,
     stored: Option<&dyn Stored>,
 ) -> Result<Findings, Rejection> {
-    let view = |etcd| View::new(etcd, &about.namespace);
-    let check_request = |request: &rules::Request<'_>| check_request(request, about, settings);
+    let view = |etcd| View::new(etcd, &context.namespace);
+    let check_request = |request: &rules::Request<'_>| check_request(request, context, settings);
 
     Ok(match case {
-        Case::Create(new) => check_write(view(new), None, about, settings, stored),
+        Case::Create(new) => check_write(view(new), None, context, settings, stored),
         Case::Update(Change { old, new }) => {
-            check_write(view(new), Some(&view(old)), about, settings, stored)
+            check_write(view(new), Some(&view(old)), context, settings, stored)
         }
         Case::UpdateStatus(Change { old, new }) => {
             check_request(&rules::Request::UpdateStatus { old: &view(old), new: &view(new) })
         }
         Case::UpdateScale(change) => {
-            validate_scale(change, &about.namespace, about.scaled.as_deref(), check_request)?
+            validate_scale(change, &context.namespace, context.scaled.as_deref(), check_request)?
         }
         Case::Delete(old) => check_request(&rules::Request::Delete(&view(old))),
     })
 }
 
 /// Runs the rules on a deletion, or on an update of a subresource.
-fn check_request(request: &rules::Request<'_>, about: &About<'_>, settings: &ReviewSettings) -> Findings {
-    let levels = settings.levels.in_namespace(&about.namespace);
+fn check_request(
+    request: &rules::Request<'_>,
+    context: &ReviewContext<'_>,
+    settings: &ReviewSettings,
+) -> Findings {
+    let levels = settings.levels.in_namespace(&context.namespace);
     let warnings = Vec::from_iter(check_namespace(request, settings));
-    rules::find(request, &settings.rules, &about.user.name, levels, warnings)
+    rules::find(request, &settings.rules, &context.user.name, levels, warnings)
 }
 
 /// Runs the rules on a created or updated Etcd, and adds the warnings that need the other Etcds or the review's body.
 fn check_write(
     mut new: View<'_>,
     old: Option<&View<'_>>,
-    about: &About<'_>,
+    context: &ReviewContext<'_>,
     settings: &ReviewSettings,
     stored: Option<&dyn Stored>,
 ) -> Findings {
     let overlap = stored.and_then(|stored| find_other_backups(&mut new, old, stored, settings));
-    let more_warnings = overlap.into_iter().chain(bare_keys(about.parsed_text)).collect();
-    validate_write(&new, old, &about.user.name, settings, more_warnings)
+    let more_warnings = overlap.into_iter().chain(bare_keys(context.parsed_text)).collect();
+    validate_write(&new, old, &context.user.name, settings, more_warnings)
 }
 
 /// Validates an Etcd that `user` creates, or that replaces `old`. `more_warnings` are the warnings that need more than the two objects.

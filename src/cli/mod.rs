@@ -317,9 +317,12 @@ mod tests {
     /// Returns the variable that clap reads for `serve --listen`.
     fn listen_variable(read_variable: ReadVariable) -> Option<OsString> {
         let command = with_variables(command(), read_variable);
+        listen_flag(&command).get_env().map(OsString::from)
+    }
+
+    fn listen_flag(command: &clap::Command) -> &clap::Arg {
         let serve = command.find_subcommand("serve").unwrap();
-        let listen = serve.get_arguments().find(|flag| flag.get_long() == Some("listen")).unwrap();
-        listen.get_env().map(OsString::from)
+        serve.get_arguments().find(|flag| flag.get_long() == Some("listen")).unwrap()
     }
 
     #[test]

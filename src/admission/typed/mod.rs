@@ -3,29 +3,29 @@
 mod known;
 mod typos;
 
-use super::about::About;
 use super::case::{Case, Change};
+use super::context::ReviewContext;
 use crate::etcd::fields::Walk as _;
 use crate::etcd::{Etcd, Path};
 use crate::rules::{Finding, REVIEW_INCOMPLETE, REVIEW_TYPO, View, warning};
 use crate::text::phrase::{phrase, plain};
 
 /// Returns the warnings about a review. Each warning's field is a path in the review, not in the reviewed object.
-pub(super) fn check(case: &Case<'_>, about: &About<'_>) -> Vec<Finding> {
+pub(super) fn check(case: &Case<'_>, context: &ReviewContext<'_>) -> Vec<Finding> {
     let mut found = Vec::new();
 
-    if about.namespace.is_empty() {
+    if context.namespace.is_empty() {
         let problem = "request.namespace is missing, and some rules and levels depend on it";
         found.push(incomplete("request.namespace", problem, "write one, such as \"namespace\": \"default\""));
     }
 
     // For a new Etcd, a rule requires the name.
-    if about.name.is_empty() && !matches!(case, Case::Create(_)) {
+    if context.name.is_empty() && !matches!(case, Case::Create(_)) {
         let problem = "request.name is missing, and some rules depend on it";
         found.push(incomplete("request.name", problem, "write that of the Etcd, such as \"name\": \"main\""));
     }
 
-    if is_from_api_server(about.body) {
+    if is_from_api_server(context.body) {
         return found;
     }
 
@@ -44,7 +44,7 @@ pub(super) fn check(case: &Case<'_>, about: &About<'_>) -> Vec<Finding> {
         found.push(incomplete("request.oldObject.status", problem, fix));
     }
 
-    found.extend(typos::find_typos(about.body));
+    found.extend(typos::find_typos(context.body));
     found.extend(check_stored_status(case));
     found
 }

@@ -30,20 +30,22 @@ pub(super) fn without_credentials(line: &[u8]) -> Option<Vec<u8>> {
     for violation in items(&mut record, "violations") {
         let field = violation.get("field").and_then(Value::as_str).unwrap_or_default().to_owned();
         for part in ["message", "problem", "fix"] {
-            is_changed |= clean_message(&words, &field, violation.get_mut(part));
+            if let Some(message) = violation.get_mut(part) {
+                is_changed |= clean_message(&words, &field, message);
+            }
         }
     }
 
     for warning in items(&mut record, "warnings") {
-        is_changed |= clean_message(&words, "", Some(warning));
+        is_changed |= clean_message(&words, "", warning);
     }
 
     (is_changed || !credentials.is_empty()).then(|| record.to_string().into_bytes())
 }
 
 /// Removes the credentials from a message about a field. Returns whether the message has changed.
-fn clean_message(words: &SecretWords, field: &str, message: Option<&mut Value>) -> bool {
-    let Some(Value::String(message)) = message else { return false };
+fn clean_message(words: &SecretWords, field: &str, message: &mut Value) -> bool {
+    let Value::String(message) = message else { return false };
     let former = message.clone();
     words.remove_from_message(field, message);
     former != *message

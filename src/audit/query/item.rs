@@ -290,7 +290,7 @@ pub(in crate::audit) mod tests {
     #[test]
     fn line_returns_the_original_bytes() {
         let recorded = recorded(|record| {
-            record.manifest = Manifest::from_serializable(&serde_json::json!({"kind": "Etcd"}))
+            record.manifest = Manifest::from_serializable(&serde_json::json!({"kind": "Etcd"}));
         });
         assert!(String::from_utf8_lossy(recorded.line()).contains(r#""manifest":{"kind":"Etcd"}"#));
         assert_eq!(recorded.evidence().manifest.unwrap()["kind"], "Etcd");

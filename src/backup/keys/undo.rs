@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use super::edit::{as_update, scheduled_at, without_owners};
 use super::live::Running;
 use super::names::NAMESPACES;
-use super::plan::{Need, Plan, Role, Step, Verdict};
+use super::plan::{Need, Plan, Role, UndoStep, Verdict};
 use super::state::{Keys, KeysError, Values, Version};
 use crate::etcd_client::kv::{Condition, KeyValue, Write};
 use crate::text::printable;
@@ -161,7 +161,11 @@ impl Undo<'_> {
     }
 
     /// Returns the revision of the write, or `None` if a condition has failed.
-    async fn write_step(&self, step: &Step<'_>, conditions: &[Condition]) -> Result<Option<i64>, KeysError> {
+    async fn write_step(
+        &self,
+        step: &UndoStep<'_>,
+        conditions: &[Condition],
+    ) -> Result<Option<i64>, KeysError> {
         let key = step.change.key;
         let endpoint = &self.running.endpoint;
         let Some(planned) = self.live.get(key) else { return self.write_over(step, None, conditions).await };
@@ -181,7 +185,7 @@ impl Undo<'_> {
     /// Writes a step's key if the key is still `present`, and the conditions hold. Returns the revision of the write.
     async fn write_over(
         &self,
-        step: &Step<'_>,
+        step: &UndoStep<'_>,
         present: Option<&KeyValue>,
         conditions: &[Condition],
     ) -> Result<Option<i64>, KeysError> {
@@ -193,7 +197,7 @@ impl Undo<'_> {
             .await?)
     }
 
-    fn request(&self, step: &Step<'_>, present: Option<&KeyValue>) -> io::Result<Write> {
+    fn request(&self, step: &UndoStep<'_>, present: Option<&KeyValue>) -> io::Result<Write> {
         let key = step.change.key;
         let Some(old) = step.change.before.map(Version::restorable) else { return Ok(Write::delete(key)) };
         let value = self.values.get(old)?;

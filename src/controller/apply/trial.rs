@@ -21,7 +21,7 @@ impl Namespaced<'_> {
             };
 
             if let Some(key) = keys.into_iter().find(|key| !has_key(&found.data, key)) {
-                return Err(TrialError::MissingKey { title, key: key.to_string() });
+                return Err(TrialError::MissingKey { title, key: key.to_owned() });
             }
         }
 
@@ -35,7 +35,7 @@ impl Namespaced<'_> {
                 let answer = error.answer().ok_or_else(|| TrialError::RequestFailed(error.to_string()))?;
                 match Rejection::read(answer) {
                     Some(rejection) => Ok(Verdict::OverQuota(rejection)),
-                    None => Err(TrialError::Rejected(answer.to_string())),
+                    None => Err(TrialError::Rejected(answer.to_owned())),
                 }
             }
         }

@@ -19,7 +19,7 @@ pub(in crate::controller) fn adoptions(inputs: &Inputs) -> Vec<Write> {
     inputs.objects.iter().filter(is_open).map(|live| adopt(live, uid)).collect()
 }
 
-/// The API server rejects each change of a RoleBinding whose Role is missing, and no Role is applied while an adoption is open.
+/// The API server rejects each change of a `RoleBinding` whose Role is missing, and no Role is applied while an adoption is open.
 fn is_writable(inputs: &Inputs, live: &LiveObject) -> bool {
     live.kind != Kind::RoleBinding || inputs.object(Kind::Role, &live.name).is_some()
 }

@@ -383,7 +383,7 @@ fn unsafe_leave_waits_and_names_the_reason() {
         }),
         ("main-1 is not ready", |world| world.pods[1].is_ready = false),
         ("because of Unhealthy", |world| {
-            report_mut(&mut world.pods[1]).waiting = waits(WaitReason::Unhealthy)
+            report_mut(&mut world.pods[1]).waiting = waits(WaitReason::Unhealthy);
         }),
         ("main-1 has no pod that could take it out", |world| drop(world.pods.remove(1))),
         ("set spec.replicas to the number of its members", |world| {

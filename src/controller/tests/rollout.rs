@@ -54,7 +54,7 @@ fn rollout_waits_if_quorum_is_at_risk() {
             (world.pods[1].is_ready, world.pods[2].is_ready) = (false, false);
         }),
         ("because of Unhealthy", |world| {
-            report_mut(&mut world.pods[1]).waiting = waits(WaitReason::Unhealthy)
+            report_mut(&mut world.pods[1]).waiting = waits(WaitReason::Unhealthy);
         }),
         ("(src-0) is a learner", |world| report_mut(&mut world.pods[1]).members[3].learner = true),
         ("src-0 (3) is not healthy", |world| {
@@ -73,7 +73,7 @@ fn rollout_waits_if_quorum_is_at_risk() {
             });
         }),
         ("more than one minor away", |world| {
-            report_mut(&mut world.pods[1]).etcd_version = Some("3.4.9".to_owned())
+            report_mut(&mut world.pods[1]).etcd_version = Some("3.4.9".to_owned());
         }),
         ("has not been seen by its controller", |world| {
             let set = world.objects.iter_mut().find(|object| object.kind == Kind::StatefulSet).unwrap();

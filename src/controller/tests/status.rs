@@ -55,7 +55,7 @@ fn join_completes_only_with_proof() {
         ("main-1 is being joined", |world| world.pods[1].is_ready = false),
         ("main-1 has no pod yet", |world| drop(world.pods.remove(1))),
         ("the members don't report one cluster", |world| {
-            report_mut(&mut world.pods[1]).cluster = Some(ClusterId(8))
+            report_mut(&mut world.pods[1]).cluster = Some(ClusterId(8));
         }),
         ("has not: the source's src-0", |world| {
             world

@@ -52,7 +52,7 @@ impl<'a> Desired<'a> {
         Quantity::read(&self.spec.storage_capacity.as_text())
     }
 
-    /// Returns the StorageClass of the volumes, or `None` for the default class.
+    /// Returns the `StorageClass` of the volumes, or `None` for the default class.
     pub(crate) fn storage_class(self) -> Option<&'a str> {
         self.spec.storage_class.as_deref().filter(|class| !class.is_empty())
     }

@@ -1,7 +1,7 @@
 //! Finds the objects whose restoration would do harm, whatever else is written.
 
 use super::needs::{Cluster, scoped, storage};
-use super::{Later, Step};
+use super::{Later, UndoStep};
 use crate::backup::keys::details::Details;
 use crate::backup::keys::filter::Filter;
 use crate::backup::keys::names::{
@@ -57,7 +57,7 @@ pub(super) fn check_moment(from: &Keys, filter: &Filter) -> Result<(), TooLate> 
 
 impl Cluster<'_> {
     /// Returns why an object must not be written. The first rule that applies gives the reason.
-    pub(super) fn harm(&self, step: &Step<'_>, object: &Object) -> Option<String> {
+    pub(super) fn harm(&self, step: &UndoStep<'_>, object: &Object) -> Option<String> {
         let rules = [
             Self::unknown_place,
             Self::lost_encryption_key,
@@ -75,7 +75,7 @@ impl Cluster<'_> {
 
     /// Refuses an object without a control plane, since every other rule looks at the objects of the same control plane.
     #[allow(clippy::unused_self, reason = "it is a row of the table")]
-    fn unknown_place(&self, _: &Step<'_>, object: &Object) -> Option<String> {
+    fn unknown_place(&self, _: &UndoStep<'_>, object: &Object) -> Option<String> {
         object.plane.is_none().then(|| {
             "its key doesn't show to which control plane it belongs, so its namespace, owners and disks can't be checked: \
              create it from its manifest"
@@ -87,7 +87,7 @@ impl Cluster<'_> {
         self.formats.get(&storage(object)).is_some_and(|formats| formats.contains(format))
     }
 
-    fn lost_encryption_key(&self, _: &Step<'_>, object: &Object) -> Option<String> {
+    fn lost_encryption_key(&self, _: &UndoStep<'_>, object: &Object) -> Option<String> {
         let encryption = object.encryption.as_ref()?;
         let is_known = self.options.encryption_keys.iter().any(|name| encryption.is_called(name))
             || self.is_in_use(object, &encryption.key);
@@ -98,7 +98,7 @@ impl Cluster<'_> {
         ))
     }
 
-    fn late_moment(&self, step: &Step<'_>, object: &Object) -> Option<String> {
+    fn late_moment(&self, step: &UndoStep<'_>, object: &Object) -> Option<String> {
         let keys = [object.key_of(NAMESPACES, &object.namespace), step.change.key.to_vec()];
         let late = keys
             .into_iter()
@@ -109,7 +109,7 @@ impl Cluster<'_> {
     }
 
     /// One object that the API server can't decode fails every list of its kind.
-    fn unreadable_version(&self, _: &Step<'_>, object: &Object) -> Option<String> {
+    fn unreadable_version(&self, _: &UndoStep<'_>, object: &Object) -> Option<String> {
         let version = Some(&object.version).filter(|version| !version.is_empty())?;
         let definition = object
             .definition()
@@ -134,7 +134,7 @@ impl Cluster<'_> {
         ))
     }
 
-    fn unchecked_change(&self, step: &Step<'_>, object: &Object) -> Option<String> {
+    fn unchecked_change(&self, step: &UndoStep<'_>, object: &Object) -> Option<String> {
         let live = self.states.live.get(step.change.key)?.object.as_deref();
         let is_alike = live.is_some_and(|live| {
             (&live.uid, &live.version, live.is_json) == (&object.uid, &object.version, object.is_json)
@@ -151,7 +151,7 @@ impl Cluster<'_> {
         Some(format!("{why}: change it with kubectl"))
     }
 
-    fn taken_address(&self, step: &Step<'_>, object: &Object) -> Option<String> {
+    fn taken_address(&self, step: &UndoStep<'_>, object: &Object) -> Option<String> {
         let mut others = self.live_objects(object, SERVICES, "").filter(|(key, _)| *key != step.change.key);
         let unknown = || "Services are encrypted, so its address can't be checked".to_owned();
         let why = match &object.details {
@@ -176,7 +176,7 @@ impl Cluster<'_> {
         Some(format!("{}: create it from its manifest", why?))
     }
 
-    fn endangered_disk(&self, step: &Step<'_>, object: &Object) -> Option<String> {
+    fn endangered_disk(&self, step: &UndoStep<'_>, object: &Object) -> Option<String> {
         let why = match &object.details {
             Details::None if object.resource == VOLUMES => "it is encrypted, so its PVC can't be checked",
             Details::Volume { claim: None, is_retained: false, .. } if step.later != Later::Nothing => {
@@ -199,7 +199,7 @@ impl Cluster<'_> {
         Some(format!("{why}. {}", super::needs::RETAIN))
     }
 
-    fn repeated_work(&self, step: &Step<'_>, object: &Object) -> Option<String> {
+    fn repeated_work(&self, step: &UndoStep<'_>, object: &Object) -> Option<String> {
         let last =
             self.states.trail.deleted.get(step.change.key).filter(|last| last.uid() == object.uid.as_deref());
         let why = match last {
@@ -214,7 +214,7 @@ impl Cluster<'_> {
         Some(format!("{why}, and would run again: if you want that, create it from its manifest"))
     }
 
-    fn missing_owner(&self, _: &Step<'_>, object: &Object) -> Option<String> {
+    fn missing_owner(&self, _: &UndoStep<'_>, object: &Object) -> Option<String> {
         let owner = object.owners.iter().find(|owner| self.owner_key(object, owner).is_none())?;
         Some(format!(
             "its owner, the {} {}, was already gone, so Kubernetes would delete it again: choose an earlier --from",
@@ -225,7 +225,7 @@ impl Cluster<'_> {
     /// The garbage collector remembers the UIDs of deleted owners until it restarts. That memory applies whenever the collector
     /// examines a dependent: a dependent that isn't deleted yet, a dependent that loses another owner, and an owner of a kind
     /// that the collector doesn't watch yet.
-    fn remembered_deletion(&self, step: &Step<'_>, object: &Object) -> Option<String> {
+    fn remembered_deletion(&self, step: &UndoStep<'_>, object: &Object) -> Option<String> {
         if self.options.controllers_restarted {
             return None;
         }

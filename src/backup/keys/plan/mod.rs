@@ -67,7 +67,7 @@ pub(crate) enum Verdict {
 
 /// One change, with its verdict.
 #[derive(Clone, Debug)]
-pub(crate) struct Step<'k> {
+pub(crate) struct UndoStep<'k> {
     pub(crate) change: Change<'k>,
     pub(crate) verdict: Verdict,
     pub(crate) later: Later,
@@ -77,12 +77,12 @@ pub(crate) struct Step<'k> {
     pub(super) needs: Vec<Need>,
 }
 
-type Steps<'k> = BTreeMap<&'k [u8], Step<'k>>;
+type Steps<'k> = BTreeMap<&'k [u8], UndoStep<'k>>;
 
 /// The steps, in the order of their writes.
 #[derive(Debug)]
 pub(crate) struct Plan<'k> {
-    pub(crate) steps: Vec<Step<'k>>,
+    pub(crate) steps: Vec<UndoStep<'k>>,
     /// Number of selected changes that the options don't ask for.
     pub(crate) kept: usize,
     /// The selected keys that were created after the earlier moment and then deleted, and that have no step.
@@ -124,7 +124,7 @@ pub(crate) fn plan<'k>(states: States<'k>, filter: &Filter, options: &Options) -
     let cluster = Cluster::new(states, options);
     let mut steps = Steps::new();
     for change in changes {
-        let mut step = Step {
+        let mut step = UndoStep {
             change,
             verdict: Verdict::Write,
             later: Later::from_change(&change, deleted),
@@ -168,7 +168,7 @@ fn is_omitted(cluster: &Cluster<'_>, filter: &Filter, key: &[u8], last: &Version
         && cluster.left_out(&Change { key, before: Some(last), after: None }).is_none()
 }
 
-impl<'k> Step<'k> {
+impl<'k> UndoStep<'k> {
     /// Returns the object that the step writes.
     fn object(&self) -> Option<&'k Object> {
         self.change.before?.restorable().object.as_deref()
@@ -299,13 +299,13 @@ impl<'k> Step<'k> {
 }
 
 impl<'k> Plan<'k> {
-    pub(crate) fn writes(&self) -> impl Iterator<Item = &Step<'k>> {
+    pub(crate) fn writes(&self) -> impl Iterator<Item = &UndoStep<'k>> {
         self.steps.iter().filter(|step| step.verdict == Verdict::Write)
     }
 
     /// Says what the plan's writes can't bring back.
     pub(crate) fn limits(&self) -> Vec<&'static str> {
-        let objects = || self.writes().filter_map(Step::object);
+        let objects = || self.writes().filter_map(UndoStep::object);
         let limits = [
             (
                 objects().next().is_some(),

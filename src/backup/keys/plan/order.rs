@@ -4,13 +4,13 @@
 
 use std::collections::{HashMap, HashSet};
 
-use super::{Role, Step, Steps};
+use super::{Role, Steps, UndoStep};
 use crate::backup::keys::names::{ADDRESSES, CLAIMS, NAMESPACES, VOLUMES};
 
 /// Maximum length of a chain of dependencies. A limit is needed, since owners may form a cycle.
 const DEPTH_MAX: usize = 16;
 
-pub(super) fn sorted(steps: Steps<'_>) -> Vec<Step<'_>> {
+pub(super) fn sorted(steps: Steps<'_>) -> Vec<UndoStep<'_>> {
     let needs = || steps.values().flat_map(|step| step.needs.iter().map(move |need| (step.change.key, need)));
     let owners: HashSet<&[u8]> =
         needs().filter(|(_, need)| matches!(need.role, Role::Owner(_))).map(|(_, need)| &*need.key).collect();
@@ -36,7 +36,7 @@ pub(super) fn sorted(steps: Steps<'_>) -> Vec<Step<'_>> {
             Role::Volume
                 if steps
                     .get(&*need.key)
-                    .and_then(Step::object)
+                    .and_then(UndoStep::object)
                     .is_some_and(|volume| volume.owners.is_empty()) =>
             {
                 neighbours.insert(need.key.clone(), (key, 1))
@@ -45,7 +45,7 @@ pub(super) fn sorted(steps: Steps<'_>) -> Vec<Step<'_>> {
         };
     }
 
-    let mut steps: Vec<Step<'_>> = steps.into_values().collect();
+    let mut steps: Vec<UndoStep<'_>> = steps.into_values().collect();
     steps.sort_by_cached_key(|step| {
         let (key, side) = neighbours.get(step.change.key).copied().unwrap_or((step.change.key, 0));
         (ranks.get(key).copied().unwrap_or(usize::MAX), key, side)
@@ -54,7 +54,7 @@ pub(super) fn sorted(steps: Steps<'_>) -> Vec<Step<'_>> {
 }
 
 /// Returns the rank of a write before its dependencies count. `None` means last.
-fn initial_rank(step: &Step<'_>, owners: &HashSet<&[u8]>) -> Option<usize> {
+fn initial_rank(step: &UndoStep<'_>, owners: &HashSet<&[u8]>) -> Option<usize> {
     match step.object().map_or("", |object| &object.resource) {
         NAMESPACES if !owners.contains(step.change.key) => None,
         // An encrypted token doesn't show its account.

@@ -1,6 +1,6 @@
 //! Finds the writes that would rely on what a damaged file has lost. A key that such a file lacks may well have existed.
 
-use super::Step;
+use super::UndoStep;
 use super::needs::Cluster;
 use crate::backup::keys::details::Details;
 use crate::backup::keys::names::{CLAIMS, NAMESPACES};
@@ -9,7 +9,7 @@ use crate::text::{escaped, printable};
 
 impl Cluster<'_> {
     /// Returns why a step must not be written. `step.needs` must be filled in.
-    pub(super) fn unreadable(&self, step: &Step<'_>) -> Option<String> {
+    pub(super) fn unreadable(&self, step: &UndoStep<'_>) -> Option<String> {
         let loss = &self.states.trail.loss;
         if loss.is_empty() {
             return None;
@@ -36,7 +36,7 @@ impl Cluster<'_> {
     }
 
     /// Returns a needed key that neither the file nor the cluster has.
-    fn find_missing(&self, step: &Step<'_>, object: &Object) -> Option<Vec<u8>> {
+    fn find_missing(&self, step: &UndoStep<'_>, object: &Object) -> Option<Vec<u8>> {
         let is_missing =
             |key: &Vec<u8>| !self.states.from.contains_key(key) && !self.states.live.contains_key(key);
         let namespace = (!object.namespace.is_empty()).then(|| object.key_of(NAMESPACES, &object.namespace));

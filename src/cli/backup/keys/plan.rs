@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::print::{count_keys, keyed, kind, print_document, print_line, print_table};
 use super::read::{MomentKeys, Read};
-use crate::backup::keys::plan::{Later, Plan, Step, Verdict};
+use crate::backup::keys::plan::{Later, Plan, UndoStep, Verdict};
 use crate::cli::Failure;
 use crate::cli::backup::damage::add_to_json;
 use crate::cli::format::Output;
@@ -17,7 +17,7 @@ const UNREADABLE_REASON: &str =
     "is in a lost part of the file, and was deleted since: --last-values restores it";
 
 /// Returns the action for a key, and the reason.
-fn describe_action<'s>(step: &'s Step<'_>) -> (&'static str, &'s str) {
+fn describe_action<'s>(step: &'s UndoStep<'_>) -> (&'static str, &'s str) {
     match (&step.verdict, step.change.before, step.change.after) {
         (Verdict::Write, _, None) => ("restore", ""),
         (Verdict::Write, None, _) => ("delete", ""),
@@ -29,7 +29,7 @@ fn describe_action<'s>(step: &'s Step<'_>) -> (&'static str, &'s str) {
     }
 }
 
-fn print_steps(steps: &[&Step<'_>], omitted: &[(&[u8], &str)]) -> Result<(), Failure> {
+fn print_steps(steps: &[&UndoStep<'_>], omitted: &[(&[u8], &str)]) -> Result<(), Failure> {
     let rows = steps.iter().map(|step| {
         [
             describe_action(step).0.to_owned(),

@@ -149,14 +149,14 @@ fn scheme(
     field: &'static str,
     every: fn(&str, &str) -> String,
 ) -> Validation {
-    let had_tls = has_tls("oldSelf.value()", port);
+    let stored_has_tls = has_tls("oldSelf.value()", port);
     let has_tls = has_tls("self", port);
     let own = tls_field(port, TlsSource::Own);
 
     // Another rule reports URLs that can't be parsed.
     let fits =
         format!("!{} || {} == {has_tls}", matches("u", "^(?i)https?://"), matches("u", "^(?i)https://"));
-    let stored = format!("({had_tls} == {has_tls} && {})", unchanged(list));
+    let stored = format!("({stored_has_tls} == {has_tls} && {})", unchanged(list));
     let either = if port == Port::Clients {
         format!("({has_tls} && self.?security.?plainClients.orValue(false)) || ")
     } else {

@@ -34,7 +34,7 @@ pub(super) fn name(view: &View<'_>, report: &mut Report) {
             report.add(required(NAME).fix(fix));
         }
         (Field::Absent, Field::Set(stem)) => {
-            report.add(check_name(GENERATE_NAME, stem, GENERATED_SUFFIX_LENGTH))
+            report.add(check_name(GENERATE_NAME, stem, GENERATED_SUFFIX_LENGTH));
         }
         (Field::Set(name), _) => report.add(check_name(NAME, name, 0)),
     }

@@ -8,19 +8,19 @@ use json_patch::PatchOperation;
 use super::complete::complete;
 use super::manifest::Manifests;
 use super::review::{Body, NoReview, Request};
-use super::target::Target;
+use super::target::RequestTarget;
 use crate::audit::{Stage, User};
 use crate::etcd::{Field, Metadata, Text};
 
 /// The object of a review, and the user who sent the request.
-pub(super) struct About<'a> {
+pub(super) struct ReviewContext<'a> {
     pub(super) body: &'a str,
     /// The text that the request was parsed from. See [`Body`].
     pub(super) parsed_text: &'a str,
     /// The whole objects, which most reviews don't need.
     pub(super) manifests: OnceCell<Manifests<'a>>,
     pub(super) stage: Stage,
-    pub(super) target: Target,
+    pub(super) target: RequestTarget,
     pub(super) operation: String,
     pub(super) subresource: Option<String>,
     pub(super) uid: String,
@@ -38,7 +38,7 @@ pub(super) struct About<'a> {
     pub(super) scaled: Option<Arc<str>>,
 }
 
-impl<'a> About<'a> {
+impl<'a> ReviewContext<'a> {
     pub(super) fn read(stage: Stage, body: &'a Body<'_>) -> Result<(Request<'a>, Self), NoReview> {
         let mut request = Request::read(body)?;
         let has_metadata = request.object.get().is_some_and(|object| object.metadata.is_set());
@@ -47,12 +47,12 @@ impl<'a> About<'a> {
         let object = request.object.get().or_else(|| request.old_object.get());
         let no_metadata = Metadata::default();
         let metadata = object.and_then(|object| object.metadata.get()).unwrap_or(&no_metadata);
-        let about = Self {
+        let context = Self {
             body: body.text,
             parsed_text: &body.without_managed_fields,
             manifests: OnceCell::new(),
             stage,
-            target: Target::from_request(&request),
+            target: RequestTarget::from_request(&request),
             operation: request.operation.text().unwrap_or_default().to_owned(),
             subresource: first_text(&[&request.subresource]),
             uid: request.uid.text().unwrap_or_default().to_owned(),
@@ -66,7 +66,7 @@ impl<'a> About<'a> {
             patch: Vec::new(),
             scaled: None,
         };
-        Ok((request, about))
+        Ok((request, context))
     }
 
     /// Whether an update leaves `spec` unchanged.
