@@ -88,13 +88,14 @@ pub(super) fn skip_plain_bytes(mut json: &[u8]) -> &[u8] {
 
         let special = (controls | quotes | backslashes) & !word & (ONES * 0x80);
         if special != 0 {
-            return json.split_at(special.trailing_zeros() as usize / 8).1;
+            let plain = special.trailing_zeros() as usize / 8;
+            return json.get(plain..).unwrap_or_default();
         }
         json = rest;
     }
 
     let plain = json.iter().take_while(|byte| !matches!(byte, ..0x20 | b'"' | b'\\')).count();
-    json.split_at(plain).1
+    json.get(plain..).unwrap_or_default()
 }
 
 #[cfg(test)]

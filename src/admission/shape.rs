@@ -26,25 +26,26 @@ pub(super) fn shape(json: &[u8]) -> Shape {
     let mut rest = json;
     while let Some((byte, after)) = rest.split_first() {
         let start = json.len() - rest.len();
+        let (before, value) = json.split_at(start);
         rest = after;
         match byte {
             b'"' => rest = after_string(rest),
             b'[' if depth == METADATA_DEPTH
                 && is_in_metadata
-                && ends_with_key(json.split_at(start).0, br#""managedFields":"#)
-                && let Some(list) = skip_list(json.split_at(start).1) =>
+                && ends_with_key(before, br#""managedFields":"#)
+                && let Some(list) = skip_list(value) =>
             {
                 shape.depth = shape.depth.max(depth + list.depth);
                 shape.values += list.values;
                 shape.managed_fields.push(start + 1..start + list.bytes - 1);
-                rest = json.split_at(start + list.bytes).1;
+                rest = value.get(list.bytes..).unwrap_or_default();
             }
             b'{' | b'[' => {
                 depth += 1;
                 shape.depth = shape.depth.max(depth);
                 shape.values += 1;
                 if depth == METADATA_DEPTH {
-                    is_in_metadata = ends_with_key(json.split_at(start).0, br#""metadata":"#);
+                    is_in_metadata = ends_with_key(before, br#""metadata":"#);
                 }
             }
             b'}' | b']' => depth = depth.saturating_sub(1),

@@ -137,7 +137,7 @@ impl Wal {
     /// Starts to fetch. `last` is the last entry that will be needed, if known.
     pub(super) fn fetch(store: &Store, history: &History, full: &Full, last: Option<u64>) -> Self {
         let parts = parts_until(history, full, last);
-        let last = last.unwrap_or_else(|| history.reach(full).0);
+        let last = last.unwrap_or_else(|| history.reach(full).last);
         Self { last, fetched: prefetch(store, history, &parts), parts: parts.into() }
     }
 }

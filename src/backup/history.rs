@@ -10,7 +10,7 @@ use super::label::Label;
 use super::marks::Unmarked;
 use super::object::{Full, Part};
 use super::snapshot::Check;
-use super::timeline::{Period, Runs, Timeline};
+use super::timeline::{Period, Reach, Runs, Timeline};
 use crate::member::ClusterId;
 pub(crate) use crate::util::moment::TimelineId;
 
@@ -76,7 +76,7 @@ impl History {
     }
 
     /// Returns the last entry and the last time that the WAL after a snapshot leads to.
-    pub(crate) fn reach(&self, full: &Full) -> (u64, Timestamp) {
+    pub(crate) fn reach(&self, full: &Full) -> Reach {
         self.runs.reach(full)
     }
 

@@ -71,7 +71,7 @@ impl Visitor<'_> {
                         own == next
                             || (harvest.is_some()
                                 && own.taken < next.taken
-                                && history.reach(own).0 >= history.reach(next).0)
+                                && history.reach(own).last >= history.reach(next).last)
                     }
                     _ => false,
                 };

@@ -16,6 +16,7 @@ use super::object::{Full, Part};
 use super::plan::{Plan, Refusal, has_deltas, outside, plan};
 use super::replay::{Progress, Recovered, Recovery, ReplayError, read_part};
 use super::store::{AHEAD, Prefetch, Store};
+use super::timeline::Reach;
 use super::timeline::{Period, Target, Unrecoverable};
 use super::tools::Tools;
 use crate::etcd::Minor;
@@ -73,7 +74,8 @@ impl Prepared {
         if matches!(target, Target::Revision(_)) && (catalog.histories.len() > 1 || has_deltas(&catalog)) {
             for history in &mut catalog.histories {
                 let last = history.indices().map(|(_, last)| last);
-                let newest = history.timeline.fulls.last().filter(|full| Some(history.reach(full).0) == last);
+                let newest =
+                    history.timeline.fulls.last().filter(|full| Some(history.reach(full).last) == last);
                 // If the end of the WAL is cut off or can't be read, the timeline may have any revision.
                 if let Some(newest) = newest {
                     history.last_revision = read_last_revision(store, history, newest).await.ok();
@@ -85,7 +87,7 @@ impl Prepared {
             Plan::Wal { history, mut fulls } => {
                 let best = fulls.first().ok_or(Refusal::NoSnapshot(history.id))?;
                 let last = find_index(store, history, best, target).await?;
-                fulls.retain(|full| last.is_none_or(|last| last <= history.reach(full).0));
+                fulls.retain(|full| last.is_none_or(|last| last <= history.reach(full).last));
                 Source::Wal { history: Box::new(history.clone()), fulls, last }
             }
             Plan::Druid(chain) => {
@@ -227,7 +229,7 @@ impl Prepared {
                     Some(Refusal::EarlyRevision { wanted, first: base.revision })
                 }
                 Target::Before(index) if base.index >= index => {
-                    let last = self.history().map_or(base.index, |history| history.reach(full).0);
+                    let last = self.history().map_or(base.index, |history| history.reach(full).last);
                     Some(Refusal::Index { index, ranges: vec![(base.index + 1, last + 1)] })
                 }
                 _ => return Ok(Start { full: *full, base, skipped, lacks_v2 }),
@@ -248,7 +250,7 @@ impl Prepared {
         marks: &[Mark],
         index: u64,
     ) -> Period {
-        let (last, end) = history.reach(full);
+        let Reach { last, until: end } = history.reach(full);
         let from = marks.iter().rfind(|mark| mark.index <= index).map_or(full.taken, time_of).max(full.taken);
 
         let marked = marks.iter().find(|mark| mark.index >= index).map(time_of);
@@ -282,21 +284,21 @@ pub(super) async fn find_index(
     target: Target,
 ) -> Result<Option<u64>, RecoveryError> {
     let time = match target {
-        Target::Latest => return Ok(Some(history.reach(full).0)),
+        Target::Latest => return Ok(Some(history.reach(full).last)),
         Target::Before(index) => return Ok(Some(index.saturating_sub(1))),
         Target::Revision(_) => return Ok(None),
         Target::Time(time) => time,
     };
 
     let mut marks = vec![mark_of(full)];
-    if time <= history.reach(full).1 && time > full.taken {
+    if time <= history.reach(full).until && time > full.taken {
         for part in history.parts_around(time).iter().filter(|part| part.last >= full.at_least) {
             marks.extend(read_part(store, history.directory(), part).await?.marks());
         }
     }
 
     match index_at(&marks, time) {
-        Ok(index) => Ok(Some(index.min(history.reach(full).0))),
+        Ok(index) => Ok(Some(index.min(history.reach(full).last))),
         Err(Some(gap)) => Err(Refusal::Unmarked { id: history.id, time, gap }.into()),
         Err(None) => Err(outside(time, history.periods()).into()),
     }

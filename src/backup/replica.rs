@@ -82,7 +82,7 @@ impl Replica {
     pub(super) async fn start(tools: &Tools, database: &Path, data: &Path) -> Result<Self, ToolsError> {
         tools.restore(database, data, &Member::alone(2)).await?;
         let failed = |cause| ToolsError::NotRun { path: data.to_owned(), cause };
-        let ((member, cluster), index) = read_wal(data).map_err(failed)?;
+        let RestoredWal { member, cluster, last_index: index } = read_wal(data).map_err(failed)?;
 
         let alarms = database::alarms(database).map_err(io::Error::other).map_err(failed)?;
         let alarms = alarms.iter().filter_map(|alarm| AlarmMember::decode(alarm.as_slice()).ok());
@@ -230,8 +230,8 @@ impl Replica {
         loop {
             let error = match timeout(CALL_TIMEOUT, self.peer.call(method.clone(), path, body.clone())).await
             {
-                Ok(Ok((true, answer))) => return Ok(answer),
-                Ok(Ok((false, answer))) => {
+                Ok(Ok((status, answer))) if status.is_success() => return Ok(answer),
+                Ok(Ok((_, answer))) => {
                     return Err(self.etcd.failed(&tail(&String::from_utf8_lossy(&answer))));
                 }
                 Ok(Err(error)) => causes(&*error),
@@ -248,31 +248,37 @@ impl Replica {
 }
 
 impl Peer {
-    /// Returns whether a request has succeeded, and the answer.
+    /// Sends a request, and returns the status and the body of the answer.
     async fn call(
         &self,
         method: Method,
         path: &str,
         body: Bytes,
-    ) -> Result<(bool, Bytes), Box<dyn std::error::Error + Send + Sync>> {
+    ) -> Result<(hyper::StatusCode, Bytes), Box<dyn std::error::Error + Send + Sync>> {
         let request = Request::builder().method(method).uri(format!("{}{path}", self.url));
         let request = request
             .header("x-etcd-cluster-id", self.cluster.to_string())
             .header("x-server-version", format!("{}.0", self.release.minor))
             .header("x-min-cluster-version", "3.0.0");
         let answer = self.client.request(request.body(Full::new(body))?).await?;
-        Ok((answer.status().is_success(), answer.into_body().collect().await?.to_bytes()))
+        Ok((answer.status(), answer.into_body().collect().await?.to_bytes()))
     }
 }
 
-/// Returns the member and the cluster of the WAL that etcdutl has written, and the WAL's last index.
-fn read_wal(data: &Path) -> io::Result<((MemberId, ClusterId), u64)> {
+/// The WAL that etcdutl has written.
+struct RestoredWal {
+    member: MemberId,
+    cluster: ClusterId,
+    last_index: u64,
+}
+
+fn read_wal(data: &Path) -> io::Result<RestoredWal> {
     let ids = wal::read(data).map_err(io::Error::other)?;
     let last = wal::end(data).map_err(io::Error::other)?.map(|end| end.last);
-    let (Some(ids), Some(last)) = (ids, last) else {
+    let (Some((member, cluster)), Some(last_index)) = (ids, last) else {
         return Err(io::Error::other("etcdutl has written no WAL"));
     };
-    Ok((ids, last))
+    Ok(RestoredWal { member, cluster, last_index })
 }
 
 impl Tools {

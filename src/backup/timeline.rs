@@ -179,6 +179,14 @@ impl Timeline {
 #[derive(Clone, Debug)]
 pub(super) struct Runs(Vec<Part>);
 
+/// How far a snapshot and the following WAL lead.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Reach {
+    /// The index of the last entry.
+    pub(crate) last: u64,
+    pub(crate) until: Timestamp,
+}
+
 impl Runs {
     /// Joins parts that are sorted by their entries.
     pub(super) fn from_parts(parts: &[Part]) -> Self {
@@ -195,16 +203,19 @@ impl Runs {
         Self(runs)
     }
 
-    /// Returns the last entry and the last time that the WAL after a snapshot leads to.
-    pub(super) fn reach(&self, full: &Full) -> (u64, Timestamp) {
+    /// Returns how far the WAL after a snapshot leads.
+    pub(super) fn reach(&self, full: &Full) -> Reach {
         let run = self.0.get(self.0.partition_point(|run| run.last < full.at_least));
         let run = run.filter(|run| run.first <= full.at_least.saturating_add(1));
-        run.map_or((full.at_least, full.taken), |run| (run.last, run.until.max(full.taken)))
+        match run {
+            Some(run) => Reach { last: run.last, until: run.until.max(full.taken) },
+            None => Reach { last: full.at_least, until: full.taken },
+        }
     }
 
     /// Returns the periods that these snapshots and the following WAL cover, the oldest first.
     pub(super) fn periods(&self, fulls: &[Full]) -> Vec<Period> {
-        let period = |full: &Full| Period { from: full.taken, until: self.reach(full).1 };
+        let period = |full: &Full| Period { from: full.taken, until: self.reach(full).until };
         let mut periods: Vec<Period> = fulls.iter().map(period).collect();
         periods.sort_by_key(|period| period.from);
         periods.dedup_by(|next, before| {

@@ -159,7 +159,7 @@ impl Tools {
         let etcd = find_program(search, "etcd")?;
         let etcdutl = find_program(search, "etcdutl")?;
 
-        let said = output(command(&etcd).arg("--version"), &etcd).await?.1;
+        let said = output(command(&etcd).arg("--version"), &etcd).await?.text;
         match Release::of_binary(&said).filter(|release| release.minor >= OLDEST_MINOR) {
             Some(release) => Ok(Self { etcd, etcdutl, launcher: None, release }),
             None => Err(ToolsError::Release { path: etcd, said: tail(&said) }),
@@ -241,7 +241,7 @@ impl Tools {
             command.arg(format!("--bump-revision={bump}")).arg("--mark-compacted");
         }
 
-        let (has_succeeded, said) = output(&mut command, &self.etcdutl).await?;
+        let ProgramOutput { has_succeeded, text: said } = output(&mut command, &self.etcdutl).await?;
         if has_succeeded {
             return Ok(());
         }
@@ -279,12 +279,21 @@ fn command(path: &Path) -> Command {
     command
 }
 
-/// Runs a program. Returns whether the program succeeded, and all its output.
-async fn output(command: &mut Command, path: &Path) -> Result<(bool, String), ToolsError> {
+struct ProgramOutput {
+    has_succeeded: bool,
+    /// Standard output, followed by standard error.
+    text: String,
+}
+
+/// Runs a program.
+async fn output(command: &mut Command, path: &Path) -> Result<ProgramOutput, ToolsError> {
     let output =
         command.output().await.map_err(|cause| ToolsError::NotRun { path: path.to_owned(), cause })?;
     let printed = [output.stdout, output.stderr].concat();
-    Ok((output.status.success(), String::from_utf8_lossy(&printed).into_owned()))
+    Ok(ProgramOutput {
+        has_succeeded: output.status.success(),
+        text: String::from_utf8_lossy(&printed).into_owned(),
+    })
 }
 
 #[cfg(test)]

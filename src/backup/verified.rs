@@ -49,12 +49,12 @@ impl Verified {
         let mut last = None;
         for (place, full) in fulls.iter().enumerate() {
             let before = compared.len();
-            let recovered =
+            let replayed =
                 replay(recovery, history, (full, fulls.get(place + 1)), &mut compared, &mut marks).await?;
-            last = Some((recovered, history.reach(full).1, compared.len() > before));
+            last = Some((replayed, history.reach(full).until, compared.len() > before));
         }
 
-        let ((recovered, lacks_v2), until, is_newest_compared) =
+        let (Replayed { recovered, lacks_v2 }, until, is_newest_compared) =
             last.ok_or(Refusal::NoSnapshot(history.id))?;
         let unmarked = find_unlisted(recovery.store, history, fulls, marks).await?;
         for gap in &unmarked {
@@ -68,16 +68,22 @@ impl Verified {
     }
 }
 
-/// Replays the WAL from a snapshot up to the next snapshot, or to the end, and compares at each hash on the way. Also returns whether the result lacks keys of the v2 API.
+struct Replayed {
+    recovered: Recovered,
+    /// Whether the result lacks keys of the v2 API.
+    lacks_v2: bool,
+}
+
+/// Replays the WAL from a snapshot up to the next snapshot, or to the end, and compares at each hash on the way.
 async fn replay(
     recovery: &Recovery<'_>,
     history: &History,
     (full, next): (&Full, Option<&Full>),
     compared: &mut Vec<i64>,
     marks: &mut BTreeMap<Part, Vec<Mark>>,
-) -> Result<(Recovered, bool), RecoveryError> {
+) -> Result<Replayed, RecoveryError> {
     let (base, description) = recovery.download_full(full).await?;
-    let (mut last, _) = history.reach(full);
+    let mut last = history.reach(full).last;
     let mut checks: Vec<Check> = history.hashes().filter(|check| check.index >= base.index).collect();
     checks.extend(description.check);
 
@@ -99,7 +105,7 @@ async fn replay(
     cursor.advance_to(last).await?;
     marks.extend(cursor.read.iter().cloned());
     let lacks_v2 = description.lacks_v2 || cursor.has_dropped_v2;
-    Ok((cursor.finish().await?, lacks_v2))
+    Ok(Replayed { recovered: cursor.finish().await?, lacks_v2 })
 }
 
 /// Reads the parts that the replay didn't need. Returns the times without marks that the listing still offers.
@@ -132,7 +138,7 @@ async fn find_unlisted(
 
 /// Whether a part belongs to the unbroken WAL after one of these snapshots.
 fn follows_snapshot(history: &History, fulls: &[Full], part: &Part) -> bool {
-    fulls.iter().any(|full| full.at_least <= part.last && part.last <= history.reach(full).0)
+    fulls.iter().any(|full| full.at_least <= part.last && part.last <= history.reach(full).last)
 }
 
 /// Whether the periods offer a whole second in a gap, at or after the time `first`.

@@ -200,9 +200,11 @@ impl SnapshotFile {
         {
             if matches!(format, SnapshotFormat::BehindText(_)) {
                 is_behind_text = true;
-            } else if std::mem::replace(&mut is_compressed, true) {
+            } else if is_compressed {
                 let why = "is compressed twice: unpack it once".to_owned();
                 return Err(FileError::Unusable { path: path.to_owned(), why });
+            } else {
+                is_compressed = true;
             }
 
             database = scratch.join(format!("unpacked-{:016x}.db", fastrand::u64(..)));

@@ -7,7 +7,7 @@ use super::{MemberUrl, OwnedSourceMember};
 
 /// Whether the spec can't have this real name. A member without a name has never started, and can't be listed at all.
 pub(crate) fn needs_alias(name: &str) -> bool {
-    name == "default" || !name.is_empty() && !is_rfc1123_label(name)
+    name == "default" || (!name.is_empty() && !is_rfc1123_label(name))
 }
 
 /// Returns a label that resembles a member's name. If that label is taken or needs an alias itself, the member's id is appended.

@@ -40,8 +40,12 @@ pub(super) fn merge_variables(findings: &mut Vec<Finding>) {
 /// Keeps one warning for a file that SOPS has encrypted.
 pub(super) fn merge_encrypted(findings: &mut Vec<Finding>) {
     let mut is_reported = false;
-    findings
-        .retain(|finding| finding.message != own::ENCRYPTED || !std::mem::replace(&mut is_reported, true));
+    findings.retain(|finding| {
+        let is_encrypted = finding.message == own::ENCRYPTED;
+        let is_repeated = is_encrypted && is_reported;
+        is_reported |= is_encrypted;
+        !is_repeated
+    });
 }
 
 /// Names `--with-controller` at the findings that are only about etcd-druid: the findings in `for_druid` that `for_controller` lacks.

@@ -268,7 +268,8 @@ impl<'l> TextValidation<'l> {
                     if self.findings.len() + found.len() > FINDINGS_MAX =>
                 {
                     self.counts.not_validated += 1;
-                    if !std::mem::replace(&mut self.is_full, true) {
+                    if !self.is_full {
+                        self.is_full = true;
                         found.push(own::too_many_findings(part, FINDINGS_MAX));
                     }
                 }

@@ -144,7 +144,7 @@ impl<'a> Report<'a> {
         let mut claims = self.list(Some(namespace), "persistentvolumeclaims", &resource, "").await;
         claims.retain(|claim| {
             let label = |key: &str| claim.labels().get(key).map(String::as_str);
-            label(PART_OF) == Some(name.as_str()) && matches!(label(MANAGED_BY), Some(MANAGER | DRUID))
+            (label(PART_OF) == Some(name.as_str()) && matches!(label(MANAGED_BY), Some(MANAGER | DRUID)))
                 || mounted.contains(claim.name_any().as_str())
         });
         self.add_objects("objects/persistentvolumeclaims", &claims, ETCD_CONTAINERS);

@@ -65,11 +65,11 @@ impl TypoSearch {
             return;
         }
 
-        let farthest = if name.len() > GENERIC_NAME_MAX { usize::MAX } else { 2 };
+        let levels_max = if name.len() > GENERIC_NAME_MAX { usize::MAX } else { 2 };
         let fix = advise_name(name, value, siblings)
             .or_else(|| advise_place(name, &self.parents, 1))
             .or_else(|| advise_longer_name(name, siblings))
-            .or_else(|| advise_place(name, &self.parents, farthest));
+            .or_else(|| advise_place(name, &self.parents, levels_max));
         let Some(fix) = fix else { return };
 
         let field = if self.parents.is_empty() { name.to_owned() } else { format!("{parent}.{name}") };
@@ -84,10 +84,10 @@ fn advise_name(name: &str, value: &Tree<'_>, siblings: &KnownFields) -> Option<S
         .fields
         .keys()
         .filter_map(|known| Some((count_tolerated_typos(&typed, &known.to_lowercase())?, known)));
-    let (wrong, meant) = similar.min()?;
+    let (typos, meant) = similar.min()?;
 
     // peerUrls resembles peerUrlTls, but is rather in the wrong place.
-    if wrong > 1 && !REVIEW.find_paths(name).is_empty() {
+    if typos > 1 && !REVIEW.find_paths(name).is_empty() {
         return None;
     }
 
@@ -97,15 +97,15 @@ fn advise_name(name: &str, value: &Tree<'_>, siblings: &KnownFields) -> Option<S
 
 /// Returns the number of wrong letters, or `None` if there are too many for a typo.
 fn count_tolerated_typos(typed: &str, known: &str) -> Option<usize> {
-    let wrong = count_typos(typed, known);
+    let typos = count_typos(typed, known);
     let tolerated = match known.len() {
         // An abbreviation, such as peerTls for peerUrlTls.
-        letters if letters == typed.len() + wrong => letters / 3,
+        letters if letters == typed.len() + typos => letters / 3,
         ..=3 => 0,
         4..=9 => 1,
         _ => 2,
     };
-    (wrong <= tolerated).then_some(wrong)
+    (typos <= tolerated).then_some(typos)
 }
 
 /// Completes the first or the last word of a name, such as `bootstrap` or `tls`.

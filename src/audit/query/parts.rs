@@ -28,9 +28,10 @@ pub(super) struct JsonSplitter {
 impl JsonSplitter {
     /// Adds bytes, and passes each completed part to `take`. No part is longer than `bytes_max`.
     pub(super) fn add(&mut self, bytes: &[u8], bytes_max: usize, take: &mut impl FnMut(JsonPart)) {
-        let mut again = Vec::new();
+        // The bytes to read once more, the next one last.
+        let mut reread = Vec::new();
         let mut bytes = bytes.iter().copied();
-        while let Some(byte) = again.pop().or_else(|| bytes.next()) {
+        while let Some(byte) = reread.pop().or_else(|| bytes.next()) {
             if !self.is_open() && !matches!(byte, b'{' | b'[' | b'"') {
                 continue;
             }
@@ -46,7 +47,9 @@ impl JsonSplitter {
                 take(JsonPart::Whole(mem::take(&mut self.current)));
             } else if self.current.len() >= bytes_max && (1..=DEPTH_MAX).contains(&self.depth) {
                 // The value is read again without the opening bracket, so that each inner value becomes a part.
-                again.extend(mem::take(self).current.into_iter().skip(1).rev());
+                let too_long = mem::take(&mut self.current);
+                reread.extend(too_long.into_iter().skip(1).rev());
+                *self = Self::default();
             } else if self.current.len() >= bytes_max {
                 take(JsonPart::Cut(mem::take(&mut self.current)));
                 self.is_dropped = true;

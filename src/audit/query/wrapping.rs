@@ -96,7 +96,7 @@ pub(super) fn resembles_record(text: &[u8]) -> bool {
     let has_values = has_any(&["rejected", "warned"]) && has_any(&["CREATE", "UPDATE", "DELETE"]);
     has("durationMicros")
         || has_any(&ENCODED_WORDS)
-        || (has_keys || has_values) && has_any(&["validate", "mutate"])
+        || ((has_keys || has_values) && has_any(&["validate", "mutate"]))
 }
 
 /// Whether a key may name a record's field with a user's text, which could pose as another record.

@@ -14,6 +14,7 @@ use super::druid::{self, Shortfall};
 use super::history::History;
 use super::moment::Moment;
 use super::object::Full;
+use super::timeline::Reach;
 use super::timeline::{Period, Target, Unrecoverable};
 use crate::util::time::shown;
 
@@ -173,19 +174,20 @@ pub(crate) fn choose_fulls(history: &History, target: Target) -> Result<Vec<Full
     match target {
         Target::Latest => {
             let last = find_end(history)?;
-            Ok(matching(&|full| history.reach(full).0 == last).unwrap_or_default())
+            Ok(matching(&|full| history.reach(full).last == last).unwrap_or_default())
         }
         Target::Time(time) => {
             let is_its_time = |full: &Full| full.taken <= time && time.duration_since(full.taken) < SECOND;
             if let Some(gap) = history.unmarked().find(|gap| gap.contains(time)) {
                 return matching(&is_its_time).ok_or(Refusal::Unmarked { id: history.id, time, gap });
             }
-            matching(&|full| is_its_time(full) || (full.taken <= time && time <= history.reach(full).1))
+            matching(&|full| is_its_time(full) || (full.taken <= time && time <= history.reach(full).until))
                 .ok_or_else(|| outside(time, history.periods()))
         }
         Target::Before(index) => {
-            let range = |full: &Full| (full.at_most + 1, history.reach(full).0 + 1);
-            matching(&|full| range(full).0 <= index && index <= range(full).1).ok_or_else(|| {
+            let range = |full: &Full| (full.at_most + 1, history.reach(full).last + 1);
+            let contains_index = |(from, to)| (from..=to).contains(&index);
+            matching(&|full| contains_index(range(full))).ok_or_else(|| {
                 let mut ranges: Vec<_> = fulls.iter().map(range).filter(|(from, to)| from <= to).collect();
                 ranges.dedup_by_key(|(_, to)| *to);
                 Refusal::Index { index, ranges }
@@ -211,7 +213,7 @@ fn select_newest_first(fulls: &[Full], leads: &dyn Fn(&Full) -> bool) -> Option<
 /// Returns the last entry of a timeline, if a snapshot and the WAL lead to that entry.
 fn find_end(history: &History) -> Result<u64, Refusal> {
     let reached = history.timeline.fulls.iter().map(|full| history.reach(full)).max();
-    let (last, until) = reached.ok_or(Refusal::NoSnapshot(history.id))?;
+    let Reach { last, until } = reached.ok_or(Refusal::NoSnapshot(history.id))?;
     if history.indices().is_some_and(|(_, highest)| highest > last) {
         return Err(Refusal::Gap { missing: last + 1, until });
     }

@@ -55,7 +55,7 @@ async fn check_store(args: &Args, findings: &mut Findings) -> Result<(), Failure
     });
 
     let newest = match planned.map_err(failed)? {
-        Plan::Wal { history, fulls } => fulls.iter().map(|full| history.reach(full).1).max(),
+        Plan::Wal { history, fulls } => fulls.iter().map(|full| history.reach(full).until).max(),
         Plan::Druid(chain) => Some(chain.newest().taken),
     };
     findings.newest = newest;

@@ -258,7 +258,7 @@ pub(in crate::cli) fn describe_plan(prepared: &Prepared) -> String {
             if let Some(last) = last {
                 let _ = writeln!(text, "  index     {last}");
             }
-            history.reach(full).1
+            history.reach(full).until
         }
         Source::Druid { chain, sizes, .. } => {
             let full = &chain.full;

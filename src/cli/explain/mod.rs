@@ -104,7 +104,7 @@ fn look_up(words: &str) -> Result<Explained, Failure> {
     let word = words.trim().trim_matches(['[', ']', ':', ',']);
 
     // In lower case, a word such as "certificate" is a search for rules.
-    let is_named = |name: &str| name == word || rules.is_empty() && name.eq_ignore_ascii_case(word);
+    let is_named = |name: &str| name == word || (rules.is_empty() && name.eq_ignore_ascii_case(word));
     let reasons: Vec<_> = explanations()
         .filter(|reason| {
             is_named(&reason.id)

@@ -74,7 +74,7 @@ pub(super) fn search_rules(words: &str) -> Vec<Entry> {
 
 /// Whether the asked text is a term. A fuzzy match also accepts further words, or one typo.
 fn matches_term(asked: &str, term: &str, is_fuzzy: bool) -> bool {
-    asked == term || is_fuzzy && (asked.contains(term) || is_one_typo_from(asked, term))
+    asked == term || (is_fuzzy && (asked.contains(term) || is_one_typo_from(asked, term)))
 }
 
 /// Whether a text is a long word with one typo. A short word is one letter away from too many other words.

@@ -21,7 +21,7 @@ use crate::controller::change::verification::VERIFICATION_SCHEDULED;
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::{Kind, Resource};
 use crate::controller::observe::replacement::spare_member;
-use crate::controller::observe::source_set::{SourceSet, leaving, place};
+use crate::controller::observe::source_set::{SourcePod, SourceSet, find_pod, leaving};
 use crate::controller::observe::{Claim, Inputs, LiveObject, Pod, RelatedEtcd, clusters, connected};
 use crate::controller::ops_task::OpsTask;
 use crate::controller::render::{
@@ -199,7 +199,7 @@ impl Collector<'_> {
     /// Reads what runs the other members of the cluster: `StatefulSets` of the source, and other Etcds.
     async fn collect_other_members(&self, inputs: &mut Inputs) -> Result<(), CallError> {
         for member in leaving(&inputs.etcd) {
-            let Some((namespace, name, ordinal)) = place(member) else { continue };
+            let Some(SourcePod { namespace, set: name, ordinal }) = find_pod(member) else { continue };
             if !self.watches.namespaces.contains(&namespace) {
                 continue;
             }

@@ -6,7 +6,7 @@ use tokio::sync::watch::Sender;
 
 use super::cache::Key;
 use super::index::{own_sources, source_key};
-use crate::controller::observe::source_set::place;
+use crate::controller::observe::source_set::find_pod;
 use crate::controller::observe::{Inputs, clusters};
 
 /// All that a cluster is known by. Two Etcds may share a cluster if their scopes overlap.
@@ -24,7 +24,7 @@ pub(super) fn lock_scope(inputs: &Inputs) -> LockScope {
     scope.extend(own_sources(&inputs.etcd));
     // A source that is an Etcd has the name of its StatefulSet, however its hosts are spelled.
     let sources = inputs.etcd.spec.source().into_iter().flat_map(|source| &source.members);
-    scope.extend(sources.filter_map(place).map(|(namespace, set, _)| Key::Etcd((namespace, set))));
+    scope.extend(sources.filter_map(find_pod).map(|pod| Key::Etcd((pod.namespace, pod.set))));
     if let Some(config) = inputs.config() {
         let urls = inputs.pods.iter().flat_map(|pod| config.peer_urls(pod.ordinal));
         scope.extend(urls.map(|url| source_key(&url)));

@@ -6,7 +6,7 @@ use super::departure::evictions;
 use crate::controller::kind::{Kind, Resource};
 use crate::controller::observe::Observed;
 use crate::controller::observe::membership::has_quorum;
-use crate::controller::observe::source_set::{REPLACED_BY, SourceSet, leaving, place};
+use crate::controller::observe::source_set::{REPLACED_BY, SourceSet, find_pod, leaving};
 use crate::controller::plan::{Cost, Draft, Mechanism, MergePatch, Priority, Progress, Proposal, Write};
 use crate::etcd::OwnedSourceMember;
 use crate::member::Role;
@@ -136,8 +136,8 @@ fn check_order(observed: &Observed, set: &SourceSet) -> Result<(), Progress> {
 
 /// Whether a source member runs in the same StatefulSet as `set.member`, with a higher ordinal.
 fn has_higher_ordinal(other: &OwnedSourceMember, set: &SourceSet) -> bool {
-    let Some((namespace, name, ordinal)) = place(other) else { return false };
-    format!("{name} -n {namespace}") == set.title() && ordinal > set.ordinal
+    let Some(pod) = find_pod(other) else { return false };
+    format!("{} -n {}", pod.set, pod.namespace) == set.title() && pod.ordinal > set.ordinal
 }
 
 /// Says how to restart a stopped voter that the quorum needs.

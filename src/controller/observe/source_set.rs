@@ -34,13 +34,22 @@ pub(in crate::controller) fn leaving(etcd: &Etcd) -> Vec<&OwnedSourceMember> {
     members.iter().filter(|member| names.contains(&member.name.as_str())).collect()
 }
 
-/// Returns namespace, StatefulSet and ordinal of a member whose peer URL names a pod.
-pub(in crate::controller) fn place(member: &OwnedSourceMember) -> Option<(String, String, u64)> {
+/// The pod of a source member.
+pub(in crate::controller) struct SourcePod {
+    pub(in crate::controller) namespace: String,
+    /// The name of the pod's StatefulSet.
+    pub(in crate::controller) set: String,
+    pub(in crate::controller) ordinal: u64,
+}
+
+/// Returns the pod that a member's peer URL names.
+pub(in crate::controller) fn find_pod(member: &OwnedSourceMember) -> Option<SourcePod> {
     member.peer_urls.iter().find_map(|url| {
         let host = MemberUrl::read(url).host();
         let [pod, _, namespace, "svc", ..] = host.split('.').collect::<Vec<_>>()[..] else { return None };
         let (set, ordinal) = pod.rsplit_once('-')?;
-        Some((namespace.to_owned(), set.to_owned(), crate::etcd::ordinal(ordinal)?))
+        let ordinal = crate::etcd::ordinal(ordinal)?;
+        Some(SourcePod { namespace: namespace.to_owned(), set: set.to_owned(), ordinal })
     })
 }
 

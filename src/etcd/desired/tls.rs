@@ -139,7 +139,7 @@ impl<'a> Desired<'a> {
 
     /// Whether the controller decides which CAs the members trust at a port.
     pub(crate) fn has_own_bundle(self, port: Port) -> bool {
-        self.has_own_ca(port) || port == Port::Peers && self.issuer(port).is_some()
+        self.has_own_ca(port) || (port == Port::Peers && self.issuer(port).is_some())
     }
 
     /// Whether members accept a peer's certificate regardless of its SANs.

@@ -28,7 +28,7 @@ pub(super) fn find(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects
 
         if !field.effects.contains(&Effect::Resize)
             || edit.changes(|desired| container_sizes(desired, container, false))
-            || container == Container::Etcd && edit.changes(Desired::init_sizing)
+            || (container == Container::Etcd && edit.changes(Desired::init_sizing))
         {
             effects.add_restart(&field.path);
         } else if edit.changes(|desired| container_sizes(desired, container, true)) {

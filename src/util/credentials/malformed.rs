@@ -10,7 +10,7 @@ const PUNCTUATION: [char; 11] = ['"', '\'', '`', '(', ')', '<', '>', '[', ']', '
 /// Returns where the suspect part of a value begins. The credentials of well-formed URLs must be removed already.
 /// `is_url_field` is whether the value's field takes only a URL.
 pub(super) fn find_suspect_end(text: &str, is_url_field: bool) -> Option<usize> {
-    if !is_url_field && !may_have_url(text) || is_plain_url(text) {
+    if (!is_url_field && !may_have_url(text)) || is_plain_url(text) {
         return None;
     }
 
@@ -103,7 +103,7 @@ fn has_odd_colon(text: &str) -> bool {
     text.split(':').skip(1).any(|after| {
         let part = after.split(['/', '?', '#']).next().unwrap_or_default().trim_matches(PUNCTUATION);
         let is_group = part.len() <= 4 && part.bytes().all(|byte| byte.is_ascii_hexdigit());
-        !(is_port(part) || is_ipv6 && (is_group || part.parse::<std::net::Ipv4Addr>().is_ok()))
+        !(is_port(part) || (is_ipv6 && (is_group || part.parse::<std::net::Ipv4Addr>().is_ok())))
     })
 }
 

@@ -127,7 +127,7 @@ fn may_be_manifest(text: &str) -> bool {
             && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+/=-_\r\n".contains(&byte))
             && text.contains(char::is_uppercase)
     };
-    text.contains(':') && (text.contains('{') || text.trim().contains('\n')) || is_encoded()
+    (text.contains(':') && (text.contains('{') || text.trim().contains('\n'))) || is_encoded()
 }
 
 /// Whether a text is a short number with a unit of bytes, or `off`.
@@ -135,5 +135,5 @@ fn is_size(text: &str) -> bool {
     let unit = text.trim_start_matches(|character: char| character.is_ascii_digit() || character == '.');
     let is_unit = |prefix| ["", "B", "i", "iB"].iter().any(|end| unit.strip_prefix(prefix) == Some(end));
     text == "off"
-        || (1..=5).contains(&(text.len() - unit.len())) && ['K', 'M', 'G', 'T'].into_iter().any(is_unit)
+        || ((1..=5).contains(&(text.len() - unit.len())) && ['K', 'M', 'G', 'T'].into_iter().any(is_unit))
 }

@@ -60,17 +60,17 @@ pub(super) fn are_comparable(samples: &[Sample]) -> bool {
 }
 
 pub(super) fn decide(samples: &[Sample]) -> Comparison {
-    let all = group_samples(samples);
-    let hashed = all.iter().filter(|group| group.first.keys().is_some());
+    let all_groups = group_samples(samples);
+    let hashed = all_groups.iter().filter(|group| group.first.keys().is_some());
     let groups: Vec<Vec<MemberId>> = hashed.map(Group::ids).collect();
-    let each = all.iter().map(Group::describe).collect::<Vec<_>>().join("; ");
+    let answers = all_groups.iter().map(Group::describe).collect::<Vec<_>>().join("; ");
     let result =
         |verdict, message| Comparison { verdict, groups: groups.clone(), message, ..Comparison::default() };
 
     let has_lost_writes = samples.iter().any(|sample| sample.stuck_at.is_some());
     let have_different_hashes = are_comparable(samples) && groups.len() > 1;
     if has_lost_writes || have_different_hashes {
-        return result(Verdict::Different, format!("the members have different data: {each}"));
+        return result(Verdict::Different, format!("the members have different data: {answers}"));
     }
 
     if let Some(fault) = samples.iter().find_map(|sample| sample.hash.as_ref().err()) {
@@ -78,11 +78,11 @@ pub(super) fn decide(samples: &[Sample]) -> Comparison {
     }
     if !are_comparable(samples) {
         return Comparison::undecided(format!(
-            "the hashes cover different revisions (if that lasts, run etcdctl compact): {each}"
+            "the hashes cover different revisions (if that lasts, run etcdctl compact): {answers}"
         ));
     }
 
-    if let Some(without) = all.iter().find(|group| group.first.keys().is_none()) {
+    if let Some(without) = all_groups.iter().find(|group| group.first.keys().is_none()) {
         return result(
             Verdict::NoHash,
             format!("nothing was compared, since there is no hash of {}", without.names()),

@@ -31,18 +31,18 @@ fn describe_action<'s>(step: &'s UndoStep<'_>) -> (&'static str, &'s str) {
 
 fn print_steps(steps: &[&UndoStep<'_>], omitted: &[(&[u8], &str)]) -> Result<(), Failure> {
     let rows = steps.iter().map(|step| {
-        [
-            describe_action(step).0.to_owned(),
-            kind(step.change.before.or(step.change.after)),
-            printable(step.change.key),
-        ]
+        let (action, _) = describe_action(step);
+        [action.to_owned(), kind(step.change.before.or(step.change.after)), printable(step.change.key)]
     });
 
-    let further = omitted.iter().map(|(key, _)| ["omit".to_owned(), String::new(), printable(key)]);
-    print_table(["ACTION", "KIND", "KEY"], rows.chain(further), |at| {
+    let omitted_rows = omitted.iter().map(|(key, _)| ["omit".to_owned(), String::new(), printable(key)]);
+    print_table(["ACTION", "KIND", "KEY"], rows.chain(omitted_rows), |at| {
         let lines = match steps.get(at) {
             Some(step) if step.verdict == Verdict::Write => step.notes(),
-            Some(step) => vec![describe_action(step).1.to_owned()],
+            Some(step) => {
+                let (_, reason) = describe_action(step);
+                vec![reason.to_owned()]
+            }
             None => omitted.get(at - steps.len()).map(|(_, why)| (*why).to_owned()).into_iter().collect(),
         };
         Ok(lines.iter().flat_map(|line| ["  ", line, "\n"]).collect())

@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::world::{SOURCE, World};
 use crate::controller::Etcd;
-use crate::controller::observe::source_set::{REPLACED_BY, SourceSet, leaving, place};
+use crate::controller::observe::source_set::{REPLACED_BY, SourceSet, find_pod, leaving};
 use crate::member::comparison::{Comparison, Verdict};
 use crate::member::{ActionRequest, ClusterId, Listed, quorum};
 
@@ -78,7 +78,7 @@ impl World {
 
         all.map(|member| SourceSet {
             member: member.name.clone(),
-            ordinal: place(member).unwrap().2,
+            ordinal: find_pod(member).unwrap().ordinal,
             object: object.clone(),
         })
         .collect()

@@ -29,7 +29,9 @@ const ABSOLUTE_PATH: Demand =
     Text(|path| path.starts_with('/') && has_no_parent(path), "write an absolute path, without ..");
 const ISCSI_NAME: Demand = Text(
     |name| {
-        name.starts_with("iqn.") && name.contains(':') || name.starts_with("eui.") || name.starts_with("naa.")
+        (name.starts_with("iqn.") && name.contains(':'))
+            || name.starts_with("eui.")
+            || name.starts_with("naa.")
     },
     "write an iSCSI name, such as iqn.2001-04.com.example:disk",
 );
