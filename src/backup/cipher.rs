@@ -147,7 +147,7 @@ impl Sealer {
 
         // The last segment is marked as such, so one segment is always held back.
         for segment in take_complete_segments(&mut self.rest, SEGMENT_BYTES).chunks(SEGMENT_BYTES) {
-            encrypted.extend(self.segments.seal(segment.to_vec(), false)?);
+            encrypted.extend(self.segments.seal(segment.to_vec(), /* is_last */ false)?);
         }
         Ok(encrypted)
     }
@@ -155,7 +155,7 @@ impl Sealer {
     /// Returns the end of the object.
     pub fn finish(mut self) -> Result<Vec<u8>, CipherError> {
         let mut encrypted = self.header;
-        encrypted.extend(self.segments.seal(self.rest, true)?);
+        encrypted.extend(self.segments.seal(self.rest, /* is_last */ true)?);
         Ok(encrypted)
     }
 }
@@ -221,7 +221,7 @@ impl Opener {
                 for segment in take_complete_segments(&mut self.rest, SEGMENT_BYTES + TAG_BYTES)
                     .chunks(SEGMENT_BYTES + TAG_BYTES)
                 {
-                    plain.extend(open(candidates, segment, false)?);
+                    plain.extend(open(candidates, segment, /* is_last */ false)?);
                 }
                 Ok(plain)
             }
@@ -231,7 +231,7 @@ impl Opener {
     /// Returns the end of the content, if the object is complete.
     pub fn finish(self) -> Result<Vec<u8>, CipherError> {
         match self.state {
-            OpenerState::Encrypted(mut candidates) => open(&mut candidates, &self.rest, true),
+            OpenerState::Encrypted(mut candidates) => open(&mut candidates, &self.rest, /* is_last */ true),
             // The object is shorter than the header of an encrypted object.
             OpenerState::Begins if self.rest.starts_with(MAGIC) => Err(CipherError::Rejected),
             OpenerState::Begins | OpenerState::Plain => Ok(self.rest),

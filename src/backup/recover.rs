@@ -73,7 +73,7 @@ pub async fn timeline(store: &Store, moment: Moment) -> Result<Timeline, Recover
 
 /// Checks that a moment can be recovered. Returns the timeline that contains the moment, or `None` if the backups are etcd-druid's.
 pub async fn check(store: &Store, moment: Moment) -> Result<Option<Timeline>, RecoverError> {
-    let prepared = Prepared::read(store, moment, false).await?;
+    let prepared = Prepared::read(store, moment, /* of_druid */ false).await?;
     Ok(prepared.history().map(|history| history.timeline.clone()))
 }
 

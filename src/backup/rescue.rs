@@ -72,7 +72,7 @@ impl Base {
     /// Returns what the base's file has lost, and what the witnesses say against the file's content.
     pub(crate) fn faults(&self) -> (Loss, Vec<Doubt>) {
         let Some(file) = &self.file else { return Default::default() };
-        let mut doubts = self.testimony.doubts(true);
+        let mut doubts = self.testimony.doubts(/* is_replayed */ true);
         doubts.retain(|doubt| {
             doubt.is_about_values() || matches!(doubt, Doubt::LostWrite(_) | Doubt::RecentBreak(_))
         });
@@ -85,7 +85,7 @@ impl Base {
 
     /// Returns the index that a replay on this base leads to.
     pub(crate) fn end(&self) -> u64 {
-        self.testimony.end(true)
+        self.testimony.end(/* is_replayed */ true)
     }
 
     pub(crate) fn is_exact(&self) -> bool {
@@ -110,7 +110,7 @@ pub(crate) fn find_bases(
     let given = given.map(|file| Base::examine(Some(file), witnesses)).transpose()?;
     let mut others = Vec::new();
     let is_enough =
-        given.as_ref().is_some_and(|base| base.is_exact() && base.testimony.doubts(true).is_empty());
+        given.as_ref().is_some_and(|base| base.is_exact() && base.testimony.doubts(/* is_replayed */ true).is_empty());
 
     if !is_enough && witnesses.wal.is_some() {
         for tree in given.iter().filter_map(|base| base.file.as_ref()).flat_map(|file| file.each_root()) {
@@ -143,7 +143,7 @@ pub(crate) fn find_bases(
 
 /// Returns what the WAL and the other files say if there is no database at all.
 pub(crate) fn doubts_without_database(bases: &[Base]) -> Vec<Doubt> {
-    bases.last().map(|base| base.testimony.doubts(false)).unwrap_or_default()
+    bases.last().map(|base| base.testimony.doubts(/* is_replayed */ false)).unwrap_or_default()
 }
 
 /// Returns the minor of etcd that a replay needs at least.

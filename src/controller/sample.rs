@@ -37,7 +37,7 @@ const FORMATTED_STRINGS: &[(&str, &str)] = &[
 
 /// Returns the sample's `spec` and `status`. The sample has no metadata, which the CRD doesn't describe.
 pub(in crate::controller) fn etcd() -> Value {
-    let schema = schema(Strength::Full, false).unwrap();
+    let schema = schema(Strength::Full, /* with_cel */ false).unwrap();
     ["spec", "status"]
         .into_iter()
         .map(|part| (part.to_owned(), sample_value(&schema["properties"][part], part)))

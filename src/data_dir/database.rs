@@ -179,7 +179,7 @@ pub(crate) fn visit_changes(
     after: i64,
     visit: impl FnMut(Change<'_>) -> io::Result<()>,
 ) -> Result<Option<Revisions>, DatabaseError> {
-    visit_checked(path, after, false, visit)
+    visit_checked(path, after, /* is_strict */ false, visit)
 }
 
 /// Visits the changes like [`visit_changes`]. With `is_strict`, also fails at everything that a salvage would call damaged, apart from suspect values.

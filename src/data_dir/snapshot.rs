@@ -98,7 +98,7 @@ pub(crate) fn is_recognized(path: &Path) -> bool {
 impl SnapshotFile {
     /// Opens a file that etcd would open. A compressed file is unpacked in `scratch`, a private directory.
     pub(crate) fn open(path: &Path, scratch: &Path) -> Result<Self, FileError> {
-        let (mut file, _) = Self::prepare(path, scratch, false)?;
+        let (mut file, _) = Self::prepare(path, scratch, /* accepts_damage */ false)?;
         // The last pages may be free pages.
         if let Some(cut) = &file.cut
             && !Salvage::read(&file.database, Suspects::Kept)
@@ -123,7 +123,7 @@ impl SnapshotFile {
 
     /// Opens what is left of a file. [`Changes::loss`] says what is missing.
     pub(crate) fn salvage(path: &Path, scratch: &Path, suspects: Suspects) -> Result<Self, FileError> {
-        let (file, is_garbled) = Self::prepare(path, scratch, true)?;
+        let (file, is_garbled) = Self::prepare(path, scratch, /* accepts_damage */ true)?;
         let read =
             |suspects| Salvage::read(&file.database, suspects).map_err(|cause| unreadable(path, &cause));
         let (salvage, is_proven) = std::thread::scope(|scope| {
@@ -301,7 +301,7 @@ impl Changes for SnapshotFile {
             let visited = salvage.visit_changes(after, visit).map(|()| Some(salvage.revisions));
             return visited.map_err(|cause| DatabaseError::unreadable(&self.original, cause));
         }
-        database::visit_checked(&self.database, after, true, visit)
+        database::visit_checked(&self.database, after, /* is_strict */ true, visit)
             .map_err(|error| error.of_original(&self.original))
     }
 

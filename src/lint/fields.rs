@@ -40,7 +40,7 @@ impl From<Finding> for UnknownField {
 /// The fields of the resource, as the CRD has them.
 static ETCD_FIELDS: LazyLock<KnownFields> = LazyLock::new(|| {
     // Tests find a table with a wrong path. Here the error only means that no field is unknown.
-    KnownFields::from_schema(&crd::schema(Strength::Structural, false).unwrap_or_default())
+    KnownFields::from_schema(&crd::schema(Strength::Structural, /* with_cel */ false).unwrap_or_default())
 });
 
 /// Reports the fields of an Etcd that the resource doesn't have.

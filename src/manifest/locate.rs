@@ -114,7 +114,7 @@ impl<'d> Part<'d> {
 
     /// Returns the position of the value.
     pub fn location(&self) -> Location {
-        locate(self.text, self.child, self.child.alias, self.child.key, false)
+        locate(self.text, self.child, self.child.alias, self.child.key, /* missing */ false)
     }
 
     /// Returns the position of the value at a JSON pointer.
@@ -143,14 +143,14 @@ impl<'d> Part<'d> {
         let mut key = child.key;
         for step in steps {
             let Some(next) = step_into(&child.node, step.as_ref()) else {
-                return locate(self.text, child, alias, key, true);
+                return locate(self.text, child, alias, key, /* missing */ true);
             };
             child = next;
             alias = next.alias.or(alias);
             key = next.key;
         }
 
-        locate(self.text, child, alias, key, false)
+        locate(self.text, child, alias, key, /* missing */ false)
     }
 
     /// Splits a field path into steps. Brackets contain either an index, or a map key that takes up the rest of the

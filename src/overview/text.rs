@@ -61,7 +61,7 @@ impl Summary {
     pub(crate) fn all_lines(&self, ages: Ages) -> Vec<Line> {
         let parts = [
             head(self),
-            titled("next step", advice(self, true)),
+            titled("next step", advice(self, /* about_disaster */ true)),
             members(self, ages),
             titled("operations", self.operations.iter().map(|one| operation(one, ages))),
             titled(
@@ -71,7 +71,7 @@ impl Summary {
             conditions(self, ages),
             errors(self, ages),
             titled("steps in the manual", steps(self)),
-            titled("advice", advice(self, false)),
+            titled("advice", advice(self, /* about_disaster */ false)),
             events(self, ages),
         ];
         join_parts(parts)

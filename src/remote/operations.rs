@@ -185,7 +185,7 @@ pub(crate) async fn withdraw_request(
     } else if operation.is_from(Source::Annotation)
         && let Some(annotation) = annotation_of(&operation.kind)
     {
-        patch(named, &json!({"metadata": {"annotations": {annotation: null}}}), false).await?;
+        patch(named, &json!({"metadata": {"annotations": {annotation: null}}}), /* dry_run */ false).await?;
     } else if operation.is_from(Source::Schedule) {
         return Ok(Err(NotWithdrawable::Scheduled));
     } else if operation.is_from(Source::Spec) {

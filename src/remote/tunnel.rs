@@ -79,7 +79,7 @@ impl Tunnel {
             None if etcd.spec.security.client_auto_tls => ("https", Trust::Anybody),
             None => ("http", Trust::Nobody),
         };
-        let endpoint = clients.connect(&format!("{scheme}://{address}"), trust, false);
+        let endpoint = clients.connect(&format!("{scheme}://{address}"), trust, /* shares_key */ false);
 
         Ok(Self {
             endpoint: endpoint.map_err(|fault| RemoteError::Member(escaped(&fault.to_string())))?,

@@ -46,7 +46,7 @@ async fn close_after_response(
 ) -> Response {
     let mut response = next.run(request).await;
     close(&mut response);
-    peer.has_been_answered(false);
+    peer.has_been_answered(/* with_review */ false);
     response
 }
 

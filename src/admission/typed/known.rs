@@ -8,7 +8,7 @@ use crate::text::known_fields::KnownFields;
 
 /// The fields of an AdmissionReview: those that the server reads, and the others of `admission.k8s.io/v1`.
 pub(super) static REVIEW: LazyLock<KnownFields> = LazyLock::new(|| {
-    let schema = crd::schema(Strength::Structural, false).unwrap_or_default();
+    let schema = crd::schema(Strength::Structural, /* with_cel */ false).unwrap_or_default();
     let etcd = KnownFields::from_schema(&schema).with_field("metadata", KnownFields::from_names(METADATA));
 
     let request = struct_fields(Request::FIELDS, &["options", "requestSubResource"])

@@ -74,8 +74,8 @@ impl RecordExtractor {
 
     /// Ends a file: what is still incomplete is torn.
     pub(super) fn end(&mut self) {
-        self.abandon_split_line(false);
-        self.abandon_split_line(true);
+        self.abandon_split_line(/* is_stderr */ false);
+        self.abandon_split_line(/* is_stderr */ true);
     }
 
     fn search_part(&mut self, part: JsonPart, why_cut: Why) {
@@ -220,7 +220,7 @@ impl RecordExtractor {
             (Some(recorded), Some(Ok(last))) if is_same_review(&recorded.entry, &last.entry) => {}
             (Some(recorded), _) => {
                 // Records are on standard output, so a split record before this one will never be complete.
-                self.abandon_split_line(false);
+                self.abandon_split_line(/* is_stderr */ false);
                 self.found.push_back(Ok(recorded));
             }
             // A blank line may have a byte order mark.

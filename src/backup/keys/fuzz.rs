@@ -54,7 +54,7 @@ fn read(content: &[u8]) -> Result<(Keys, bool), Box<dyn std::error::Error>> {
     let is_intact = loss.as_ref().is_some_and(|loss| loss.has_all_changes() && !loss.is_unlocated);
     assert!(is_intact || !file.doubts.is_empty(), "only a salvage notices {loss:?}");
 
-    Layout::apply(&mut [&mut keys], true);
+    Layout::apply(&mut [&mut keys], /* with_copies */ true);
     let mut trail = Trail::begin(&State::default());
     trail.read_on(reader, &file, None)?;
     let none = Keys::new();

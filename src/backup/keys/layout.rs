@@ -192,7 +192,7 @@ impl Layout {
 
         if reading.namespace == object.namespace {
             let plural = reading.resource.rsplit('/').next().unwrap_or_default();
-            object.resource = name_resource(&object.group, plural, true);
+            object.resource = name_resource(&object.group, plural, /* is_custom */ true);
             object.plane = Some(ControlPlane::new(reading.prefix, None));
         }
     }

@@ -100,8 +100,8 @@ pub(super) fn locate(directory: &str, group: &str, kind: &str) -> Option<(Contro
         (Some(row), _) => {
             without_end(directory, row.resource).map(|prefix| (prefix, row.resource.to_owned()))
         }
-        (None, Some(prefix)) => Some((prefix, name_resource(group, last, true))),
-        (None, None) => is_resource_of(last, kind).then(|| (parent, name_resource(group, last, false))),
+        (None, Some(prefix)) => Some((prefix, name_resource(group, last, /* is_custom */ true))),
+        (None, None) => is_resource_of(last, kind).then(|| (parent, name_resource(group, last, /* is_custom */ false))),
     };
 
     if let Some((prefix, resource)) = plain {
@@ -141,10 +141,10 @@ impl<'k> Reading<'k> {
         let segments: Vec<&str> = rest.split('/').collect();
         let (workspace, resource, rest) = match (is_kcp, segments.as_slice()) {
             (true, [group, plural, identity, workspace, rest @ ..]) if is_identity(identity) => {
-                (Some(*workspace), name_in_kcp(group, plural, true), rest)
+                (Some(*workspace), name_in_kcp(group, plural, /* is_custom */ true), rest)
             }
             (true, [group, plural, workspace, rest @ ..]) => {
-                (Some(*workspace), name_in_kcp(group, plural, false), rest)
+                (Some(*workspace), name_in_kcp(group, plural, /* is_custom */ false), rest)
             }
             // OpenShift keeps its tokens below `oauth`.
             (false, [first, second, rest @ ..])

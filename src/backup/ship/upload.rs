@@ -291,7 +291,7 @@ impl<'s> Upload<'s> {
     fn is_due(&self, when: UploadTime, period: Duration) -> bool {
         match when {
             UploadTime::Now => self.pending.records().next().is_some(),
-            UploadTime::IfDue => self.pending.due(period, false, Instant::now()).is_some(),
+            UploadTime::IfDue => self.pending.due(period, /* is_end */ false, Instant::now()).is_some(),
         }
     }
 

@@ -118,13 +118,13 @@ impl Reader {
 
     fn select_next(&mut self) -> Result<Option<Recorded>, Failure> {
         loop {
-            if let Some(rejection) = self.selector.next_crd_rejection(false) {
+            if let Some(rejection) = self.selector.next_crd_rejection(/* is_end */ false) {
                 return Ok(Some(rejection));
             }
 
             let next =
                 self.merged.next_record(&mut |line| report_skipped(&line, &mut self.counts.skipped))?;
-            let Some(recorded) = next else { return Ok(self.selector.next_crd_rejection(true)) };
+            let Some(recorded) = next else { return Ok(self.selector.next_crd_rejection(/* is_end */ true)) };
 
             self.counts.read += 1;
             if !recorded.prefix().is_empty() {

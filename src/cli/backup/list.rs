@@ -45,11 +45,11 @@ async fn check_store(args: &Args, findings: &mut Findings) -> Result<(), Failure
     let catalog = Catalog::read(&args.store.open_existing().await?).await.map_err(failed)?;
     *findings = describe_all(&catalog);
 
-    let planned = plan(&catalog, LATEST, false).or_else(|refusal| match refusal {
+    let planned = plan(&catalog, LATEST, /* of_druid */ false).or_else(|refusal| match refusal {
         // The backup of the present cluster works.
         Refusal::Overshadowed { newest, .. } => {
             findings.text = format!("{}Warning: {refusal}.\n", findings.text);
-            plan(&catalog, Moment { cluster: Some(newest.selector()), ..LATEST }, false)
+            plan(&catalog, Moment { cluster: Some(newest.selector()), ..LATEST }, /* of_druid */ false)
         }
         other => Err(other),
     });
@@ -72,7 +72,7 @@ fn describe_all(catalog: &Catalog) -> Findings {
     let is_newest =
         |foreign: druid::Snapshot| histories.last().and_then(|own| own.end()) < Some(foreign.taken);
     if (has_deltas(catalog) || newest_foreign(catalog).is_some_and(is_newest))
-        && let Ok(Plan::Druid(chain)) = plan(catalog, LATEST, true)
+        && let Ok(Plan::Druid(chain)) = plan(catalog, LATEST, /* of_druid */ true)
     {
         text.push_str(&describe_druid(&chain));
         let newest = chain.newest();

@@ -154,7 +154,7 @@ pub(super) fn open_file(
         return Err(Failure::Failed(format!("{}. {advice}", describe_lost(&file))));
     }
 
-    file.add_doubts(testimony.doubts(false));
+    file.add_doubts(testimony.doubts(/* is_replayed */ false));
     announce_doubts(&file.doubts);
     announce(&file, &file.loss());
     if has_more && conclude(Some(&file)).is_err() {
@@ -197,7 +197,7 @@ fn describe_missing(path: &Path) -> String {
 }
 
 pub(super) async fn prepare(store: &Store, moment: Moment) -> Result<Prepared, Failure> {
-    Prepared::read(store, moment, false).await.map_err(|error| unprepared(error, moment.target))
+    Prepared::read(store, moment, /* of_druid */ false).await.map_err(|error| unprepared(error, moment.target))
 }
 
 pub(super) fn unprepared(error: RecoveryError, target: Target) -> Failure {

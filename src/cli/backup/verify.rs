@@ -97,7 +97,7 @@ impl Args {
         findings: &mut Findings,
     ) -> Result<Option<String>, RecoveryError> {
         let moment = Moment { target: Target::Latest, cluster: self.cluster.id() };
-        let newest = plan(catalog, moment, false)?;
+        let newest = plan(catalog, moment, /* of_druid */ false)?;
         let mut proof = None;
         let mut timelines = Vec::new();
         let mut warnings = Vec::new();
@@ -138,7 +138,7 @@ impl Args {
 
         findings.json.insert("warnings".to_owned(), warnings.into());
         if let Plan::Druid(chain) = newest {
-            let outcome = Prepared::read(store, moment, true)
+            let outcome = Prepared::read(store, moment, /* of_druid */ true)
                 .await?
                 .recover(store, tools, scratch, &show_progress)
                 .await?;
@@ -153,7 +153,7 @@ impl Args {
                 "Only the newest state was recovered, from {}.",
                 shown_origin(&chain)
             );
-            findings.text.push_str(&describe_newest(outcome.time.until, outcome.recovered.revision, false));
+            findings.text.push_str(&describe_newest(outcome.time.until, outcome.recovered.revision, /* is_compared */ false));
             findings.json.insert("compared".to_owned(), false.into());
         }
 

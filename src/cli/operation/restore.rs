@@ -69,7 +69,7 @@ impl Args {
 async fn check_backup(named: &Named, etcd: &Etcd, moment: Moment) -> Result<Option<Prepared>, Failure> {
     let Some(store) = named.store(etcd).await? else { return Ok(None) };
     let checked = async {
-        let prepared = Prepared::read(&store, moment, false).await?;
+        let prepared = Prepared::read(&store, moment, /* of_druid */ false).await?;
         prepared.check_revision(&store).await.map(|()| prepared)
     };
     let prepared = checked.await.map_err(|error| {

@@ -69,7 +69,7 @@ pub(super) async fn submit_confirmed(
 ) -> Result<(), Failure> {
     admit(etcd, request)?;
     // A dry run shows whether the API server would accept the request.
-    store_request(named, request, true).await?;
+    store_request(named, request, /* dry_run */ true).await?;
     flags.common.wait.say(warning)?;
 
     if !flags.yes && !flags.common.dry_run {

@@ -220,7 +220,7 @@ async fn follow_condition(
             _ => continue,
         }
 
-        wait.say(&steps.line(message, true, Instant::now()))?;
+        wait.say(&steps.line(message, /* begins_step */ true, Instant::now()))?;
         if wait.timeout.is_some_and(|timeout| began.elapsed() >= timeout) {
             return Err(failed(
                 "--timeout is over, and the controller goes on: run the command again to follow it",
@@ -266,7 +266,7 @@ pub(super) async fn hand_back(common: &Common, image: Option<String>) -> Result<
     let image = image.or(former).or_else(|| image_for_druid(&etcd));
     let change =
         json!({"metadata": {"annotations": {FORMER_IMAGE: null}}, "spec": {"etcd": {"image": image}}});
-    patch(&named, &change, false).await?;
+    patch(&named, &change, /* dry_run */ false).await?;
 
     common.wait.say(&format!(
             "{name} is handed back, and nothing creates its pods again until you go on: start etcd-druid, and run\n  kubectl annotate \

@@ -38,7 +38,7 @@ pub(super) async fn watch(
             // The operation goes on meanwhile.
             Err(error) if !error.is_final() => {
                 seen = Instant::now();
-                wait.say(&progress.steps.line(&error.to_person(), true, seen))?;
+                wait.say(&progress.steps.line(&error.to_person(), /* begins_step */ true, seen))?;
             }
             Err(error) => return Err(error.into()),
             Ok(found) => {

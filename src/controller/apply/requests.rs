@@ -54,8 +54,8 @@ impl Namespaced<'_> {
             Write::ApplyJob(object, uid) => {
                 return self.apply(Resource::Job, object, uid.as_ref()).await.map(Some);
             }
-            Write::AddFinalizer => self.set_finalizer(etcd, true).await,
-            Write::RemoveFinalizer => self.set_finalizer(etcd, false).await,
+            Write::AddFinalizer => self.set_finalizer(etcd, /* with_ours */ true).await,
+            Write::RemoveFinalizer => self.set_finalizer(etcd, /* with_ours */ false).await,
             Write::ClearQuorumLossPermission => {
                 let patch = json!({"metadata": {"annotations": {ALLOW_QUORUM_LOSS: null}}});
                 self.merge(Resource::Etcd, &etcd.into(), patch).await

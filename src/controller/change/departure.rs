@@ -55,7 +55,7 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
 
     match next_to_leave(&staying) {
         Ok((pod, request)) => {
-            let (proposal, message) = propose_removal(pod, request, false);
+            let (proposal, message) = propose_removal(pod, request, /* gives_up */ false);
             draft.propose(Mechanism::Departure, proposal, message)
         }
         Err(BlockedDeparture { why, .. }) => Progress::Waits(why),

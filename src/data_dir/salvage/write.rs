@@ -253,7 +253,7 @@ impl TreeBuilder {
                 for (key, child) in rest.split_off(..count).unwrap_or_default() {
                     branch.add(key, &[], *child);
                 }
-                above.push(branch.write(out, BRANCH, false)?);
+                above.push(branch.write(out, BRANCH, /* has_buckets */ false)?);
             }
 
             level = above;

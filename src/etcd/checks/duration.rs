@@ -92,12 +92,12 @@ fn split_digits(text: &str) -> Option<(&str, &str)> {
 
 /// Checks that a field is a duration above 0.
 pub fn durations(text: &Field<Text<'_>>) -> Checked {
-    check_duration(text, false)
+    check_duration(text, /* allows_zero */ false)
 }
 
 /// Checks that a field is a duration. Zero is allowed, and turns the feature off.
 pub fn durations_or_off(text: &Field<Text<'_>>) -> Checked {
-    check_duration(text, true)
+    check_duration(text, /* allows_zero */ true)
 }
 
 /// Checks that a field is a duration above 0, which may have days.
@@ -112,7 +112,7 @@ pub(in crate::etcd) fn durations_with_days(text: &Field<Text<'_>>) -> Checked {
         return Err(invalid("durations", "not a duration", fix));
     };
 
-    check_range(duration, false)
+    check_range(duration, /* allows_zero */ false)
 }
 
 fn check_duration(text: &Field<Text<'_>>, allows_zero: bool) -> Checked {

@@ -209,10 +209,10 @@ impl Schedule {
         };
 
         [
-            format_field(minutes, 0..=59, true),
-            format_field(hours, 0..=23, true),
+            format_field(minutes, 0..=59, /* may_be_any */ true),
+            format_field(hours, 0..=23, /* may_be_any */ true),
             format_field(days, 1..=31, is_and),
-            format_field(months, 1..=12, true),
+            format_field(months, 1..=12, /* may_be_any */ true),
             format_field(weekdays, 0..=6, is_and),
         ]
         .join(" ")

@@ -11,7 +11,7 @@ use crate::etcd::{GROUP, KIND, VERSION, settings};
 
 /// Returns the JSON Schema, which also describes what the CRD leaves open, and allows no unknown field.
 pub(crate) fn json_schema() -> Result<Value, NoSuchField> {
-    let mut root = schema(Strength::Full, false)?;
+    let mut root = schema(Strength::Full, /* with_cel */ false)?;
     let mut volume = Volume::schema();
     let metadata = node::at(&mut volume, "ephemeral.volumeClaimTemplate.metadata")?.clone();
     *node::at(&mut root, "metadata")? = metadata;
@@ -33,7 +33,7 @@ pub(crate) fn json_schema() -> Result<Value, NoSuchField> {
         node::set(&mut root, path, keyword, value)?;
     }
 
-    convert_to_json_schema(&mut root, "", false);
+    convert_to_json_schema(&mut root, "", /* is_optional */ false);
     Ok(root)
 }
 

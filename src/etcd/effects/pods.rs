@@ -27,11 +27,11 @@ pub(super) fn find(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects
         };
 
         if !field.effects.contains(&Effect::Resize)
-            || edit.changes(|desired| container_sizes(desired, container, false))
+            || edit.changes(|desired| container_sizes(desired, container, /* resizable */ false))
             || (container == Container::Etcd && edit.changes(Desired::init_sizing))
         {
             effects.add_restart(&field.path);
-        } else if edit.changes(|desired| container_sizes(desired, container, true)) {
+        } else if edit.changes(|desired| container_sizes(desired, container, /* resizable */ true)) {
             effects.resize.push(field.path);
         }
     }

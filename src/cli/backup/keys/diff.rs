@@ -150,7 +150,7 @@ impl Args {
                 let from = moment(from).await?;
                 let to = moment(to.unwrap_or(Target::Latest)).await?;
                 let read =
-                    Read::from_store((&self.common, store, scratch), (&from, Some(&to)), reader, false)
+                    Read::from_store((&self.common, store, scratch), (&from, Some(&to)), reader, /* follows */ false)
                         .await?;
 
                 if to.target == Target::Latest
@@ -167,7 +167,7 @@ impl Args {
 
         [&**file].into_iter().chain(other).try_for_each(verify)?;
         let to_in_file = if other.is_some() { None } else { to };
-        let mut read = Read::from_file(file, (from, to_in_file), reader, false)?;
+        let mut read = Read::from_file(file, (from, to_in_file), reader, /* follows */ false)?;
         let later = match (other, to) {
             (None, Some(_)) => return Ok(read),
             (Some(other), _) => {

@@ -66,11 +66,11 @@ pub(in crate::cli::backup) async fn get(args: Args) -> Result<(), Failure> {
             if needs_values {
                 verify(file)?;
             }
-            Read::from_file(file, (target, None), reader, false)?
+            Read::from_file(file, (target, None), reader, /* follows */ false)?
         }
         Source::Store(store) => {
             let moment = prepare(store, args.moment.moment()?).await?;
-            Read::from_store((&args.common, store, scratch), (&moment, None), reader, false).await?
+            Read::from_store((&args.common, store, scratch), (&moment, None), reader, /* follows */ false).await?
         }
     };
 

@@ -244,7 +244,7 @@ impl Args {
             Source::File(file) => {
                 verify(file)?;
                 refuse_corrupt(file)?;
-                return Read::from_file(file, (from, to), reader, true);
+                return Read::from_file(file, (from, to), reader, /* follows */ true);
             }
         };
 
@@ -253,13 +253,13 @@ impl Args {
             Some(target) => Some(self.prepare(store, target, running).await?),
             None => None,
         };
-        Read::from_store((&self.common, store, &opened.scratch), (&from, to.as_ref()), reader, true).await
+        Read::from_store((&self.common, store, &opened.scratch), (&from, to.as_ref()), reader, /* follows */ true).await
     }
 
     /// Plans the recovery of a moment. If several clusters have the moment, chooses the running cluster.
     async fn prepare(&self, store: &Store, target: Target, running: &Running) -> Result<Prepared, Failure> {
         let moment = Moment { target, cluster: self.interval.cluster()? };
-        let prepared = match Prepared::read(store, moment, false).await {
+        let prepared = match Prepared::read(store, moment, /* of_druid */ false).await {
             Ok(prepared) => prepared,
             Err(RecoveryError::Refused(Refusal::Ambiguous { .. })) if moment.cluster.is_none() => {
                 prepare(store, Moment { target, cluster: Some(running.cluster) }).await?

@@ -300,7 +300,7 @@ fn ask_to_prepare(
     let stage = StageEntry { prepares: permit.cluster(), ..stage }.within(PREPARE_SECONDS);
     let action = Action::Prepare(Box::new(Preparation { permit, from }));
     let task = Write::task(pod, operation.occasion(), action);
-    Ok(propose_task(observed, operation, pod, stage, task, true))
+    Ok(propose_task(observed, operation, pod, stage, task, /* needs_template */ true))
 }
 
 /// Proposes a task. With `needs_template`, an outdated pod is replaced first: only the present template has access to the backup.
