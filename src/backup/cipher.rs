@@ -231,7 +231,9 @@ impl Opener {
     /// Returns the end of the content, if the object is complete.
     pub fn finish(self) -> Result<Vec<u8>, CipherError> {
         match self.state {
-            OpenerState::Encrypted(mut candidates) => open(&mut candidates, &self.rest, /* is_last */ true),
+            OpenerState::Encrypted(mut candidates) => {
+                open(&mut candidates, &self.rest, /* is_last */ true)
+            }
             // The object is shorter than the header of an encrypted object.
             OpenerState::Begins if self.rest.starts_with(MAGIC) => Err(CipherError::Rejected),
             OpenerState::Begins | OpenerState::Plain => Ok(self.rest),

@@ -109,8 +109,9 @@ pub(crate) fn find_bases(
 ) -> Result<Vec<Base>, DatabaseError> {
     let given = given.map(|file| Base::examine(Some(file), witnesses)).transpose()?;
     let mut others = Vec::new();
-    let is_enough =
-        given.as_ref().is_some_and(|base| base.is_exact() && base.testimony.doubts(/* is_replayed */ true).is_empty());
+    let is_enough = given
+        .as_ref()
+        .is_some_and(|base| base.is_exact() && base.testimony.doubts(/* is_replayed */ true).is_empty());
 
     if !is_enough && witnesses.wal.is_some() {
         for tree in given.iter().filter_map(|base| base.file.as_ref()).flat_map(|file| file.each_root()) {

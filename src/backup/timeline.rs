@@ -328,7 +328,7 @@ mod tests {
                 prop_assert!(chain.parts.iter().any(|part| part.first <= index && index <= part.last));
             }
             // Nothing that continues it was left out.
-            prop_assert_eq!(Runs::from_parts(&timeline.parts).reach(&chain.full).0, chain.last());
+            prop_assert_eq!(Runs::from_parts(&timeline.parts).reach(&chain.full).last, chain.last());
             let next = chain.last() + 1;
             prop_assert!(!timeline.parts.iter().any(|part| part.first <= next && part.last >= next));
         }

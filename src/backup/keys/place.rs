@@ -101,7 +101,9 @@ pub(super) fn locate(directory: &str, group: &str, kind: &str) -> Option<(Contro
             without_end(directory, row.resource).map(|prefix| (prefix, row.resource.to_owned()))
         }
         (None, Some(prefix)) => Some((prefix, name_resource(group, last, /* is_custom */ true))),
-        (None, None) => is_resource_of(last, kind).then(|| (parent, name_resource(group, last, /* is_custom */ false))),
+        (None, None) => {
+            is_resource_of(last, kind).then(|| (parent, name_resource(group, last, /* is_custom */ false)))
+        }
     };
 
     if let Some((prefix, resource)) = plain {

@@ -124,7 +124,9 @@ impl Reader {
 
             let next =
                 self.merged.next_record(&mut |line| report_skipped(&line, &mut self.counts.skipped))?;
-            let Some(recorded) = next else { return Ok(self.selector.next_crd_rejection(/* is_end */ true)) };
+            let Some(recorded) = next else {
+                return Ok(self.selector.next_crd_rejection(/* is_end */ true));
+            };
 
             self.counts.read += 1;
             if !recorded.prefix().is_empty() {

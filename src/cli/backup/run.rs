@@ -216,7 +216,11 @@ impl Args {
             None if self.insecure_skip_tls_verify => Trust::Unverified(&files),
             None => Trust::Nobody,
         };
-        Ok(Clients::new(self.pod.token_key.clone(), self.user()?).connect(&self.endpoint, trust, /* shares_key */ true)?)
+        Ok(Clients::new(self.pod.token_key.clone(), self.user()?).connect(
+            &self.endpoint,
+            trust,
+            /* shares_key */ true,
+        )?)
     }
 
     fn user(&self) -> Result<Option<User>, ShipError> {

@@ -197,7 +197,9 @@ fn describe_missing(path: &Path) -> String {
 }
 
 pub(super) async fn prepare(store: &Store, moment: Moment) -> Result<Prepared, Failure> {
-    Prepared::read(store, moment, /* of_druid */ false).await.map_err(|error| unprepared(error, moment.target))
+    Prepared::read(store, moment, /* of_druid */ false)
+        .await
+        .map_err(|error| unprepared(error, moment.target))
 }
 
 pub(super) fn unprepared(error: RecoveryError, target: Target) -> Failure {

@@ -153,7 +153,11 @@ impl Args {
                 "Only the newest state was recovered, from {}.",
                 shown_origin(&chain)
             );
-            findings.text.push_str(&describe_newest(outcome.time.until, outcome.recovered.revision, /* is_compared */ false));
+            findings.text.push_str(&describe_newest(
+                outcome.time.until,
+                outcome.recovered.revision,
+                /* is_compared */ false,
+            ));
             findings.json.insert("compared".to_owned(), false.into());
         }
 

@@ -166,7 +166,8 @@ async fn describe_backup(named: &Named, etcd: &Etcd) -> String {
         Err(failure) => return unseen(&failure),
     };
 
-    let read = Prepared::read(&store, Moment { target: Target::Latest, cluster: None }, /* of_druid */ false);
+    let read =
+        Prepared::read(&store, Moment { target: Target::Latest, cluster: None }, /* of_druid */ false);
     match tokio::time::timeout(std::time::Duration::from_secs(15), read).await {
         Err(_) => unseen(&"the store doesn't answer"),
         Ok(Err(error)) => unseen(&error),

@@ -272,8 +272,8 @@ impl Collector<'_> {
             return Ok(None);
         }
 
-        let mut places = source.members.iter().filter_map(place);
-        let why = places.find_map(|(namespace, name, _)| {
+        let mut places = source.members.iter().filter_map(find_pod);
+        let why = places.find_map(|SourcePod { namespace, set: name, .. }| {
             let source = Etcd::read(&self.watches.etcds.get(&namespace, &name)?).ok()?;
             // etcd-druid enables no authentication.
             if may_concern(&source) { None } else { why_not_joinable(&source) }

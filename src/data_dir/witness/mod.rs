@@ -263,7 +263,8 @@ impl Testimony {
             doubts.push(Doubt::Unreplayed(self.later));
         }
 
-        if let Some((index, file)) = self.latest.clone().filter(|(index, _)| *index > self.end(/* is_replayed */ true))
+        if let Some((index, file)) =
+            self.latest.clone().filter(|(index, _)| *index > self.end(/* is_replayed */ true))
             && !doubts.contains(&Doubt::NoStart)
         {
             doubts.push(Doubt::LaterFile { file, index, last: self.end(is_replayed) });

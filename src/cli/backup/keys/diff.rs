@@ -149,9 +149,13 @@ impl Args {
                 let moment = |target| prepare(store, Moment { target, cluster });
                 let from = moment(from).await?;
                 let to = moment(to.unwrap_or(Target::Latest)).await?;
-                let read =
-                    Read::from_store((&self.common, store, scratch), (&from, Some(&to)), reader, /* follows */ false)
-                        .await?;
+                let read = Read::from_store(
+                    (&self.common, store, scratch),
+                    (&from, Some(&to)),
+                    reader,
+                    /* follows */ false,
+                )
+                .await?;
 
                 if to.target == Target::Latest
                     && let Some(later) = &read.later

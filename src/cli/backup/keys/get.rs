@@ -70,7 +70,13 @@ pub(in crate::cli::backup) async fn get(args: Args) -> Result<(), Failure> {
         }
         Source::Store(store) => {
             let moment = prepare(store, args.moment.moment()?).await?;
-            Read::from_store((&args.common, store, scratch), (&moment, None), reader, /* follows */ false).await?
+            Read::from_store(
+                (&args.common, store, scratch),
+                (&moment, None),
+                reader,
+                /* follows */ false,
+            )
+            .await?
         }
     };
 

@@ -253,7 +253,13 @@ impl Args {
             Some(target) => Some(self.prepare(store, target, running).await?),
             None => None,
         };
-        Read::from_store((&self.common, store, &opened.scratch), (&from, to.as_ref()), reader, /* follows */ true).await
+        Read::from_store(
+            (&self.common, store, &opened.scratch),
+            (&from, to.as_ref()),
+            reader,
+            /* follows */ true,
+        )
+        .await
     }
 
     /// Plans the recovery of a moment. If several clusters have the moment, chooses the running cluster.
